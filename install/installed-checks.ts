@@ -6,7 +6,7 @@ import { existsSync, statSync } from 'node:fs';
 import { mkdir, readFile } from 'node:fs/promises';
 import { dirname, join, basename } from 'node:path';
 
-import { Obstacle } from '../activities/preflight/findings.ts';
+import { Obstacle, unchecked, type Warning } from '../activities/preflight/findings.ts';
 import { configPath, environmentPath, unitPath, type Role } from '../core/installed-paths.ts';
 import { quoted } from '../core/text/shell-word.ts';
 import { run } from './change-files.ts';
@@ -34,13 +34,23 @@ const roles: readonly Role[] = ['agent', 'host', 'control', 'api'];
 export function checked(
   check: string,
   remedy: string,
-  measure: () => Promise<string>,
+  measure: () => Promise<string | Warning>,
 ): Promise<HealthCheck> {
   return measure().then(
-    (measured) => ({ check, ok: true, measured, remedy: '' }),
+    (found) =>
+      typeof found === 'string'
+        ? { check, ok: true, status: 'passed', measured: found, remedy: '' }
+        : {
+            check,
+            ok: true,
+            status: found.status ?? 'warning',
+            measured: found.warning,
+            remedy: found.remedy,
+          },
     (error: unknown) => ({
       check,
       ok: false,
+      status: 'failed',
       measured: messageOf(error),
       remedy: error instanceof Obstacle ? error.remedy : remedy,
     }),
@@ -122,12 +132,16 @@ async function idOf(user: string): Promise<string> {
   return `${user} (${uid})`;
 }
 
-async function verifyUnit(path: string): Promise<string> {
+async function verifyUnit(path: string): Promise<string | Warning> {
   try {
     await run('systemd-analyze', 'verify', path);
     return 'systemd accepts it';
   } catch (error) {
-    if (isErrno(error, 'ENOENT')) return 'not checked, because systemd-analyze is not installed';
+    if (isErrno(error, 'ENOENT'))
+      return unchecked(
+        'systemd-analyze is not installed',
+        'Check the unit on a machine with systemd.',
+      );
     throw error;
   }
 }
@@ -136,8 +150,9 @@ async function requireAccess(
   user: string,
   { reads, writes }: Readonly<Record<'reads' | 'writes', readonly string[]>>,
   credentials: readonly string[] = [],
-): Promise<string> {
-  if (process.geteuid?.() !== 0) return `not checked, because only root can act as ${user}`;
+): Promise<string | Warning> {
+  if (process.geteuid?.() !== 0)
+    return unchecked(`only root can act as ${user}`, 'Run this command as root.');
   const may = (flag: string, path: string): Promise<boolean> =>
     run('runuser', '-u', user, '--', 'test', flag, path)
       .then(() => true)
@@ -195,9 +210,10 @@ async function requireKeys(
  * Root may run `restore` or `token create` before the service first starts. They would create
  * directories that only root can enter.
  */
-async function prepareStore(user: string, store: StoreLocation): Promise<string> {
+async function prepareStore(user: string, store: StoreLocation): Promise<string | Warning> {
   const { controlDir, postgres } = store;
-  if (process.geteuid?.() !== 0) return `not checked, because only root can act as ${user}`;
+  if (process.geteuid?.() !== 0)
+    return unchecked(`only root can act as ${user}`, 'Run this command as root.');
   if (!existsSync(controlDir)) {
     await mkdir(dirname(controlDir), { recursive: true });
     await mkdir(controlDir, { mode: 0o700 });

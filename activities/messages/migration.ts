@@ -5,6 +5,7 @@ import type { Space } from '../../core/migration/compaction.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import type { WithSiteTerms } from '../../core/migration/overrides.ts';
 import type { TightSpace } from '../../core/migration/space-budget.ts';
+import type { CheckCodes } from '../../core/migration/warnings.ts';
 import type { Direction, MigrationMode, Phase } from '../../core/phases.ts';
 import type { Signed } from '../../core/signed-orders.ts';
 import type { StepResult } from '../../schemas/binding-record.ts';
@@ -34,7 +35,7 @@ export interface PingAnswer extends AnsweringAgent {
 }
 
 /** One preflight check: what was measured against which limit. */
-export interface Finding {
+export interface Finding extends CheckCodes {
   readonly check: string;
   readonly ok: boolean;
   readonly measured: string;

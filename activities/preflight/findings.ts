@@ -14,13 +14,14 @@ import type { Finding } from '../contract.ts';
 export interface Warning {
   readonly warning: string;
   readonly remedy: string;
+  readonly status?: 'unchecked';
   /** Set if it is a refusal that was overridden. */
   readonly override?: Override;
 }
 
 /** The result of a check that could not be made. @param what is unknown, and why */
 export function unchecked(what: string, remedy: string): Warning {
-  return { warning: `${uncheckedPrefix}${what}`.slice(0, 500), remedy };
+  return { warning: `${uncheckedPrefix}${what}`.slice(0, 500), remedy, status: 'unchecked' };
 }
 
 /** Fails a check, with a remedy that depends on the cause. */
@@ -91,9 +92,17 @@ async function finding(
 ): Promise<Finding> {
   try {
     const measured = await measure();
-    if (typeof measured === 'string') return { check, ok: true, measured, limit, remedy: '' };
+    if (typeof measured === 'string')
+      return { check, ok: true, status: 'passed', measured, limit, remedy: '' };
     const { warning, ...advice } = measured;
-    return { check, ok: true, measured: warning.slice(0, longestText), limit, ...advice };
+    return {
+      check,
+      ok: true,
+      status: 'warning',
+      measured: warning.slice(0, longestText),
+      limit,
+      ...advice,
+    };
   } catch (thrown) {
     const error = systemFailure(thrown) ?? thrown;
     const measured = messageOf(error);
@@ -105,6 +114,7 @@ async function finding(
       return {
         check,
         ok: false,
+        status: 'failed',
         measured: measured.slice(0, longestText),
         limit,
         remedy,
@@ -112,7 +122,15 @@ async function finding(
       };
     }
     const code = known && { code: error.code };
-    return { check, ok: false, measured: measured.slice(0, 500), limit, remedy, ...code };
+    return {
+      check,
+      ok: false,
+      status: 'failed',
+      measured: measured.slice(0, 500),
+      limit,
+      remedy,
+      ...code,
+    };
   }
 }
 

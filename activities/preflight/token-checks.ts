@@ -21,6 +21,8 @@ const warnsMs = 14 * 86_400_000;
 
 const limit = 'valid for every run';
 
+type CheckName = Pick<Finding, 'id' | 'check'>;
+
 /** Has no finding for a token that lasts. */
 export async function checkTokens(config: AgentConfig): Promise<Finding[]> {
   const replicas = [
@@ -36,9 +38,17 @@ export async function checkTokens(config: AgentConfig): Promise<Finding[]> {
 
 export async function checkCredentials(access: ServerAccess, cluster: string): Promise<Finding[]> {
   const found = await Promise.all([
-    checkCertificate(`${cluster} client certificate`, access.certFile, (all) => all[0] ?? 0),
+    checkCertificate(
+      { id: 'client-certificate', check: `${cluster} client certificate` },
+      access.certFile,
+      (all) => all[0] ?? 0,
+    ),
     // A bundle may still hold the authority that was rotated out.
-    checkCertificate(`${cluster} CA certificate`, access.caFile, (all) => Math.max(...all)),
+    checkCertificate(
+      { id: 'ca-certificate', check: `${cluster} CA certificate` },
+      access.caFile,
+      (all) => Math.max(...all),
+    ),
     checkAccess(access, cluster),
     checkParent(access, cluster),
   ]);
@@ -47,7 +57,7 @@ export async function checkCredentials(access: ServerAccess, cluster: string): P
 
 async function checkAccess(access: ServerAccess, cluster: string): Promise<Finding[]> {
   const { tokenFile, kind } = access;
-  const check = `${cluster} token`;
+  const check = { id: 'token', check: `${cluster} token` };
   try {
     if (tokenFile !== undefined) await readFile(tokenFile);
   } catch (error) {
@@ -62,11 +72,20 @@ async function checkAccess(access: ServerAccess, cluster: string): Promise<Findi
     ]);
     if (expiry === null) return [];
     if (typeof expiry === 'number') return [expiring(check, expiry, remedy)];
-    return [{ check, ok: true, measured: expiry.warning, limit, remedy: expiry.remedy }];
+    return [
+      {
+        ...check,
+        ok: true,
+        status: 'unchecked',
+        measured: expiry.warning,
+        limit,
+        remedy: expiry.remedy,
+      },
+    ];
   } catch (error) {
     if (refusalOf(error) !== 'token') return [unanswered(cluster, error)];
     const measured = tokenFile ? 'it has expired, or lacks a permission' : 'the server needs one';
-    return [{ check, ok: false, measured, limit, remedy }];
+    return [{ ...check, ok: false, status: 'failed', measured, limit, remedy }];
   }
 }
 
@@ -74,7 +93,17 @@ async function checkParent(access: ServerAccess, cluster: string): Promise<Findi
   if (!(await hasParentToken(access))) return [];
   const measured = 'it is not an orphan, so it ends when the token that created it ends';
   const remedy = `Create a token with -orphan, or from a role with orphan=true, and put it into ${access.tokenFile ?? ''}. The --token-file of enroll does that on all servers.`;
-  return [{ check: `${cluster} token parent`, ok: true, measured, limit, remedy }];
+  return [
+    {
+      id: 'token-parent',
+      check: `${cluster} token parent`,
+      ok: true,
+      status: 'warning',
+      measured,
+      limit,
+      remedy,
+    },
+  ];
 }
 
 /** In milliseconds since 1970; null if the token lasts, and a warning if the lookup fails. */
@@ -92,18 +121,24 @@ export function tokenExpiry(access: ServerAccess): Promise<number | null | Warni
 }
 
 function unanswered(cluster: string, error: unknown): Finding {
-  const finding = { check: `${cluster} server`, limit: 'it accepts the agent' };
+  const finding = { id: 'server', check: `${cluster} server`, limit: 'it accepts the agent' };
   const reason = messageOf(error).slice(0, 300);
   if (refusalOf(error) !== null) {
     const remedy = 'Renew or correct the certificates of the server and of its adapter.';
-    return { ...finding, ok: false, measured: reason, remedy };
+    return { ...finding, ok: false, status: 'failed', measured: reason, remedy };
   }
   const measured = `${uncheckedPrefix}whether it accepts the agent: ${reason}`;
-  return { ...finding, ok: true, measured, remedy: 'Start or unseal it, and check again.' };
+  return {
+    ...finding,
+    ok: true,
+    status: 'unchecked',
+    measured,
+    remedy: 'Start or unseal it, and check again.',
+  };
 }
 
 async function checkCertificate(
-  check: string,
+  check: CheckName,
   file: string | undefined,
   choose: (expiriesMs: readonly number[]) => number,
 ): Promise<Finding[]> {
@@ -118,18 +153,27 @@ async function checkCertificate(
   }
 }
 
-function unreadable(check: string, error: unknown): Finding {
+function unreadable(check: CheckName, error: unknown): Finding {
   const measured = `the agent cannot read it: ${messageOf(error)}`;
   const remedy = 'Restore the file, and let the agent’s user read it.';
-  return { check, ok: false, measured, limit, remedy };
+  return { ...check, ok: false, status: 'failed', measured, limit, remedy };
 }
 
-function expiring(check: string, expiresMs: number, remedy: string): Finding {
+function expiring(check: CheckName, expiresMs: number, remedy: string): Finding {
   const leftMs = expiresMs - Date.now();
   const at = new Date(expiresMs).toISOString().replace(/\.\d+/, '');
   const ok = leftMs > 0;
   const measured = ok
-    ? `it ${check.endsWith('token') ? 'expires at' : 'is valid until'} ${at}`
+    ? `it ${check.id === 'token' ? 'expires at' : 'is valid until'} ${at}`
     : `it expired at ${at}`;
-  return { check, ok, measured, limit, remedy: leftMs < warnsMs ? remedy : '', expiresMs };
+  const status = ok ? (leftMs < warnsMs ? 'warning' : 'passed') : 'failed';
+  return {
+    ...check,
+    ok,
+    status,
+    measured,
+    limit,
+    remedy: status === 'passed' ? '' : remedy,
+    expiresMs,
+  };
 }

@@ -103,6 +103,7 @@ async function ownerOnly(check: string, path: string): Promise<Finding | null> {
   return {
     check: `permissions of the ${check}`,
     ok,
+    status: ok ? 'passed' : 'failed',
     measured: `${path}: mode ${mode.toString(8).padStart(4, '0')}, owner ${found.uid}`,
     limit: `writable only by its owner, the agent's user (${uid})`,
     remedy: ok ? '' : `chown ${uid} ${path}; chmod go-w ${path}`,

@@ -14,7 +14,7 @@ import type { Step, StepBody } from '../step-runner/step.ts';
 import { mayHaveRun } from './checks/copy-back-checks.ts';
 import { examineBoth, type Examined } from './checks/examine-copies.ts';
 import { hasSourceWrites, sourceWasWritten } from './checks/source-writes.ts';
-import { changedUnadmitted, hasAdmission } from './checks/target-admission.ts';
+import { hasAdmission } from './checks/target-admission.ts';
 import { pointFences } from './fence.ts';
 import { areBothFenced, hasFailedOnTarget } from './rollback-fence.ts';
 import { isOnTarget } from '../../storage/binding/migration/path-occupant.ts';
@@ -54,7 +54,7 @@ export const rollbackDigest: StepBody = async (step) => {
 /** A restored disk can put the target back at its paths, whatever the record says. */
 function hasOvertaken(target: Examined, source: Examined): boolean {
   if (target.outline === null || source.outline === null) return false;
-  const isWritten = target.fit === 'ahead' || target.found.includes(changedUnadmitted);
+  const isWritten = target.fit === 'ahead' || target.isUnadmitted === true;
   return source.fit === 'proven' && isWritten && isAhead(target.outline, source.outline);
 }
 

@@ -37,7 +37,7 @@ export async function doctor(options: DoctorOptions): Promise<void> {
   const checks = await withTemporal(options, async ({ client }) => {
     const found = await new HealthChecks({ client, version: packageVersion(), keys }).run(machines);
     const made = found.map((one) => ({ ...one, ok: one.ok && !isUnchecked(one) }));
-    const workers = made.filter(({ check }) => check.startsWith('control workers'));
+    const workers = made.filter(({ id }) => id === 'control-workers');
     if (options.stored !== true || workers.length === 0 || workers.some(({ ok }) => !ok))
       return made;
     const ofFleet = await withControlStore(options, { create: false }, (store) =>

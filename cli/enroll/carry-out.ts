@@ -146,10 +146,9 @@ export async function checkEnrolled(
     version: packageVersion(),
     keys: await readTrustedKeys(keyDir),
   });
-  return (await doctor.run(machines)).map((one) => ({
-    ...one,
-    ok: one.ok || one.check === 'search attributes',
-  }));
+  return (await doctor.run(machines)).map((one) =>
+    !one.ok && one.id === 'search-attributes' ? { ...one, ok: true, status: 'warning' } : one,
+  );
 }
 
 /** A failed check for each agent that could not stop or probe its server. */
@@ -158,6 +157,7 @@ export async function checkHooks({ cluster, machines }: Plan): Promise<HealthChe
     (await link.call('hookProblems', cluster)).map((measured) => ({
       check: `hooks of ${host}`,
       ok: false,
+      status: 'failed' as const,
       measured: oneLine(measured),
       remedy:
         'Correct that on the machine. If the agent lacks a permission, enroll again with --user root.',

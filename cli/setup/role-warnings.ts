@@ -96,5 +96,5 @@ export async function agentWarnings(root: string): Promise<HealthCheck[]> {
 }
 
 function warning(check: string, measured: string, remedy: string): HealthCheck {
-  return { check, ok: true, measured, remedy };
+  return { check, ok: true, status: 'warning', measured, remedy };
 }

@@ -169,7 +169,8 @@ export function judgeCluster(
     .filter(({ findings }) => !isMovedAlready(findings));
   for (const { member, findings, problem } of [...surveyed, ...planned]) {
     if (problem !== null) add(member, 'unreachable', problem);
-    for (const { check, ok, measured, remedy, expiresMs = Infinity } of findings) {
+    for (const finding of findings) {
+      const { check, ok, measured, remedy, expiresMs = Infinity } = finding;
       const late = runs.find(({ atMs }) => expiresMs <= atMs);
       if (!ok && check === 'key for orders') add(member, check, refusedKey);
       else if (!ok) add(member, check, `${check}: ${measured} (${remedy})`);
@@ -179,7 +180,7 @@ export function judgeCluster(
           check,
           `${check}: ${measured}, before the next run of ${late.schedule} (${remedy || 'replace it'})`,
         );
-      else if (isUnchecked({ ok, measured })) unchecked.add(`${member}: ${measured}`);
+      else if (isUnchecked(finding)) unchecked.add(`${member}: ${measured}`);
     }
   }
   const expiries = members.flatMap(({ findings }) =>

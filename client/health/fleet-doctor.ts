@@ -16,30 +16,56 @@ export async function fleetChecks(client: Client, store: ControlStore): Promise<
       : {
           check: `schedule ${schedule}`,
           ok: false,
+          status: 'failed' as const,
           measured: 'its pinned configuration is not current',
           remedy: problem,
         },
   );
   const ofPauses = schedules.flatMap(({ schedule, pause }) =>
     pause
-      ? { check: `schedule ${schedule}`, ok: true, measured: 'paused', remedy: pause.text }
+      ? {
+          check: `schedule ${schedule}`,
+          ok: true,
+          status: 'warning' as const,
+          measured: 'paused',
+          remedy: pause.text,
+        }
       : [],
   );
   const machines: MachineProblems = new Map();
-  const ofClusters = await inParallel(clusters, clustersAtOnce, async (subject) => {
-    const { health, problems, unchecked } = await checkCluster(client, subject, { machines });
-    const check = `cluster ${subject.cluster}`;
-    const names = subject.runs.map(({ schedule }) => schedule).join(', ');
-    const next = `the next run of ${names}`;
-    if (problems.length > 0) {
-      const remedy = `Repair this before ${names === '' ? 'a rollout' : next}.`;
-      return problems.map(({ text }) => ({ check, ok: false, measured: text, remedy }));
-    }
-    const isRunning = subject.runs.some((run) => run.isRunning);
-    const open = isRunning ? [`${next} cannot be checked during a run`, ...unchecked] : unchecked;
-    const remedy = 'Check again later, or make sure of it yourself.';
-    if (open.length > 0) return open.map((measured) => ({ check, ok: true, measured, remedy }));
-    return [{ check, ok: true, measured: names === '' ? health : `ready for ${next}`, remedy: '' }];
-  });
+  const ofClusters = await inParallel(
+    clusters,
+    clustersAtOnce,
+    async (subject): Promise<HealthCheck[]> => {
+      const { health, problems, unchecked } = await checkCluster(client, subject, { machines });
+      const check = `cluster ${subject.cluster}`;
+      const names = subject.runs.map(({ schedule }) => schedule).join(', ');
+      const next = `the next run of ${names}`;
+      if (problems.length > 0) {
+        const remedy = `Repair this before ${names === '' ? 'a rollout' : next}.`;
+        return problems.map(({ text }) => ({
+          check,
+          ok: false,
+          status: 'failed',
+          measured: text,
+          remedy,
+        }));
+      }
+      const isRunning = subject.runs.some((run) => run.isRunning);
+      const open = isRunning ? [`${next} cannot be checked during a run`, ...unchecked] : unchecked;
+      const remedy = 'Check again later, or make sure of it yourself.';
+      if (open.length > 0)
+        return open.map((measured) => ({ check, ok: true, status: 'unchecked', measured, remedy }));
+      return [
+        {
+          check,
+          ok: true,
+          status: 'passed',
+          measured: names === '' ? health : `ready for ${next}`,
+          remedy: '',
+        },
+      ];
+    },
+  );
   return [...ofSchedules, ...ofPauses, ...ofClusters.flat()];
 }

@@ -17,6 +17,7 @@ import {
   storeTaskQueue,
 } from '../../core/ids.ts';
 import { agentsText } from '../../core/migration/clone-detection.ts';
+import { checkStatus, type CheckCodes } from '../../core/migration/warnings.ts';
 import { searchAttributeNames } from '../../core/temporal/search-attributes.ts';
 import { isOlder } from '../../core/text/versions.ts';
 import { schedulesOf } from '../../worker/control/move-schedules.ts';
@@ -27,11 +28,11 @@ import { recentPollers, type PolledQueue } from './recent-pollers.ts';
 import { presentAttributes } from './search-attribute-types.ts';
 import { signingChecks } from './signing-checks.ts';
 
-export interface HealthCheck {
+export interface HealthCheck extends CheckCodes {
   readonly check: string;
   readonly ok: boolean;
   readonly measured: string;
-  /** A check that is ok and still has a remedy is a warning. */
+  /** Empty if it has passed. */
   readonly remedy: string;
 }
 
@@ -77,7 +78,14 @@ export class HealthChecks {
     const control = await this.#workers('control workers', controlTaskQueue, 'workflow');
     const store = await this.#workers('store worker', storeTaskQueue, 'activity');
     const earlier = await this.#earlierRuns();
-    const checks = [server, namespace, await this.#searchAttributes(), control, store, earlier];
+    const checks = [
+      server,
+      namespace,
+      { id: 'search-attributes', ...(await this.#searchAttributes()) },
+      { id: 'control-workers', ...control },
+      store,
+      earlier,
+    ];
     checks.push(...(await this.#controlReleases()), ...(await this.#scheduleKeys()));
     if (machines.length === 0 || !control.ok) return checks;
     return [...checks, ...(await this.#machines(machines))];
@@ -85,9 +93,8 @@ export class HealthChecks {
 
   /** The machine's failed checks that a rollout's plan does not make. */
   async besidesPlan(host: string): Promise<HealthCheck[]> {
-    const names = [`clock of ${host}`, `one agent of the name ${host}`];
     const checks = await this.#machines([{ host, agentId: null }]);
-    return checks.filter(({ check, ok }) => !ok && names.includes(check));
+    return checks.filter(({ id, ok }) => !ok && (id === 'clock' || id === 'one-agent'));
   }
 
   async #server(): Promise<HealthCheck> {
@@ -151,7 +158,13 @@ export class HealthChecks {
     if (missing.length === 0) return good(check, `all ${searchAttributeNames.length} exist`);
     const names = missing.map((name) => `--name ${name} --type Keyword`).join(' ');
     const command = `temporal operator search-attribute create --namespace ${namespace} ${names}`;
-    return { check, ok: true, measured: `missing: ${missing.join(', ')}`, remedy: command };
+    return {
+      check,
+      ok: true,
+      status: 'warning',
+      measured: `missing: ${missing.join(', ')}`,
+      remedy: command,
+    };
   }
 
   async #workers(
@@ -213,7 +226,12 @@ export class HealthChecks {
       asked = await new MachineClient(this.#client).machinesPatiently([...expected.keys()]);
     } catch (error) {
       if (!hasCode(error, 'control.no-worker')) throw error;
-      return [bad('control workers answer', error.message, error.definition.remedy)];
+      return [
+        {
+          id: 'control-workers',
+          ...bad('control workers answer', error.message, error.definition.remedy),
+        },
+      ];
     }
     const between = { beganMs, endedMs: Date.now() };
     const answering = asked.filter(({ answer }) => answer !== null).map(({ host }) => host);
@@ -255,12 +273,17 @@ export class HealthChecks {
       clockCheck(host, answer.nowMs, between),
       ...schemes.map((scheme) => schemeCheck(host, scheme, answer)),
     ];
-    const found = answer.findings.map(({ check, ok, measured, remedy }) => ({
-      check: `${check} of ${host}`,
-      ok,
-      measured,
-      remedy,
-    }));
+    const found = answer.findings.map((finding) => {
+      const { id, check, ok, measured, remedy } = finding;
+      return {
+        ...(id && { id }),
+        check: `${check} of ${host}`,
+        ok,
+        status: checkStatus(finding),
+        measured,
+        remedy,
+      };
+    });
     return [...checks, ...found, ...signingChecks(host, answer, this.#keys)];
   }
 
@@ -286,6 +309,7 @@ function clockCheck(
   const away = ahead > 0 ? `at least ${ahead} ms ahead of` : `at least ${behind} ms behind`;
   const within = `no more than ${endedMs - beganMs} ms from this one`;
   return holds(behind + ahead < clockLimitMs, {
+    id: 'clock',
     check: `clock of ${host}`,
     measured: behind + ahead === 0 ? within : `${away} this one`,
     remedy: 'Synchronize both clocks with NTP.',
@@ -301,19 +325,20 @@ function schemeCheck(host: string, scheme: string, { schemes = [] }: MachineAnsw
 }
 
 function holds(ok: boolean, given: Omit<HealthCheck, 'ok'>): HealthCheck {
-  return { ...given, ok, remedy: ok ? '' : given.remedy };
+  return { ...given, ok, status: ok ? 'passed' : 'failed', remedy: ok ? '' : given.remedy };
 }
 
 function good(check: string, measured: string): HealthCheck {
-  return { check, ok: true, measured, remedy: '' };
+  return { check, ok: true, status: 'passed', measured, remedy: '' };
 }
 
 function bad(check: string, measured: string, remedy: string): HealthCheck {
-  return { check, ok: false, measured, remedy };
+  return { check, ok: false, status: 'failed', measured, remedy };
 }
 
 /** If two agents use one machine name, each step may reach either of them. */
 function namesakesCheck({ host, agents }: DuplicateAgents): HealthCheck {
   const measured = `${agents.length} answer: ${agentsText(agents)}`;
-  return bad(`one agent of the name ${host}`, measured, errorRegistry['agent.duplicate'].remedy);
+  const { remedy } = errorRegistry['agent.duplicate'];
+  return { id: 'one-agent', ...bad(`one agent of the name ${host}`, measured, remedy) };
 }

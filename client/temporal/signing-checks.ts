@@ -6,8 +6,9 @@ import {
   orderKeys,
   type TrustedKey,
 } from '../../control/signing/key-directory.ts';
+import type { CheckCodes } from '../../core/migration/warnings.ts';
 
-interface SigningCheck {
+interface SigningCheck extends CheckCodes {
   readonly check: string;
   readonly ok: boolean;
   readonly measured: string;
@@ -20,12 +21,13 @@ export function signingChecks(
   { signing }: MachineAnswer,
   keys: readonly TrustedKey[] | null,
 ): SigningCheck[] {
-  const enforcement = {
+  const enforcement: SigningCheck = {
     check: `signed orders on ${host}`,
     ok: true,
     ...(signing?.isEnforced === true
-      ? { measured: 'required', remedy: '' }
+      ? { status: 'passed', measured: 'required', remedy: '' }
       : {
+          status: 'warning',
           measured: 'not required, so anyone who can write to the namespace controls this machine',
           remedy: 'In production, enforce them (docs/operate/security.md).',
         }),
@@ -33,9 +35,10 @@ export function signingChecks(
   if (keys === null) return [enforcement];
   const isEnrolled = signing !== undefined && machineKeys(keys, host).includes(signing.key);
   const key = signing === undefined ? 'it has none' : keyId(signing.key);
-  const enrolment = {
+  const enrolment: SigningCheck = {
     check: `key of ${host}`,
     ok: isEnrolled,
+    status: isEnrolled ? 'passed' : 'failed',
     measured:
       isEnrolled || signing === undefined ? key : `${key} is revoked or not enrolled for it`,
     remedy: isEnrolled
@@ -45,9 +48,10 @@ export function signingChecks(
   if (signing === undefined) return [enforcement, enrolment];
   const idsOf = (some: readonly string[]) => [...new Set(some)].map(keyId).toSorted().join(', ');
   const [there, here] = [idsOf(signing.orderKeys), idsOf(orderKeys(keys))];
-  const trust = {
+  const trust: SigningCheck = {
     check: `keys that ${host} takes orders from`,
     ok: there === here,
+    status: there === here ? 'passed' : 'failed',
     measured: there === here ? there : `${there || 'none'}, but here ${here || 'none'}`,
     remedy: there === here ? '' : 'Copy the file "trusted-keys" to its key directory.',
   };

@@ -1,12 +1,16 @@
 /** Errors of agents, control workers and the members that they query. */
-import { away, exitCodes, refused, type ErrorDefinition } from './definition.ts';
+import { retry } from '../text/advice.ts';
+import { advising, away, exitCodes, refused, type ErrorDefinition } from './definition.ts';
 
 export const agentErrors = {
   'agent.wrong-machine': {
     ...refused,
     message: 'The activity is meant for agent {wanted}, but reached agent {actual}',
-    remedy:
-      'Two agents use the same machine name. Give each machine its own "host" and "stateDir" in agent.json, restart the agents, and run "quorumshift resume". "quorumshift doctor" lists both agents. If the machine was rebuilt, run "quorumshift abandon <replica> --machine-lost <machine>".',
+    ...advising(
+      'Two agents use the same machine name. Give each machine its own "host" and "stateDir" in agent.json, restart the agents, and ',
+      retry('run "quorumshift resume <replica>"'),
+      '. "quorumshift doctor" lists both agents. If the machine was rebuilt, run "quorumshift abandon <replica> --machine-lost <machine>".',
+    ),
   },
   'agent.other-computer': {
     ...refused,
@@ -76,6 +80,12 @@ export const agentErrors = {
     message: 'Cannot run commands as root on {machine}: {reason}',
     remedy:
       'Check that "ssh <destination> sudo -S true" works, and run the command again. --ssh <server>=<destination> gives a server another SSH name.',
+  },
+  'migrate.no-leader': {
+    ...refused,
+    message: '{reason}',
+    remedy:
+      'The cluster probably has no leader. See the server’s log, start or unseal the other servers, and run the command again.',
   },
   'migrate.refused': {
     ...refused,

@@ -1,5 +1,5 @@
 /** What the registry holds about an error, and the kinds of error that its entries share. */
-import { adviceText, type Advice, type Reader } from '../text/advice.ts';
+import { adviceText, type Advice, type Occasion, type Reader } from '../text/advice.ts';
 
 export interface ErrorDefinition {
   /** Template; every `{name}` is required in {@link fail}'s details. */
@@ -20,8 +20,12 @@ export function advising(...advice: Advice[]): Pick<ErrorDefinition, 'remedy' | 
   return { remedy: adviceText(advice, 'installed'), advice };
 }
 
-export function remedyFor({ remedy, advice = [remedy] }: ErrorDefinition, reader: Reader): string {
-  return adviceText(advice, reader);
+export function remedyFor(
+  { remedy, advice = [remedy] }: ErrorDefinition,
+  reader: Reader,
+  occasion?: Occasion,
+): string {
+  return adviceText(advice, reader, occasion);
 }
 
 /** Process exit codes of the command line; documented in docs/reference/errors.md. */

@@ -1,5 +1,7 @@
 /** Errors of the storage host: dual write, sessions and served replicas. */
+import { retry } from '../text/advice.ts';
 import {
+  advising,
   away,
   busy,
   corrupt,
@@ -103,8 +105,11 @@ export const hostErrors = {
   'replica.storage-lost': {
     ...refused,
     message: 'Cannot find the state of {replica} at {instance}: {actual}',
-    remedy:
-      'Mount the disk or restore the directory, then restart the node or the storage host. If the state is lost and the replica has a mirror, run "quorumshift replica promote <replica> --reason …", then resume its migration if it has one. Otherwise remove the node from its Raft group and run "quorumshift replica delete <replica> --reason …". The node then starts empty.',
+    ...advising(
+      'Mount the disk or restore the directory, then restart the node or the storage host. If the state is lost and the replica has a mirror, run "quorumshift replica promote <replica> --reason …", then ',
+      retry('resume its migration if it has one'),
+      '. Otherwise remove the node from its Raft group and run "quorumshift replica delete <replica> --reason …". The node then starts empty.',
+    ),
   },
   'replica.other-location': {
     ...refused,

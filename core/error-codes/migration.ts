@@ -1,5 +1,5 @@
 /** Errors of migrations and rollouts. */
-import { onMachine } from '../text/advice.ts';
+import { onMachine, retry } from '../text/advice.ts';
 import {
   advising,
   busy,
@@ -28,7 +28,9 @@ export const migrationErrors = {
     ...advising(
       'The files were moved by hand. Move them back to the paths that ',
       onMachine('status --local <replica>'),
-      ' shows, then resume.',
+      ' shows, then ',
+      retry('resume'),
+      '.',
     ),
   },
   'fence.needed': {
@@ -40,7 +42,7 @@ export const migrationErrors = {
   'location.missing': {
     ...needsOperator,
     message: 'Cannot continue the migration of {replica}: {found}',
-    ...advising('Nothing was written there. Mount the disk, then resume.', {
+    ...advising('Nothing was written there. Mount the disk, then ', retry('resume'), '.', {
       installed:
         ' If it is permanently lost and no rollback is offered, abandon the migration and replace the member through Raft’s membership change.',
       migrate: ' If it is permanently lost, see docs/troubleshoot/migrate.md.',
@@ -50,7 +52,9 @@ export const migrationErrors = {
     ...needsOperator,
     message: 'The current vault.db is not at "{path}": {found}',
     ...advising(
-      'Move the current file there, then resume. Never use a retired one, which is older than the log. If the file is lost, let the server join again with an empty data directory, and run ',
+      'Move the current file there, then ',
+      retry('resume'),
+      '. Never use a retired one, which is older than the log. If the file is lost, let the server join again with an empty data directory, and run ',
       onMachine('adopt <replica>'),
       '.',
     ),
@@ -59,21 +63,31 @@ export const migrationErrors = {
     ...needsOperator,
     message:
       'Cannot start {replica}, because its target no longer holds the validated state: {found}',
-    remedy: 'Restore the missing data, then resume. If only the source has it, roll back.',
+    ...advising(
+      'Restore the missing data, then ',
+      retry('resume'),
+      '. If only the source has it, roll back.',
+    ),
   },
   'migration.needs-choice': {
     ...needsOperator,
     message:
       'The migration of {replica} needs an operator’s decision: {found}. You may run {offer}',
-    remedy:
-      'If you can mount the disk or restore the files, do that and resume. Nothing is lost then. Otherwise accept one of the offered losses.',
+    ...advising(
+      'If you can mount the disk or restore the files, do that and ',
+      retry('resume'),
+      '. Nothing is lost then. Otherwise accept one of the offered losses.',
+    ),
   },
   'replica.changed-by-hand': {
     ...needsOperator,
     message:
       'The storage of {replica} is not as Quorumshift left it, and was not touched: {found}. To keep what is there, run {adopt}',
-    remedy:
-      'Finish the repair, and start the node yourself. Then adopt the storage, which ends any migration of it, or resume the migration if the node runs on its target again.',
+    ...advising(
+      'Finish the repair, and start the node yourself. Then adopt the storage, which ends any migration of it, or ',
+      retry('resume the migration'),
+      ' if the node runs on its target again.',
+    ),
   },
   'replica.cannot-adopt': {
     ...refused,
@@ -91,7 +105,13 @@ export const migrationErrors = {
   'site.refused': {
     ...needsOperator,
     message: 'Cannot {action} {replica}: {summary}',
-    remedy: 'The node was left as it is. Fix that and resume, or resume with the named "--allow".',
+    ...advising(
+      'The node was left as it is. Fix that and ',
+      retry('resume'),
+      ', or ',
+      retry('resume'),
+      ' with the named "--allow".',
+    ),
   },
   'site.dependent-down': {
     ...needsOperator,
@@ -113,7 +133,7 @@ export const migrationErrors = {
   'migration.no-copy': {
     ...needsOperator,
     message: 'Cannot start {replica}, because no copy of its state is readable: {found}',
-    ...advising('Mount or restore its storage, then resume.', {
+    ...advising('Mount or restore its storage, then ', retry('resume'), '.', {
       installed:
         ' If the storage is permanently lost, abandon the migration and replace the member through Raft’s membership change.',
       migrate: ' If it is permanently lost, see docs/troubleshoot/migrate.md.',
@@ -124,23 +144,33 @@ export const migrationErrors = {
     httpStatus: 502,
     exitCode: exitCodes.needsOperator,
     message: 'The {hook} hook of {replica} failed: {actual}',
-    ...advising({
-      installed: 'Run the hook by hand to find the cause, fix it, then resume.',
-      migrate: 'Find the cause in the server’s log, fix it, then resume.',
-    }),
+    ...advising(
+      {
+        installed: 'Run the hook by hand to find the cause, fix it, then ',
+        migrate: 'Find the cause in the server’s log, fix it, then ',
+      },
+      retry('resume'),
+      '.',
+    ),
   },
   'probe.wrong-backend': {
     ...needsOperator,
     message:
       'The node of {replica} runs on {actual} instead of {family}, and not on its own state: {holder} has locked {file}',
-    remedy:
-      'Stop the node at once. Make the "repoint" hook set its backend to QUORUMSHIFT_FAMILY, and correct the setting by hand. Move the locked file, which the node has created, out of its directory. Then start the node and resume.',
+    ...advising(
+      'Stop the node at once. Make the "repoint" hook set its backend to QUORUMSHIFT_FAMILY, and correct the setting by hand. Move the locked file, which the node has created, out of its directory. Then start the node and ',
+      retry('resume'),
+      '.',
+    ),
   },
   'probe.backend-unused': {
     ...needsOperator,
     message: 'The node of {replica} does not run on {family}: no process has locked {file}',
-    remedy:
-      'Check that the node is running, and that its data directory and backend setting match this file. Make the "probe" hook wait until the node has started. Then resume.',
+    ...advising(
+      'Check that the node is running, and that its data directory and backend setting match this file. Make the "probe" hook wait until the node has started. Then ',
+      retry('resume'),
+      '.',
+    ),
   },
   'migration.not-in-place': {
     ...refused,
@@ -152,8 +182,11 @@ export const migrationErrors = {
     ...busy,
     message:
       'Cannot run the {hook} hook of {replica}: the previous hook, or a process that it left behind, is still running in session {group}',
-    remedy:
-      '"ps -s <session>" lists these processes. Wait for them, then resume. Only the start hook may leave a process behind, so change any other hook to wait for its processes or to start them with setsid.',
+    ...advising(
+      '"ps -s <session>" lists these processes. Wait for them, then ',
+      retry('resume'),
+      '. Only the start hook may leave a process behind, so change any other hook to wait for its processes or to start them with setsid.',
+    ),
   },
   'preflight.failed': {
     ...refused,

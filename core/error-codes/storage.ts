@@ -1,5 +1,5 @@
 /** Errors of storage: URIs, instances, logs, snapshots, images and files. */
-import { onMachine } from '../text/advice.ts';
+import { onMachine, retry } from '../text/advice.ts';
 import {
   advising,
   busy,
@@ -55,8 +55,11 @@ export const storageErrors = {
     ...refused,
     message:
       'Cannot use replica {replica}: its record names {uri}, and no loaded family has the scheme "{scheme}"',
-    remedy:
-      'Nothing was changed. Add the family’s module to "familyModules" in the configuration of the agent and the storage host, and restart them. Then resume the migration, if there is one.',
+    ...advising(
+      'Nothing was changed. Add the family’s module to "familyModules" in the configuration of the agent and the storage host, and restart them. Then ',
+      retry('resume the migration, if there is one'),
+      '.',
+    ),
   },
   'family.module-invalid': {
     ...invalid,
@@ -137,8 +140,11 @@ export const storageErrors = {
     ...refused,
     message:
       'Cannot write to "{instance}": an earlier write failed with an unknown outcome ({cause})',
-    remedy:
-      'Close the instance and open it again, which rereads the disk. A storage host does that at the next write of its node. If the node is idle, restart the storage host, then resume the migration.',
+    ...advising(
+      'Close the instance and open it again, which rereads the disk. A storage host does that at the next write of its node. If the node is idle, restart the storage host, then ',
+      retry('resume the migration'),
+      '.',
+    ),
   },
   'instance.read-only': {
     ...refused,

@@ -1,29 +1,41 @@
 import { markers } from '../text/frozen-texts.ts';
 
-/**
- * A warning is a finding that has passed and still has a remedy. It needs no field of its own, so
- * workflows and clients of every release pass it on.
- */
-export function isWarning({
-  ok,
-  remedy,
-}: {
+export const checkStatuses = ['passed', 'warning', 'unchecked', 'failed'] as const;
+
+export type CheckStatus = (typeof checkStatuses)[number];
+
+/** What a program reads of a check. Agents and histories before 0.9.0 have neither field. */
+export interface CheckCodes {
+  /** The kind of check, such as `clock`, for one whose name is a text or includes its subject. */
+  readonly id?: string;
+  readonly status?: CheckStatus;
+}
+
+interface Measured extends CheckCodes {
   readonly ok: boolean;
-  readonly remedy: string;
-}): boolean {
-  return ok && remedy !== '';
+  readonly measured?: string;
+  readonly remedy?: string;
 }
 
 /** Begins the text of a warning whose check could not be made. */
 export const uncheckedPrefix = markers.unchecked;
 
-interface Measured {
-  readonly ok: boolean;
-  readonly measured: string;
+/** Returns the status of a check. One of an earlier release has it only in its texts. */
+export function checkStatus({ status, ok, measured = '', remedy = '' }: Measured): CheckStatus {
+  // An earlier workflow makes a warning of a failure by setting only `ok`.
+  if (status !== undefined) return ok && status === 'failed' ? 'warning' : status;
+  if (!ok) return 'failed';
+  if (measured.startsWith(uncheckedPrefix)) return 'unchecked';
+  return remedy === '' ? 'passed' : 'warning';
 }
 
-export function isUnchecked({ ok, measured }: Measured): boolean {
-  return ok && measured.startsWith(uncheckedPrefix);
+/** Whether it blocks nothing and still needs attention, as an unchecked one does too. */
+export function isWarning(check: Measured): boolean {
+  return check.ok && checkStatus(check) !== 'passed';
+}
+
+export function isUnchecked(check: Measured): boolean {
+  return checkStatus(check) === 'unchecked';
 }
 
 /** A check that could not be made has not passed. */

@@ -5,21 +5,28 @@ import { migrateLauncher } from '../migrate-launcher.ts';
 export type Reader = 'installed' | 'migrate';
 
 /** Text for everyone, or for each reader. A reader without a text gets none. */
-export type Advice = string | Readonly<Partial<Record<Reader, string>>>;
+export type Advice = string | Readonly<Partial<Record<Reader | Occasion, string>>>;
+
+/** A finalize that was refused before it began has no step to resume, and so has its own text. */
+export type Occasion = 'beforeFinalize';
+
+/** The words for trying again: these after a failed step, and others after a refused finalize. */
+export function retry(words: string): Advice {
+  return { installed: words, migrate: words, beforeFinalize: 'finalize again' };
+}
 
 /** A command that works on the replica's machine without Temporal. */
 export function onMachine(words: string): Readonly<Record<Reader, string>> {
   return { installed: `"quorumshift ${words}"`, migrate: `"${migrateLauncher} ${words}"` };
 }
 
-export function adviceText(parts: readonly Advice[], reader: Reader): string {
-  return parts.map((part) => (typeof part === 'string' ? part : (part[reader] ?? ''))).join('');
+export function adviceText(parts: readonly Advice[], reader: Reader, occasion?: Occasion): string {
+  return parts
+    .map((part) =>
+      typeof part === 'string' ? part : ((occasion && part[occasion]) ?? part[reader] ?? ''),
+    )
+    .join('');
 }
 
-/** A step's remedy for a finalize that was refused before it began, so that nothing can resume. */
-export function beforeFinalize(remedy: string): string {
-  return remedy.replaceAll(
-    /run "quorumshift resume"|(?<= )resume\b(?: (?:the|its) migration)?/g,
-    'finalize again',
-  );
-}
+/** Earlier releases had it here. @public */
+export { beforeFinalize } from './frozen-texts.ts';

@@ -10,9 +10,9 @@ import { isIPv4 } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { resolve } from 'node:path';
 
-import { refusalOf } from '../../activities/members/adapters/http-call.ts';
+import { lacksLeader, refusalOf } from '../../activities/members/adapters/http-call.ts';
 import { openPaths } from '../../activities/server/processes.ts';
-import { messageOf } from '../../core/errors.ts';
+import { fail, messageOf } from '../../core/errors.ts';
 import { clientSettings } from '../../core/raft/client-settings.ts';
 import type { Listener } from '../../core/raft/server-processes.ts';
 import { serverAccessSchema } from '../../schemas/agent-config.ts';
@@ -41,7 +41,7 @@ const systemAuthorities = [
   '/etc/pki/tls/certs/ca-bundle.crt',
 ];
 
-/** @throws Error with the obstacle of the attempt that came furthest, and its remedy */
+/** @throws `migrate.no-leader`, or an Error with the furthest attempt's obstacle and its remedy */
 export async function findAccess(
   given: Question,
   server: ListeningServer,
@@ -66,6 +66,8 @@ export async function findAccess(
       failures.push(failure);
     }
   }
+  const leaderless = failures.find(lacksLeader);
+  if (leaderless !== undefined) throw fail('migrate.no-leader', { reason: messageOf(leaderless) });
   throw new Error(obstacleAmong(failures, given, server.files));
 }
 

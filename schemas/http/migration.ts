@@ -1,6 +1,7 @@
 /** The migrations of single replicas, as the HTTP API takes and shows them. */
 import { z } from 'zod';
 
+import { checkStatuses } from '../../core/migration/warnings.ts';
 import { phaseNames } from '../../core/phases.ts';
 import { unansweredKinds } from '../../core/view/run-view.ts';
 import {
@@ -141,6 +142,8 @@ const bindingViewSchema = z
 export const findingSchema = z
   .object({
     check: z.string(),
+    id: z.string().exactOptional().describe('the kind of check, if its name includes its subject'),
+    status: z.enum(checkStatuses).exactOptional().describe('absent from agents before 0.9.0'),
     ok: z.boolean(),
     measured: z.string(),
     limit: z.string(),

@@ -10,8 +10,8 @@ import { adviceFor } from '../../cli/migrate/text/advice.ts';
 import { Display } from '../../cli/migrate/text/display.ts';
 import { soakEvents } from '../../cli/migrate/text/wait-text.ts';
 import { clusterPlanText } from '../../cli/text/cluster-text.ts';
-import { errorRegistry } from '../../core/error-registry.ts';
-import { beforeFinalize } from '../../core/text/advice.ts';
+import { errorRegistry, remedyFor } from '../../core/error-registry.ts';
+import { checkStatus } from '../../core/migration/warnings.ts';
 import { fail } from '../../core/errors.ts';
 import { launcherVariable, migrateLauncher } from '../../core/migrate-launcher.ts';
 import { futilityText } from '../../core/migration/compaction.ts';
@@ -150,13 +150,24 @@ describe('the plan of five servers', () => {
   });
 });
 
+test('a finalize that is refused is repeated, and not resumed [CUT-19]', () => {
+  const advice = remedyFor(errorRegistry['location.missing'], 'migrate', 'beforeFinalize');
+  expect(advice).toContain('Mount the disk, then finalize again.');
+  const resuming = Object.entries(errorRegistry)
+    .filter(([, error]) => /\bresume\b/.test(remedyFor(error, 'installed', 'beforeFinalize')))
+    .map(([code]) => code);
+  // These have something to resume even then, or never refuse a finalize.
+  expect(resuming.toSorted()).toEqual([]);
+});
+
 test.each([
-  'location.missing',
-  'vault-db.misplaced',
-  'site.refused',
-  'replica.changed-by-hand',
-] as const)('a finalize that is refused with %s is repeated, and not resumed [CUT-19]', (code) => {
-  const remedy = beforeFinalize(errorRegistry[code].remedy);
-  expect(remedy).toContain('finalize again');
-  expect(remedy).not.toContain('resume');
+  ['passed', { ok: true, remedy: '' }],
+  ['warning', { ok: true, remedy: 'renew it' }],
+  ['unchecked', { ok: true, measured: 'not checked: the token', remedy: 'ask again' }],
+  ['failed', { ok: false }],
+  ['unchecked', { ok: true, status: 'unchecked', measured: 'no answer', remedy: '' }],
+  ['passed', { ok: true, status: 'passed', measured: 'not checked: a path of that name' }],
+  ['warning', { ok: true, status: 'failed' }],
+] as const)('a check is %s by its status, or else by its texts: %j', (status, check) => {
+  expect(checkStatus(check)).toBe(status);
 });

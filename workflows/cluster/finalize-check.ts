@@ -4,9 +4,9 @@
  */
 import { ActivityFailure, ApplicationFailure, condition } from '@temporalio/workflow';
 
+import { errorRegistry, remedyFor } from '../../core/error-registry.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { allowingOnce } from '../../core/migration/overrides.ts';
-import { beforeFinalize } from '../../core/text/advice.ts';
 import { waitFor } from '../shared/actions.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { failureOf, type Failure } from '../shared/failures.ts';
@@ -89,10 +89,11 @@ async function promptly(asked: readonly Promise<Obstacle[]>[]): Promise<Obstacle
 }
 
 /** Most remedies are written for a failed step, but here no member has one to resume. */
-function repairOf({ kind, code, remedy }: Obstacle): string {
+function repairOf({ kind, code }: Obstacle): string {
   if (kind === 'agent-away') return 'Start that agent, and finalize again.';
-  if (code === 'record.reverted' || code?.startsWith('finalize.')) return remedy;
-  return code === undefined ? 'See the agent’s log, and finalize again.' : beforeFinalize(remedy);
+  return code === undefined
+    ? 'See the agent’s log, and finalize again.'
+    : remedyFor(errorRegistry[code], 'installed', 'beforeFinalize');
 }
 
 function dueMembers(state: ClusterState): Member[] {

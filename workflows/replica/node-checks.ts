@@ -71,9 +71,15 @@ export function groupFinding({ refusals, isAbsent, warning }: StopVerdict): Find
   const check = { check: checkName, limit: 'a healthy majority of the other voters' };
   if (refusals.length > 0) {
     const remedy = 'repair or unseal the other voters, or use --standalone';
-    return { ...check, ok: false, measured: refusalsText(refusals).slice(0, 500), remedy };
+    return {
+      ...check,
+      ok: false,
+      status: 'failed',
+      measured: refusalsText(refusals).slice(0, 500),
+      remedy,
+    };
   }
   const measured = warning ?? (isAbsent ? 'it does not vote now' : 'the others are a majority');
   const remedy = warning === null ? '' : 'make sure that the group’s clients can bear the stop';
-  return { ...check, ok: true, measured, remedy };
+  return { ...check, ok: true, status: warning === null ? 'passed' : 'warning', measured, remedy };
 }

@@ -25,6 +25,7 @@ export interface PlanAnswer {
 const downForApproval: Finding = {
   check: 'no wait while stopped',
   ok: true,
+  status: 'warning',
   measured: 'the node is down until an operator has approved the proof',
   limit: 'no approval between the stop and the start',
   remedy: 'be ready to approve, or use "--approval none"',

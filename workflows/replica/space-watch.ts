@@ -93,7 +93,16 @@ export function spaceFindings(state: ReplicaState): Finding[] {
   const { replica, policy } = state.input;
   const remedy = lowSpaceRemedy(replicaText(replica), { ...policy, ...low });
   const limit = 'room for writes and a rollback';
-  return [{ check: 'free space in the soak', ok: true, measured: low.reason, limit, remedy }];
+  return [
+    {
+      check: 'free space in the soak',
+      ok: true,
+      status: 'warning',
+      measured: low.reason,
+      limit,
+      remedy,
+    },
+  ];
 }
 
 export function spaceEvent(state: ReplicaState): NoticeEvent | null {

@@ -55,11 +55,17 @@ function laterWarnings(state: ReplicaState): Finding[] {
   const ofSteps = state.results.flatMap((result) => {
     const measured = warningOf(result);
     const advice = { limit: 'no warning', remedy: 'check that on the machine' };
-    return measured === undefined ? [] : { check: result.did, ok: true, measured, ...advice };
+    return measured === undefined
+      ? []
+      : { check: result.did, ok: true, status: 'warning' as const, measured, ...advice };
   });
   if (!isSoaking(state)) return ofSteps;
   const { setting, writes } = state.soak;
-  return [...ofSteps, ...(setting ? [{ ...setting, ok: true }] : []), ...(writes ? [writes] : [])];
+  return [
+    ...ofSteps,
+    ...(setting ? [{ ...setting, ok: true, status: 'warning' as const }] : []),
+    ...(writes ? [writes] : []),
+  ];
 }
 
 export function warningOf(result: StepResult): string | undefined {

@@ -48,6 +48,12 @@ export function refusalOf(
   return /CERT|UNABLE_TO_VERIFY/.test(code) ? 'server-certificate' : refusalOf(error.cause);
 }
 
+/** Whether this error, or one of its causes, is how a server answers while it has no leader. */
+export function lacksLeader(error: unknown): boolean {
+  if (!(error instanceof StatusError)) return error instanceof Error && lacksLeader(error.cause);
+  return error.status === 500 || /no (cluster )?leader|not active/i.test(error.message);
+}
+
 /** @returns the body of a response with status 200, or 204 to a PUT */
 export async function callMember(call: Call): Promise<string> {
   const { method, timeoutMs, secret, signal = AbortSignal.timeout(timeoutMs) } = call;

@@ -35,6 +35,8 @@ export interface Examined extends CopyFinding {
   readonly outline: StateOutline | null;
   /** For an operator: the copy's problem, and its contents. */
   readonly found: readonly string[];
+  /** Set for a target that has changed, although no node was admitted to it. */
+  readonly isUnadmitted?: boolean;
 }
 
 export async function examineBoth(step: Step): Promise<Readonly<Record<Side, Examined>>> {
@@ -48,12 +50,14 @@ export async function examineBoth(step: Step): Promise<Readonly<Record<Side, Exa
   const stamp = await stampDoubt(inspect(step), 'target');
   const isAdmitted = await hasAdmission(step);
   const digest = provenDigest(step);
+  let isUnadmitted = false;
   const target = await examine(step, 'target', (read) => {
     const judgement = stamp ?? judgeTarget(read, { expected, digest });
     const hasChanged = judgement === 'ahead' && !isRecordedDigest(read.digest, digest);
-    return hasChanged && !isAdmitted ? changedUnadmitted : judgement;
+    isUnadmitted = hasChanged && !isAdmitted;
+    return isUnadmitted ? changedUnadmitted : judgement;
   });
-  return { source, target };
+  return { source, target: { ...target, isUnadmitted } };
 }
 
 export async function examineSource(step: Step): Promise<Examined> {

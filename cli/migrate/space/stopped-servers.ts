@@ -41,9 +41,6 @@ const retryMs = 2_000;
 /** A server would not get far with less. */
 const usefulBytes = 2 ** 20;
 
-/** How the three programs answer without a leader, which the disks of other servers may explain. */
-const leaderless = /status 500|no (cluster )?leader|not active/i;
-
 interface Search extends Command {
   readonly first: Link;
   readonly program: ProgramName;
@@ -140,7 +137,10 @@ async function fullServers(
     say(`warning: a disk was not checked: ${messageOf(error)}`);
   for (const link of others.values()) if (link.needsMemory) await link.openInMemory().catch(warn);
   const searches = options.ssh !== undefined && machines.links.size === 0;
-  if (searches && (full.length > 0 || leaderless.test(messageOf(cause)))) {
+  // The disks of the other servers may explain why there is no leader.
+  const isLeaderless =
+    hasCode(cause, 'migrate.refused') && cause.details['machineCode'] === 'migrate.no-leader';
+  if (searches && (full.length > 0 || isLeaderless)) {
     const peers = await first.call('storedPeers', ofFirst).catch(() => []);
     for (const [name, destination] of peerDestinations(options, peers)) {
       await machines

@@ -2,6 +2,7 @@
 import { errorRegistry, remedyFor } from '../../../core/error-registry.ts';
 import { isErrorCode } from '../../../core/errors.ts';
 import { launcherVariable } from '../../../core/migrate-launcher.ts';
+import type { Occasion } from '../../../core/text/advice.ts';
 import { codeOfWait } from '../../../core/text/frozen-texts.ts';
 import type { Wait } from '../../../core/view/run-view.ts';
 
@@ -13,8 +14,10 @@ export function launcherConfig(): string | undefined {
   return process.env[launcherVariable];
 }
 
-export function adviceFor(wait: Wait): string {
+export function adviceFor(wait: Wait, occasion?: Occasion): string {
   const code = codeOfWait(wait);
   if (code === undefined) return wait.remedy;
-  return isErrorCode(code) ? remedyFor(errorRegistry[code], 'migrate') : 'See the agent’s log.';
+  return isErrorCode(code)
+    ? remedyFor(errorRegistry[code], 'migrate', occasion)
+    : 'See the agent’s log.';
 }

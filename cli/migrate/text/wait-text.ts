@@ -5,7 +5,6 @@
 import type { ClusterReportSeen } from '../../../client/temporal/cluster-client.ts';
 import { isWarning } from '../../../core/migration/warnings.ts';
 import type { Refusal } from '../../../core/raft/quorum.ts';
-import { beforeFinalize } from '../../../core/text/advice.ts';
 import { codeOfWait, reworded } from '../../../core/text/frozen-texts.ts';
 import { clusterView } from '../../../core/view/cluster-view.ts';
 import type { Wait } from '../../../core/view/run-view.ts';
@@ -104,13 +103,8 @@ function isEarlier(wait: Wait | null = null): boolean {
   return wait !== null && codeOfWait(wait) !== wait.code;
 }
 
-/** Only a member whose machine was reverted has a migration to resume after a refused finalize. */
 function refusalLines(refusal: Wait): string[] {
-  const advice = adviceLines(refusal);
-  return [
-    refusal.reason,
-    ...(refusal.code === 'record.reverted' ? advice : advice.map(beforeFinalize)),
-  ];
+  return [refusal.reason, `what to do: ${adviceFor(refusal, 'beforeFinalize')}`];
 }
 
 function adviceLines(wait: Wait): string[] {
