@@ -279,7 +279,7 @@ export const fleetRequests = {
     body: 'plain',
     description: 'finalize all soaking clusters; no rollback is possible afterwards',
     summary: 'Finalize all soaking clusters',
-    command: { waits: true, confirms: true },
+    command: { waits: true, confirms: true, overrides: ['reverted-setting'] },
     send: ({ fleets }, fleet, _body, options) => fleets.finalize(fleet, options),
   },
   abandon: {

@@ -76,7 +76,7 @@ async function trimObstacle(files: FileLayer, { paths, disk }: Copied): Promise<
       return `${path} cannot be trimmed, because it has a second hard link`;
   }
   if ((await files.diskSpace?.(disk.path))?.keepsExtents === true)
-    return 'on btrfs the gain of a trim cannot be predicted; stop this server, and try "quorumshift trim" first';
+    return 'on btrfs the gain of a trim cannot be predicted; stop this server, and try "quorumshift trim <directory>" first';
   const probe = join(disk.path, `.quorumshift-probe-${randomUUID()}`);
   try {
     await files.allocate?.(probe, fenceBytes);
@@ -91,7 +91,7 @@ async function trimObstacle(files: FileLayer, { paths, disk }: Copied): Promise<
   } catch (error) {
     if (isErrno(error, 'ENOTSUP')) return `the source cannot be trimmed, because ${noHolesText}`;
     if (!isOutOfSpace(error)) throw error;
-    return `not even the fences fit, so stop this server first; "quorumshift trim" or "migrate" can then free its unused pages`;
+    return `not even the fences fit, so stop this server first; "quorumshift trim <directory>" or "migrate" can then free its unused pages`;
   } finally {
     await removeTree(files, probe);
   }

@@ -91,7 +91,7 @@ export async function create(schedule: string, options: CreateOptions): Promise<
   const source = { selection: selectionOf(options), isFromFile: options.inventory !== undefined };
   if (given.followInventory === true && source.isFromFile) {
     const reason =
-      '--follow-inventory follows the stored inventory: store the file with "quorumshift inventory put", and omit --inventory';
+      '--follow-inventory follows the stored inventory: store the file with "quorumshift inventory put <file>", and omit --inventory';
     throw fail('usage.invalid', { reason });
   }
   const report = await withRollouts(

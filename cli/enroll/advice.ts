@@ -35,8 +35,12 @@ export function insteadOfMigrate(run: Run): string {
   return [
     '"migrate" refuses machines that have an agent. These commands replace it:',
     ...(lacking.length > 0 ? [`export ${lacking.join(' ')}`] : []),
-    `quorumshift cluster plan|start ${run.cluster} --policy <file>`,
-    `quorumshift cluster status|rollback|finalize ${run.cluster}`,
+    ...['plan', 'start'].map(
+      (name) => `quorumshift cluster ${name} ${run.cluster} --policy <file>`,
+    ),
+    ...['status', 'rollback', 'finalize'].map(
+      (name) => `quorumshift cluster ${name} ${run.cluster}`,
+    ),
   ].join('\n  ');
 }
 

@@ -82,7 +82,7 @@ export async function planRemoval(run: Run): Promise<Plan> {
   const following = departed ? null : await planSchedules(run, null);
   const notes = [
     missed.length > 0 &&
-      `Warning: no agent of ${missed.join(', ')} was found. If such a machine is gone, run "quorumshift key revoke" for it.`,
+      `Warning: no agent of ${missed.join(', ')} was found. If such a machine is gone, run "quorumshift key revoke <machine>" for it.`,
     ...(following?.notes ?? []),
     receipt !== undefined &&
       `The records stay in the state directories, so give a later "migrate" the option --cluster ${cluster}.\nRevoke the agents’ credentials when no machine uses them.`,

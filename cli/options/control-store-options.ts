@@ -33,7 +33,7 @@ export async function storedInventory(options: ControlStoreOptions): Promise<Dec
   );
   if (found !== null) return found.inventory;
   const reason =
-    'the control store has no inventory yet: add a cluster with "quorumshift enroll", or store a file with "quorumshift inventory put"';
+    'the control store has no inventory yet: add a cluster with "quorumshift enroll", or store a file with "quorumshift inventory put <file>"';
   throw fail('usage.invalid', { reason });
 }
 

@@ -107,7 +107,7 @@ function requireSame(
   const more = names.length > 5 ? ` and ${names.length - 5} more` : '';
   throw fail('rollout.invalid', {
     subject: `inventory ${file}`,
-    reason: `it differs from the API's current inventory in ${shown}${more}; omit --inventory, or have an administrator store it with "quorumshift inventory put"`,
+    reason: `it differs from the API's current inventory in ${shown}${more}; omit --inventory, or have an administrator store it with "quorumshift inventory put <file>"`,
   });
 }
 

@@ -79,6 +79,6 @@ export function addSteering<Requests extends SteeringRequests<never>>(
     }
     for (const option of own) command.addOption(option);
     if (confirms) command.option('--yes', 'do not ask for confirmation');
-    command.action(onDemand(load)((actions) => actions[name] as () => Promise<void>));
+    command.action(onDemand(load)((actions): (() => Promise<void>) => actions[name]));
   }
 }

@@ -43,7 +43,7 @@ export function signingChecks(
       isEnrolled || signing === undefined ? key : `${key} is revoked or not enrolled for it`,
     remedy: isEnrolled
       ? ''
-      : `Run "quorumshift key enroll ${host}", and set "signing" in its agent’s configuration.`,
+      : `Run "quorumshift key enroll ${host} --out <dir>", and set "signing" in its agent’s configuration.`,
   };
   if (signing === undefined) return [enforcement, enrolment];
   const idsOf = (some: readonly string[]) => [...new Set(some)].map(keyId).toSorted().join(', ');

@@ -109,7 +109,7 @@ export function* backupRows(
 
 function headerOf(value: unknown): z.infer<typeof headerSchema> {
   const header = headerSchema.safeParse(value).data;
-  if (header === undefined) throw new Error('"quorumshift backup" did not write it');
+  if (header === undefined) throw new Error('"quorumshift backup <file>" did not write it');
   if (header.version === 1 && newerSchema(header.schema) === null) return header;
   throw new Error('a newer release wrote it');
 }

@@ -17,15 +17,27 @@ export const afterCutoverErrors = {
   'finalize.node-unhealthy': {
     ...needsOperator,
     message: 'Cannot finalize {replica}, because its node does not serve: {found}',
-    remedy:
-      'Nothing was deleted, and the target shows no damage. Repair the node and finalize again, or finalize with "--allow unhealthy-node".',
+    ...advising(
+      'Nothing was deleted, and the target shows no damage. Repair the node and finalize again, or ',
+      {
+        installed:
+          'run "quorumshift finalize <replica> --allow unhealthy-node". For a rollout, that is "quorumshift cluster finalize <cluster> --allow unhealthy-node".',
+        migrate: 'finalize with "--allow unhealthy-node".',
+      },
+    ),
   },
   'record.reverted': {
     ...needsOperator,
     message:
       'The machine of {replica} went back in time, as after reverting a VM snapshot: it has no record of {step}. If its data went back too, the writes and votes that the node has acknowledged since the snapshot are missing there',
     ...advising(
-      'Nothing was changed. Make sure that the other members have those writes. To continue, resume with "--allow reverted-machine", which repeats the checks and the whole soak.',
+      'Nothing was changed. Make sure that the other members have those writes. To continue, ',
+      {
+        installed:
+          'run "quorumshift resume <replica> --allow reverted-machine", or for a rollout "quorumshift cluster resume <cluster> --allow reverted-machine"',
+        migrate: 'resume with "--allow reverted-machine"',
+      },
+      ', which repeats the checks and the whole soak.',
       { migrate: ' To end the migration instead, add "--rollback" as well.' },
     ),
   },

@@ -103,7 +103,7 @@ export const controlPlaneErrors = {
     httpStatus: 401,
     message: 'The request has no valid API token',
     remedy:
-      'Send "Authorization: Bearer <token>" with a token that is neither expired nor revoked. Commands read it from QUORUMSHIFT_API_TOKEN. "quorumshift token create" creates one. After a restore of the store, "quorumshift token confirm" makes a token valid again.',
+      'Send "Authorization: Bearer <token>" with a token that is neither expired nor revoked. Commands read it from QUORUMSHIFT_API_TOKEN. "quorumshift token create <name> --role <role>" creates one. After a restore of the store, "quorumshift token confirm <name>" makes a token valid again.',
   },
   'auth.role': {
     ...refused,
@@ -244,7 +244,8 @@ export const controlPlaneErrors = {
   'schedule.not-updated': {
     ...refused,
     message: 'Cannot update schedule {schedule}: {reason}',
-    remedy: 'The schedule is unchanged. Correct that, and run "quorumshift schedule update".',
+    remedy:
+      'The schedule is unchanged. Correct that, and run "quorumshift schedule update <schedule>".',
   },
   'inventory.not-written': {
     ...refused,
@@ -269,13 +270,13 @@ export const controlPlaneErrors = {
     exitCode: exitCodes.refused,
     message: 'Cannot read the pinned configuration {digest} from the store at {store}: {actual}',
     remedy:
-      'Store the same inventory and policy again with "quorumshift fleet pin", or abandon the rollout. If the store was not restored or replaced, check that the store worker uses the right one.',
+      'Store the same inventory and policy again with "quorumshift fleet pin <fleet> --inventory <file> --policy <file>", or abandon the rollout. If the store was not restored or replaced, check that the store worker uses the right one.',
   },
   'snapshot.differs': {
     ...refused,
     message: 'Cannot pin these files for fleet {fleet}: they differ from those of {followers}',
     remedy:
-      'Give the inventory, the policy and the selection of clusters as they were at the start. If they are gone, run "quorumshift fleet abandon" and start a new rollout.',
+      'Give the inventory, the policy and the selection of clusters as they were at the start. If they are gone, run "quorumshift fleet abandon <fleet>" and start a new rollout.',
   },
   'store.unusable': {
     ...refused,
@@ -316,7 +317,7 @@ export const controlPlaneErrors = {
     ...corrupt,
     message: 'Cannot use the backup {file}: {reason}',
     remedy:
-      'Nothing was restored. Name a complete file of "quorumshift backup". If you have a copy of control.db instead, put it into "controlDir" and run "quorumshift restore --in-place".',
+      'Nothing was restored. Name a complete file of "quorumshift backup <file>". If you have a copy of control.db instead, put it into "controlDir" and run "quorumshift restore --in-place".',
   },
   'audit.conflict': {
     ...refused,

@@ -40,7 +40,7 @@ export const hostErrors = {
     ...corrupt,
     message: 'Cannot begin dual write, because a new process cannot open "{instance}": {reason}',
     remedy:
-      'Check its disk. Then remove the mirror (roll back, or run "replica drop") and create it again.',
+      'Check its disk. Then remove the mirror (roll back, or run "quorumshift replica drop <replica>") and create it again.',
   },
   'mirror.location-missing': {
     ...refused,
@@ -62,21 +62,30 @@ export const hostErrors = {
     ...refused,
     message:
       'Cannot delete the second copy of {replica}: only that copy has the snapshot file "{file}"',
-    remedy:
-      'Nothing was deleted. Make the node take a new snapshot, then try again or resume. Do not restart the node before that, because the primary may have lost the file.',
+    ...advising(
+      'Nothing was deleted. Make the node take a new snapshot, then ',
+      retry('try again or resume'),
+      '. Do not restart the node before that, because the primary may have lost the file.',
+    ),
   },
   'mirror.file-conflict': {
     ...refused,
     message:
       'Cannot carry the file "{name}": "{source}" and "{target}" have different versions, and it is unknown which is newer',
-    remedy:
-      'Neither was changed, and the replica is still served. Move the outdated file out of its directory, then try again or resume.',
+    ...advising(
+      'Neither was changed, and the replica is still served. Move the outdated file out of its directory, then ',
+      retry('try again or resume'),
+      '.',
+    ),
   },
   'replica.disk-full': {
     ...refused,
     message: 'Cannot {action} {replica}: the disk of {path} is full, and {actual}',
-    remedy:
-      'Free some space on that disk, and restart the storage host if writes do not resume. Then try again or resume. "quorumshift replica show <replica>" on the machine names the command that continues on the source instead, if that has received every write.',
+    ...advising(
+      'Free some space on that disk, and restart the storage host if writes do not resume. Then ',
+      retry('try again or resume'),
+      '. "quorumshift replica show <replica>" on the machine names the command that continues on the source instead, if that has received every write.',
+    ),
   },
   'mirror.overtaken': {
     ...refused,
@@ -100,7 +109,7 @@ export const hostErrors = {
     ...busy,
     message: 'The storage host does not own {replica}: {actual}',
     remedy:
-      'This is normal for a Raft process that opens its storage itself. The process hands the replica over to the storage host when a migration begins ("quorumshift start" or "replica mirror").',
+      'This is normal for a Raft process that opens its storage itself. The process hands the replica over to the storage host when a migration begins (with "start" or "replica mirror").',
   },
   'replica.storage-lost': {
     ...refused,
@@ -127,7 +136,7 @@ export const hostErrors = {
     ...refused,
     message: '{replica} is in use: {actual}',
     remedy:
-      'Stop its Raft process, end its migration, and remove its mirror with "quorumshift replica drop". Then repeat the command.',
+      'Stop its Raft process, end its migration, and remove its mirror with "quorumshift replica drop <replica>". Then repeat the command.',
   },
   'session.invalid-request': {
     ...invalid,

@@ -99,7 +99,7 @@ export const migrationErrors = {
     ...needsOperator,
     message: 'Cannot roll back {replica}, and its node was not stopped: {summary}',
     ...advising('Fix that, then resume.', {
-      installed: ' To stay on the target instead, run "rollback --cancel".',
+      installed: ' To stay on the target instead, run "quorumshift rollback <replica> --cancel".',
     }),
   },
   'site.refused': {
@@ -235,7 +235,8 @@ export const migrationErrors = {
   'schedule.exists': {
     ...refused,
     message: 'Schedule {schedule} already exists',
-    remedy: 'Choose another name, or change the schedule with "quorumshift schedule update".',
+    remedy:
+      'Choose another name, or change the schedule with "quorumshift schedule update <schedule>".',
   },
   'migration.illegal-action': {
     ...refused,
@@ -247,7 +248,7 @@ export const migrationErrors = {
     message:
       'Cannot approve the cutover of {replica} directly: {coordinator} coordinates it, and checks the group before each cutover',
     remedy:
-      'Run "quorumshift cluster approve". If the rollout is gone, start it again, or abandon this migration and resume it with --from-record.',
+      'Run "quorumshift cluster approve <cluster>". If the rollout is gone, start it again, or abandon this migration and resume it with --from-record.',
   },
   'recovery.needs-standalone': {
     ...refused,
@@ -289,7 +290,7 @@ export const migrationErrors = {
     ...refused,
     message: 'Cannot cut over: the given proof ({given}) is not the current one ({present})',
     remedy:
-      'Approve the proof that "quorumshift status" shows. If you operate the storage host by hand, run "quorumshift replica prove <replica>", then cut over.',
+      'Approve the proof that "quorumshift status <replica>" shows. If you operate the storage host by hand, run "quorumshift replica prove <replica>", then cut over.',
   },
   'cutover.too-late': {
     ...refused,

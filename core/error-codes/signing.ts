@@ -12,6 +12,6 @@ export const signingErrors = {
     ...away,
     message: 'Cannot use the key file {file}: {reason}',
     remedy:
-      'Check the path and its permissions. Restore lost keys from a backup, because no machine trusts new ones. For a new installation, "quorumshift key create" and "quorumshift key enroll" write a key directory.',
+      'Check the path and its permissions. Restore lost keys from a backup, because no machine trusts new ones. For a new installation, "quorumshift key create <name>" and "quorumshift key enroll <machine> --out <dir>" write a key directory.',
   },
 } as const satisfies Record<string, ErrorDefinition>;

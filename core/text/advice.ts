@@ -28,5 +28,18 @@ export function adviceText(parts: readonly Advice[], reader: Reader, occasion?: 
     .join('');
 }
 
-/** Earlier releases had it here. @public */
-export { beforeFinalize } from './frozen-texts.ts';
+/** Fills in the placeholders of a remedy's commands, as far as their subject is known. */
+export function withNames(
+  remedy: string,
+  { cluster, member = '<member>' }: { readonly cluster: string; readonly member?: string },
+): string {
+  return remedy.replaceAll('<replica>', `${cluster}/${member}`).replaceAll('<cluster>', cluster);
+}
+
+/** Rewords a remedy for a refused finalize. Kept because earlier releases export it. @public */
+export function beforeFinalize(remedy: string): string {
+  return remedy.replaceAll(
+    /run "quorumshift\sresume[^"]*"|(?<= )resume\b(?: (?:the|its) migration)?/g,
+    'finalize again',
+  );
+}

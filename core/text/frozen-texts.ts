@@ -52,11 +52,3 @@ export function usableAdvice(remedy: string): string {
   const sentences = remedy.split(/(?<=\.) (?=[A-Z])/).map(reworded);
   return sentences.filter((sentence) => !notOffered.test(sentence)).join(' ');
 }
-
-/** Rewords the remedy of an earlier release for a finalize that was refused. @public */
-export function beforeFinalize(remedy: string): string {
-  return remedy.replaceAll(
-    /run "quorumshift resume"|(?<= )resume\b(?: (?:the|its) migration)?/g,
-    'finalize again',
-  );
-}

@@ -18,6 +18,7 @@ import {
   choiceCommand,
   heldRollback,
   isOpen,
+  namedWait,
   openHeadline,
   shownDown,
   usefulActions,
@@ -136,7 +137,7 @@ function whileOpen(status: ReportedCluster, report: ClusterReport) {
   const waiting =
     stage === 'rolling-back' && status.waiting?.kind === 'paused'
       ? heldRollback(status.waiting)
-      : waitOf(status);
+      : namedWait(waitOf(status), rollout);
   const isThrough = countAt(status, 'pending', 'moving', 'failed', 'rolled-back') === 0;
   const [isFinalizing, isBack] = [stage === 'finalizing', stage === 'rolling-back'];
   // A staged rollout has its second step before it.
@@ -188,7 +189,7 @@ function memberView(
     phase: phase === 'ended' ? null : phase,
     ...(migration?.status?.view?.direction === 'back' && { direction: 'back' }),
     progress: own?.progress ?? null,
-    waiting: isSaid ? null : waiting,
+    waiting: isSaid ? null : namedWait(waiting, { cluster: status.rollout.cluster, member }),
     reason: ['failed', 'skipped', 'rolled-back'].includes(stage) ? reason : null,
     ...(report?.effect && { effect: report.effect }),
     soakEndsMs: own?.soakEndsMs ?? null,

@@ -13,6 +13,7 @@ import {
   deletedAtFinalize,
   heldRollback,
   isOpen,
+  namedWait,
   openHeadline,
   shownDown,
   soakSetting,
@@ -113,7 +114,7 @@ function policyOf({ input: { policy }, coordinator }: ReplicaStatus): Setting[] 
 function whileOpen(report: ReplicaReport, status: ReplicaStatus) {
   const { replica, progress } = report;
   const stage = stageOf(status);
-  const waiting = ownWait(status);
+  const waiting = namedWait(ownWait(status), replica);
   const isDecided = stage === 'rolling-back' || stage === 'finalizing';
   // Nothing interrupts the last step, but it may have failed or been paused before it began.
   const isEnding = status.phase === 'finalize' && status.waiting === null;
@@ -133,7 +134,7 @@ function whileOpen(report: ReplicaReport, status: ReplicaStatus) {
   return {
     ...(isNodeDown(status.view?.mode ?? 'stopped', status.phase) ? shownDown(shown) : shown),
     actions,
-    next: choiceCommand([report]) ?? nextCommand(replica, status, { waiting, actions }),
+    next: choiceCommand([report], 'replica') ?? nextCommand(replica, status, { waiting, actions }),
     soakEndsMs: stage === 'soaking' ? soakEndsMs(status) : null,
   };
 }
@@ -148,6 +149,12 @@ function stageOf({ view, phase, requested }: ReplicaStatus): string {
 /** A member's migration reports every wait for its rollout as one for approval. */
 function ownWait(status: ReplicaStatus): Wait | null {
   const waiting = waitOf(status);
+  // The workflow still reports its soak until the machine has recorded a rollback.
+  if (
+    status.requested === 'rollback' &&
+    ['soak', 'finalize', 'cancelled'].includes(waiting?.kind ?? '')
+  )
+    return null;
   if (status.waiting?.kind === 'paused' && stageOf(status) === 'rolling-back')
     return heldRollback(status.waiting);
   const full = fullDiskAdvice(status.findings ?? []);

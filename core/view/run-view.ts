@@ -9,6 +9,7 @@
 import { replicaText, type ReplicaName } from '../ids.ts';
 import { effectText, totalEffectText, type WithEffect } from '../migration/compaction.ts';
 import { lossNames } from '../migration/losses.ts';
+import { withNames } from '../text/advice.ts';
 import { durationText } from '../text/amount-text.ts';
 import { headlineOf, type Headline } from './headlines.ts';
 
@@ -153,11 +154,28 @@ export function heldRollback(waiting: Wait): Wait {
   return { ...waiting, reason, remedy: 'resume, which continues only the rollback' };
 }
 
-/** The command for a pending choice of loss, which `resume` would only ask again; null if none. */
+/** The wait with its subject's names in the commands of its remedy. */
+export function namedWait(
+  waiting: Wait | null,
+  subject: Parameters<typeof withNames>[1],
+): Wait | null {
+  return waiting && { ...waiting, remedy: withNames(waiting.remedy, subject) };
+}
+
+/**
+ * The command for a pending decision, which a plain `resume` would only ask again; null if none.
+ * @param of whose status shows it. A fleet leaves a reverted machine to its cluster (OPS-10)
+ */
 export function choiceCommand(
   migrations: readonly (ReportedRun<ReportedStatus> & { readonly replica: ReplicaName })[],
+  of: 'replica' | 'rollout' = 'rollout',
 ): string | null {
   for (const { replica, status } of migrations.filter(isOpen)) {
+    if (status?.actions.includes('resume --allow reverted-machine')) {
+      const resume =
+        of === 'replica' ? `resume ${replicaText(replica)}` : `cluster resume ${replica.cluster}`;
+      return `quorumshift ${resume} --allow reverted-machine`;
+    }
     const choices = lossNames.filter((loss) => status?.actions.includes(`accept ${loss}`));
     // Even a single loss is in brackets, so that nobody accepts it by pasting the line.
     if (choices.length > 0)

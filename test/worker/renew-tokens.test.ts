@@ -96,7 +96,8 @@ test.skipIf(missing('vault'))(
       await expect.poll(async () => (await post(`roles/${role}`, settings)).ok).toBe(true);
       const made = await post(`create/${role}`, { policies: ['default'], ttl: '1h' });
       const tokenFile = await writeToken();
-      await writeFile(tokenFile, JSON.parse(await made.text()).auth.client_token);
+      const { auth } = (await made.json()) as { auth: { client_token: string } };
+      await writeFile(tokenFile, auth.client_token);
       const access = { kind: 'vault', url, tokenFile, timeoutSeconds: 30 } as const;
       const beforeMs = await lookUpExpiryMs(access);
       const lastsMs = await renewToken(access);

@@ -135,7 +135,7 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
       label: 'Abandon',
       isDangerous: true,
       role: 'approve',
-      says: 'Ends the workflow and leaves the machine unchanged. "quorumshift resume --from-record" continues the migration.',
+      says: 'Ends the workflow and leaves the machine unchanged. "quorumshift resume <replica> --from-record" continues the migration.',
       reason: 'required',
     },
   },

@@ -7,7 +7,7 @@ import type { Signed } from '../../core/signed-orders.ts';
 import { readOrders } from '../agent/orders/grants.ts';
 
 export const scheduleKeyRemedy =
-  'Sign it with the present key: run "quorumshift schedule update" with its fleet, policy and selection.';
+  'Sign it with the present key: run "quorumshift schedule update <schedule>" with its fleet, policy and selection.';
 
 /** Null if the schedule is not signed, or its key is trusted. */
 export function scheduleKeyProblem(

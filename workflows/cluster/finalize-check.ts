@@ -7,6 +7,7 @@ import { ActivityFailure, ApplicationFailure, condition } from '@temporalio/work
 import { errorRegistry, remedyFor } from '../../core/error-registry.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { allowingOnce } from '../../core/migration/overrides.ts';
+import { withNames } from '../../core/text/advice.ts';
 import { waitFor } from '../shared/actions.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { failureOf, type Failure } from '../shared/failures.ts';
@@ -68,7 +69,7 @@ export async function checkBeforeFinalize(state: ClusterState): Promise<boolean>
   const { cluster } = rolloutOf(state);
   state.finalizeRefusal = {
     reason: `no member was finalized: ${reasons.join('; ')}`,
-    remedy: `${repairOf(first)} Or roll back with "quorumshift cluster rollback ${cluster}", or finalize one member with "quorumshift finalize ${cluster}/<member>".`,
+    remedy: `${withNames(repairOf(first), { cluster, member: first.member.spec.member })} Or roll back with "quorumshift cluster rollback ${cluster}", or finalize one member with "quorumshift finalize ${cluster}/<member>".`,
     code: first.code ?? 'unexpected',
     sinceMs: before?.sinceMs ?? Date.now(),
     atMs: Date.now(),

@@ -86,7 +86,7 @@ export function untilHealthy(
   const hasChanged = refusals.some(({ kind, member }) => kind === 'not-as-declared' && !member);
   const { cluster, rolloutId } = rolloutOf(state);
   const remedy = hasChanged
-    ? `if the group's members have changed, correct the inventory and run "quorumshift cluster start ${cluster} --id ${rolloutId}" with it and the same policy`
+    ? `if the group's members have changed, correct the inventory and run "quorumshift cluster start ${cluster} --id ${rolloutId} --policy <file>" with it and the same policy`
     : 'wait for the next check; if this persists, repair the group';
   const waiting = { kind: 'health', reason, remedy } as const;
   return waitFor(waiting, checkAgainMs(state, waiting, nowMs));

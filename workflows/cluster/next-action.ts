@@ -20,7 +20,6 @@ import { atRisk, freshCheck } from './group-risk.ts';
 import { lowSpaceText, untilRoom } from './low-space.ts';
 import {
   awaitsCutoverDown,
-  canBeSkipped,
   candidateOf,
   isBeginning,
   isDown,
@@ -44,6 +43,7 @@ import {
   waitsForSlot,
   type ClusterState,
 } from './state.ts';
+import { stoppedRemedy } from './status.ts';
 import { untilUnsealed } from './unsealing.ts';
 
 /**
@@ -200,7 +200,8 @@ function toFinalize(state: ClusterState, nowMs: number): ClusterAction | null {
 function toCheck(state: ClusterState, nowMs: number): ClusterAction | null {
   if (waitsForSlot(state, nowMs)) {
     const reason = 'its second step waits for a slot in its fleet';
-    const remedy = 'wait; if its fleet has ended or skipped it, run "cluster resume"';
+    const remedy =
+      'wait; if its fleet has ended or skipped it, run "quorumshift cluster resume <cluster>"';
     return waitFor({ kind: 'slot', reason, remedy });
   }
   const isUnderWay = membersAt(state, 'moving').length > 0 || state.members.some(isBeginning);
@@ -225,8 +226,7 @@ function toStop(state: ClusterState, nowMs: number): ClusterAction | null {
   const reason = undecided
     .map((member) => `${member.spec.member}: ${member.reason ?? member.stage}`)
     .join('; ');
-  const remedy = `resume to try again, ${undecided.some(canBeSkipped) ? 'skip it, ' : ''}roll back, or abandon`;
-  return waitFor({ kind: 'stopped', reason, remedy });
+  return waitFor({ kind: 'stopped', reason, remedy: stoppedRemedy(state) });
 }
 
 function toMove(state: ClusterState, nowMs: number): ClusterAction | null {

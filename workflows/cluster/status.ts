@@ -15,7 +15,7 @@ export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus
     stage: stageOf(state, nowMs),
     members: members.map(memberStatus),
     order: [...order],
-    waiting: waitingOf(state),
+    waiting: shownWait(state),
     refusals: [...refusals],
     paused,
     bytesPerSecond,
@@ -44,6 +44,20 @@ export function departureOf(state: ClusterState): Pick<RolloutWaiting, 'reason' 
     reason: `${name} has left the Raft configuration`,
     remedy: `bring it back, or give it up with "${giveUpCommand(rolloutOf(state).cluster, name)}", which deletes none of its copies`,
   };
+}
+
+/** The wait with a current remedy, because a request may have arrived since the loop decided. */
+function shownWait(state: ClusterState): RolloutWaiting | null {
+  const waiting = waitingOf(state);
+  if (waiting?.kind !== 'stopped' || departureOf(state) !== null) return waiting;
+  return { ...waiting, remedy: stoppedRemedy(state) };
+}
+
+/** Names the requests that a rollout accepts after a member has failed or was rolled back. */
+export function stoppedRemedy(state: ClusterState): string {
+  const skip = membersAt(state, 'failed', 'rolled-back').some(canBeSkipped) ? 'skip it, ' : '';
+  const back = state.members.some(canGoBack) ? 'roll back, ' : '';
+  return `resume to try again, ${skip}${back}or abandon`;
 }
 
 function refusalOf({

@@ -163,6 +163,6 @@ export function storeWaiting(reason: string): Omit<RolloutWaiting, 'sinceMs'> {
   return {
     kind: 'host-unreachable',
     reason: `waiting for the control plane’s store: ${reason}`,
-    remedy: 'start "quorumshift control --config"',
+    remedy: 'start "quorumshift control --config <file>"',
   };
 }

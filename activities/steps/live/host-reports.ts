@@ -63,6 +63,7 @@ function findingOf({ warning: measured, remedy }: Warning): Finding {
   return {
     check: writesCheck,
     ok: true,
+    status: 'warning',
     measured,
     limit: 'both sides take writes promptly',
     remedy,

@@ -241,7 +241,7 @@ export function requireCaller(record: BindingRecord, claim: StepClaim | null): v
     action: 'change the mirror of',
     replica: replicaText(record.replica),
     required:
-      'no migration may own it (use the migration’s commands instead, see "quorumshift status")',
+      'no migration may own it (use the migration’s commands instead, see "quorumshift status <replica>")',
     actual: `${id} does, in phase ${phase}`,
   });
 }

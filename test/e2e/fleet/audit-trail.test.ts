@@ -52,7 +52,7 @@ describe.skipIf(missing('temporal'))('the audit log of a cluster’s rollout', (
       );
       expect(waiting).toMatchObject({
         kind: 'host-unreachable',
-        remedy: 'start "quorumshift control --config"',
+        remedy: 'start "quorumshift control --config <file>"',
       });
       expect(new Set(members.map(({ stage }) => stage))).toEqual(new Set(['pending']));
       await client.pause('one');

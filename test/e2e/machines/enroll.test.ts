@@ -125,7 +125,7 @@ test.skipIf(isMissing)(
     const before = await pids();
 
     const [payments = '', catalog] = await enrollAsGuided(shell);
-    expect(payments).toMatch(/cluster plan\|start payments.*--follow-inventory/s);
+    expect(payments).toMatch(/cluster start payments.*--follow-inventory/s);
     expect(payments).not.toContain('it expires');
     expect(catalog).toMatch(
       /On vault-2, vault-3:.*needs root, because .* both vault and consul.*--allow stop-leader/s,

@@ -11,6 +11,7 @@ import type { Loss } from '../../../core/migration/losses.ts';
 import { inputDigest } from '../../../schemas/input-digest.ts';
 import type { MigrationInput } from '../../../schemas/migration.ts';
 import type { MigrationStatus, Waiting } from '../../../workflows/messages.ts';
+import { checkNextSteps } from '../next-steps.ts';
 import type { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
 import type { Model } from './model.ts';
@@ -63,7 +64,11 @@ export class Operator {
   }
 
   status(): MigrationStatus | undefined {
-    return this.#server.runOf(this.workflowId)?.query('status') as MigrationStatus | undefined;
+    const status = this.#server.runOf(this.workflowId)?.query('status') as
+      | MigrationStatus
+      | undefined;
+    if (status !== undefined) checkNextSteps(this.#server, this.workflowId, status);
+    return status;
   }
 
   /** Any action that the status offers. */
@@ -117,7 +122,8 @@ export class Operator {
       return this.request(actions.includes(continuing) ? continuing : 'resume');
     const losses = actions.filter((action) => action.startsWith('accept'));
     if (losses.length > 0) return this.request(this.#world.pick(losses));
-    if (/"quorumshift rollback|^roll back/.test(remedy)) return this.request('rollback');
+    if (/"quorumshift rollback(?! \S+ --cancel)|^roll back/.test(remedy))
+      return this.request('rollback');
     // What is left takes repairs by hand, or a new member.
     if (await this.#model.hasSoundCopy()) {
       return this.#world.violate('the remedy does not help', `${reason}; ${remedy}`);

@@ -4,6 +4,7 @@ import { ApplicationFailure } from '@temporalio/common';
 import { messageOf } from '../../../core/errors.ts';
 import { waitOf } from '../../../core/view/run-view.ts';
 import type { ClusterStatus, FleetStatus, MigrationStatus } from '../../../workflows/messages.ts';
+import { checkNextSteps } from '../next-steps.ts';
 import type { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
 import type { Model } from './model.ts';
@@ -98,8 +99,10 @@ export class Operator {
   look(): void {
     for (const workflowId of this.#server.runningIds()) {
       const kind = kindOf(workflowId);
-      const waiting = kind === 'group' ? null : this.status(workflowId)?.waiting;
-      if (waiting == null) continue;
+      const status = kind === 'group' ? undefined : this.status(workflowId);
+      if (status?.waiting == null) continue;
+      checkNextSteps(this.#server, workflowId, status);
+      const { waiting } = status;
       this.#world.reached.add(`${kind} waits: ${waiting.kind}`);
       const text = `${workflowId} waits, ${waiting.kind}: ${waiting.reason}`;
       const isNews = this.#shown.get(workflowId) !== text;

@@ -176,6 +176,11 @@ export class WorkflowRun {
     return handler.handle(message.given);
   }
 
+  /** Runs only the validator of an update. @throws what that throws */
+  validate({ name, given }: Message): void {
+    this.#handlers.get(name)?.validator?.(given);
+  }
+
   /** Undefined before the run's first activation. */
   query(name: string): unknown {
     return overTheWire(this.#handlers.get(name)?.handle(undefined));

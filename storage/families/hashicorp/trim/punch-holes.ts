@@ -64,7 +64,7 @@ export async function punchAndMeasure(
   if (tried >= pieceBytes && mayOweMore)
     await requireGain(
       (now) => now.freeBytes > 0,
-      'the reserve for root has taken that space; run "quorumshift trim" as root, which can read the size of the reserve',
+      'the reserve for root has taken that space; run "quorumshift trim <directory>" as root, which can read the size of the reserve',
     );
 
   await punch(file, holes);

@@ -90,7 +90,7 @@ export async function judgeGain(
 function reserveText({ owedBytes, isAssumed }: RootReserve, released: number): string {
   const owed = bytesText(owedBytes);
   const assumption = isAssumed
-    ? ' (this assumes the default reserve of 5 %; "quorumshift trim" reads the real one if root runs it)'
+    ? ' (this assumes the default reserve of 5 %; "quorumshift trim <directory>" reads the real one if root runs it)'
     : '';
   return `a trim would release ${bytesText(released)}, but the first ${owed} that is freed goes to the file system's reserve for root, so the server would lose room${assumption}; first free ${owed} of other files, such as logs`;
 }

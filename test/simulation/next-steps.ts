@@ -1,0 +1,103 @@
+/** Checks that the steps which a status advises parse, and that the runs would accept them now. */
+import { ApplicationFailure } from '@temporalio/common';
+
+import { messageOf } from '../../core/errors.ts';
+import { clusterView } from '../../core/view/cluster-view.ts';
+import { fleetView } from '../../core/view/fleet-view.ts';
+import { replicaView } from '../../core/view/replica-view.ts';
+import type { RunView, Wait } from '../../core/view/run-view.ts';
+import type { ClusterStatus, FleetStatus, MigrationStatus } from '../../workflows/messages.ts';
+import { parseCommand } from '../cli/command-parser.ts';
+import type { Server } from './temporal/server.ts';
+import type { Message } from './temporal/workflow-run.ts';
+
+type Status = MigrationStatus | ClusterStatus | FleetStatus;
+
+/** A request that a remedy names without a command, which is then meant for the run itself. */
+const bareRequest = new RegExp(
+  '(?:^|[,;] |\\b(?:[Oo]r|[Tt]hen|and) )(resume|finalize|roll back|abandon)\\b' +
+    '(?! it| one| with "q)(?: with "(--[^"]+)")?',
+  'g',
+);
+
+export function checkNextSteps(server: Server, workflowId: string, status: Status): void {
+  // It is recording its end.
+  if (status.actions.length === 0) return;
+  const { view, ofMembers } = printed(server, status);
+  const [, kind = '', subject] = /^(?:replica|(\w+))\/(.*)/.exec(workflowId) ?? [];
+  const remedies = [view.waiting, ...ofMembers].map(unconditionalRemedy).join('\n');
+  const quoted = [...`"${view.next}" ${remedies}`.matchAll(/"quorumshift ([^"]+)"/g)];
+  const bare = [...unconditionalRemedy(view.waiting).matchAll(bareRequest)].map(
+    ([, request = '', option = '']) => `${kind} ${request.replace(' ', '')} ${subject} ${option}`,
+  );
+  for (const line of [...quoted.map(([, one = '']) => one), ...bare].flatMap(choicesOf)) {
+    try {
+      validate(server, line);
+    } catch (error) {
+      const rule = error instanceof ApplicationFailure ? 'is refused' : 'does not parse';
+      server.world.violate(
+        `an advised command ${rule}`,
+        `${line}: ${messageOf(error)} (${remedies})`,
+      );
+    }
+  }
+}
+
+/** Omits the sentences that depend on what only the operator knows. */
+function unconditionalRemedy(wait: Wait | null): string {
+  return wait?.remedy.replaceAll(/\bIf [^.]*\./g, '') ?? '';
+}
+
+/** The view that the status command prints, and the waits in its tree. */
+function printed(server: Server, status: Status): { view: RunView; ofMembers: (Wait | null)[] } {
+  if ('input' in status) return { view: replicaView(migrationReport(status)), ofMembers: [] };
+  if ('waves' in status) return { view: fleetView({ run: 'running', status }), ofMembers: [] };
+  const migrations = status.members
+    .flatMap(
+      ({ member }) => migrationOf(server, `replica/${status.rollout.cluster}/${member}`) ?? [],
+    )
+    .map(migrationReport);
+  const view = clusterView({ run: 'running', status, migrations });
+  return { view, ofMembers: view.members.map(({ waiting }) => waiting) };
+}
+
+function migrationOf(server: Server, workflowId: string): MigrationStatus | undefined {
+  if (!server.isRunning(workflowId)) return undefined;
+  return server.runOf(workflowId)?.query('status') as MigrationStatus | undefined;
+}
+
+function migrationReport(status: MigrationStatus): Parameters<typeof replicaView>[0] {
+  return { run: 'running', status, replica: status.input.replica, progress: null };
+}
+
+/** Expands `accept kv/n1 <source-lost|target-lost>`. */
+function choicesOf(line: string): string[] {
+  const [, start, losses] = /^(accept \S+) <(.*)>$/.exec(line) ?? [];
+  return losses?.split('|').map((loss) => `${start} ${loss}`) ?? [line];
+}
+
+/** Runs the validators of the updates that the command would send. */
+function validate(server: Server, line: string): void {
+  const { name, args, options } = parseCommand(line);
+  const [request = '', kind = 'replica'] = name.split(' ').toReversed();
+  const [subject, named = null] = args;
+  const workflowId = `${kind}/${subject}`;
+  if (!server.isRunning(workflowId)) return;
+  const proof = migrationOf(server, workflowId)?.view?.proof;
+  const given = {
+    member: named,
+    cluster: named,
+    loss: named,
+    ...options,
+    ...proof,
+    digest: options['proof'],
+  };
+  const updates: Readonly<Record<string, string>> = {
+    finalize: 'complete',
+    ...(kind === 'replica' && { approve: 'approveCutover' }),
+    ...('cancel' in options && { rollback: 'cancelRollback' }),
+  };
+  const messages: Message[] = [{ name: updates[request] ?? request, given }];
+  if ('allow' in options) messages.push({ name: 'allow', given });
+  for (const message of messages) server.runOf(workflowId)?.validate(message);
+}
