@@ -64,7 +64,7 @@ function commandsOf(location: { readonly controlDir: string }) {
   };
 }
 
-test.each([1, 2, 3, 4])('a SQLite store of version %i opens with all that it holds', (version) =>
+test.each([1, 2, 3, 4, 5])('a SQLite store of version %i opens with all that it holds', (version) =>
   withSqlite(async (_, beside) => {
     const controlDir = unpack(beside, version);
     const store = await openControlStore({ controlDir });
