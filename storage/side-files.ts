@@ -54,7 +54,7 @@ export async function straysIn(
 ): Promise<StrayFile[]> {
   const strays: StrayFile[] = [];
   for (const name of await namesIn(files, directory)) {
-    if (isKnown(name) || name.includes('quorumshift')) continue;
+    if (isKnown(name) || /(^|\.)quorumshift[-_]/.test(name)) continue;
     const path = join(directory, name);
     const kind = (await files.stat(path))?.kind;
     if (kind === undefined || (kind === 'directory' && (await namesIn(files, path)).length === 0))

@@ -3,6 +3,7 @@ import { fencedDirectoryAdvice } from '../../core/migration/live-remedies.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
 import { requireNoStrays } from '../../storage/binding/locations/other-files.ts';
+import { readFence } from '../../storage/files/fence-text.ts';
 import type { AgentContext } from '../agent-context.ts';
 import { hostStatus, servedSource } from '../steps/live/storage-host-calls.ts';
 import type { Check, Warning } from './findings.ts';
@@ -33,4 +34,14 @@ export async function fenceWarning(
   if (path === undefined || more.length > 0 || families.familyOf(source).guardNames) return null;
   const { process, withProcess } = await hostStatus(context, replica);
   return process === undefined && !withProcess ? fencedDirectoryAdvice(path) : null;
+}
+
+/** Warns after finalize if a source that was lost has got a fence file instead of its guards. */
+export async function unguardedWarning(
+  { files, families }: AgentContext,
+  { source }: MigrationInput,
+): Promise<Warning | null> {
+  const [path] = ownPaths(families, source);
+  if (path === undefined || families.familyOf(source).guardNames === undefined) return null;
+  return (await readFence(files, path).catch(() => null)) && fencedDirectoryAdvice(path);
 }

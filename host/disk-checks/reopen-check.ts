@@ -6,7 +6,12 @@
 import { execFile } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 
-import type { DurableState, InstanceUris, OpenContext } from '../../storage/contracts.ts';
+import type {
+  DurableState,
+  InstanceUris,
+  OpenContext,
+  StrayFile,
+} from '../../storage/contracts.ts';
 
 /** The extent of a state, as JSON. */
 export interface Reach {
@@ -17,11 +22,13 @@ export interface Reach {
   readonly vote: string | null;
 }
 
-/** With neither field, the instance cannot be opened a second time. */
+/** Without any field, the instance cannot be opened a second time. */
 export interface Reopened {
   readonly reach?: Reach;
   /** Why it does not open. */
   readonly problem?: string;
+  /** A foreign file that keeps it from opening, although nothing is lost. */
+  readonly stray?: StrayFile;
 }
 
 /**

@@ -65,8 +65,11 @@ async function openSnapshotFiles({ snapshots }: Instance): Promise<void> {
   }
 }
 
-/** Neither the lock of a store that groups share, nor a second log, shows that anything is lost. */
+/** A store that groups share has its own lock, so failing to open it proves nothing. */
 function failed(error: unknown): Reopened {
-  const isUnknown = hasCode(error, 'instance.locked') || hasCode(error, 'instance.stray-file');
-  return isUnknown ? {} : { problem: messageOf(error) };
+  if (hasCode(error, 'instance.stray-file')) {
+    const { path = '', reason = '' } = error.details;
+    return { stray: { path, reason } };
+  }
+  return hasCode(error, 'instance.locked') ? {} : { problem: messageOf(error) };
 }

@@ -174,6 +174,8 @@ export class SideChecks {
     const uris = open.map((side) => side.uris);
     const reopened = await reopenElsewhere(uris, signal, { peeks });
     for (const [i, side] of open.entries()) {
+      const stray = reopened[i]?.stray;
+      if (stray) throw fail('instance.stray-file', { instance: side.uris.log, ...stray });
       const loss = lossOf(reopened[i] ?? {}, acknowledged);
       if (loss !== null) losses.set(side, loss);
     }

@@ -110,7 +110,7 @@ export class MirrorRemoval {
     if (!lost) await requireRecognised(store, families, second);
     await this.#requirePreviousPrimaryUnused();
     if (lost || record.former?.next === 'retire') return;
-    const isCarried = record.mirror?.stage === 'dual' && (await this.#context.carry());
+    const isCarried = !isUnfinished(record) && (await this.#context.carry());
     const { primary } = this.#context.pair().engine;
     await requireNothingUncarried({ families, store, primary }, { isCarried });
   }

@@ -10,7 +10,7 @@ import { isDeepStrictEqual } from 'node:util';
 
 import { fail } from '../../core/errors.ts';
 import type { BindingRecord, MirrorState } from '../../schemas/binding-record.ts';
-import { ownPaths } from '../../storage/binding/fences/parking.ts';
+import { ownPaths, urisNow } from '../../storage/binding/fences/parking.ts';
 import { makeFor } from '../../storage/binding/locations/instance-access.ts';
 import { otherFilesOf } from '../../storage/binding/locations/other-files.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
@@ -21,7 +21,7 @@ import {
   type Ledger,
   type LedgerEntry,
 } from '../../storage/binding/record/side-file-ledger.ts';
-import type { Instance, SideFiles } from '../../storage/contracts.ts';
+import type { Instance, InstanceUris, SideFiles } from '../../storage/contracts.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { isErrno, replaceDurably } from '../../storage/files/durable-files.ts';
 import type { Pair } from '../../storage/replication/open-pair.ts';
@@ -53,26 +53,34 @@ interface Decision extends Version {
 
 /**
  * Gives both sides the current version of each side file. Before dual write, it only makes the
- * primary's state show its files, which the copy then carries.
- * @returns false, without a change, if there is no mirror or a side is not intact
+ * primary's state show its files, which the copy then carries. A detached side only gives files.
+ * @returns false, without a change, if there is no second side or one is not intact
  * @throws `mirror.file-conflict`
  */
 export async function carrySideFiles(carrying: Carrying): Promise<boolean> {
   const { families, store, pair, isIntact } = carrying;
   const { primary, mirror } = pair.engine;
   const record = await store.read();
-  if (!record?.mirror) return false;
-  const [primaryLog, mirrorLog] = [record.primary.uris.log, record.mirror.ref.uris.log];
+  const second = record?.mirror ?? (record?.former?.next === 'keep' ? record.former : null);
+  if (record === null || second === null) return false;
+  const [primaryLog, mirrorLog] = [record.primary.uris.log, second.ref.uris.log];
   const sides = new Map([[primaryLog, primary]]);
   if (mirror !== null) sides.set(mirrorLog, mirror);
   const served = sideFilesOf(pair.instance.state().meta);
-  if (served.size === 0 && !primary.noteSideFiles && !mirror?.noteSideFiles) return true;
+  const secondUris = urisNow(families, second.ref);
+  const left: SideFiles = record.mirror
+    ? new Map()
+    : (await otherFilesOf({ families, files: store.files }, secondUris)).sideFiles;
+  const writable = [...sides].filter(([, side]) => side.noteSideFiles).map(([log]) => log);
+  if (left.size > 0) writable.push(mirrorLog);
+  if (served.size === 0 && writable.length === 0) return true;
 
   const found = new Map<string, SideFiles>();
   for (const [log, side] of sides) found.set(log, await filesOnDisk(families, store, side));
+  // Nothing checks a detached side, so a file that it lacks does not count as removed.
+  if (left.size > 0) found.set(mirrorLog, new Map([...(found.get(primaryLog) ?? []), ...left]));
   const stored = await readLedger(store, [primaryLog, mirrorLog]);
-  const ledger = ledgerOf(stored, record, record.mirror);
-  const writable = [...sides].filter(([, side]) => side.noteSideFiles).map(([log]) => log);
+  const ledger = ledgerOf(stored, record, second);
   const decisions = decide(ledger, { found, served, writable });
   const changes = decisions.filter(({ replaces }) => replaces.length > 0);
   if (changes.length > 0 && !(await isIntact())) return false;
@@ -86,7 +94,11 @@ export async function carrySideFiles(carrying: Carrying): Promise<boolean> {
   );
   if (changes.length > 0) await pair.instance.apply({ meta: { auxiliary } });
   if (writable.length > 1) {
-    for (const change of changes) await keepPrivate(carrying, sides, change);
+    for (const { name, side } of changes) {
+      const [from, to] =
+        side === primaryLog ? [primary.uris, secondUris] : [secondUris, primary.uris];
+      await keepPrivate(carrying, { name, from, to });
+    }
   }
   // A copy in progress, or a mirror that was just detached, may still have an earlier version.
   const after = pair.engine.mirror === null ? during : settled(ledger, decisions);
@@ -107,7 +119,7 @@ async function filesOnDisk(
 function ledgerOf(
   stored: Ledger | null,
   { primary }: BindingRecord,
-  { ref, wasPrimary }: MirrorState,
+  { ref, wasPrimary }: Pick<MirrorState, 'ref' | 'wasPrimary'>,
 ): Ledger {
   if (stored !== null && (wasPrimary || stored.source === primary.uris.log)) return stored;
   const [source, target] = wasPrimary ? [ref, primary] : [primary, ref];
@@ -163,26 +175,21 @@ async function keepReplaced(
   const kept = join(directory.root, 'replaced-files');
   const owner = await files.accessOf?.(directory.root, { alone: true });
   await makeFor(files, kept, owner ? { uid: owner.uid, gid: owner.gid, mode: 0o700 } : null);
-  const temporary = join(kept, 'quorumshift.tmp');
+  const temporary = join(kept, 'quorumshift-copy.tmp');
   await replaceDurably(files, { path: join(kept, basename(name)), temporary }, last);
 }
 
 /** Takes from a new copy the permissions that its original does not give. */
 async function keepPrivate(
   { families, store: { files } }: Carrying,
-  sides: ReadonlyMap<string, Instance>,
-  { name, side }: Decision,
+  { name, from, to }: { name: string; from: InstanceUris; to: InstanceUris },
 ): Promise<void> {
-  const paths = [...sides].map(([log, { uris }]) => ({
-    log,
-    path: join(ownPaths(families, uris)[0] ?? '', name),
-  }));
-  const [original, copy] = paths[0]?.log === side ? paths : paths.toReversed();
-  if (!original || !copy || !files.accessOf) return;
+  if (files.accessOf === undefined) return;
+  const pathIn = (uris: InstanceUris): string => join(ownPaths(families, uris)[0] ?? '', name);
   try {
-    const { mode } = await files.accessOf(original.path);
-    const access = await files.accessOf(copy.path);
-    await files.giveAccess?.(copy.path, { ...access, mode: access.mode & (mode | 0o700) });
+    const { mode } = await files.accessOf(pathIn(from));
+    const access = await files.accessOf(pathIn(to));
+    await files.giveAccess?.(pathIn(to), { ...access, mode: access.mode & (mode | 0o700) });
   } catch (error) {
     // The file was removed, or the copy is another user's and was there before.
     if (!isErrno(error, 'ENOENT') && !isErrno(error, 'EPERM')) throw error;

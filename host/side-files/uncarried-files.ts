@@ -1,6 +1,7 @@
 /** Finds a program's file that only the side to be given up has (CUT-23). */
 import { join } from 'node:path';
 
+import { fail } from '../../core/errors.ts';
 import { urisBehindFences } from '../../storage/binding/fences/find-fenced-instance.ts';
 import { ownPaths, urisNow } from '../../storage/binding/fences/parking.ts';
 import { otherFilesOf } from '../../storage/binding/locations/other-files.ts';
@@ -20,7 +21,7 @@ interface Replica {
 /**
  * Checks that the mirror, or the former mirror, holds nothing but its Raft state and copies.
  * @param isCarried its side files have just been carried, so only stray files count
- * @throws `instance.stray-file`
+ * @throws `instance.stray-file`, `mirror.file-in-the-way`
  */
 export async function requireNothingUncarried(
   { families, store, primary }: Replica,
@@ -38,10 +39,11 @@ export async function requireNothingUncarried(
   const ledger = await readLedger(store, [record.primary.uris.log, ref.uris.log]);
   const held = sideFilesOf(primary.state().meta);
   const [directory = ''] = ownPaths(families, uris);
-  const reason = 'was added or changed outside dual write, and no copy has carried it';
+  const reason =
+    'it was written into a copy that is unfinished or damaged, and no other copy has it';
   for (const [name, bytes] of sideFiles) {
     const entry = ledger?.entries.find((one) => one.name === name);
     if (isSameContent(bytes, held.get(name)) || isCopy(bytes, entry)) continue;
-    refuseStrays(ref.uris.log, [{ path: join(directory, name), reason }]);
+    throw fail('mirror.file-in-the-way', { path: join(directory, name), reason });
   }
 }

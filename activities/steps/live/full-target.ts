@@ -25,14 +25,19 @@ const noRoomBytes = 64 * 1024;
 /** A failed write may leave this much free, because a family gives a partial write back. */
 const failedWriteBytes = 128 * 1024 * 1024;
 
-/** The target's disk if it is full; null if it is not, or if that is unknown. */
+/**
+ * The target's disk if it is full; null if it is not, or if that is unknown. The storage host may
+ * still write into blocks that are reserved for root, so they are room until a step has failed.
+ */
 export async function fullTarget(
   context: AgentContext,
   { input }: MigrationState,
+  { hasFailed = false } = {},
 ): Promise<FullDisk | null> {
   const disk = await targetDisk(context, input).catch(() => null);
   if (disk === null) return null;
-  if (disk.freeBytes < noRoomBytes && !disk.hasSource) return disk;
+  const space = hasFailed ? null : await context.files.diskSpace?.(disk.path).catch(() => null);
+  if ((space?.unusedBytes ?? disk.freeBytes) < noRoomBytes && !disk.hasSource) return disk;
   const { outOfSpace } = (await hostStatus(context, input.replica).catch(() => null)) ?? {};
   if (outOfSpace === undefined) return null;
   // A quota does not show in the free space.
@@ -70,7 +75,7 @@ export function unlessTargetIsFull(body: StepBody): StepBody {
     try {
       return await body(step);
     } catch (error) {
-      const filled = await fullTarget(step.context, migration);
+      const filled = await fullTarget(step.context, migration, { hasFailed: true });
       if (filled === null || hasCode(error, 'record.superseded')) throw error;
       return promoteSource(step, filled);
     }

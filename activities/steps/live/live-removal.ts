@@ -7,7 +7,7 @@ import type { Side } from '../../../core/migration/losses.ts';
 import { urisBehindFences } from '../../../storage/binding/fences/find-fenced-instance.ts';
 import { lastMissing } from '../../../storage/binding/locations/former-mirror.ts';
 import type { StepEnding } from '../../../storage/binding/migration/step-guard.ts';
-import { fenceWarning } from '../../preflight/source-directory.ts';
+import { fenceWarning, unguardedWarning } from '../../preflight/source-directory.ts';
 import { inspect, markSide, requireOrAsk } from '../../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../../step-runner/step.ts';
 import { locationDoubt } from '../checks/copy-findings.ts';
@@ -65,17 +65,18 @@ export const finalizeLive: StepBody = async (step) => {
   const now = lost ? null : await urisBehindFences(step.context, ref.uris);
   const kept = await whySourceIsKept(step, now === null ? [] : [now]);
   const deletes = input.policy.deleteSource && !lost && kept === null;
-  const fence = await fenceWarning(step.context, input);
+  const planned = await fenceWarning(step.context, input);
   const retired = await askHost(step, (client, asked) =>
     client.finalize({ ...asked, deletes, lost }),
   );
   const source = deletes && retired.length === 0 ? 'deleted' : retired.join(', ');
+  const fence = planned ?? (await unguardedWarning(step.context, input));
+  const warned = fence && { warning: `${fence.warning}; ${fence.remedy}` };
   const info = {
     source,
     ...(kept !== null && { reason: kept }),
-    ...(fence && { warning: `${fence.warning}; ${fence.remedy}` }),
   };
-  return { outcome: 'done', info: await unlessMissing(step, info) };
+  return { outcome: 'done', info: { ...(await unlessMissing(step, info)), ...warned } };
 };
 
 /**

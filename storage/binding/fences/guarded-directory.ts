@@ -57,7 +57,7 @@ export async function rewriteFence(files: FileLayer, path: string, fence: Fence)
 
 /**
  * Whether this replica's guarded directory is at `path`, and can make way for a new instance.
- * @throws `instance.stray-file` if it holds a file of the program
+ * @throws `mirror.file-in-the-way` if it holds a file of the program
  */
 export async function isReusable(
   files: FileLayer,
@@ -68,8 +68,8 @@ export async function isReusable(
   const guards = await guardsIn(files, path);
   const [stray] = await straysIn(files, path, (name) => guards.includes(name));
   if (stray === undefined) return true;
-  const reason = 'is a file that the program may still use, and a target must be empty';
-  throw fail('instance.stray-file', { instance: path, path: stray.path, reason });
+  const reason = 'the service may still use it, and a target must be empty';
+  throw fail('mirror.file-in-the-way', { path: stray.path, reason });
 }
 
 /** Turns this replica's guarded directory into a fence file again. @throws as {@link isReusable} */

@@ -21,7 +21,7 @@ const maxTotalBytes = 256 * 1024;
 const maxFiles = 100;
 
 /** Stamps, markers and temporary files, which belong to one instance. */
-const ownName = /^\.?quorumshift/;
+const ownName = /^\.?quorumshift[-_]/;
 const temporaryName = 'quorumshift-side-file.tmp';
 /** A pending recovery, which makes the program rewrite its state at the next start. */
 export const recoveryName = 'peers.json';

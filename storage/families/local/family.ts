@@ -266,7 +266,7 @@ async function stageLocal(uris: InstanceUris, how: OpenHow): Promise<StagingInst
 }
 
 /** Every name that braft creates directly in one of its three directories. */
-const braftName = /^(log_|raft_meta|snapshot_|temp$)/;
+const braftName = /^(log_meta|log_(inprogress|\d+)_\d+|raft_meta|snapshot_\d+|temp)(\.tmp)?$/;
 
 async function otherFiles(files: FileLayer, uris: InstanceUris): Promise<OtherFiles> {
   const own = instancePlaces(uris).filter(({ shared }) => !shared);

@@ -1,5 +1,5 @@
 /** An operator migrates a real service by hand, while its files change. */
-import { chmod, open, readdir, readFile, stat, writeFile } from 'node:fs/promises';
+import { chmod, open, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { beforeAll, describe, expect, test } from 'vitest';
@@ -47,6 +47,11 @@ describe.skipIf(missing('go'))('a mirror that is being written', () => {
     await writeFile(`${source}/key`, 'secret', { mode: 0o600 });
     await operator.prove();
     await operator.cutOver();
+    // The target would not open again with this file.
+    await writeFile(`${target}/wal/backup.wal`, 'x');
+    await expect(operator.finalize()).rejects.toThrow('backup.wal');
+    await service.wrote();
+    await rm(`${target}/wal/backup.wal`);
     await operator.finalize();
     const stats = await Promise.all(
       [source, `${source}/key`, `${target}/key`].map((path) => stat(path)),

@@ -4,7 +4,7 @@ import { mkdir, readdir, rm } from 'node:fs/promises';
 
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
-import { leaveFree } from '../../setup/full-disk.ts';
+import { leaveFree, mayFormat } from '../../setup/full-disk.ts';
 import { mayMount } from '../../setup/may-mount.ts';
 import { isExhaustive, sample } from '../../setup/sampling.ts';
 import { missing } from '../../setup/toolchain.ts';
@@ -91,6 +91,29 @@ describe.skipIf(missing('go') || !mayMount())('a target whose disk is full', () 
       await steps.rollBack();
       await steps.runTo('ended');
       await service.wrote();
+      await service.expectAllAfterRestart();
+    },
+  );
+
+  test.runIf(isExhaustive && mayFormat('ext4'))(
+    'is not reported while the storage host still writes into the blocks reserved for root [CUT-5]',
+    async () => {
+      const service = await SingleVoter.start('boltdb');
+      const disk = `${service.place.directory}/disk`;
+      await mkdir(disk);
+      execFileSync('mkfs.ext4', ['-q', `${disk}.image`, '128M']);
+      execFileSync('mount', ['-o', 'loop', `${disk}.image`, disk]);
+      onTestFinished(() => void execFileSync('umount', ['--lazy', disk]));
+      const steps = new LiveSteps(service.place, {
+        source: `boltdb://${service.dataDirectory}`,
+        target: `wal://${disk}/b`,
+      });
+      await steps.runTo('soak');
+      await leaveFree(disk, 0);
+      await service.wrote();
+      expect(await steps.probe()).not.toHaveProperty('writes');
+      await steps.rollBack('quorumshift');
+      await steps.runTo('ended');
       await service.expectAllAfterRestart();
     },
   );

@@ -89,6 +89,10 @@ function refusalOf(path: string): object {
   return { code: 'instance.stray-file', details: { path } };
 }
 
+function inTheWay(path: string): object {
+  return { code: 'mirror.file-in-the-way', details: { path } };
+}
+
 describe('a side file [CUT-23]', () => {
   test.for(['a', 'b'])(
     'that is added or changed in %s survives a restart, on both sides',
@@ -151,14 +155,25 @@ describe('a side file [CUT-23]', () => {
     expect(await readFence(machine.files, '/data/b')).not.toBeNull();
   });
 
-  test('that only a detached source has keeps it from being deleted', async () => {
+  test('that only a detached source has is carried before that is deleted, and stays there too', async () => {
     const machine = await new Machine().soak();
     await machine.remove('a/raft.db');
     await machine.restart();
     await machine.write('a/id', '2');
-    await expect(machine.mirror.drop()).rejects.toMatchObject(refusalOf('/data/a/id'));
-    await machine.remove('a/id');
+    await machine.write('a/quorumshift.yaml', 'new');
     await machine.mirror.drop();
+    expect(await machine.both('id')).toEqual(['2', '2']);
+    expect(await machine.both('quorumshift.yaml')).toEqual(['new', 'new']);
+  });
+
+  test('that only an unfinished copy has keeps it from being replaced or deleted', async () => {
+    const machine = await new Machine().restart();
+    await machine.mirror.begin(target);
+    await machine.write('b/id', 'early');
+    await expect(machine.mirror.bootstrap()).rejects.toMatchObject(inTheWay('/data/b/id'));
+    await expect(machine.mirror.drop()).rejects.toMatchObject(inTheWay('/data/b/id'));
+    await machine.remove('b/id');
+    await machine.mirror.bootstrap();
   });
 
   test('is carried after a crash at any point, even if it has changed once more', async () => {
@@ -239,12 +254,13 @@ describe('the directory of a finalized source [CUT-7]', () => {
   test('becomes a target again once the program’s files are moved out', async () => {
     const machine = await new Machine().soak();
     await machine.mirror.finalize({ deletes: false });
-    await expect(machine.mirror.begin(source)).rejects.toMatchObject(refusalOf('/data/a/id'));
+    await expect(machine.mirror.begin(source)).rejects.toMatchObject(inTheWay('/data/a/id'));
     await machine.remove('a/id');
     await machine.mirror.begin(source);
     await machine.mirror.bootstrap();
+    await machine.write('a/id', 'put back');
     await machine.cutOver();
     expect(await readAnyFence(machine.files, '/data/a')).toBeNull();
-    expect(await machine.both('id')).toEqual(['1', '1']);
+    expect(await machine.both('id')).toEqual(['put back', 'put back']);
   });
 });
