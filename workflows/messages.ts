@@ -72,6 +72,8 @@ export const signedOrdersSignal = defineSignal<[Signed]>('signedOrders');
 
 /** The members of a group and their agents, which a rollout's migration asks before a rollback. */
 export interface GroupRoster {
+  /** The members that an operator has given up (ROLL-9). Absent if there are none. */
+  readonly givenUp?: readonly string[];
   readonly cluster: string;
   readonly members: readonly (Pick<RolloutMember, 'member' | 'host' | 'agentId' | 'raftId'> &
     Partial<Pick<RolloutMember, 'source'>>)[];

@@ -15,7 +15,7 @@ import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
 import type { SurveyedPlan, planCluster } from '../../workflows/cluster/plan-cluster.ts';
 import { HealthChecks, type HealthCheck } from '../temporal/health-checks.ts';
 import { runPlan } from '../temporal/run-plan.ts';
-import { failedRun, type FailedRun } from './failed-run.ts';
+import { failedRun, type FailedRun, type FleetFailures } from './failed-run.ts';
 import type { CheckSubject, NextRun } from './fleet-subjects.ts';
 
 export interface ClusterFindings extends Pick<
@@ -44,17 +44,18 @@ interface Round {
   /** The problems of the cluster's last check. */
   readonly known?: readonly HealthProblem[] | undefined;
   readonly machines?: MachineProblems;
+  readonly fleets?: FleetFailures | undefined;
 }
 
 /** Asks again before it reports a new problem. @throws `control.unreachable` */
 export async function checkCluster(
   client: Client,
   subject: CheckSubject,
-  { known = [], machines = new Map() }: Round = {},
+  { known = [], machines = new Map(), fleets }: Round = {},
 ): Promise<ClusterFindings> {
   const seen = new Set(known.map(({ key }) => key));
   for (let asks = 1; ; asks += 1) {
-    const found = await askCluster(client, subject, machines);
+    const found = await askCluster(client, subject, { machines, fleets });
     if (asks === mostAsks || found.problems.every(({ key }) => seen.has(key))) return found;
     for (const { key } of found.problems) seen.add(key);
     await delay(askAgainMs);
@@ -64,7 +65,7 @@ export async function checkCluster(
 async function askCluster(
   client: Client,
   subject: CheckSubject,
-  machines: MachineProblems,
+  { machines = new Map(), fleets }: Round,
 ): Promise<ClusterFindings> {
   const { cluster, runs } = subject;
   const ask = (
@@ -86,6 +87,12 @@ async function askCluster(
       subject: { workflowId: clusterWorkflowId(cluster), text: `cluster ${cluster}` },
       host: members.map(({ host }) => host).join(', '),
     });
+  const errors: string[] = [];
+  const noteError = (error: unknown): null => {
+    if (hasCode(error, 'control.unreachable')) throw error;
+    errors.push(messageOf(error));
+    return null;
+  };
   try {
     const { maxLagEntries } = runs[0]?.policy ?? {};
     const present = await ask('usage', {
@@ -93,24 +100,44 @@ async function askCluster(
       policy: rolloutPolicySchema.parse({ compact: true, maxLagEntries }),
     });
     const plans: SurveyedPlan[] = [];
-    for (const run of runs) if (!run.isRunning) plans.push(await ask('checks', run));
+    for (const run of runs) {
+      const plan = run.isRunning ? null : await ask('checks', run).catch(noteError);
+      if (plan !== null) plans.push(plan);
+    }
     const moving = subject.members.filter(({ member }) =>
       present.survey?.inTransition.includes(member),
     );
-    const failed = await failedRun(client, cluster, moving);
+    const own = await failedRun(client, cluster, moving).catch(noteError);
+    const failed = own ?? fleets?.failed.get(cluster) ?? null;
     const doctor = new HealthChecks({ client, version: packageVersion() });
     const answering = present.members.filter(({ problem }) => problem === null);
     const asked = answering.map(({ host }) => {
       const checks = machines.get(host) ?? doctor.besidesPlan(host);
       machines.set(host, checks);
-      return checks;
+      return checks.catch((error: unknown) => {
+        machines.delete(host);
+        return noteError(error);
+      });
     });
-    const ofMachines = (await Promise.all(asked)).flat();
-    return judgeCluster(present, { plans, runs, failed, ofMachines });
+    const ofMachines = (await Promise.all(asked)).flatMap((checks) => checks ?? []);
+    const found = judgeCluster(present, { plans, runs, failed, ofMachines });
+    if (errors[0] !== undefined) return partlyChecked(found, errors[0]);
+    const silent = (fleets?.silent ?? []).map((id) => `${id} does not report its failed clusters`);
+    return { ...found, unchecked: [...found.unchecked, ...silent] };
   } catch (error) {
     if (hasCode(error, 'control.unreachable')) throw error;
     return notChecked(messageOf(error));
   }
+}
+
+/** Keeps what the survey found, but does not vouch for the cluster. */
+function partlyChecked(found: ClusterFindings, reason: string): ClusterFindings {
+  const problem = { key: 'incomplete', text: `Its check is incomplete: ${reason}`.slice(0, 800) };
+  return {
+    ...found,
+    health: found.health === 'unhealthy' ? 'unhealthy' : 'unknown',
+    problems: [...found.problems, problem].slice(0, mostProblems),
+  };
 }
 
 function notChecked(reason: string): ClusterFindings {

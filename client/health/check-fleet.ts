@@ -15,7 +15,7 @@ import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { hasFailedRun } from '../../core/view/health-view.ts';
 import { inParallel } from '../in-parallel.ts';
 import { checkCluster, clustersAtOnce, type MachineProblems } from './check-cluster.ts';
-import { listedAsFailed } from './failed-run.ts';
+import { fleetFailures, listedAsFailed, type FleetFailures } from './failed-run.ts';
 import { fleetSubjects, type CheckSubject } from './fleet-subjects.ts';
 
 export interface FleetChecker {
@@ -39,13 +39,16 @@ export async function checkFleet(checker: FleetChecker, { all = false } = {}): P
   const results = await store.health.lastResults();
   const failures = await store.health.openFailures();
   const listed = await listedAsFailed(client);
+  const fleets = await fleetFailures(client);
   const machines: MachineProblems = new Map();
   await inParallel(clusters, clustersAtOnce, async (subject) => {
     const before = known.get(subject.cluster);
     known.delete(subject.cluster);
     const endedMs = results.get(subject.cluster)?.lastResult?.atMs ?? 0;
     const failedMs = failures.get(subject.cluster)?.atMs ?? 0;
-    const isListed = listed.has(subject.cluster);
+    const isListed = listed.has(subject.cluster) || fleets.failed.has(subject.cluster);
+    // A fleet that does not answer may still have this failure.
+    if (!all && before?.isListed && !isListed && fleets.silent.length > 0) return;
     const eventsMs = [endedMs, failedMs, ...subject.runs.map(({ atMs }) => atMs - hourMs)];
     const isNews =
       all ||
@@ -57,7 +60,7 @@ export async function checkFleet(checker: FleetChecker, { all = false } = {}): P
       !subject.runs.some(({ isRunning }) => isRunning) &&
       before?.subject !== subjectDigest(subject);
     if (isNews || hasChanged || before.dueMs <= Date.now())
-      await recordCluster(checker, subject, { before, isNews, isListed, machines });
+      await recordCluster(checker, subject, { before, isNews, isListed, machines, fleets });
   });
   for (const name of known.keys()) await store.health.forget('cluster', name);
 }
@@ -67,17 +70,18 @@ interface Occasion {
   readonly isNews: boolean;
   readonly isListed: boolean;
   readonly machines: MachineProblems;
+  readonly fleets: FleetFailures;
 }
 
 async function recordCluster(
   checker: FleetChecker,
   subject: CheckSubject,
-  { before, isNews, isListed, machines }: Occasion,
+  { before, isNews, isListed, machines, fleets }: Occasion,
 ): Promise<void> {
   const { client, store, everyMs } = checker;
   const { cluster, runs } = subject;
   const checkedMs = Date.now();
-  const found = await checkCluster(client, subject, { known: before?.problems, machines });
+  const found = await checkCluster(client, subject, { known: before?.problems, machines, fleets });
   checker.signal?.throwIfAborted();
   const { health, usage, expiresMs } = found;
   // During a run the checks of a plan are left out, so their absence is no repair.

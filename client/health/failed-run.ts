@@ -2,8 +2,9 @@
 import type { Client } from '@temporalio/client';
 
 import { clusterWorkflowId, replicaWorkflowId } from '../../core/ids.ts';
-import type { ClusterStatus, MigrationStatus } from '../../workflows/messages.ts';
+import type { ClusterStatus, FleetStatus, MigrationStatus } from '../../workflows/messages.ts';
 import { OverviewReader } from '../temporal/overview.ts';
+import { runPage } from '../temporal/run-page.ts';
 import { WorkflowCalls } from '../temporal/workflow-calls.ts';
 
 const failedWaits: readonly string[] = ['failed', 'stopped', 'held', 'cancelled'];
@@ -22,6 +23,43 @@ export interface FailedRun {
   readonly reason: string;
   /** Shows what to do. */
   readonly command: string;
+}
+
+export interface FleetFailures {
+  /** By cluster. */
+  readonly failed: ReadonlyMap<string, FailedRun>;
+  /** The workflow ids of the open fleets that did not report their status. */
+  readonly silent: readonly string[];
+}
+
+/**
+ * The failed clusters of open fleets, whose own workflows may have ended. A fleet's status names
+ * at most 100 clusters, the failed ones first.
+ */
+export async function fleetFailures(client: Client): Promise<FleetFailures> {
+  const calls = new WorkflowCalls({ client });
+  const { items } = await runPage(client, {
+    type: 'migrateFleet',
+    prefix: 'fleet/',
+    state: 'running',
+    limit: 1_000,
+    cursor: null,
+  });
+  const failed = new Map<string, FailedRun>();
+  const silent: string[] = [];
+  for (const { workflowId } of items) {
+    const { run, status } =
+      (await calls.report<FleetStatus>(workflowId, 'fleetStatus'))?.report ?? {};
+    if (run !== 'running') continue;
+    if (!status) {
+      silent.push(workflowId);
+      continue;
+    }
+    const command = `quorumshift fleet status ${status.fleet}`;
+    for (const { cluster, stage, reason } of status.clusters)
+      if (stage === 'failed') failed.set(cluster, { reason: reason ?? 'a member failed', command });
+  }
+  return { failed, silent };
 }
 
 /**

@@ -5,6 +5,7 @@ import type { ControlStore } from '../../control/store/control-store.ts';
 import { inParallel } from '../in-parallel.ts';
 import type { HealthCheck } from '../temporal/health-checks.ts';
 import { checkCluster, clustersAtOnce, type MachineProblems } from './check-cluster.ts';
+import { fleetFailures } from './failed-run.ts';
 import { fleetSubjects } from './fleet-subjects.ts';
 
 /** @throws `control.unreachable` */
@@ -32,12 +33,16 @@ export async function fleetChecks(client: Client, store: ControlStore): Promise<
         }
       : [],
   );
+  const fleets = await fleetFailures(client);
   const machines: MachineProblems = new Map();
   const ofClusters = await inParallel(
     clusters,
     clustersAtOnce,
     async (subject): Promise<HealthCheck[]> => {
-      const { health, problems, unchecked } = await checkCluster(client, subject, { machines });
+      const { health, problems, unchecked } = await checkCluster(client, subject, {
+        machines,
+        fleets,
+      });
       const check = `cluster ${subject.cluster}`;
       const names = subject.runs.map(({ schedule }) => schedule).join(', ');
       const next = `the next run of ${names}`;

@@ -4,6 +4,7 @@ import type { Client } from '@temporalio/client';
 import type { ScheduleCheck } from '../../control/health/health-table.ts';
 import { pinnedClusters, whyOutdated } from '../../control/rollouts/outdated-schedule.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
+import { hasCode } from '../../core/errors.ts';
 import { planWaves } from '../../core/migration/fleet-plan.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { readOrders } from '../../worker/agent/orders/grants.ts';
@@ -51,8 +52,12 @@ export async function fleetSubjects(
     const pinned = await pinnedClusters(store, snapshot);
     const policy = pinned.length === 0 ? null : (await store.snapshots.info(snapshot)).policy;
     const served = pinned.slice(0, planWaves(policy?.waves ?? [], pinned.length).at(-1)?.to);
-    const { signed = {} } = await reader.definition(schedule);
-    const orderKey = readOrders(Object.values(signed))[0]?.key ?? null;
+    const definition = await reader.definition(schedule).catch((error: unknown) => {
+      // It was just deleted, or this release cannot read its input. Its key is then not checked.
+      if (hasCode(error, 'schedule.not-found')) return null;
+      throw error;
+    });
+    const orders = readOrders(Object.values(definition?.signed ?? {}));
     const isOver = nextMs === null && !paused;
     for (const { cluster, members } of isOver ? [] : served) {
       const subject = subjects.get(cluster) ?? { cluster, members, runs: [] };
@@ -64,7 +69,7 @@ export async function fleetSubjects(
           members,
           policy,
           isRunning: running > 0,
-          orderKey,
+          ...(definition && { orderKey: orders[0]?.key ?? null }),
         });
     }
     schedules.push({

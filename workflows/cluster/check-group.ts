@@ -24,10 +24,26 @@ export interface GroupCheck extends GroupHealth {
 
 const answers = proxyLocalActivities<AnswerActivities>({ startToCloseTimeout: 10_000 });
 
-/** @param isSigned an answer counts only if its machine has signed it (OPS-9) */
-export async function checkGroup(
+interface CheckOptions {
+  /** An answer counts only if its machine has signed it (OPS-9). */
+  readonly isSigned?: boolean;
+  readonly unasked?: string | undefined;
+}
+
+/** Checks the group without its given-up members, unless it lists more than the other members. */
+export function checkGroup(roster: GroupRoster, options: CheckOptions = {}): Promise<GroupCheck> {
+  const { givenUp } = roster;
+  // Not async, because further microtasks could reorder the commands of a replay.
+  if (givenUp === undefined) return checkAll(roster, options);
+  const members = roster.members.filter(({ member }) => !givenUp.includes(member));
+  return checkAll({ ...roster, members }, options).then((check) =>
+    undeclaredNames(check.members).length === 0 ? check : checkAll(roster, options),
+  );
+}
+
+async function checkAll(
   { cluster, members, policy, voters = 0 }: GroupRoster,
-  { isSigned = false, unasked }: { isSigned?: boolean; unasked?: string | undefined } = {},
+  { isSigned = false, unasked }: CheckOptions,
 ): Promise<GroupCheck> {
   const asked = isSigned ? { cluster, challenge: await answers.newChallenge() } : { cluster };
   const withPeers = policy.smallGroup === true;

@@ -6,6 +6,7 @@ import { checkGroup, type GroupCheck } from './check-group.ts';
 import { candidateOf } from './members.ts';
 import { withRules } from './rules.ts';
 import {
+  givenUpOf,
   goingBack,
   memberNamed,
   membersAt,
@@ -18,7 +19,10 @@ import { refusalsOfSoaking, soakingText } from './unsealing.ts';
 export async function checkMembers(state: ClusterState): Promise<GroupCheck> {
   const isSigned = state.signed !== undefined;
   const check = withRules(
-    await checkGroup({ ...rolloutOf(state), voters: state.voters }, { isSigned }),
+    await checkGroup(
+      { ...rolloutOf(state), ...givenUpOf(state), voters: state.voters },
+      { isSigned },
+    ),
   );
   if (check.voters !== undefined) state.voters = check.voters;
   const atMs = Date.now();

@@ -23,6 +23,7 @@ import { memberInput, memberInputDigest, memberMigrationId } from './member-inpu
 import { isBeginning, isOpen, type Member } from './members.ts';
 import { rules } from './rules.ts';
 import {
+  givenUpOf,
   memberNamed,
   rolloutOf,
   sendOrder,
@@ -195,5 +196,6 @@ function rosterOf(state: ClusterState): GroupRoster {
     })),
     policy: { maxLagEntries: policy.maxLagEntries, ...(policy.smallGroup && { smallGroup: true }) },
     voters: state.voters,
+    ...givenUpOf(state),
   };
 }

@@ -402,3 +402,9 @@ export function progressOf({ members }: ClusterState): string {
 export function movedCount(state: ClusterState): number {
   return state.members.filter((one) => isMoved(one) && !isSpared(one)).length;
 }
+
+/** Names the given-up members for a roster. Empty if there are none. */
+export function givenUpOf({ members }: ClusterState): { givenUp?: string[] } {
+  const givenUp = members.filter((one) => one.givenUp).map(({ spec }) => spec.member);
+  return givenUp.length === 0 ? {} : { givenUp };
+}

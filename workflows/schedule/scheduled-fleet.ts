@@ -64,8 +64,7 @@ export async function scheduledFleet(
       overlap !== 'skip' && isFirst && isStartedLate && !hasWaited && rules.missesLateRuns();
   }
   if (isMissed) {
-    const down = isStartedLate ? 'Temporal' : 'the control worker';
-    const reason = `${rolloutId} was missed, because ${down} was down when it was due`;
+    const reason = `${rolloutId} was missed, because Temporal or the control worker did not start it in time`;
     await signalTo(scheduleWatchWorkflowId(schedule), lateRunSignal);
     await store.notify({ kind: 'failed', subject: `schedule/${schedule}`, text: reason });
     return { outcome: 'skipped', rolloutId, reason, busyUntilMs };

@@ -59,3 +59,35 @@ test.skipIf(missing('temporal'))(
     await lostMachine.record(environment);
   },
 );
+
+test.skipIf(missing('temporal'))(
+  'pending members continue although the inventory keeps a given-up member, as enroll does [ROLL-9]',
+  async () => {
+    const fleet = await FleetEnvironment.create({
+      machines: 1,
+      clusters: ['kv'],
+      withOneLeft: ['kv'],
+    });
+    onTestFinished(() => fleet.close());
+    await fleet.run();
+    const file = fleet.path('inventory.yaml');
+    const { clusters } = JSON.parse(await readFile(file, 'utf8')) as {
+      clusters: { kv: { members: Record<'n1' | 'n2' | 'n3', { source: string }> } };
+    };
+    const { n1, n2, n3 } = clusters.kv.members;
+    const old = { host: 'm1', source: `${n2.source}-old` };
+    const start = async (members: object): Promise<void> => {
+      await writeFile(file, JSON.stringify({ version: 1, clusters: { kv: { members } } }));
+      await fleet.startCluster('kv', { finalize: 'per-cluster' });
+    };
+    await start({ n1, n2, old });
+    await fleet.untilCluster('kv', 'it waits', ({ waiting }) => waiting !== null);
+    await fleet.cli('cluster', 'skip', 'kv', 'old', '--departed');
+    await fleet.untilCluster('kv', 'it misses n3', ({ waiting }) =>
+      /n3 that is not in the inventory/.test(waiting?.reason ?? ''),
+    );
+    await start({ n1, n2, old, n3 });
+    await fleet.untilCluster('kv', 'it has ended', ({ outcome }) => outcome === 'partly');
+    expect(await fleet.primaries('kv')).toEqual(fleet.targets('kv'));
+  },
+);

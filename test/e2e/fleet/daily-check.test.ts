@@ -6,6 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { ScheduleClient } from '../../../client/temporal/schedule-client.ts';
 import { fleetHealth } from '../../../control/health/fleet-health.ts';
 import { openControlStore } from '../../../control/store/control-store.ts';
+import { scheduleId } from '../../../core/ids.ts';
 import { isExhaustive } from '../../setup/sampling.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { enforceSigning, signedCli } from '../signing/signing-fleet.ts';
@@ -175,5 +176,49 @@ test.skipIf(missing('temporal') || !isExhaustive)(
     onTestFinished(() => store.close());
     const { freedBytes } = (await fleet.client.status('f')).status?.effect ?? {};
     expect(await store.health.scheduledRuns('f')).toMatchObject([{ freedBytes }]);
+  },
+);
+
+test.skipIf(missing('temporal') || !isExhaustive)(
+  'an ended rollout, a silent workflow and an unreadable schedule hide no problem [OPS-12]',
+  { timeout: 400_000 },
+  async () => {
+    const fleet = await FleetEnvironment.create({
+      machines: 1,
+      clusters: ['a'],
+      withOneLeft: ['a'],
+    });
+    onTestFinished(() => fleet.close());
+    const cli = (line: string): Promise<string> => fleet.cli(...line.split(' '));
+    const check = (): Promise<string> => cli('fleet health --check');
+    await fleet.run();
+    await cli(`inventory put ${fleet.path('inventory.yaml')}`);
+    await fleet.files({ finalize: 'manual' });
+    await cli(`schedule create s --fleet f --every 365d --policy ${fleet.path('policy.yaml')}`);
+    await fleet.changeViews('a', { changePending: true });
+    await cli('schedule trigger s');
+    await fleet.until('f', 'a waits', ({ clusters }) => clusters[0]?.waiting?.kind === 'health');
+    await fleet.clusters.abandon('a', 'the fleet has not asked for this');
+    await fleet.until('f', 'it has failed', ({ counts }) => counts.failed === 1);
+    await fleet.changeViews('a', { changePending: false });
+    expect(await check()).toMatch(/failed, still open.*blocked[^]*"quorumshift fleet status f"/);
+    await cli('fleet skip f a');
+    await fleet.outcome('f');
+    expect(await check()).not.toContain('blocked');
+
+    await fleet.temporal.schedule
+      .getHandle(scheduleId('s'))
+      .update((before) => ({ ...before, action: { ...before.action, args: [{}] } }));
+    const schedules = new ScheduleClient({ client: fleet.temporal });
+    await eventually('it is unreadable', () =>
+      schedules.definition('s').then(
+        () => false,
+        () => true,
+      ),
+    );
+    expect(await schedules.list({ limit: 1 })).toHaveLength(1);
+    await fleet.temporal.workflow.start('silent', { workflowId: 'cluster/a', taskQueue: 'none' });
+    await fleet.changeViews('a', { changePending: true });
+    expect(await check()).toMatch(/^a +unhealthy [^]*check is incomplete/m);
   },
 );

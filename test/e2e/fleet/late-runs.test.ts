@@ -94,7 +94,7 @@ describe.skipIf(missing('temporal'))('a late run of a schedule', () => {
     await fleet.run(['control']);
 
     await fleet.untilNotified(
-      /^schedule\/c failed: .* missed, because the control worker was down/,
+      /^schedule\/c failed: .* missed, because Temporal or the control worker did not start it/,
     );
     await expect.poll(() => schedules.describe('c')).toMatchObject({ missed: 1 });
     await expect(fleet.client.status('c')).rejects.toMatchObject({ code: 'rollout.not-found' });
