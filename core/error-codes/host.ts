@@ -81,8 +81,11 @@ export const hostErrors = {
   'mirror.file-in-the-way': {
     ...refused,
     message: 'Cannot replace or remove "{path}", because {reason}',
-    remedy:
-      'Move the file elsewhere, then try again or resume. If the service keeps writing it, stop the service meanwhile. Put the file back afterwards, before the service restarts, because a copy may have an older version.',
+    ...advising(
+      'Move the file elsewhere, then ',
+      retry('try again or resume'),
+      '. If the service keeps writing it, stop the service meanwhile. Put the file back afterwards, before the service restarts, because a copy may have an older version.',
+    ),
   },
   'replica.disk-full': {
     ...refused,
