@@ -1,7 +1,7 @@
 /**
  * The agent's own configuration, on its machine. Hooks and adapters come only from here, never from
  * outside, and instances may be stored only under the roots that it lists. Editors show the
- * descriptions; docs/operate/agent.md has every setting.
+ * descriptions; docs/reference/configuration.md has every setting.
  */
 import { z } from 'zod';
 

@@ -1,6 +1,6 @@
 /**
  * Configuration of the control plane's own processes (`control.yaml`). Editors show the
- * descriptions; docs/operate/control-plane.md has every setting.
+ * descriptions; docs/reference/configuration.md has every setting.
  */
 import { z } from 'zod';
 

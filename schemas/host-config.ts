@@ -1,6 +1,6 @@
 /**
  * The storage host's own configuration, on its machine. Editors show the descriptions;
- * docs/operate/storage-host.md has every setting.
+ * docs/reference/configuration.md has every setting.
  */
 import { z } from 'zod';
 

@@ -95,7 +95,7 @@ export const agentErrors = {
   'migrate.disk-full': {
     ...refused,
     message: 'The cluster cannot be examined, and these disks are full:{disks}\n  {reason}',
-    remedy: 'Free some space as described. A dry run never trims. See docs/operate/full-disks.md.',
+    remedy: 'Free some space as described. A dry run never trims. See docs/operate/compaction.md.',
   },
   'enroll.refused': {
     ...refused,

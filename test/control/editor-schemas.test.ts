@@ -12,11 +12,11 @@ import { clusterRollouts } from '../../control/rollouts/rollout-input.ts';
 import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
 import { families } from './open-store.ts';
 
-/** The page that has every setting of the files that a schema describes. */
+/** The page or section that has every setting of the files that a schema describes. */
 const pages = {
-  'agent-config.schema.json': 'docs/operate/agent.md',
-  'host-config.schema.json': 'docs/operate/storage-host.md',
-  'control-config.schema.json': 'docs/operate/control-plane.md',
+  'agent-config.schema.json': 'docs/reference/configuration.md#Agent',
+  'host-config.schema.json': 'docs/reference/configuration.md#Storage host',
+  'control-config.schema.json': 'docs/reference/configuration.md#Control plane',
   'inventory.schema.json': 'docs/reference/inventory-and-policy.md',
   'rollout-policy.schema.json': 'docs/reference/inventory-and-policy.md',
 } as const;
@@ -33,6 +33,14 @@ function settingsOf(schema: unknown): Setting[] {
   const named = 'properties' in schema ? Object.entries(schema.properties ?? {}) : [];
   const own = named.map(([name, value]) => ({ name, ...(value as Omit<Setting, 'name'>) }));
   return [...own, ...Object.values(schema).flatMap(settingsOf)];
+}
+
+/** Reads a page, or only the section whose heading follows the `#`. */
+function textAt(location: string): string {
+  const [path = '', heading] = location.split('#');
+  const page = readFileSync(resolve(path), 'utf8');
+  if (heading === undefined) return page;
+  return page.split(/^## /m).find((section) => section.startsWith(`${heading}\n`)) ?? '';
 }
 
 /** Rows of the page's tables whose first cell names the setting. */
@@ -75,7 +83,7 @@ describe('what editors are given', () => {
   });
 
   test.each(Object.entries(pages))('every setting of %s is in a table of %s', (file, path) => {
-    const page = readFileSync(resolve(path), 'utf8');
+    const page = textAt(path);
     const settings = settingsOf(JSON.parse(readFileSync(resolve('docs/schemas', file), 'utf8')));
     expect(settings.length).toBeGreaterThan(5);
     const isThere = ({ name, default: value }: Setting) =>

@@ -12,7 +12,8 @@ import type { World } from '../world.ts';
 export type DataDisk = 'old' | 'new';
 
 /**
- * docs/operate/storage-host.md: a copy that lacks only the last second of entries is not detected.
+ * A copy that lacks only the last second of entries is not detected
+ * (docs/troubleshoot/undetected-losses.md).
  */
 const noticedAfterMs = 2_000;
 
