@@ -13,6 +13,7 @@ import type Database from 'libsql';
 
 import { assert, fail } from '../../core/errors.ts';
 import { connect } from '../../storage/engines/sqlite-connection.ts';
+import { isErrno } from '../../storage/files/durable-files.ts';
 import { LogCheckpoints } from './log-checkpoints.ts';
 import type { Row, StoreDatabase, Value } from './store-database.ts';
 import { prepareStoreFiles, syncPath } from './store-files.ts';
@@ -65,8 +66,7 @@ export class ControlTables implements StoreDatabase {
     this.file = file;
     this.#db = db;
     this.#db.exec(`PRAGMA busy_timeout=${busyMs}`);
-    const [mode] = this.#db.prepare('PRAGMA journal_mode=WAL').raw().all() as string[][];
-    if (mode?.[0] !== 'wal') throw new Error(`its journal mode is ${mode?.[0]} instead of wal`);
+    enterWalMode(db);
     this.#db.exec('PRAGMA synchronous=FULL');
     this.#checkpoints = new LogCheckpoints(file, db);
     try {
@@ -186,6 +186,26 @@ export class ControlTables implements StoreDatabase {
     }
     return statement;
   }
+}
+
+/**
+ * Switches a new database to WAL mode. SQLite ignores its busy timeout here, because it holds a
+ * read lock when it asks for the write lock (https://sqlite.org/c3ref/busy_handler.html). So after
+ * a refusal, an empty transaction waits for the other process.
+ */
+function enterWalMode(db: Database.Database): void {
+  const giveUp = Date.now() + busyMs;
+  for (;;) {
+    try {
+      db.exec('PRAGMA journal_mode=WAL');
+      break;
+    } catch (error) {
+      if (!isErrno(error, 'SQLITE_BUSY') || Date.now() > giveUp) throw error;
+      db.exec('BEGIN IMMEDIATE; ROLLBACK');
+    }
+  }
+  const [mode] = db.prepare('PRAGMA journal_mode').raw().all() as string[][];
+  if (mode?.[0] !== 'wal') throw new Error(`its journal mode is ${mode?.[0]} instead of wal`);
 }
 
 /** The number of migrations that have been applied. */

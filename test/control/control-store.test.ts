@@ -1,4 +1,5 @@
 import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { chmodSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -60,17 +61,18 @@ describe('the control store', () => {
       const args = [writer, join(root, 'a', 'control'), `w${i}`];
       return spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });
     });
-    const said = children.map(
-      (child) =>
-        new Promise<string>((done) => {
-          child.stdout.once('data', () => done('wrote'));
-          child.stderr.once('data', (text: Buffer) => done(text.toString('utf8')));
-        }),
-    );
+    const said = children.map(async (child) => {
+      const closed = once(child, 'close');
+      const first = await Promise.race([
+        once(child.stdout, 'data').then(() => 'wrote'),
+        once(child.stderr, 'data').then(String),
+      ]);
+      // SQLite has no queue for its lock, so a writer that never pauses could starve the others.
+      child.kill('SIGKILL');
+      await closed;
+      return first;
+    });
     expect(await Promise.all(said)).toEqual(children.map(() => 'wrote'));
-    const ends = children.map((child) => new Promise((done) => child.once('close', done)));
-    for (const child of children) child.kill('SIGKILL');
-    await Promise.all(ends);
     await rm(root, { recursive: true });
   });
 

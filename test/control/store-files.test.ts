@@ -1,3 +1,5 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { chownSync, mkdirSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -19,6 +21,21 @@ beforeEach(async () => {
 });
 
 afterEach(() => rm(root, { recursive: true }));
+
+test('a new store opens while another process holds its write lock for a moment', async () => {
+  const slowWriter = `
+    const db = new (require('libsql'))(process.argv[1]);
+    db.exec('BEGIN IMMEDIATE');
+    console.log('locked');
+    setTimeout(() => db.exec('ROLLBACK'), 500);`;
+  const other = spawn(process.execPath, ['-e', slowWriter, join(root, 'control.db')], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  });
+  await once(other.stdout, 'data');
+  const tables = ControlTables.open(root);
+  onTestFinished(() => tables.close());
+  expect(tables.one('PRAGMA journal_mode')).toMatchObject({ journal_mode: 'wal' });
+});
 
 describe('the write-ahead log', () => {
   test('is not checkpointed by a commit, nor while another connection may restart it', () => {
