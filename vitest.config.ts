@@ -3,6 +3,7 @@ import { defineConfig } from 'vitest/config';
 import { LongestFirst } from './test/setup/longest-first.ts';
 import { RunReport } from './test/setup/run-report.ts';
 import { filesAtOnce } from './test/setup/suites.ts';
+import { timeLimits } from './test/setup/time-limits.ts';
 
 // Tests run as compiled by `npm run build`, so that worker threads, spawned processes and the
 // workflow bundle are the files that ship.
@@ -21,10 +22,8 @@ export default defineConfig({
     server: { deps: { external: [/\/dist\/(?!.*\.test\.js$)/] } },
     pool: 'forks',
     maxWorkers: filesAtOnce,
-    // More than what a test waits for: what it has seen by then is shown.
-    testTimeout: 240_000,
-    hookTimeout: 240_000,
-    // Vitest's own second is too short for a busy machine.
-    expect: { poll: { timeout: 60_000 } },
+    testTimeout: timeLimits.test,
+    hookTimeout: timeLimits.test,
+    expect: { poll: { timeout: timeLimits.wait } },
   },
 });

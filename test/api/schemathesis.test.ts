@@ -8,6 +8,7 @@ import { expect, test } from 'vitest';
 import { MigrationEnvironment } from '../e2e/support/migration-environment.ts';
 import { isLong } from '../setup/long.ts';
 import { startTestServer } from '../setup/test-server.ts';
+import { timeLimits } from '../setup/time-limits.ts';
 import { missing } from '../setup/toolchain.ts';
 import { ApiProcess } from './api-process.ts';
 import { isExhaustive, seed } from '../setup/sampling.ts';
@@ -63,7 +64,7 @@ test.skipIf(missing('temporal') || missing('schemathesis'))(
       await rm(directory, { recursive: true, force: true });
     }
   },
-  600_000,
+  timeLimits.journey,
 );
 
 /** What it asks of migrations is of one that is there, and waits for its approval. */

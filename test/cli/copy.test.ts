@@ -164,7 +164,7 @@ test('a copy that is killed does not open, and the same command completes it [BO
   const child = spawn(process.execPath, [program, 'copy', ...both], { env, stdio: 'ignore' });
   const ended = once(child, 'exit');
   const names = async () => (await readdir(directory, { recursive: true })).join();
-  await expect.poll(names, { interval: 2, timeout: 60_000 }).toContain('checkpoint.json');
+  await expect.poll(names, { interval: 2 }).toContain('checkpoint.json');
   child.kill('SIGKILL');
   expect(await ended).toEqual([null, 'SIGKILL']);
   expect((await cli('inspect', at('rocksdb', 'b'))).stderr).toContain('error [instance.');

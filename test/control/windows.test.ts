@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 
 import { windowAt, type WindowState } from '../../control/rollouts/windows.ts';
 import { windowSchema, type MaintenanceWindow } from '../../schemas/rollout-policy.ts';
+import { timeLimits } from '../setup/time-limits.ts';
 
 const minuteMs = 60_000;
 const hourMs = 60 * minuteMs;
@@ -108,24 +109,28 @@ describe('against a clock that is read each minute', () => {
     { minLength: 1, maxLength: 3 },
   );
 
-  test('it opens and closes at the same minutes', () => {
-    fc.assert(
-      fc.property(
-        windows,
-        around,
-        fc.array(fc.integer({ min: -36 * 60, max: 36 * 60 }), { minLength: 20, maxLength: 20 }),
-        (given, moment, offsets) => {
-          const openAt = new MinuteByMinute(given, moment);
-          for (const offset of offsets) {
-            const ms = moment + offset * minuteMs;
-            expect(withinNineDays(windowAt(given, ms))).toEqual(withinNineDays(openAt.state(ms)));
-          }
-        },
-      ),
-      // Shrinking would block for minutes, and the failure would never be shown.
-      { numRuns: 60, endOnFailure: true },
-    );
-  }, 300_000);
+  test(
+    'it opens and closes at the same minutes',
+    () => {
+      fc.assert(
+        fc.property(
+          windows,
+          around,
+          fc.array(fc.integer({ min: -36 * 60, max: 36 * 60 }), { minLength: 20, maxLength: 20 }),
+          (given, moment, offsets) => {
+            const openAt = new MinuteByMinute(given, moment);
+            for (const offset of offsets) {
+              const ms = moment + offset * minuteMs;
+              expect(withinNineDays(windowAt(given, ms))).toEqual(withinNineDays(openAt.state(ms)));
+            }
+          },
+        ),
+        // Shrinking would block for minutes, and the failure would never be shown.
+        { numRuns: 60, endOnFailure: true },
+      );
+    },
+    timeLimits.journey,
+  );
 
   /** The clock is not read far enough for a gap that only daylight saving time opens. */
   function withinNineDays(state: WindowState) {

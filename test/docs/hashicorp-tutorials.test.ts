@@ -3,6 +3,7 @@ import { describe, expect, test } from 'vitest';
 
 import type { ProgramName } from '../../core/raft/programs.ts';
 import { pathWith } from '../e2e/hashicorp/server-cluster.ts';
+import { timeLimits } from '../setup/time-limits.ts';
 import { missing } from '../setup/toolchain.ts';
 import { Reader } from './reader.ts';
 
@@ -19,7 +20,7 @@ async function followAll(reader: Reader, program: ProgramName, store: RegExp): P
   await reader.finish();
 }
 
-describe.skipIf(missing('temporal'))('the tutorial', { timeout: 600_000 }, () => {
+describe.skipIf(missing('temporal'))('the tutorial', { timeout: timeLimits.journey }, () => {
   test.skipIf(missing('consul'))('of Consul compacts three servers', async () => {
     await followAll(await Reader.open('docs/tutorials/consul.md'), 'consul', /raft\.db$/gm);
   });

@@ -1,8 +1,9 @@
 /** Reads the data by which the claims of a tutorial are checked. */
+import { timeLimits } from '../setup/time-limits.ts';
 import type { Reader } from './reader.ts';
 
 /** A fleet's tutorial takes a minute on idle cores, and its first run builds the Go example. */
-export const timeout = 1_200_000;
+export const timeout = timeLimits.longJourney;
 
 interface ListedReplica {
   readonly replica: string;

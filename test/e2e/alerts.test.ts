@@ -14,6 +14,7 @@ import { appendMessage, openReplica, WriteStream } from '../host/support/host-se
 import { startHost, type HostProcess } from '../host/support/host-process.ts';
 import { freePort, freePorts } from '../setup/free-ports.ts';
 import { makeServerDirectory } from '../setup/test-server.ts';
+import { timeLimits } from '../setup/time-limits.ts';
 import { missing } from '../setup/toolchain.ts';
 import { eventually, MigrationEnvironment } from './support/migration-environment.ts';
 import { ReadyProcesses } from './support/ready-processes.ts';
@@ -21,7 +22,7 @@ import { clusterCheck } from '../control/open-store.ts';
 
 describe.skipIf(missing('temporal') || missing('prometheus'))(
   'alerts and notifications',
-  { timeout: 600_000 },
+  { timeout: timeLimits.journey },
   () => {
     const processes = new ReadyProcesses();
     const fired = new Set<string>();
@@ -141,7 +142,7 @@ describe.skipIf(missing('temporal') || missing('prometheus'))(
         const up = await ask<{ result: unknown[] }>('query?query=up==1').catch(() => null);
         return up?.result.length === 4;
       });
-    }, 300_000);
+    }, timeLimits.journey);
 
     afterAll(async () => {
       prometheus.kill('SIGKILL');

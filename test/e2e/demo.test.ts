@@ -6,6 +6,7 @@ import { promisify } from 'node:util';
 import { describe, expect, test } from 'vitest';
 
 import { runInDemo } from '../docs/page-blocks.ts';
+import { timeLimits } from '../setup/time-limits.ts';
 import { missing } from '../setup/toolchain.ts';
 import { pidsNaming } from './support/dev-process.ts';
 import { eventually } from './support/eventually.ts';
@@ -20,7 +21,7 @@ async function runReadmeExample(welcome: string): Promise<string> {
   return (await promisify(execFile)('bash', args)).stdout;
 }
 
-describe.skipIf(missing('temporal'))('the demo', { timeout: 600_000 }, () => {
+describe.skipIf(missing('temporal'))('the demo', { timeout: timeLimits.journey }, () => {
   const leftIn = async (parent: string) => [
     ...(await readdir(parent)),
     ...(await pidsNaming(parent)),

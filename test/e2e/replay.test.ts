@@ -16,6 +16,7 @@ import { describe, expect, test } from 'vitest';
 
 import { clusterWorkflowId, groupLeaseWorkflowId, replicaWorkflowId } from '../../core/ids.ts';
 import { quiet } from '../../core/log.ts';
+import type { MigrationState } from '../../schemas/binding-record.ts';
 import { urisNow } from '../../storage/binding/fences/parking.ts';
 import { batchOf, EntryType } from '../../storage/entry-batch.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
@@ -27,14 +28,15 @@ import * as workflows from '../../workflows/index.ts';
 import type { ClusterStatus } from '../../workflows/messages.ts';
 import { isExhaustive } from '../setup/sampling.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
+import { timeLimits } from '../setup/time-limits.ts';
 import { missing } from '../setup/toolchain.ts';
-import { holdPhase } from '../soak/hold-phase.ts';
 import { MigratingReplica } from '../soak/migrating-replica.ts';
 import { ClusterEnvironment } from './cluster/cluster-environment.ts';
 import { FleetEnvironment } from './fleet/fleet-environment.ts';
 import { enforceSigning, recordSigned, signedRuns } from './signing/signing-fleet.ts';
 import { eventually, MigrationEnvironment } from './support/migration-environment.ts';
 import { patchIdsIn, patchIdsOfToday, racesWithoutHistory } from './support/patch-ids.ts';
+import { armBarrier } from './support/phase-barrier.ts';
 import {
   othersByType,
   recordedFleets,
@@ -59,8 +61,10 @@ const runs: Readonly<Record<string, (replica: MigratingReplica) => Promise<void>
     await replica.end(running, 'rolled-back');
   },
   'validation-failed': async (replica) => {
+    const barrier = await armBarrier(replica.store, { phase: 'validate' });
     const running = await replica.begin();
-    await alterTargetBeforeValidation(replica, running.input.migrationId);
+    await alterTarget(await barrier.reached());
+    await barrier.release();
     await replica.end(running, 'rolled-back');
   },
 };
@@ -119,27 +123,31 @@ async function recordCluster(environment: ClusterEnvironment): Promise<void> {
 }
 
 describe('the workflow of today', () => {
-  test.runIf(update)('writes the histories of a schedule anew', { timeout: 300_000 }, async () => {
-    const environment = await FleetEnvironment.create({ machines: 3, clusters: ['a', 'b', 'c'] });
-    try {
-      await environment.run();
-      await recordQuestions(environment);
-      await recordSchedule(environment);
-      for (const [name, type] of Object.entries(othersByType)) {
-        const workflowId = await eventually(`a run of ${type}`, async () => {
-          const [run] = await runsOf(environment.temporal, type);
-          return run?.workflowId;
-        });
-        await writeHistory(environment.temporal, { workflowId, name });
+  test.runIf(update)(
+    'writes the histories of a schedule anew',
+    { timeout: timeLimits.journey },
+    async () => {
+      const environment = await FleetEnvironment.create({ machines: 3, clusters: ['a', 'b', 'c'] });
+      try {
+        await environment.run();
+        await recordQuestions(environment);
+        await recordSchedule(environment);
+        for (const [name, type] of Object.entries(othersByType)) {
+          const workflowId = await eventually(`a run of ${type}`, async () => {
+            const [run] = await runsOf(environment.temporal, type);
+            return run?.workflowId;
+          });
+          await writeHistory(environment.temporal, { workflowId, name });
+        }
+      } finally {
+        await environment.close();
       }
-    } finally {
-      await environment.close();
-    }
-  });
+    },
+  );
 
   test.runIf(update).each(Object.entries(recordedFleets))(
     'writes the histories of %s anew',
-    { timeout: 600_000 },
+    { timeout: timeLimits.journey },
     async (_, { clusters, withPrograms, record, runs: kept }) => {
       const environment = await FleetEnvironment.create({ machines: 3, clusters, withPrograms });
       try {
@@ -154,7 +162,7 @@ describe('the workflow of today', () => {
     },
   );
 
-  test.runIf(update)('writes the histories of signed runs anew', { timeout: 240_000 }, async () => {
+  test.runIf(update)('writes the histories of signed runs anew', async () => {
     const given = { machines: 1, clusters: ['a', 'b'], withPrograms: ['a'] };
     const environment = await FleetEnvironment.create(given);
     try {
@@ -169,7 +177,7 @@ describe('the workflow of today', () => {
     }
   });
 
-  test.runIf(update)('writes the histories of a rollout anew', { timeout: 240_000 }, async () => {
+  test.runIf(update)('writes the histories of a rollout anew', async () => {
     const environment = await ClusterEnvironment.start();
     try {
       await recordCluster(environment);
@@ -182,7 +190,10 @@ describe('the workflow of today', () => {
   });
 
   test.runIf(update)('writes the histories anew', async () => {
-    const environment = await MigrationEnvironment.create(await sharedTemporal());
+    const environment = await MigrationEnvironment.create({
+      ...(await sharedTemporal()),
+      hasBarriers: true,
+    });
     try {
       await environment.start('agent');
       for (const [name, run] of Object.entries(runs)) {
@@ -242,14 +253,10 @@ describe('the workflow of today', () => {
   });
 });
 
-test(
-  'the workflow of earlier releases replays the histories of its runs',
-  { timeout: 120_000 },
-  async () => {
-    const types = await replay(historiesIn(releasedHistories), await releasedWorkflows());
-    expect(types.size).toBe(12);
-  },
-);
+test('the workflow of earlier releases replays the histories of its runs', async () => {
+  const types = await replay(historiesIn(releasedHistories), await releasedWorkflows());
+  expect(types.size).toBe(12);
+});
 
 function historiesIn(directory: string): string[] {
   const names = readdirSync(directory).filter((name) => /\.json(\.gz)?$/.test(name));
@@ -283,14 +290,8 @@ async function replay(
 }
 
 /** Appends an entry to the published target: it is whole and sound, and not the source's state. */
-async function alterTargetBeforeValidation(
-  replica: MigratingReplica,
-  migrationId: string,
-): Promise<void> {
+async function alterTarget({ target }: MigrationState): Promise<void> {
   const families = defaultFamilies();
-  const hold = await holdPhase(replica.store, { migrationId, phase: 'validate' });
-  const target = (await hold?.read())?.migration?.target;
-  if (target === undefined) throw new Error('the migration was not caught before its validation');
   const instance = await families.open(urisNow(families, target), 'read-write', {
     files: nodeFileLayer,
   });
@@ -303,7 +304,6 @@ async function alterTargetBeforeValidation(
   };
   await instance.apply({ entries: { after: lastIndex, batches: [batchOf([entry])] } });
   await instance.close();
-  await hold?.release();
 }
 
 function typeOf(history: {

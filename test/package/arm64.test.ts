@@ -10,6 +10,7 @@ import { expect, onTestFinished, test } from 'vitest';
 
 import { runCli } from '../cli/run-cli.ts';
 import { isExhaustive } from '../setup/sampling.ts';
+import { timeLimits } from '../setup/time-limits.ts';
 import { findOnPath } from '../setup/toolchain.ts';
 
 const qemu = findOnPath('qemu-aarch64-static') ?? findOnPath('qemu-aarch64');
@@ -27,7 +28,7 @@ test('every package that the product installs is locked with its digest', async 
 
 test.runIf(isExhaustive && qemu !== undefined && existsSync(libraries))(
   'under emulation, copies have the same digest, the agent loads, and rocksdb is refused in words',
-  { timeout: 1_200_000 },
+  { timeout: timeLimits.longJourney },
   async () => {
     const cwd = await mkdtemp(join(tmpdir(), 'quorumshift-arm64-'));
     onTestFinished(() => rm(cwd, { recursive: true }));

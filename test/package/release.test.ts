@@ -17,11 +17,12 @@ import { freePort } from '../setup/free-ports.ts';
 import { mayMount } from '../setup/may-mount.ts';
 import { releaseArchive } from '../setup/release-archive.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
+import { timeLimits } from '../setup/time-limits.ts';
 import { missing } from '../setup/toolchain.ts';
 
 const run = promisify(execFile);
 
-describe.skipIf(missing('temporal'))('the release archive', { timeout: 600_000 }, () => {
+describe.skipIf(missing('temporal'))('the release archive', { timeout: timeLimits.journey }, () => {
   let root = '';
   const inRelease = (path: string) => join(root, 'quorumshift', path);
 
@@ -30,7 +31,7 @@ describe.skipIf(missing('temporal'))('the release archive', { timeout: 600_000 }
     const archive = await releaseArchive(root);
     await run('sha256sum', ['--check', `${archive}.sha256`], { cwd: root });
     await run('tar', ['-xzf', archive], { cwd: root });
-  }, 600_000);
+  }, timeLimits.journey);
 
   afterAll(() => rm(root, { recursive: true }));
 

@@ -15,6 +15,7 @@ import { lightenProcesses } from './process-environment.ts';
 import { provideToolchains } from './provide-toolchains.ts';
 import { startTestServer } from './test-server.ts';
 import { makeMemoryDirectory } from './memory-directory.ts';
+import { timeLimits } from './time-limits.ts';
 
 declare module 'vitest' {
   export interface ProvidedContext {
@@ -28,7 +29,7 @@ declare module 'vitest' {
 }
 
 /** More than a test's time-out: one that was only slow is ended by that, with what it has seen. */
-const blockedMs = 300_000;
+const blockedMs = timeLimits.test + 60_000;
 const lookMs = 10_000;
 
 let starting: Promise<TemporalServer> | undefined;

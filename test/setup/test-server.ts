@@ -6,9 +6,6 @@ import { startTemporalServer, type TemporalServer } from '../../worker/dev/tempo
 import { freePort } from './free-ports.ts';
 import { makeMemoryDirectory } from './memory-directory.ts';
 
-/** Temporal's default, for tests with one try to catch a phase: each lasts some 100 ms. */
-export const unhurried = { 'history.transferProcessorMaxPollRPS': 20 };
-
 /**
  * Of the test's own, so that names are free; its state is thrown away when it is killed.
  * @param settings by the names of the server's dynamic configuration

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 
+import { timeLimits } from '../setup/time-limits.ts';
 import { search } from './run-simulator.ts';
 
 test.for([
@@ -10,7 +11,7 @@ test.for([
   { scenario: 'availability', first: 1, count: 50 },
 ])(
   '$count seeds of $scenario reach every situation, and pass',
-  { timeout: 600_000 },
+  { timeout: timeLimits.journey },
   async ({ scenario, ...seeds }) => {
     expect(await search(scenario, seeds)).toEqual({ code: 0, failures: '', unreached: [] });
   },

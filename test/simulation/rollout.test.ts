@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 
+import { timeLimits } from '../setup/time-limits.ts';
 import { runSimulator, search } from './run-simulator.ts';
 import { seed } from '../setup/sampling.ts';
 
@@ -22,7 +23,7 @@ test.each([
 
 test(
   '52 weekly runs end, serve every healthy cluster and report the others [ROLL-7]',
-  { timeout: 600_000 },
+  { timeout: timeLimits.journey },
   async () => {
     expect(await search('year', { first: 1, count: 1 })).toEqual({
       code: 0,

@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest';
 
+import { timeLimits } from '../setup/time-limits.ts';
 import { runSimulator, search } from './run-simulator.ts';
 import { seed } from '../setup/sampling.ts';
 
@@ -12,9 +13,13 @@ test('one seed gives one trace, and another seed another', async () => {
   expect(other?.output).not.toEqual(first?.output);
 });
 
-test('stopped migrations keep their guarantees under random faults [I10] [I17] [CUT-11] [CUT-12] [CUT-13] [CUT-14] [CUT-18] [CUT-20]', async () => {
-  expect(await search('stopped', { first: seed, count: 120 })).toMatchObject({
-    code: 0,
-    failures: '',
-  });
-}, 600_000);
+test(
+  'stopped migrations keep their guarantees under random faults [I10] [I17] [CUT-11] [CUT-12] [CUT-13] [CUT-14] [CUT-18] [CUT-20]',
+  async () => {
+    expect(await search('stopped', { first: seed, count: 120 })).toMatchObject({
+      code: 0,
+      failures: '',
+    });
+  },
+  timeLimits.journey,
+);

@@ -6,8 +6,8 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import type { MigrationState } from '../../schemas/binding-record.ts';
 import { seededRandom, type SeededRandom } from '../../storage/testing/seeded-random.ts';
+import { hasBegun } from '../e2e/support/phase-barrier.ts';
 import type { KillableFleet, Victim } from './fleet/killable-fleet.ts';
-import { hasBegun } from './hold-phase.ts';
 import { MigratingReplica } from './migrating-replica.ts';
 
 /** More than one a machine: some go on while others are missed for a while after a kill. */

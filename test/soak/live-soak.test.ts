@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 
 import { isLong } from '../setup/long.ts';
+import { timeLimits } from '../setup/time-limits.ts';
 import { missing } from '../setup/toolchain.ts';
 import { runHostCampaign } from './live/host-campaign.ts';
 import { runLiveCampaign } from './live/live-campaign.ts';
@@ -8,9 +9,6 @@ import { isExhaustive, seed } from '../setup/sampling.ts';
 
 const kills = isExhaustive ? 10 : 3;
 const options = { kills, fewestMigrations: 1, seed, log: () => {} };
-
-/** A loaded machine takes several times as long. */
-const patienceMs = 600_000;
 
 describe(`short campaigns of random kills beside live migrations (seed ${seed})`, () => {
   test(
@@ -21,7 +19,7 @@ describe(`short campaigns of random kills beside live migrations (seed ${seed})`
       expect(campaign.finalized).toBeGreaterThanOrEqual(4);
       expect(campaign.checks).toBeGreaterThan(kills);
     },
-    patienceMs,
+    timeLimits.journey,
   );
 
   test.skipIf(missing('go'))(
@@ -31,7 +29,7 @@ describe(`short campaigns of random kills beside live migrations (seed ${seed})`
       expect(finalized).toBeGreaterThanOrEqual(3);
       expect(history.operations).toBeGreaterThan(100);
     },
-    patienceMs,
+    timeLimits.journey,
   );
 
   test.runIf(isLong && !missing('go') && !missing('temporal'))(
@@ -42,6 +40,6 @@ describe(`short campaigns of random kills beside live migrations (seed ${seed})`
       expect(finalized).toBeGreaterThanOrEqual(3);
       expect(history.operations).toBeGreaterThan(100);
     },
-    patienceMs,
+    timeLimits.journey,
   );
 });

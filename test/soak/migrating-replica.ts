@@ -16,11 +16,9 @@ import { batchOf, EntryType } from '../../storage/entry-batch.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 import type { MigrationEnvironment } from '../e2e/support/migration-environment.ts';
+import { timeLimits } from '../setup/time-limits.ts';
 
 const families = ['rocksdb', 'sqlite', 'local'] as const;
-
-/** A server that was killed is back within seconds, a killed agent's step is missed after 30 s. */
-const patienceMs = 180_000;
 
 const lookMs = 100;
 
@@ -140,7 +138,7 @@ export class MigratingReplica {
 
 /** Repeats a call while no server answers; what the product refuses is thrown at once. */
 export async function throughOutages<T>(call: () => Promise<T>): Promise<T> {
-  const deadline = Date.now() + patienceMs;
+  const deadline = Date.now() + timeLimits.wait;
   for (;;) {
     try {
       return await call();
@@ -157,7 +155,7 @@ export async function untilEnded(
   replica: ReplicaName,
   migrationId: string,
 ): Promise<void> {
-  const deadline = Date.now() + patienceMs;
+  const deadline = Date.now() + timeLimits.wait;
   for (let looks = 1; ; looks++) {
     const record = await environment.storeOf(replica).read();
     if (record?.lastEnded?.id === migrationId) return;
@@ -165,7 +163,7 @@ export async function untilEnded(
     if (Date.now() > deadline) {
       const phase = record?.migration?.phase ?? 'none';
       const name = replicaText(replica);
-      throw new Error(`${name} has not ended within ${patienceMs} ms: phase ${phase}`);
+      throw new Error(`${name} has not ended within ${timeLimits.wait} ms: phase ${phase}`);
     }
     await delay(lookMs);
   }

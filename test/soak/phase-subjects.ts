@@ -1,8 +1,8 @@
 /** A replica for each phase of a migration, forward and back, to be held there at once. */
-import { phases, type Phase } from '../../core/phases.ts';
+import type { Phase } from '../../core/phases.ts';
+import { armBarrier, type PhaseBarrier } from '../e2e/support/phase-barrier.ts';
 import { isLong } from '../setup/long.ts';
 import { KillableFleet } from './fleet/killable-fleet.ts';
-import { holdPhase, type PhaseHold } from './hold-phase.ts';
 import { MigratingReplica, type RunningMigration } from './migrating-replica.ts';
 import { forwardPhases, reversalPhases, rollbackPhases } from './walk-phases.ts';
 
@@ -30,7 +30,7 @@ export interface PhaseSubject {
 export interface HeldSubject {
   readonly subject: PhaseSubject;
   readonly running: RunningMigration;
-  readonly hold: PhaseHold;
+  readonly barrier: PhaseBarrier;
 }
 
 export async function startSubjects(
@@ -43,7 +43,7 @@ export async function startSubjects(
     ...reversalPhases.map((phase) => ({ phase, way: 'reversal' as const })),
   ].filter(({ way }) => ways.includes(way));
   const machines = Math.ceil(wanted.length / parts / replicasOfMachine);
-  const fleet = await KillableFleet.start({ bin, machines });
+  const fleet = await KillableFleet.start({ bin, machines, hasBarriers: true });
   const subjects: PhaseSubject[] = [];
   for (const [i, { phase, way }] of wanted.entries()) {
     const machine = fleet.machine(Math.floor(i / parts) % machines);
@@ -57,37 +57,15 @@ export function partOf(subjects: readonly PhaseSubject[], test: number): PhaseSu
   return subjects.filter((_, i) => i % parts === test % parts);
 }
 
-/**
- * All of them at once. Those in a hook's phase last: an attempt waits for a replica that is held,
- * and a hook has fewer of them. Of these, those on their way back first: it takes them longer.
- */
-export async function holdSubjects(subjects: readonly PhaseSubject[]): Promise<HeldSubject[]> {
-  const isHook = ({ phase }: PhaseSubject) => phase !== 'ended' && phases[phase].kind === 'hook';
-  const hooks = subjects.filter(isHook);
-  const held: HeldSubject[] = [];
-  for (const group of [
-    subjects.filter((subject) => !isHook(subject)),
-    hooks.filter(({ way }) => way !== 'forward'),
-    hooks.filter(({ way }) => way === 'forward'),
-  ]) {
-    held.push(...(await Promise.all(group.map(holdSubject))));
-  }
-  return held;
-}
-
-/** Migrations until one is caught in the phase: one may slip through while the machine is busy. */
-async function holdSubject(subject: PhaseSubject): Promise<HeldSubject> {
+/** Starts a migration, and brings it to a stand in the subject's phase. */
+export async function holdSubject(subject: PhaseSubject): Promise<HeldSubject> {
   const { replica, phase, way } = subject;
-  for (;;) {
-    const begun = await replica.begin({ finalize: way === 'forward' ? 'auto' : 'manual' });
-    const { migrationId } = begun.input;
-    const direction = way === 'reversal' ? 'back' : 'forward';
-    const caught = holdPhase(replica.store, { migrationId, phase, direction });
-    const running = await goItsWay(subject, begun);
-    const hold = await caught;
-    if (hold !== null) return { subject, running, hold };
-    await endSubject({ subject, running });
-  }
+  const direction = way === 'reversal' ? 'back' : 'forward';
+  const barrier = await armBarrier(replica.store, { phase, direction });
+  const begun = await replica.begin({ finalize: way === 'forward' ? 'auto' : 'manual' });
+  const running = await goItsWay(subject, begun);
+  await barrier.reached();
+  return { subject, running, barrier };
 }
 
 /** What an operator and the replica do until the phase can come; the migration as it then is. */
@@ -103,7 +81,6 @@ async function goItsWay(
 }
 
 /** Waits for the end and checks it. */
-export async function endSubject(one: Pick<HeldSubject, 'subject' | 'running'>): Promise<void> {
-  const { subject, running } = one;
+export async function endSubject({ subject, running }: HeldSubject): Promise<void> {
   await subject.replica.end(running, subject.way === 'forward' ? 'finalized' : 'rolled-back');
 }

@@ -5,12 +5,10 @@ import { createRequire } from 'node:module';
 import { chromium, type Browser, type BrowserContextOptions, type Page } from 'playwright-core';
 import { onTestFinished } from 'vitest';
 
+import { timeLimits } from '../setup/time-limits.ts';
 import { findOnPath } from '../setup/toolchain.ts';
 
 const axe = createRequire(import.meta.url).resolve('axe-core/axe.min.js');
-
-/** A cluster may have to check its group, or a machine to copy, before the page shows it. */
-const patienceMs = 60_000;
 
 /**
  * What the browser says by itself of an answer that an agent or worker was too busy for. The page
@@ -41,7 +39,7 @@ export class TestBrowser {
   /** A tab of the test's own; it is signed in if the address has a token. */
   async open(address: string, options: BrowserContextOptions = {}): Promise<Page> {
     const context = await this.#browser.newContext(options);
-    context.setDefaultTimeout(patienceMs);
+    context.setDefaultTimeout(timeLimits.wait);
     onTestFinished(() => context.close());
     const page = await context.newPage();
     page.on('console', (message) => {

@@ -5,6 +5,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { serverSentEvents } from '../../client/http/server-sent-events.ts';
 import { ApiProcess } from '../api/api-process.ts';
 import { isLong } from '../setup/long.ts';
+import { timeLimits } from '../setup/time-limits.ts';
 import { missing } from '../setup/toolchain.ts';
 import { accessibilityProblems, TestBrowser } from './browser.ts';
 import { StandInFleet } from './stand-in-fleet.ts';
@@ -32,7 +33,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))('many clusters', () 
     await fleet.addReplicas(names.flatMap((name) => members.map((m) => `${name}/${m}`)));
     await fleet.addClusters(names, 'moving');
     api = await ApiProcess.start(fleet.server);
-  }, 1_800_000);
+  }, timeLimits.longJourney);
 
   afterAll(async () => {
     await browser.close();

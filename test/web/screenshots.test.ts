@@ -6,6 +6,7 @@ import type { Page } from 'playwright-core';
 import { expect, onTestFinished, test } from 'vitest';
 
 import { startDemo } from '../e2e/support/running-demo.ts';
+import { timeLimits } from '../setup/time-limits.ts';
 import { missing } from '../setup/toolchain.ts';
 import { accessibilityProblems, TestBrowser } from './browser.ts';
 
@@ -57,7 +58,7 @@ class Camera {
 
 test.runIf(isWanted)(
   'pictures in both colour schemes and at the width of a phone',
-  { timeout: 900_000 },
+  { timeout: timeLimits.journey },
   async () => {
     await mkdir(directory, { recursive: true });
     const [demo, browser] = await Promise.all([startDemo(), TestBrowser.start()]);

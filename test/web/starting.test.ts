@@ -4,6 +4,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { openControlStore } from '../../control/store/control-store.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { FleetEnvironment } from '../e2e/fleet/fleet-environment.ts';
+import { timeLimits } from '../setup/time-limits.ts';
 import { missing } from '../setup/toolchain.ts';
 import { TestBrowser } from './browser.ts';
 
@@ -83,7 +84,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))('from the web page',
     await page.getByLabel('kv', { exact: true }).uncheck();
     for (const name of ['Run the checks', 'Start the rollout']) await button(page, name).click();
     // The whole first wave migrates before that.
-    await page.getByText('Next wave needs approval').waitFor({ timeout: 180_000 });
+    await page.getByText('Next wave needs approval').waitFor({ timeout: timeLimits.wait });
     expect(await button(page, 'Abandon').getAttribute('class')).toBe('danger');
     await button(page, 'Abandon').click();
     const dialog = page.getByRole('dialog');

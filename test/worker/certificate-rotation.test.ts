@@ -89,8 +89,8 @@ test.skipIf(missing('temporal') || missing('openssl'))(
 
     proxy.setSecureContext(rotated);
     for (const socket of sockets) socket.destroy();
-    await eventually('the API is ready', async () => (await fetch(`${apiUrl}/readyz`)).ok, 60_000);
-    await eventually('the agent answers', () => answers().catch(() => null), 60_000);
+    await eventually('the API is ready', async () => (await fetch(`${apiUrl}/readyz`)).ok);
+    await eventually('the agent answers', () => answers().catch(() => null));
     expect((await fetch(`http://${listen}/readyz`)).status).toBe(200);
     // It ends once the store worker has found that there is no such schedule.
     const watch = { workflowId: 'w', taskQueue: controlTaskQueue, args: [{ schedule: 'none' }] };

@@ -54,7 +54,7 @@ function marker(name: string): Promise<string> {
       if (text === '') throw new Error('empty as yet');
       return text.trim();
     },
-    { timeout: 120_000, interval: 10 },
+    { interval: 10 },
   );
 }
 

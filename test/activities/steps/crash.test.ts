@@ -1,6 +1,7 @@
 import { describe, expect, it, vi } from 'vitest';
 
 import type { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import {
   driverOf,
   everyMoment,
@@ -18,7 +19,7 @@ import { scenarios, uriA } from './machine-scenarios.ts';
 import { killedAt } from './process-file-layer.ts';
 import { isExhaustive, nextSampled, seed } from '../../setup/sampling.ts';
 
-if (isExhaustive) vi.setConfig({ testTimeout: 900_000 });
+if (isExhaustive) vi.setConfig({ testTimeout: timeLimits.journey });
 
 /** Losses looked at for each place of a crash; the seeds of neighbouring places give others. */
 const lossesPerPlace = 1;

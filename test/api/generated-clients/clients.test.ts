@@ -8,9 +8,10 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { FleetEnvironment } from '../../e2e/fleet/fleet-environment.ts';
 import { statusOf } from '../../e2e/support/eventually.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 
-const long = { timeout: 600_000 };
+const long = { timeout: timeLimits.journey };
 const document = resolve('docs/openapi.json');
 const programs = resolve('test/api/generated-clients');
 

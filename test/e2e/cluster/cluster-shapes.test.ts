@@ -7,6 +7,7 @@ import type { ClusterStatus } from '../../../workflows/messages.ts';
 import { runCli } from '../../cli/run-cli.ts';
 import { hasAll, KvWriter } from '../../integrations/go/kv-writer.ts';
 import { isLong } from '../../setup/long.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually, statusOf } from '../support/migration-environment.ts';
 import { ClusterEnvironment, stagesOf } from './cluster-environment.ts';
@@ -36,91 +37,86 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
     return Promise.all(environment.members.map((member) => environment.runsNextProgram(member)));
   }
 
-  test(
-    'in two stages under load, both with the leader last: refused while a hook is missing; one whose new program does not come up goes back alone; abandoned half way it goes on [ROLL-1] [ROLL-2] [ROLL-3] [ROLL-5] [ROLL-6] [I14]',
-    { timeout: 240_000 },
-    async () => {
-      const { kv, client, members } = environment;
-      const order = await environment.inOrder();
-      const [, second = '', leader = ''] = order;
-      for (const member of members) await environment.putNextProgram(member);
-      const writers = ['a', 'b'].map((name) => new KvWriter(kv, name));
-      const acknowledged = () => writers.flatMap((writer) => writer.acknowledged);
-      const rollout = await environment.rollout({
-        shape: 'staged',
-        onFailure: 'rollback-replica',
-        // In the second step, when another leads, it is the first.
-        order: [leader],
+  test('in two stages under load, both with the leader last: refused while a hook is missing; one whose new program does not come up goes back alone; abandoned half way it goes on [ROLL-1] [ROLL-2] [ROLL-3] [ROLL-5] [ROLL-6] [I14]', async () => {
+    const { kv, client, members } = environment;
+    const order = await environment.inOrder();
+    const [, second = '', leader = ''] = order;
+    for (const member of members) await environment.putNextProgram(member);
+    const writers = ['a', 'b'].map((name) => new KvWriter(kv, name));
+    const acknowledged = () => writers.flatMap((writer) => writer.acknowledged);
+    const rollout = await environment.rollout({
+      shape: 'staged',
+      onFailure: 'rollback-replica',
+      // In the second step, when another leads, it is the first.
+      order: [leader],
+    });
+    const { rolloutId } = rollout;
+
+    const replace = await environment.setHook(second, 'replace', 'none');
+    await client.start(rollout);
+    const refused = await environment.until(
+      'the hook is missed before anything has begun',
+      ({ waiting }) => waiting?.kind === 'failed',
+    );
+    expect(refused.waiting?.reason).toContain(`${second}: hooks configured: none for replace`);
+    expect(stagesOf(refused)[second]).toBe('pending');
+    expect(await begun(environment, rolloutId)).toEqual([]);
+    await environment.setHook(second, 'replace', replace);
+
+    await environment.breakProbe(leader, `${rolloutId}-b1`);
+    await client.resume('kv');
+    const failed = await environment.until(
+      'the new program has not come up, and the one of before is back',
+      (status) =>
+        status.stage === 'failed' && memberOf(status, leader)?.report?.outcome === 'rolled-back',
+    );
+    expect(failed.waiting).toMatchObject({ kind: 'stopped' });
+    expect(failed.waiting?.reason).toMatch(new RegExp(`${leader}: .*probe`));
+    expect(await environment.runsNextProgram(leader)).toBe(false);
+    expect(await begun(environment, `${rolloutId}-s`)).toEqual(order);
+
+    const others = members.filter((member) => member !== leader);
+    const holds = others.map((member) => environment.holdProbe(member, `${rolloutId}-b1`));
+    const releases = await Promise.all(holds);
+    await client.resume('kv');
+    await environment.until('it runs the new one', stage(leader, 'soaking'));
+    await client.abandon('kv', 'another day');
+    const { outcome, members: left } = await client.result('kv');
+    for (const release of releases) await release();
+    expect({ outcome, leader: left[leader] }).toEqual({
+      outcome: 'abandoned',
+      leader: 'soaking',
+    });
+    const leads = await environment.leader();
+    expect(leads).not.toBe(leader);
+    expect(await environment.runsNextProgram(leads)).toBe(false);
+    const before = acknowledged().length;
+    await kv.until('the mixed cluster commits', async () => acknowledged().length > before + 20);
+
+    expect(await client.start(rollout)).toMatchObject({ fresh: true });
+    expect(await environment.outcome()).toBe('finalized');
+    const status = await statusOf(client, 'kv');
+    expect(status.members.every(({ member }) => isBinary(status, member))).toBe(true);
+    expect((await begun(environment, `${rolloutId}-b`)).at(-1)).toBe(leads);
+    expect(await runNextProgram()).toEqual([true, true, true]);
+    for (const member of members) {
+      const tried =
+        member === leader ? { b1: 'rolled-back', b2: 'finalized' } : { b1: 'finalized' };
+      expect(await resultsOf(environment, member, rolloutId)).toEqual({
+        s1: 'finalized',
+        ...tried,
       });
-      const { rolloutId } = rollout;
-
-      const replace = await environment.setHook(second, 'replace', 'none');
-      await client.start(rollout);
-      const refused = await environment.until(
-        'the hook is missed before anything has begun',
-        ({ waiting }) => waiting?.kind === 'failed',
-      );
-      expect(refused.waiting?.reason).toContain(`${second}: hooks configured: none for replace`);
-      expect(stagesOf(refused)[second]).toBe('pending');
-      expect(await begun(environment, rolloutId)).toEqual([]);
-      await environment.setHook(second, 'replace', replace);
-
-      await environment.breakProbe(leader, `${rolloutId}-b1`);
-      await client.resume('kv');
-      const failed = await environment.until(
-        'the new program has not come up, and the one of before is back',
-        (status) =>
-          status.stage === 'failed' && memberOf(status, leader)?.report?.outcome === 'rolled-back',
-      );
-      expect(failed.waiting).toMatchObject({ kind: 'stopped' });
-      expect(failed.waiting?.reason).toMatch(new RegExp(`${leader}: .*probe`));
-      expect(await environment.runsNextProgram(leader)).toBe(false);
-      expect(await begun(environment, `${rolloutId}-s`)).toEqual(order);
-
-      const others = members.filter((member) => member !== leader);
-      const holds = others.map((member) => environment.holdProbe(member, `${rolloutId}-b1`));
-      const releases = await Promise.all(holds);
-      await client.resume('kv');
-      await environment.until('it runs the new one', stage(leader, 'soaking'));
-      await client.abandon('kv', 'another day');
-      const { outcome, members: left } = await client.result('kv');
-      for (const release of releases) await release();
-      expect({ outcome, leader: left[leader] }).toEqual({
-        outcome: 'abandoned',
-        leader: 'soaking',
+      expect(await environment.storeOf(member).read()).toMatchObject({
+        primary: { uris: { log: environment.target(member, rolloutId) } },
+        migration: null,
       });
-      const leads = await environment.leader();
-      expect(leads).not.toBe(leader);
-      expect(await environment.runsNextProgram(leads)).toBe(false);
-      const before = acknowledged().length;
-      await kv.until('the mixed cluster commits', async () => acknowledged().length > before + 20);
-
-      expect(await client.start(rollout)).toMatchObject({ fresh: true });
-      expect(await environment.outcome()).toBe('finalized');
-      const status = await statusOf(client, 'kv');
-      expect(status.members.every(({ member }) => isBinary(status, member))).toBe(true);
-      expect((await begun(environment, `${rolloutId}-b`)).at(-1)).toBe(leads);
-      expect(await runNextProgram()).toEqual([true, true, true]);
-      for (const member of members) {
-        const tried =
-          member === leader ? { b1: 'rolled-back', b2: 'finalized' } : { b1: 'finalized' };
-        expect(await resultsOf(environment, member, rolloutId)).toEqual({
-          s1: 'finalized',
-          ...tried,
-        });
-        expect(await environment.storeOf(member).read()).toMatchObject({
-          primary: { uris: { log: environment.target(member, rolloutId) } },
-          migration: null,
-        });
-      }
-      await Promise.all(writers.map((writer) => writer.stop()));
-      await hasAll(kv, acknowledged());
-    },
-  );
+    }
+    await Promise.all(writers.map((writer) => writer.stop()));
+    await hasAll(kv, acknowledged());
+  });
 
   test.runIf(isLong)(
     'of programs alone, under load: planned as such, the leader last, no write is lost [ROLL-1] [ROLL-3] [ROLL-4] [ROLL-5]',
-    { timeout: 180_000 },
     async () => {
       const { kv, client, members } = environment;
       const order = await environment.inOrder();
@@ -147,7 +143,6 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
 
   test.runIf(isLong)(
     'goes back as a whole where the policy says so: a member’s probe fails after its cutover, and all are where they were, the newest first [ROLL-6] [OPS-2]',
-    { timeout: 120_000 },
     async () => {
       const { kv, client } = environment;
       const [first = '', second = '', leader = ''] = await environment.inOrder();
@@ -179,7 +174,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
 
   test.runIf(isLong)(
     'whose window closes while a member waits for approval: under "detach" its mirror goes, and what is left waits for the next window by name [ROLL-6] [OPS-3]',
-    { timeout: 300_000 },
+    { timeout: timeLimits.journey },
     async () => {
       const { client } = environment;
       const [first = ''] = await environment.inOrder();
@@ -230,7 +225,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
 
   test.runIf(isLong)(
     'begins when its window opens; one that closes before a cutover holds the mirror, which goes on in the next [ROLL-6] [OPS-3]',
-    { timeout: 400_000 },
+    { timeout: timeLimits.journey },
     async () => {
       const { client } = environment;
       const [first = ''] = await environment.inOrder();
@@ -250,7 +245,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
       await environment.until('the first waits', waitsForWord(first));
       expect(Date.now()).toBeGreaterThan(opensMs);
 
-      await eventually('the window closes', async () => Date.now() > closesMs, 2 * minuteMs);
+      await eventually('the window closes', async () => Date.now() > closesMs);
       await client.approve('kv');
       const held = await environment.until('it holds', isClosed);
       expect(held.waiting?.reason).toContain(named(closesMs + minuteMs));
@@ -266,7 +261,6 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
 
   test.runIf(isLong)(
     'in two stages whose second is rolled back: the storages stay moved, it has come to "partly", and goes on when it is started again [ROLL-1] [ROLL-6]',
-    { timeout: 240_000 },
     async () => {
       const { client, members } = environment;
       // An earlier test may have left it running. A new file would fail the first stage's probes.

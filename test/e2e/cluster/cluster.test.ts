@@ -8,6 +8,7 @@ import { runCli } from '../../cli/run-cli.ts';
 import { hasAll, KvWriter } from '../../integrations/go/kv-writer.ts';
 import { auditLines, told } from '../../setup/audit-lines.ts';
 import { isLong } from '../../setup/long.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { statusOf } from '../support/eventually.ts';
 import { ClusterEnvironment, stagesOf } from './cluster-environment.ts';
@@ -29,7 +30,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
 
   test(
     'under load: the leader last, no election but its transfer, nothing lost, each decision on record with its proof [ROLL-3] [ROLL-4] [ROLL-5] [I14] [OPS-4] [I18]',
-    { timeout: 400_000 },
+    { timeout: timeLimits.journey },
     async () => {
       const { kv, client, members } = environment;
       const order = await environment.inOrder();
@@ -110,7 +111,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
 
   test(
     'a member that is down, lags or stands half way, and a change of the group that is not committed, are waited for, by name, before a start or a cutover [ROLL-2] [ROLL-3] [I14]',
-    { timeout: 400_000 },
+    { timeout: timeLimits.journey },
     async () => {
       const { kv, client, migrations } = environment;
       const [first = '', second = '', leader = ''] = await environment.inOrder();
@@ -173,7 +174,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
   // What each decision is, tables prove (test/workflows); that they fit, the simulator.
   test.runIf(isLong)(
     'paused while a member’s probe runs, abandoned when it soaks, started again and resumed: that member goes on, too [ROLL-5] [OPS-3]',
-    { timeout: 400_000 },
+    { timeout: timeLimits.journey },
     async () => {
       const { kv, client } = environment;
       const [first = ''] = await environment.inOrder();
@@ -214,7 +215,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
 
   test(
     'a member goes back by itself: the cluster stops; it is tried again, then all are rolled back, the newest first [ROLL-6] [OPS-3]',
-    { timeout: 400_000 },
+    { timeout: timeLimits.journey },
     async () => {
       const { client, migrations } = environment;
       const [first = '', second = '', leader = ''] = await environment.inOrder();
@@ -294,7 +295,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
 
   test.runIf(isLong)(
     'one member is rolled back, one left out, and the mixed state abandoned: started again it goes on, until its deadline [ROLL-5] [ROLL-6] [OPS-3]',
-    { timeout: 400_000 },
+    { timeout: timeLimits.journey },
     async () => {
       const { client, migrations } = environment;
       const [first = '', second = '', leader = ''] = await environment.inOrder();
@@ -380,7 +381,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
 
   test.runIf(isExhaustive)(
     'terminated with a member in each state, and everything killed at once: started again with its id it goes on [OPS-1] [OPS-6]',
-    { timeout: 400_000 },
+    { timeout: timeLimits.journey },
     async () => {
       const { kv, client, members } = environment;
       const [first = '', second = ''] = await environment.inOrder();

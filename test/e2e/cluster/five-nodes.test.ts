@@ -4,6 +4,7 @@ import { seededRandom } from '../../../storage/testing/seeded-random.ts';
 import type { ClusterStatus } from '../../../workflows/messages.ts';
 import { hasAll, KvWriter } from '../../integrations/go/kv-writer.ts';
 import { isLong } from '../../setup/long.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { ClusterEnvironment, stagesOf } from './cluster-environment.ts';
 import { begun } from './cluster-journals.ts';
@@ -23,7 +24,7 @@ describe.skipIf(isSkipped)('a cluster of five nodes, of which one only learns', 
 
   test(
     'migrates under load, the learner first and the leader last, with the control worker, an agent and a host killed at random; nothing is lost [ROLL-3] [ROLL-5] [OPS-1] [I14]',
-    { timeout: 900_000 },
+    { timeout: timeLimits.journey },
     async () => {
       console.log(`seed ${seed}`);
       const random = seededRandom(seed);

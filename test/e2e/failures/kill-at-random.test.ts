@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { isLong } from '../../setup/long.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { KillableFleet } from '../../soak/fleet/killable-fleet.ts';
 import { runCampaign } from '../../soak/kill-campaign.ts';
@@ -21,7 +22,7 @@ describe.skipIf(missing('temporal'))('kill -9 at random moments', () => {
 
   test(
     'kills of agents, control worker and server, each inside a phase: every migration ends as without [OPS-1] [I13] [I17]',
-    { timeout: 300_000 },
+    { timeout: timeLimits.journey },
     async () => {
       console.log(`seed ${seed}`);
       const log = (line: string) => console.log(line);

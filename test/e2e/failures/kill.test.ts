@@ -1,21 +1,19 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { isLong } from '../../setup/long.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import type { KillableFleet, Victim } from '../../soak/fleet/killable-fleet.ts';
 import {
   endSubject,
-  holdSubjects,
+  holdSubject,
   partOf,
   startSubjects,
   type PhaseSubject,
   type Way,
 } from '../../soak/phase-subjects.ts';
 
-/**
- * Apart: who waits for a replica that is held here gives up in time, and asks an operator. The
- * reversal's phases by QUORUMSHIFT_LONG=1.
- */
+/** Each row has a fleet of its own, which limits the number of agents that run at once. */
 const ways: readonly (readonly Way[])[] = [
   ['forward', 'rollback'],
   ...(isLong ? [['reversal'] as const] : []),
@@ -35,14 +33,14 @@ describe.skipIf(missing('temporal')).each(ways)('kill -9 at every phase boundary
 
   test.each(killed)(
     'of the %s, with a replica in each phase of its part: each ends as without [OPS-1] [CUT-5] [I9]',
-    { timeout: isLong ? 900_000 : 300_000 },
+    { timeout: timeLimits.journey },
     async (who) => {
-      const held = await holdSubjects(partOf(subjects, killed.indexOf(who)));
+      const held = await Promise.all(partOf(subjects, killed.indexOf(who)).map(holdSubject));
       const victims: readonly Victim[] = who === 'agent' ? fleet.machines : [who];
       await Promise.all(victims.map((victim) => fleet.kill(victim)));
-      for (const { subject, hold } of held) {
-        expect((await hold.read())?.migration?.phase).toBe(subject.phase);
-        await hold.release();
+      for (const { subject, barrier } of held) {
+        expect((await subject.replica.store.read())?.migration?.phase).toBe(subject.phase);
+        await barrier.release();
       }
       await Promise.all(victims.map((victim) => fleet.restart(victim)));
       await Promise.all(held.map(endSubject));

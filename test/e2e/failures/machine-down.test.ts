@@ -130,7 +130,6 @@ describe.skipIf(missing('temporal'))(
     // A machine that takes no work is noticed after a minute.
     test.runIf(isLong)(
       'waits for it when it goes away just as the replica is to be adopted again [OPS-1]',
-      { timeout: 180_000 },
       async () => {
         const { client, temporal } = environment;
         const replica = await MigratingReplica.create(environment, 'away');

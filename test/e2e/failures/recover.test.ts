@@ -11,13 +11,12 @@ import type { BindingRecord } from '../../../schemas/binding-record.ts';
 import { readJournal } from '../../../storage/binding/record/journal.ts';
 import type { RecordStore } from '../../../storage/binding/record/record-store.ts';
 import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
-import { program } from '../../cli/run-cli.ts';
 import type { HostProcess } from '../../host/support/host-process.ts';
 import { missing } from '../../setup/toolchain.ts';
-import { holdPhase } from '../../soak/hold-phase.ts';
 import { KillableServer } from '../../soak/killable-server.ts';
 import { MigratingReplica, type RunningMigration } from '../../soak/migrating-replica.ts';
 import { eventually, MigrationEnvironment, statusOf } from '../support/migration-environment.ts';
+import { armBarrier, programWithBarriers } from '../support/phase-barrier.ts';
 import { runCli } from '../support/run-cli.ts';
 
 /** A replica, and the migration that the control plane has left there. */
@@ -46,6 +45,7 @@ describe.skipIf(missing('temporal'))('recover, with the control plane gone', () 
     environment = await MigrationEnvironment.create({
       address,
       namespace,
+      hasBarriers: true,
       hooks: (root) => ({ stop: hook(root), start: hook(root), probe: hook(root) }),
     });
     await Promise.all([
@@ -61,28 +61,28 @@ describe.skipIf(missing('temporal'))('recover, with the control plane gone', () 
         policy: { approval: 'manual' },
       }),
     );
+    const store = environment.storeOf({ ...environment.replica, member: 'copying' });
+    const barrier = await armBarrier(store, { phase: 'copy' });
     [stopping, asking, soaking, copying] = await Promise.all([
       begin('stopping'),
       begin('asking', { approval: 'manual' }),
       begin('soaking', { finalize: 'manual', probeEverySeconds: 1 }),
-      // Each pass over its state takes most of a second.
-      begin('copying', { bytesPerSecond: 300_000 }),
+      begin('copying'),
     ]);
     const untilAsks = (replica: typeof environment.replica) =>
       eventually('it asks for approval', async () => {
         const status = await statusOf(environment.client, replica);
         return status.waiting?.kind === 'approval';
       });
-    const { store } = copying.replica;
-    const hold = await holdPhase(store, { migrationId: 'm1', phase: 'copy' });
     await Promise.all([
+      barrier.reached(),
       untilIn(stopping.replica.store, 'stop'),
       untilAsks(asking.replica.replica),
       soaking.replica.untilSoaking(),
       untilAsks(environment.replica),
     ]);
     await Promise.all([environment.kill('agent'), server.kill()]);
-    await hold?.release();
+    await barrier.release();
     await letBeQuick('stopping');
   });
 
@@ -117,23 +117,22 @@ describe.skipIf(missing('temporal'))('recover, with the control plane gone', () 
   const recover = (name: string, ...more: readonly string[]) =>
     runCli(environment, argumentsOf(name, more));
 
-  /** Kills the recovering process, -9, in this phase, which takes a while. */
+  /** Kills the recovering process, -9, in the step of this phase. */
   const killIn = async (phase: Phase, store: RecordStore, ...more: readonly string[]) => {
-    const migrationId = (await presentRecord(store)).migration?.id ?? '';
+    const barrier = await armBarrier(store, { phase, isInStep: true });
     const { member } = store.replica;
     await letBeSlow(member, phase);
     const args = argumentsOf(replicaText(store.replica), [...more, '--yes']);
-    const child = spawn(process.execPath, [program, ...args], {
+    const child = spawn(process.execPath, [programWithBarriers, ...args], {
       stdio: ['ignore', 'ignore', 'inherit'],
     });
     const ended = once(child, 'exit');
     const early = ended.then(([code]) => expect.fail(`it ended before ${phase}, with ${code}`));
-    const hold = await Promise.race([holdPhase(store, { migrationId, phase }), early]);
+    await Promise.race([barrier.reached(), early]);
     early.catch(() => {});
-    expect(hold?.phase).toBe(phase);
     child.kill('SIGKILL');
     await ended;
-    await hold?.release();
+    await barrier.release();
     await letBeQuick(member);
   };
 

@@ -3,6 +3,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import type { ClusterStatus } from '../../../workflows/messages.ts';
 import { auditLines, told } from '../../setup/audit-lines.ts';
 import { isLong } from '../../setup/long.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually, statusOf } from '../support/migration-environment.ts';
 import { FleetEnvironment, storeless } from './fleet-environment.ts';
@@ -40,7 +41,7 @@ describe.skipIf(missing('temporal'))('the audit log of a cluster’s rollout', (
 
   test(
     'while the store is away nothing begins, by name; a pause and a way back hold all the same; killed with lines pending none is lost, none twice [OPS-3] [OPS-4] [I18]',
-    { timeout: 300_000 },
+    { timeout: timeLimits.journey },
     async () => {
       const { clusters: client } = environment;
       const hold = await environment.holdStop('one');
@@ -116,36 +117,32 @@ describe.skipIf(missing('temporal'))('the audit log of a cluster’s rollout', (
     },
   );
 
-  test(
-    'a fleet that is stopped while the line of a resume is not on record stays stopped [OPS-3] [I18]',
-    { timeout: 120_000 },
-    async () => {
-      const { client } = environment;
-      await environment.kill(storeless);
-      await replace('control', 'control');
-      const files = await environment.files({ approval: 'per-wave' });
-      await environment.cli('fleet', 'start', 'f', ...files, '--clusters', 'one', '--id', 'f1');
-      await client.pause('f');
-      const linesWith = (action: string) =>
-        eventually(`the line of ${action}`, async () => {
-          const lines = await auditLines(environment.controlDir, 'fleet/f');
-          return lines.some((line) => line.action === action) ? lines : null;
-        });
-      await Promise.all([linesWith('start'), linesWith('pause')]);
-      await replace('control', storeless);
-      await client.resume('f');
-      await client.stop('f', 'test');
-      await environment.run(['control']);
-      const lines = await linesWith('stop');
-      expect(lines.slice(-2).map(told)).toEqual(['resume by test: ', 'stop by test: test']);
-      const status = await statusOf(client, 'f');
-      expect(status).toMatchObject({ stage: 'stopped', paused: true });
-    },
-  );
+  test('a fleet that is stopped while the line of a resume is not on record stays stopped [OPS-3] [I18]', async () => {
+    const { client } = environment;
+    await environment.kill(storeless);
+    await replace('control', 'control');
+    const files = await environment.files({ approval: 'per-wave' });
+    await environment.cli('fleet', 'start', 'f', ...files, '--clusters', 'one', '--id', 'f1');
+    await client.pause('f');
+    const linesWith = (action: string) =>
+      eventually(`the line of ${action}`, async () => {
+        const lines = await auditLines(environment.controlDir, 'fleet/f');
+        return lines.some((line) => line.action === action) ? lines : null;
+      });
+    await Promise.all([linesWith('start'), linesWith('pause')]);
+    await replace('control', storeless);
+    await client.resume('f');
+    await client.stop('f', 'test');
+    await environment.run(['control']);
+    const lines = await linesWith('stop');
+    expect(lines.slice(-2).map(told)).toEqual(['resume by test: ', 'stop by test: test']);
+    const status = await statusOf(client, 'f');
+    expect(status).toMatchObject({ stage: 'stopped', paused: true });
+  });
 
   test.runIf(isLong)(
     'killed with each member, and without the store while all go back: every line once, in order, with its proof [OPS-1] [OPS-4]',
-    { timeout: 300_000 },
+    { timeout: timeLimits.journey },
     async () => {
       const { clusters: client } = environment;
       await environment.kill(storeless);

@@ -2,6 +2,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 
 import { expect, onTestFinished, test } from 'vitest';
 
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
 import { lostMachine } from './lost-machine.ts';
@@ -51,7 +52,7 @@ test.skipIf(missing('temporal'))(
 
 test.skipIf(missing('temporal'))(
   'the printed command gives up a member that has left its group, and keeps its copies [ROLL-9]',
-  { timeout: 600_000 },
+  { timeout: timeLimits.journey },
   async () => {
     const environment = await FleetEnvironment.create({ machines: 3, ...lostMachine });
     onTestFinished(() => environment.close());

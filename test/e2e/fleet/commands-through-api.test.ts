@@ -9,11 +9,12 @@ import { roles, type Role } from '../../../control/store/token-table.ts';
 import { exitCodes } from '../../../core/error-registry.ts';
 import { runCli, type CliResult } from '../../cli/run-cli.ts';
 import { freePort } from '../../setup/free-ports.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually } from '../support/migration-environment.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
 
-const long = { timeout: 400_000 };
+const long = { timeout: timeLimits.journey };
 
 /** Nothing listens there. */
 const nobodysPort = await freePort();
@@ -73,7 +74,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
         const seen = await environment.clusters.status(cluster).catch(() => null);
         return seen?.status?.waiting?.kind === kind;
       },
-      300_000,
+      { limitMs: timeLimits.journey },
     );
 
   test('an inventory must be there; the one of a file must be the same', long, async () => {

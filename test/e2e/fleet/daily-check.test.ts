@@ -8,6 +8,7 @@ import { fleetHealth } from '../../../control/health/fleet-health.ts';
 import { openControlStore } from '../../../control/store/control-store.ts';
 import { scheduleId } from '../../../core/ids.ts';
 import { isExhaustive } from '../../setup/sampling.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { enforceSigning, signedCli } from '../signing/signing-fleet.ts';
 import { eventually } from '../support/migration-environment.ts';
@@ -15,7 +16,7 @@ import { FleetEnvironment } from './fleet-environment.ts';
 
 test.skipIf(missing('temporal'))(
   'the control worker and doctor report what would block a schedule, and each change is notified once [OPS-12]',
-  { timeout: 400_000 },
+  { timeout: timeLimits.journey },
   async () => {
     const fleet = await FleetEnvironment.create({
       machines: 1,
@@ -88,7 +89,7 @@ test.skipIf(missing('temporal'))(
 
 test.skipIf(missing('temporal') || !isExhaustive)(
   'one slow answer is no problem, but a pause, a clock, a key, a new server and a failed run are [OPS-12]',
-  { timeout: 600_000 },
+  { timeout: timeLimits.journey },
   async () => {
     const fleet = await FleetEnvironment.create({ machines: 1, clusters: ['a', 'b'] });
     onTestFinished(() => fleet.close());
@@ -181,7 +182,7 @@ test.skipIf(missing('temporal') || !isExhaustive)(
 
 test.skipIf(missing('temporal') || !isExhaustive)(
   'an ended rollout, a silent workflow and an unreadable schedule hide no problem [OPS-12]',
-  { timeout: 400_000 },
+  { timeout: timeLimits.journey },
   async () => {
     const fleet = await FleetEnvironment.create({
       machines: 1,

@@ -17,6 +17,7 @@ import { called } from '../../host/support/host-session.ts';
 import { Operator, started } from '../../host/support/hosts-of-a-test.ts';
 import { families, OwnStorageProcess } from '../../host/support/own-storage-process.ts';
 import { startTestServer } from '../../setup/test-server.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { ReadyProcesses } from '../support/ready-processes.ts';
 
@@ -88,7 +89,7 @@ async function startMachine() {
 
 test.skipIf(missing('temporal'))(
   'one entry and one command migrate the complete groups, and a later run finds new and deleted ones [ROLL-8] [OPS-9]',
-  { timeout: 400_000 },
+  { timeout: timeLimits.journey },
   async () => {
     const { place, host, path, cli, write, report, register } = await startMachine();
     const policy = await write('policy.json', {

@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest';
 
 import { isLong } from '../../setup/long.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { checkCampaign, reportCampaign } from '../../soak/campaign-report.ts';
 import { FleetCampaign } from '../../soak/fleet/fleet-campaign.ts';
@@ -11,7 +12,7 @@ const clusters = isLong ? 40 : 8;
 describe.skipIf(missing('temporal'))('a simulated fleet, in its short form', () => {
   test(
     'of many clusters on 12 machines two fail, are mended, and all are moved within every limit [ROLL-3] [ROLL-6] [OPS-1] [OPS-3] [I13] [I14]',
-    { timeout: 600_000 },
+    { timeout: timeLimits.journey },
     async () => {
       const options = {
         bin: process.env['QUORUMSHIFT_TEMPORAL_BIN'] ?? '',

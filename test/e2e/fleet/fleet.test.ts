@@ -5,12 +5,13 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { openControlStore } from '../../../control/store/control-store.ts';
 import { clusterWorkflowId, fleetWorkflowId } from '../../../core/ids.ts';
 import { isLong } from '../../setup/long.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually } from '../support/migration-environment.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
 
 /** Of a loaded machine; alone it takes a minute. */
-const long = { timeout: 600_000 };
+const long = { timeout: timeLimits.journey };
 
 const minuteMs = 60_000;
 

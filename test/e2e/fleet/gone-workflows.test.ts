@@ -5,10 +5,11 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { clusterWorkflowId, replicaWorkflowId } from '../../../core/ids.ts';
 import type { ClusterStatus } from '../../../workflows/messages.ts';
 import { isLong } from '../../setup/long.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
 
-const long = { timeout: 300_000 };
+const long = { timeout: timeLimits.journey };
 
 describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come again', () => {
   let environment: FleetEnvironment;

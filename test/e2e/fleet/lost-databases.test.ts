@@ -8,13 +8,14 @@ import { openControlStore } from '../../../control/store/control-store.ts';
 import { scheduleId } from '../../../core/ids.ts';
 import { runCli } from '../../cli/run-cli.ts';
 import { auditLines } from '../../setup/audit-lines.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually } from '../support/eventually.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
 import { isExhaustive } from '../../setup/sampling.ts';
 
 const yearly = ['--cron', '0 4 29 feb *', '--time-zone', 'Europe/Berlin'];
-const long = { timeout: 600_000 };
+const long = { timeout: timeLimits.journey };
 
 describe.skipIf(missing('temporal'))('a control plane that has lost a database', () => {
   let environment: FleetEnvironment;

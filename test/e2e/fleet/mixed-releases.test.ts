@@ -8,11 +8,12 @@ import { clusterWorkflowId, controlTaskQueue, releasedTaskQueue } from '../../..
 import { program } from '../../cli/run-cli.ts';
 import { earlierRelease } from '../../setup/earlier-release.ts';
 import { isLong } from '../../setup/long.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
 
 /** The earlier release may have to be built first. */
-const long = { timeout: 1_200_000 };
+const long = { timeout: timeLimits.longJourney };
 
 const machines = ['m1', 'm2', 'm3'];
 

@@ -2,6 +2,7 @@ import { afterAll, beforeEach, describe, expect, test } from 'vitest';
 
 import { isLong } from '../../setup/long.ts';
 import { ProductionTemporal } from '../../setup/production-temporal.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually } from '../support/eventually.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
@@ -10,7 +11,7 @@ const isSkipped = !isLong || missing('go') || missing('postgres');
 
 describe.skipIf(isSkipped)(
   "on Temporal's own server, with PostgreSQL",
-  { timeout: 900_000 },
+  { timeout: timeLimits.journey },
   () => {
     let server: ProductionTemporal;
     let environment: FleetEnvironment;

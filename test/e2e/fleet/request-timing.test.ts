@@ -12,11 +12,12 @@ import {
 import { freshMs } from '../../../workflows/cluster/group-risk.ts';
 import type { ClusterOrder, ClusterStatus, LeaseRequest } from '../../../workflows/messages.ts';
 import { isLong } from '../../setup/long.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually } from '../support/migration-environment.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
 
-const long = { timeout: 300_000 };
+const long = { timeout: timeLimits.journey };
 const holder = 'cluster/holder';
 
 describe.skipIf(missing('temporal'))('a wish reaches what is only beginning', () => {

@@ -6,11 +6,12 @@ import { ScheduleClient, type ScheduleReport } from '../../../client/temporal/sc
 import { openControlStore } from '../../../control/store/control-store.ts';
 import { scheduleId } from '../../../core/ids.ts';
 import { isLong } from '../../setup/long.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually } from '../support/migration-environment.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
 
-const long = { timeout: 400_000 };
+const long = { timeout: timeLimits.journey };
 
 /** Never, as far as a test is concerned. */
 const yearly = ['--cron', '0 4 29 feb *'];

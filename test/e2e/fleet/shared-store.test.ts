@@ -6,6 +6,7 @@ import { verifyStore } from '../../../control/audit/audit-verification.ts';
 import { readControlConfig } from '../../../control/control-config-file.ts';
 import { openControlStore } from '../../../control/store/control-store.ts';
 import { PostgresServer } from '../../setup/postgres-server.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually } from '../support/eventually.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
@@ -13,7 +14,7 @@ import { FleetEnvironment } from './fleet-environment.ts';
 describe.skipIf(missing('temporal') || missing('postgres'))('two control planes, one store', () => {
   test(
     'a rollout survives an API server, a store worker and the database',
-    { timeout: 600_000 },
+    { timeout: timeLimits.journey },
     async () => {
       const postgres = await PostgresServer.start();
       onTestFinished(() => postgres.close());

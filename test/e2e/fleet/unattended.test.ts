@@ -4,12 +4,13 @@ import { stripVTControlCharacters } from 'node:util';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { fleetView } from '../../../core/view/fleet-view.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { enforceSigning, signedCli } from '../signing/signing-fleet.ts';
 import { eventually } from '../support/eventually.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
 
-describe.skipIf(missing('temporal'))('without attention', { timeout: 600_000 }, () => {
+describe.skipIf(missing('temporal'))('without attention', { timeout: timeLimits.journey }, () => {
   let fleet: FleetEnvironment;
   const start = async (id: string, policy: Record<string, unknown>, ...clusters: string[]) => {
     const files = await fleet.files({ finalize: 'auto', ...policy });

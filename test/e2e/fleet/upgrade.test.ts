@@ -21,11 +21,12 @@ import type { ClusterRollout } from '../../../schemas/cluster-rollout.ts';
 import { defaultFamilies } from '../../../storage/families/registry.ts';
 import type { MigrationStatus } from '../../../workflows/messages.ts';
 import { storeSnapshot } from '../../setup/stored-snapshot.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { earlierClient } from './earlier-client.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
 
-const long = { timeout: 240_000 };
+const long = { timeout: timeLimits.journey };
 
 describe.skipIf(missing('temporal'))('after an upgrade', () => {
   let environment: FleetEnvironment;

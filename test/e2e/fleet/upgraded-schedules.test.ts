@@ -11,12 +11,13 @@ import {
   scheduleId,
   scheduleWatchWorkflowId,
 } from '../../../core/ids.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually } from '../support/migration-environment.ts';
 import { earlierClient } from './earlier-client.ts';
 import { FleetEnvironment, storeless } from './fleet-environment.ts';
 
-const long = { timeout: 240_000 };
+const long = { timeout: timeLimits.journey };
 
 /** The least that the server takes. */
 const catchupWindowMs = 10_000;

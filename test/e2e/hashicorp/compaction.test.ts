@@ -4,6 +4,7 @@ import { join } from 'node:path';
 
 import { describe, expect, test } from 'vitest';
 
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { members } from './server-cluster.ts';
 import { ServerEnvironment } from './server-environment.ts';
@@ -37,7 +38,7 @@ async function compact(environment: ServerEnvironment, end: keyof typeof outcome
 
 describe.skipIf(missing('temporal') || missing('openssl'))(
   'compaction',
-  { timeout: 600_000 },
+  { timeout: timeLimits.journey },
   () => {
     test.runIf(isExhaustive && !missing('consul'))(
       'of Consul stops the leader, which cannot transfer',

@@ -4,6 +4,7 @@ import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 
 import { ClusterClient } from '../../../client/temporal/cluster-client.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { eventually } from '../support/eventually.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { members } from './server-cluster.ts';
@@ -22,7 +23,7 @@ const weeks = isExhaustive ? [true, false, true] : [true, false];
 
 test.skipIf(missing('temporal') || missing('openssl') || missing('consul'))(
   'Consul is compacted weekly when that is worth it, is left to its operator, and is rolled back after all servers have died [AVAIL-2] [AVAIL-4]',
-  { timeout: 900_000 },
+  { timeout: timeLimits.journey },
   async () => {
     const environment = await ServerEnvironment.start('consul');
     const wrongToken = '00000000-1111-2222-3333-444444444444';
@@ -111,7 +112,7 @@ async function recoverFromOutage(environment: ServerEnvironment): Promise<void> 
 
 test.skipIf(missing('temporal') || missing('openssl') || missing('consul') || !isExhaustive)(
   'a Consul server that dies in the soak is given up, and the others are finalized [ROLL-9]',
-  { timeout: 900_000 },
+  { timeout: timeLimits.journey },
   async () => {
     const environment = await ServerEnvironment.start('consul');
     const unprobed = {

@@ -5,6 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { parse, stringify } from 'yaml';
 
 import type { MigrationStatus } from '../../../workflows/messages.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { ServerEnvironment } from './server-environment.ts';
 
@@ -18,7 +19,7 @@ async function edit(file: string, change: (text: string) => string): Promise<voi
 
 describe.skipIf(missing('temporal') || missing('openssl'))(
   'a cluster',
-  { timeout: 600_000 },
+  { timeout: timeLimits.journey },
   () => {
     test.skipIf(missing('vault'))(
       'of Vault accepts writes with a sealed server and a failing probe [AVAIL-1]',

@@ -12,6 +12,7 @@ import type { ProgramName } from '../../../core/raft/programs.ts';
 import type { ClusterStatus, MigrationStatus } from '../../../workflows/messages.ts';
 import { runCli } from '../../cli/run-cli.ts';
 import { startTestServer } from '../../setup/test-server.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { eventually } from '../support/eventually.ts';
 import { begin, ProductEnvironment, type Beginnings } from '../support/product-environment.ts';
 import { members, ServerCluster } from './server-cluster.ts';
@@ -167,7 +168,9 @@ export class ServerEnvironment extends ProductEnvironment {
       const notices = await readFile(this.path('notices'), 'utf8').catch(() => '');
       return notices.match(/the rollout \S+ has ended[^"]*/g) ?? [];
     };
-    await eventually('the notification', async () => (await all()).length > earlier, 300_000);
+    await eventually('the notification', async () => (await all()).length > earlier, {
+      limitMs: timeLimits.journey,
+    });
     return (await all())[earlier] ?? '';
   }
 

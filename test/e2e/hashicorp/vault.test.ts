@@ -4,6 +4,7 @@ import { stat, writeFile } from 'node:fs/promises';
 import { describe, expect, test } from 'vitest';
 
 import { isExhaustive } from '../../setup/sampling.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { members } from './server-cluster.ts';
 import { ServerEnvironment } from './server-environment.ts';
@@ -45,7 +46,7 @@ describe.skipIf(missing('temporal') || missing('openssl') || missing('vault'))('
   // In the gate, e2e/machines/migrate makes this journey, and the next test unseals by hand.
   test.runIf(isExhaustive)(
     'goes to WAL and back, and loses no write',
-    { timeout: 1_200_000 },
+    { timeout: timeLimits.longJourney },
     async () => {
       const environment = await ServerEnvironment.start('vault');
       const { servers } = environment;
@@ -65,26 +66,32 @@ describe.skipIf(missing('temporal') || missing('openssl') || missing('vault'))('
     },
   );
 
-  test('gets the free space of vault.db back [CUT-17]', { timeout: 1_200_000 }, async () => {
-    const environment = await ServerEnvironment.start('vault');
-    const { servers } = environment;
-    await servers.bloat();
-    await writeFile(
-      environment.path('rollout/policy.yaml'),
-      'compact: true\nreplica: { deleteSource: true }',
-    );
-    await environment.command('start');
-    await environment.killAgentOnTheWay();
-    await unsealInTurn(environment, { count: 3, doneStage: 'soaking' });
-    await environment.until('all soak', ({ waiting }) => waiting?.kind === 'soak');
-    await environment.untilMoreWrites();
-    await environment.command('finalize');
-    expect((await environment.endNotice()).match(/n\d: \S+ MiB freed, downtime/g)).toHaveLength(3);
-    for (const member of members) {
-      const { blocks } = await stat(`${servers.raftDir(member)}/../vault.db`);
-      expect(blocks * 512).toBeLessThan(9_000_000);
-    }
-    await servers.stopWriting();
-    await servers.checkWrites();
-  });
+  test(
+    'gets the free space of vault.db back [CUT-17]',
+    { timeout: timeLimits.longJourney },
+    async () => {
+      const environment = await ServerEnvironment.start('vault');
+      const { servers } = environment;
+      await servers.bloat();
+      await writeFile(
+        environment.path('rollout/policy.yaml'),
+        'compact: true\nreplica: { deleteSource: true }',
+      );
+      await environment.command('start');
+      await environment.killAgentOnTheWay();
+      await unsealInTurn(environment, { count: 3, doneStage: 'soaking' });
+      await environment.until('all soak', ({ waiting }) => waiting?.kind === 'soak');
+      await environment.untilMoreWrites();
+      await environment.command('finalize');
+      expect((await environment.endNotice()).match(/n\d: \S+ MiB freed, downtime/g)).toHaveLength(
+        3,
+      );
+      for (const member of members) {
+        const { blocks } = await stat(`${servers.raftDir(member)}/../vault.db`);
+        expect(blocks * 512).toBeLessThan(9_000_000);
+      }
+      await servers.stopWriting();
+      await servers.checkWrites();
+    },
+  );
 });

@@ -10,6 +10,7 @@ import { promisify } from 'node:util';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing, toolchains } from '../../setup/toolchain.ts';
 import {
   controlPrograms,
@@ -58,7 +59,7 @@ until ss -ltn | grep 7443; do sleep 0.2; done
 quorumshift setup control --first
 systemctl enable --now quorumshift-control`;
 
-describe.skipIf(isMissing)('enroll', { timeout: 1_200_000 }, () => {
+describe.skipIf(isMissing)('enroll', { timeout: timeLimits.longJourney }, () => {
   let built = '';
   let consul: InstalledCluster;
   let shell: ControlShell;

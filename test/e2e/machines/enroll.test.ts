@@ -8,6 +8,7 @@ import { expect, onTestFinished, test } from 'vitest';
 
 import { isLong } from '../../setup/long.ts';
 import { releaseArchive } from '../../setup/release-archive.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing, toolchains } from '../../setup/toolchain.ts';
 import { TestBrowser } from '../../web/browser.ts';
 import {
@@ -115,7 +116,7 @@ async function expectFreedOnPage(shell: ControlShell): Promise<void> {
 
 test.skipIf(isMissing)(
   'two clusters are enrolled, and one schedule compacts both under writes [ENROLL-1] [ENROLL-3] [ENROLL-6]',
-  { timeout: isLong ? 3_600_000 : 1_800_000 },
+  { timeout: isLong ? timeLimits.exhaustive : timeLimits.longJourney },
   async () => {
     const { vault, consul, shell, servers } = await startSite();
     await shell.run(await guideBlock('--first'));

@@ -1,6 +1,7 @@
 /** `migrate` with Consul: a cut connection, a reboot, and an inventory. */
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest';
 
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { InstalledCluster } from './installed-cluster.ts';
 import type { Machine } from './machine.ts';
@@ -16,7 +17,7 @@ import {
 const command = 'consul --compact --ssh admin@consul-1 --soak 1 --yes';
 const isMissing = missing('machines') || missing('temporal') || missing('consul');
 
-describe.skipIf(isMissing)('migrate', { timeout: 1_500_000 }, () => {
+describe.skipIf(isMissing)('migrate', { timeout: timeLimits.longJourney }, () => {
   let cluster: InstalledCluster;
   let last: Machine;
 

@@ -4,6 +4,7 @@ import { statSync } from 'node:fs';
 
 import { expect, onTestFinished, test } from 'vitest';
 
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually } from '../support/eventually.ts';
 import { InstalledCluster } from './installed-cluster.ts';
@@ -13,7 +14,7 @@ import { expectUninstalled, onTerminal, startMigrate, underWrites } from './migr
 const command = 'vault --compact --ssh admin@vault-1 --soak 1';
 const data = '/opt/vault/data';
 const isSkipped = missing('machines') || missing('temporal') || missing('vault');
-const limits = { timeout: 1_800_000 };
+const limits = { timeout: timeLimits.longJourney };
 
 /** Moves the server's data to a small disk, and makes it cut its log soon. */
 async function giveDisk(cluster: InstalledCluster, server: Machine, mkfs: string): Promise<void> {
@@ -182,7 +183,7 @@ test.skipIf(isSkipped)(
     for (const [i, answer] of ['trim', 'finalize', 'wait'].entries()) {
       const isAsked = async (): Promise<boolean> =>
         migrate.said.out.split('get room?').length > i + 1;
-      await migrate.before(eventually('an offer', isAsked, 300_000));
+      await migrate.before(eventually('an offer', isAsked, { limitMs: timeLimits.journey }));
       await migrate.answer('[trim/finalize/wait]', answer);
     }
     await migrate.answer('[finalize/rollback/later]', 'later');
@@ -199,7 +200,7 @@ test.skipIf(isSkipped)(
         const ends = await Promise.all(cluster.servers.map((one) => one.attempt(stopIfFull)));
         return ends.some(({ code }) => code === 0);
       },
-      300_000,
+      { limitMs: timeLimits.journey },
     );
     const helped = startMigrate(cluster, `${command} --yes --allow trim-source`);
     await helped.until('vault is starting');

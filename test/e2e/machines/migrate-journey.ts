@@ -10,12 +10,13 @@ import { expect, onTestFinished } from 'vitest';
 import type { Result } from '../../../cli/migrate/text/result-text.ts';
 import { quoted } from '../../../core/text/shell-word.ts';
 import { productCache } from '../../../worker/dev/product-cache.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { toolchains } from '../../setup/toolchain.ts';
 import { eventually } from '../support/eventually.ts';
 import type { InstalledCluster } from './installed-cluster.ts';
 import type { Machine } from './machine.ts';
 
-export const patienceMs = 600_000;
+export const patienceMs = timeLimits.journey;
 
 /** For a machine on which the command itself runs. */
 export const installation = () => ({
@@ -106,7 +107,11 @@ export function started(words: string, [program, ...args]: [string, ...string[]]
       ended.then(({ text }) => Promise.reject(new Error(`it has ended: ${text}`))),
     ]);
   const until = (text: string) =>
-    before(eventually(text, async () => `${said.out}${said.text}`.includes(text), patienceMs));
+    before(
+      eventually(text, async () => `${said.out}${said.text}`.includes(text), {
+        limitMs: patienceMs,
+      }),
+    );
   return {
     said,
     ended,
@@ -141,7 +146,7 @@ export async function holdNext(cluster: InstalledCluster, at: 'ExecStopPost' | '
       const seen = await Promise.all(servers.map((one) => one.attempt('test -e /run/held')));
       return servers.find((_, i) => seen[i]?.code === 0);
     };
-    const held = await eventually('a stopped server', look, patienceMs);
+    const held = await eventually('a stopped server', look, { limitMs: patienceMs });
     for (const other of servers) if (other !== held) await other.run('rm /run/hold');
     return held;
   };
@@ -177,7 +182,7 @@ export function underWrites(cluster: InstalledCluster) {
     await writing;
     expect(Math.min(...serving), `no answer:\n${silences.join('\n')}`).toBe(2);
     expect(cluster.acknowledged.length).toBeGreaterThan(10);
-    await expect.poll(() => cluster.lostKeys(), { timeout: 60_000 }).toEqual([]);
+    await expect.poll(() => cluster.lostKeys()).toEqual([]);
   };
 }
 

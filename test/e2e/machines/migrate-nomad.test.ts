@@ -1,6 +1,7 @@
 /** A first run of `migrate`: Nomad with mutual TLS, on machines that a security team has set up. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { InstalledCluster } from './installed-cluster.ts';
 import type { Machine } from './machine.ts';
@@ -19,7 +20,7 @@ const elsewhere = '--remote-dir /usr/local/lib';
 
 describe.skipIf(missing('machines') || missing('temporal') || missing('nomad'))(
   'migrate',
-  { timeout: 1_500_000 },
+  { timeout: timeLimits.longJourney },
   () => {
     let cluster: InstalledCluster;
     let first: Machine;

@@ -1,6 +1,7 @@
 /** One migration of Vault that meets one trouble after another, and says what happens. */
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { InstalledCluster } from './installed-cluster.ts';
 import type { Machine } from './machine.ts';
@@ -12,7 +13,7 @@ const auditLog = '/opt/vault/audit.log';
 
 describe.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
   'migrate',
-  { timeout: 1_500_000 },
+  { timeout: timeLimits.longJourney },
   () => {
     let cluster: InstalledCluster;
     let standbys: Machine[];
@@ -89,7 +90,7 @@ describe.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
 
 test.skipIf(missing('machines') || missing('temporal') || missing('consul'))(
   'migrate asks about a reverted machine, and finalizes no server while one is down or damaged [CUT-19] [CUT-20]',
-  { timeout: 1_500_000 },
+  { timeout: timeLimits.longJourney },
   async () => {
     const cluster = await InstalledCluster.start('consul');
     onTestFinished(() => cluster.network.close());

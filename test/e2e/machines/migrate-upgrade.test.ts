@@ -2,6 +2,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 
 import { earlierRelease } from '../../setup/earlier-release.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually } from '../support/eventually.ts';
 import { InstalledCluster } from './installed-cluster.ts';
@@ -19,7 +20,7 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault')).for(
   [1, 'c10f6d8', 'rollback', 'rolled-back'],
 ] as const)(
   '%i servers continue after %s, and %s',
-  { timeout: 1_500_000 },
+  { timeout: timeLimits.longJourney },
   async ([size, release, decision, outcome]) => {
     const bin = await earlierRelease(release);
     const cluster = await InstalledCluster.start('vault', { size, isPlain: true });
@@ -40,7 +41,7 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault')).for(
           answered = asked;
           return said.out !== '';
         },
-        patienceMs,
+        { limitMs: patienceMs },
       );
       await before(unsealing).catch(() => {});
       return (await result()).outcome;

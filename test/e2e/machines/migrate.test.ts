@@ -1,5 +1,6 @@
 import { expect, onTestFinished, test } from 'vitest';
 
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { InstalledCluster } from './installed-cluster.ts';
 import {
@@ -16,7 +17,7 @@ const command = 'vault --to wal --ssh admin@vault-1 --soak 1 --yes';
 
 test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
   'one command moves Vault to WAL and back and finalizes a compaction, although it is killed and loses its state [AVAIL-6]',
-  { timeout: 1_500_000 },
+  { timeout: timeLimits.longJourney },
   async () => {
     const cluster = await InstalledCluster.start('vault', { shared: installation() });
     onTestFinished(() => cluster.network.close());

@@ -4,6 +4,7 @@
  */
 import { expect, onTestFinished, test } from 'vitest';
 
+import { timeLimits } from '../../setup/time-limits.ts';
 import { guideBlock, startTemporal } from './control-machine.ts';
 import { missing, toolchains } from '../../setup/toolchain.ts';
 import { eventually } from '../support/eventually.ts';
@@ -60,7 +61,7 @@ async function expectMistakesFound(control: Machine, server: Machine): Promise<v
 
 test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
   'the production guide leads to unprivileged services that migrate Vault on signed orders',
-  { timeout: 900_000 },
+  { timeout: timeLimits.longJourney },
   async () => {
     const shared = {
       '/opt/quorumshift': process.cwd(),
@@ -97,7 +98,7 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
         await cluster.write();
         return isSoaking;
       },
-      500_000,
+      { limitMs: timeLimits.journey },
     );
     await Promise.all([rollout.finally(() => (isSoaking = true)), unsealing]);
     await cluster.unseal();

@@ -2,13 +2,14 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { isExhaustive } from '../../setup/sampling.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually } from '../support/eventually.ts';
 import { InstalledCluster } from './installed-cluster.ts';
 import type { Machine } from './machine.ts';
 import { patienceMs, startMigrate } from './migrate-journey.ts';
 
-const long = { timeout: 1_500_000 };
+const long = { timeout: timeLimits.longJourney };
 const lacksMachines = missing('machines') || missing('temporal');
 
 let cluster: InstalledCluster;
@@ -120,7 +121,7 @@ describe.skipIf(lacksMachines || missing('consul'))('three Consul servers', long
           const peers = await cluster.call(first.name, 'status/peers');
           return peers !== null && !peers.includes(second.address);
         },
-        patienceMs,
+        { limitMs: patienceMs },
       );
       const text = await refused('--compact --dry-run');
       expect(text).toMatch(/2 of the 3 servers.*--allow shrunken-group/);

@@ -6,12 +6,13 @@ import { phases, type Phase } from '../../../core/phases.ts';
 import { readControl } from '../../../storage/binding/record/control-file.ts';
 import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
 import { sharedTemporal } from '../../setup/shared-temporal.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import type { KillableFleet } from '../../soak/fleet/killable-fleet.ts';
 import { MigratingReplica } from '../../soak/migrating-replica.ts';
 import {
   endSubject,
-  holdSubjects,
+  holdSubject,
   partOf,
   startSubjects,
   type HeldSubject,
@@ -38,10 +39,10 @@ describe.skipIf(missing('temporal'))('a migration whose workflow is gone', () =>
 
   test(
     'with the database lost in each phase of its part: status --local tells where it stands, and resume --from-record adopts it [OPS-6]',
-    { timeout: 300_000 },
+    { timeout: timeLimits.journey },
     async () => {
       const shown: readonly Phase[] = ['copy', 'admit', 'rollback-digest'];
-      const held = await holdSubjects(partOf(subjects, 1));
+      const held = await Promise.all(partOf(subjects, 1).map(holdSubject));
       await fleet.kill('server');
       // It has left attempts that the emptied server knows nothing of.
       await fleet.kill(fleet.machine(0));
@@ -164,13 +165,13 @@ async function waitsFor(replica: MigratingReplica, kind: string): Promise<boolea
 }
 
 /** The command reads the phase that the record is held in; then whoever waits may go on. */
-async function adopt({ subject, running, hold }: HeldSubject): Promise<void> {
+async function adopt({ subject, running, barrier }: HeldSubject): Promise<void> {
   const { environment, name } = subject.replica;
   const answer = await runCli(environment, ['resume', name, '--from-record']);
   expect(answer).toMatchObject({ code: 0, stderr: '' });
   const { migrationId } = running.input;
   expect(answer.stdout).toBe(`adopted migration ${migrationId} in phase ${subject.phase}\n`);
-  await hold.release();
+  await barrier.release();
 }
 
 async function showLocalStatus({ subject }: HeldSubject): Promise<void> {

@@ -144,23 +144,19 @@ describe.skipIf(missing('temporal'))('the lease of a group', () => {
   });
 
   // It waits for the lease's idle minute.
-  test.runIf(isLong)(
-    'of one that has ended by itself the next is sure',
-    { timeout: 120_000 },
-    async () => {
-      const { client } = environment;
-      const first = await begin('a');
-      await waits(first.replica, 'approval');
-      await client.rollback(first.replica, 'test');
-      await client.result(first.replica);
-      await lease(group).result();
-      const second = await begin('b');
-      await waits(second.replica, 'approval');
-      expect(await holders(group)).toEqual(['b']);
-      await client.rollback(second.replica, 'test');
-      await client.result(second.replica);
-    },
-  );
+  test.runIf(isLong)('of one that has ended by itself the next is sure', async () => {
+    const { client } = environment;
+    const first = await begin('a');
+    await waits(first.replica, 'approval');
+    await client.rollback(first.replica, 'test');
+    await client.result(first.replica);
+    await lease(group).result();
+    const second = await begin('b');
+    await waits(second.replica, 'approval');
+    expect(await holders(group)).toEqual(['b']);
+    await client.rollback(second.replica, 'test');
+    await client.result(second.replica);
+  });
 
   test('a stopped process takes the leases of all its groups, in the order of their names [ROLL-3]', async () => {
     const { client } = environment;

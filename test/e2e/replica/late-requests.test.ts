@@ -7,9 +7,9 @@ import { replicaWorkflowId } from '../../../core/ids.ts';
 import { readJournal } from '../../../storage/binding/record/journal.ts';
 import { sharedTemporal } from '../../setup/shared-temporal.ts';
 import { missing } from '../../setup/toolchain.ts';
-import { holdPhase, type PhaseHold } from '../../soak/hold-phase.ts';
 import { MigratingReplica } from '../../soak/migrating-replica.ts';
 import { eventually, MigrationEnvironment, statusOf } from '../support/migration-environment.ts';
+import { armBarrier, type PhaseBarrier } from '../support/phase-barrier.ts';
 import { runCli } from '../support/run-cli.ts';
 
 describe.skipIf(missing('temporal'))('a migration whose workflow is cancelled', () => {
@@ -46,7 +46,10 @@ describe.skipIf(missing('temporal'))('a rollback that is asked for', () => {
   let environment: MigrationEnvironment;
 
   beforeAll(async () => {
-    environment = await MigrationEnvironment.create(await sharedTemporal());
+    environment = await MigrationEnvironment.create({
+      ...(await sharedTemporal()),
+      hasBarriers: true,
+    });
     await environment.start('agent');
   });
 
@@ -57,15 +60,13 @@ describe.skipIf(missing('temporal'))('a rollback that is asked for', () => {
     const { client } = environment;
     const running = await replica.begin({ finalize: 'manual' });
     await untilWaiting(replica, 'finalize');
-    await replica.store.locked(async () => {
-      await client.complete(replica.replica);
-      await expect
-        .poll(() => statusOf(client, replica.replica))
-        .toMatchObject({ phase: 'finalize' });
-      await expect(client.rollback(replica.replica, 'too late')).rejects.toMatchObject({
-        code: 'migration.illegal-action',
-      });
+    const barrier = await armBarrier(replica.store, { phase: 'finalize' });
+    await client.complete(replica.replica);
+    await expect.poll(() => statusOf(client, replica.replica)).toMatchObject({ phase: 'finalize' });
+    await expect(client.rollback(replica.replica, 'too late')).rejects.toMatchObject({
+      code: 'migration.illegal-action',
     });
+    await barrier.release();
     await replica.end(running, 'finalized');
     const journal = await readJournal(replica.store.files, replica.store.directory.journal);
     expect(journal.filter(({ decision }) => decision !== undefined)).toEqual([
@@ -120,7 +121,10 @@ describe.skipIf(missing('temporal'))('a rollback that is given up', () => {
   let environment: MigrationEnvironment;
 
   beforeAll(async () => {
-    environment = await MigrationEnvironment.create(await sharedTemporal());
+    environment = await MigrationEnvironment.create({
+      ...(await sharedTemporal()),
+      hasBarriers: true,
+    });
     await environment.start('agent');
   });
 
@@ -134,13 +138,13 @@ describe.skipIf(missing('temporal'))('a rollback that is given up', () => {
     const early = await runCli(environment, ['rollback', '--cancel', replica.name]);
     expect(early).toMatchObject({ code: errorRegistry['migration.illegal-action'].exitCode });
     const written = await replica.writeOnTarget(running);
-    const hold = await holdCopyBack(running.input.migrationId, replica, () => replica.rollBack());
+    const barrier = await holdCopyBack(replica, () => replica.rollBack());
     const given = await eventually('the reversal is seen', async () => {
       const answer = await runCli(environment, ['rollback', '--cancel', replica.name]);
       return answer.code === 0 && answer;
     });
     expect(given).toMatchObject({ stdout: 'accepted\n', stderr: '' });
-    await hold?.release();
+    await barrier.release();
     await replica.untilSoaking();
     expect(await environment.digest(running.target)).toMatchObject({ root: written.digest });
     const status = await statusOf(client, replica.replica);
@@ -159,14 +163,14 @@ describe.skipIf(missing('temporal'))('a rollback that is given up', () => {
     await client.complete(replica.replica);
     await replica.rollBack();
     const resume = () => client.resume(replica.replica);
-    const hold = await holdCopyBack(running.input.migrationId, replica, resume);
+    const barrier = await holdCopyBack(replica, resume);
     await eventually('the reversal is seen', () =>
       client.cancelRollback(replica.replica, 'a test').then(
         () => true,
         () => false,
       ),
     );
-    await hold?.release();
+    await barrier.release();
     await untilWaiting(replica, 'finalize');
     expect((await replica.store.read())?.migration?.phase).toBe('soak');
     await client.complete(replica.replica);
@@ -174,18 +178,15 @@ describe.skipIf(missing('temporal'))('a rollback that is given up', () => {
   });
 });
 
-/** @param begin lets the rollback begin */
+/** Lets a rollback begin, and holds it before it copies the state back. */
 async function holdCopyBack(
-  migrationId: string,
-  { environment: { client }, replica, store }: MigratingReplica,
+  { store }: MigratingReplica,
   begin: () => Promise<unknown>,
-): Promise<PhaseHold | null> {
-  // Each pass over its state takes most of a second.
-  await client.throttle(replica, 300_000);
-  const held = holdPhase(store, { migrationId, phase: 'copy', direction: 'back' });
+): Promise<PhaseBarrier> {
+  const barrier = await armBarrier(store, { phase: 'copy', direction: 'back' });
   await begin();
-  expect(await held).not.toBeNull();
-  return held;
+  await barrier.reached();
+  return barrier;
 }
 
 async function untilWaiting(replica: MigratingReplica, kind: string): Promise<void> {

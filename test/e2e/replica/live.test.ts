@@ -16,12 +16,13 @@ import { SteadyWriter } from '../../host/support/steady-writer.ts';
 import { leaveFree } from '../../setup/full-disk.ts';
 import { isLong } from '../../setup/long.ts';
 import { mayMount } from '../../setup/may-mount.ts';
-import { startTestServer, unhurried } from '../../setup/test-server.ts';
+import { startTestServer } from '../../setup/test-server.ts';
 import { isExhaustive } from '../../setup/sampling.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
-import { holdPhase } from '../../soak/hold-phase.ts';
 import { livePhases } from '../../soak/walk-phases.ts';
 import { eventually, MigrationEnvironment, statusOf } from '../support/migration-environment.ts';
+import { armBarrier } from '../support/phase-barrier.ts';
 
 /**
  * A kill of the agent may cost a heartbeat time-out, one of the control worker a sticky queue's. In
@@ -43,7 +44,7 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
   let host: HostProcess;
 
   beforeAll(async () => {
-    server = await startTestServer(unhurried);
+    server = await startTestServer();
     plane = await MigrationEnvironment.create(server);
     await plane.start('control');
   });
@@ -56,6 +57,7 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
   beforeEach(async () => {
     environment = await MigrationEnvironment.create({
       ...server,
+      hasBarriers: true,
       // It fails on the target alone, once there is such a file.
       hooks: (root) => ({
         probe: {
@@ -326,26 +328,31 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
   // e2e/failures/kill has the control worker in every phase.
   test.each(['agent', 'storage host', ...(isExhaustive ? ['control' as const] : [])] as const)(
     'kill -9 of the %s in its phases, to the soak and back: it ends as without [OPS-1] [CUT-5] [I1] [I13]',
-    { timeout: 180_000 },
+    { timeout: timeLimits.journey },
     async (who) => {
       const { client, replica, store } = environment;
       const writer = write();
-      await client.start(input('rocksdb', { policy: { finalize: 'manual', soakSeconds: 3600 } }));
       const ownerOf = (name: 'agent' | 'control') => (name === 'control' ? plane : environment);
-      const kill = async (phase: Phase) => {
-        if (phase === 'finalize' || killedIn[who]?.includes(phase) === false) return;
-        const hold = await holdPhase(store, { migrationId: 'm1', phase });
-        expect(hold?.phase).toBe(phase);
-        if (who === 'storage host') await host.end('SIGKILL');
-        else await ownerOf(who).kill(who);
-        await hold?.release();
-        if (who === 'storage host') await restartHost();
-        else await ownerOf(who).start(who);
+      const isChosen = (phase: Phase) =>
+        phase !== 'finalize' && killedIn[who]?.includes(phase) !== false;
+      const killIn = async (phases: readonly Phase[], begin: () => Promise<unknown>) => {
+        const barriers = await Promise.all(
+          phases.filter(isChosen).map((phase) => armBarrier(store, { phase })),
+        );
+        await begin();
+        for (const barrier of barriers) {
+          await barrier.reached();
+          if (who === 'storage host') await host.end('SIGKILL');
+          else await ownerOf(who).kill(who);
+          await barrier.release();
+          if (who === 'storage host') await restartHost();
+          else await ownerOf(who).start(who);
+        }
       };
-      for (const phase of livePhases.forward) await kill(phase);
+      const policy = { finalize: 'manual', soakSeconds: 3600 } as const;
+      await killIn(livePhases.forward, () => client.start(input('rocksdb', { policy })));
       await waiting('soak');
-      await client.rollback(replica, 'test');
-      for (const phase of livePhases.rollback) await kill(phase);
+      await killIn(livePhases.rollback, () => client.rollback(replica, 'test'));
       expect(await environment.outcome()).toMatchObject({ outcome: 'rolled-back' });
       const last = who === 'storage host' ? writer.last : await writer.stop();
       expect(last).toBeGreaterThan(0n);

@@ -12,7 +12,6 @@ import { eventually, MigrationEnvironment } from '../support/migration-environme
 
 test.skipIf(missing('temporal') || missing('go') || !mayMount())(
   'on a disk that has filled in the soak, a trim makes room for the rollback, and finalize works [SPACE-6]',
-  { timeout: 240_000 },
   async () => {
     const data = `${await scratch()}/disk`;
     await mountNew(data, ['-t', 'tmpfs', '-o', 'size=200m']);

@@ -4,7 +4,6 @@ import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import type { MigrationReport } from '../../../client/migrations.ts';
-import type { Direction } from '../../../core/phases.ts';
 import {
   equivalenceReportSchema,
   type EquivalenceReport,
@@ -17,10 +16,10 @@ import { defaultFamilies } from '../../../storage/families/registry.ts';
 import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
 import type { TemporalServer } from '../../../worker/dev/temporal-server.ts';
 import { ApiProcess } from '../../api/api-process.ts';
-import { startTestServer, unhurried } from '../../setup/test-server.ts';
+import { startTestServer } from '../../setup/test-server.ts';
 import { missing } from '../../setup/toolchain.ts';
-import { holdPhase } from '../../soak/hold-phase.ts';
 import { eventually, MigrationEnvironment } from '../support/migration-environment.ts';
+import { armBarrier, type PhaseBarrier } from '../support/phase-barrier.ts';
 import { treeBytes } from '../support/tree-bytes.ts';
 
 describe.skipIf(missing('temporal'))('a target that is altered before its validation', () => {
@@ -29,8 +28,8 @@ describe.skipIf(missing('temporal'))('a target that is altered before its valida
   let source: string;
 
   beforeAll(async () => {
-    server = await startTestServer(unhurried);
-    environment = await MigrationEnvironment.create(server);
+    server = await startTestServer();
+    environment = await MigrationEnvironment.create({ ...server, hasBarriers: true });
     source = await environment.unpack('node-killed', 'a');
     await Promise.all([environment.start('control'), environment.start('agent')]);
   });
@@ -87,15 +86,16 @@ describe.skipIf(missing('temporal'))('a target that is altered before its valida
     const raise = (instance: Instance) =>
       instance.apply({ meta: { term: instance.state().meta.term + 1n, votedFor: null } });
     await change(defaultFamilies().expand(target), raise);
-    const again: Promise<void>[] = [];
-    const altered = beforeValidation({ id, direction: 'back' }, async (copy) => {
-      await raise(copy);
-      // Before the workflow goes on, so that the second copy is not missed.
-      again.push(beforeValidation({ id, direction: 'back' }, raise));
-    });
+    const validation = { phase: 'validate', direction: 'back' } as const;
+    const first = await armBarrier(store, validation);
     await client.rollback(replica, 'test');
-    await altered;
-    await Promise.all(again);
+    await first.reached();
+    const secondCopy = await armBarrier(store, { phase: 'copy', direction: 'back' });
+    await alterAt(first, raise);
+    await secondCopy.reached();
+    const second = await armBarrier(store, validation);
+    await secondCopy.release();
+    await alterAt(second, raise);
 
     const { status } = await waiting('failed');
     expect(status?.waiting?.reason).toContain('2 copies differed');
@@ -116,9 +116,9 @@ describe.skipIf(missing('temporal'))('a target that is altered before its valida
     given: { readonly id: string; readonly target: string },
     alter: (target: Instance) => Promise<void>,
   ): Promise<string | null> {
-    const altered = beforeValidation(given, alter);
+    const barrier = await armBarrier(environment.store, { phase: 'validate' });
     await environment.client.start(environment.input({ ...given, source }));
-    await altered;
+    await alterAt(barrier, alter);
     const { outcome, reason } = await environment.outcome();
     expect(outcome).toBe('rolled-back');
     expect(await environment.store.read()).toMatchObject({
@@ -127,43 +127,6 @@ describe.skipIf(missing('temporal'))('a target that is altered before its valida
       lastEnded: { id: given.id, result: 'rolled-back' },
     });
     return reason;
-  }
-
-  /** Brings the migration to stand, paused, before `validate`, and alters what it published. */
-  async function beforeValidation(
-    { id, direction = 'forward' }: { readonly id: string; readonly direction?: Direction },
-    alter: (target: Instance) => Promise<void>,
-  ): Promise<void> {
-    const { client, replica, store } = environment;
-    const hold = await holdPhase(store, { migrationId: id, phase: 'publish', direction });
-    if (hold === null) throw new Error('the migration was not caught before it had published');
-    await client.pause(replica);
-    await hold.release();
-    // The record is in `publish` before the workflow has heard that the copy is done.
-    if ((await pausedBefore('publish', 'validate')) === 'publish') {
-      await store.locked(async () => {
-        await client.resume(replica);
-        await eventually('publish under way', async () => {
-          const { status } = await client.status(replica);
-          return status?.phase === 'publish' && status.waiting === null;
-        });
-        await client.pause(replica);
-      });
-      await pausedBefore('validate');
-    }
-    const published = (await store.read())?.migration?.target;
-    if (published === undefined) throw new Error('the migration has ended');
-    await change(urisNow(defaultFamilies(), published), alter);
-    await client.resume(replica);
-  }
-
-  /** The phase, one of `phases`, before which the migration stands, paused. */
-  async function pausedBefore(...phases: readonly string[]): Promise<string> {
-    return await eventually(`the pause before ${phases.join(' or ')}`, async () => {
-      const { status } = await environment.client.status(environment.replica);
-      if (status?.waiting?.kind !== 'paused') return null;
-      return phases.find((phase) => phase === status.phase);
-    });
   }
 
   async function differenceReport(id: string) {
@@ -201,6 +164,16 @@ describe.skipIf(missing('temporal'))('a target that is altered before its valida
       .map((line) => line['step']);
   }
 });
+
+/** Alters the published target while its migration stands at the barrier, and then releases it. */
+async function alterAt(
+  barrier: PhaseBarrier,
+  alter: (target: Instance) => Promise<void>,
+): Promise<void> {
+  const { target } = await barrier.reached();
+  await change(urisNow(defaultFamilies(), target), alter);
+  await barrier.release();
+}
 
 async function change(
   uris: InstanceUris,

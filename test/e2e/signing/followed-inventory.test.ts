@@ -10,12 +10,13 @@ import type { OperationAnswer } from '../../../schemas/http/operation.ts';
 import type { Inventory } from '../../../schemas/inventory.ts';
 import { runCli } from '../../cli/run-cli.ts';
 import { auditLines } from '../../setup/audit-lines.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { FleetEnvironment } from '../fleet/fleet-environment.ts';
 import { eventually } from '../support/eventually.ts';
 import { enforceSigning, signedCli } from './signing-fleet.ts';
 
-describe.skipIf(missing('temporal'))('a signed schedule', { timeout: 600_000 }, () => {
+describe.skipIf(missing('temporal'))('a signed schedule', { timeout: timeLimits.journey }, () => {
   let fleet: FleetEnvironment;
   let schedules: ScheduleClient;
   let whole: Inventory;
@@ -77,7 +78,7 @@ describe.skipIf(missing('temporal'))('a signed schedule', { timeout: 600_000 }, 
       secret: string;
     });
     await store('a');
-  }, 300_000);
+  }, timeLimits.journey);
 
   afterAll(() => fleet.close());
 

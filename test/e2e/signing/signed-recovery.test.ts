@@ -5,12 +5,13 @@ import { ScheduleClient } from '../../../client/temporal/schedule-client.ts';
 import { openControlStore } from '../../../control/store/control-store.ts';
 import { runCli } from '../../cli/run-cli.ts';
 import { auditLines } from '../../setup/audit-lines.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { FleetEnvironment } from '../fleet/fleet-environment.ts';
 import { eventually } from '../support/eventually.ts';
 import { enforceSigning, signedCli } from './signing-fleet.ts';
 
-const long = { timeout: 600_000 };
+const long = { timeout: timeLimits.journey };
 
 describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', long, () => {
   let fleet: FleetEnvironment;

@@ -4,11 +4,12 @@ import { copyFile, rename } from 'node:fs/promises';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { runCli } from '../../cli/run-cli.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { FleetEnvironment } from '../fleet/fleet-environment.ts';
 import { configure, enforceSigning, signedCli } from './signing-fleet.ts';
 
-const long = { timeout: 600_000 };
+const long = { timeout: timeLimits.journey };
 
 describe.skipIf(missing('temporal'))('signed rollouts [OPS-8]', long, () => {
   let fleet: FleetEnvironment;

@@ -1,19 +1,32 @@
+import { timeLimits } from '../../setup/time-limits.ts';
+
 /** Between two looks; more after one that took long, as a query: what is awaited needs the CPU. */
 const pauseMs = { shortest: 50, longest: 300, perLook: 10 };
 
-/** Waits for a condition of the outside world; fails after so long, saying which. */
+export interface Patience {
+  /** How long the wait may last without progress. */
+  readonly limitMs?: number;
+  /** Describes how far the work is. Each text that was not seen before restarts the limit. */
+  readonly progress?: () => string;
+}
+
+/** Waits for a condition of the outside world, and fails with its name if progress stops. */
 export async function eventually<T>(
   what: string,
   look: () => Promise<T | null | undefined | false>,
-  timeoutMs = 150_000,
+  { limitMs = timeLimits.wait, progress = () => '' }: Patience = {},
 ): Promise<T> {
-  const deadline = Date.now() + timeoutMs;
+  const stages = new Set<string>();
+  let deadline = Infinity;
   for (;;) {
     const begun = Date.now();
     const seen = await look();
     if (seen !== null && seen !== undefined && seen !== false) return seen;
     const now = Date.now();
-    if (now > deadline) throw new Error(`not seen within ${timeoutMs} ms: ${what}`);
+    const stage = progress();
+    if (!stages.has(stage)) deadline = now + limitMs;
+    stages.add(stage);
+    if (now > deadline) throw new Error(`not seen after ${limitMs} ms without progress: ${what}`);
     const pause = Math.max(pauseMs.shortest, pauseMs.perLook * (now - begun));
     await new Promise((done) => setTimeout(done, Math.min(pauseMs.longest, pause)));
   }

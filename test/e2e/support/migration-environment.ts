@@ -17,6 +17,7 @@ import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
 import type { StateDigest } from '../../../storage/image/state-section.ts';
 import type { MigrateReplicaResult } from '../../../workflows/messages.ts';
 import { startHost, type HostPlace, type HostProcess } from '../../host/support/host-process.ts';
+import { programWithBarriers } from './phase-barrier.ts';
 import { begin, ProductEnvironment, type Beginnings } from './product-environment.ts';
 
 export { eventually, statusOf } from './eventually.ts';
@@ -43,6 +44,8 @@ export interface EnvironmentOptions {
   readonly replicas?: Readonly<Record<string, unknown>>;
   /** Absent: a machine of its own. */
   readonly at?: MachineAt;
+  /** Whether the agent obeys the barriers of phase-barrier.ts. */
+  readonly hasBarriers?: boolean;
 }
 
 export class MigrationEnvironment extends ProductEnvironment {
@@ -51,11 +54,12 @@ export class MigrationEnvironment extends ProductEnvironment {
   readonly host: string;
   readonly replica: ReplicaName;
   readonly client: MigrationClient;
+  readonly #agentProgram: string | undefined;
 
   static async create(options: EnvironmentOptions): Promise<MigrationEnvironment> {
     const { address, namespace } = options;
     const beginnings = await begin('e2e', { address, namespace });
-    const environment = new MigrationEnvironment(beginnings, options.at);
+    const environment = new MigrationEnvironment(beginnings, options);
     await mkdir(environment.data, { recursive: true });
     await writeFile(
       environment.configFile,
@@ -74,8 +78,9 @@ export class MigrationEnvironment extends ProductEnvironment {
     return environment;
   }
 
-  private constructor(beginnings: Beginnings, at: MachineAt | undefined) {
+  private constructor(beginnings: Beginnings, { at, hasBarriers }: EnvironmentOptions) {
     super(beginnings);
+    this.#agentProgram = hasBarriers === true ? programWithBarriers : undefined;
     environments += 1;
     const unique = `${process.pid}-${environments}`;
     this.data = at?.data ?? this.path('data');
@@ -127,8 +132,8 @@ export class MigrationEnvironment extends ProductEnvironment {
 
   /** Starts `agent` or `control` and waits until it says that it is ready. */
   async start(name: 'agent' | 'control', ...more: readonly string[]): Promise<void> {
-    const config = name === 'agent' ? ['--config', this.configFile] : [];
-    await this.launch(name, [name, ...config, ...more]);
+    if (name === 'control') await this.launch(name, [name, ...more]);
+    else await this.launch(name, [name, '--config', this.configFile, ...more], this.#agentProgram);
   }
 
   input(given: {

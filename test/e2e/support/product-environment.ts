@@ -17,9 +17,6 @@ import {
 import { eventually } from './eventually.ts';
 import { ReadyProcesses } from './ready-processes.ts';
 
-/** Steps wait for disks and each other. A test's time-out is longer, so it shows what it saw. */
-const patienceMs = 220_000;
-
 /** Of a status, enough to see where it stands. */
 const shownCharacters = 6000;
 
@@ -105,7 +102,7 @@ export abstract class ProductEnvironment {
       }
     };
     try {
-      return await eventually(what, look, patienceMs);
+      return await eventually(what, look, { progress: () => stagesIn(seen) });
     } catch (error) {
       const shown = JSON.stringify(seen, null, 1).slice(0, shownCharacters);
       throw new Error(`${messageOf(error)}\n${shown}\n${this.log}`, { cause: error });
@@ -117,4 +114,9 @@ export abstract class ProductEnvironment {
     await this.temporal.connection.close();
     await rm(this.root, { recursive: true, force: true });
   }
+}
+
+/** Lists the phases and states in a status. Its times and counters change even if it is stuck. */
+function stagesIn(status: unknown): string {
+  return String(JSON.stringify(status).match(/"(?:phase|state|outcome)":"[^"]*"/g));
 }

@@ -2,7 +2,7 @@ import { readFile, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { credentials, status } from '@grpc/grpc-js';
-import { afterEach, describe, expect, test, vi } from 'vitest';
+import { afterEach, describe, expect, test } from 'vitest';
 
 import { StorageHostClient } from '../../../host/proto/gen/storage_host.ts';
 import type { HostConfig } from '../../../schemas/host-config.ts';
@@ -13,9 +13,6 @@ import { LiveSteps } from '../service/live-steps.ts';
 import { openReplica } from '../support/host-session.ts';
 import { FaultyHost, type DiskFault } from './faulty-host.ts';
 import { sample } from '../../setup/sampling.ts';
-
-/** RocksDB under a full disk may take 30 s to be closed. */
-vi.setConfig({ testTimeout: 180_000 });
 
 let running: FaultyHost | null = null;
 

@@ -86,4 +86,4 @@ test(`a change of hands, there and back, stopped at every operation: exactly one
   });
   expect(operations).toBeGreaterThan(30);
   expect([...ends].toSorted()).toEqual(['host', 'process']);
-}, 60_000);
+});

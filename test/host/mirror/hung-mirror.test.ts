@@ -8,6 +8,7 @@ import { createLocalFamily } from '../../../storage/families/local/family.ts';
 import { FamilyRegistry } from '../../../storage/family-registry.ts';
 import { entriesOf } from '../../../storage/testing/conformance-env.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { StandingFiles } from '../../storage/replication/hanging-files.ts';
 import { FailingFiles } from '../support/failing-files.ts';
 
@@ -93,7 +94,7 @@ describe('a mirror that does not answer', () => {
     await failPrimary(append);
     await expect(open()).rejects.toMatchObject({ code: 'instance.locked' });
     standing.goOn();
-    const again = await vi.waitFor(open, { timeout: 120_000 });
+    const again = await vi.waitFor(open, { timeout: timeLimits.wait });
     await again();
     expect(served.mirror.sides.mirror).not.toBeNull();
     await served.mirror.prove();

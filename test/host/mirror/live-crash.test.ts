@@ -12,6 +12,7 @@ import { entriesOf, voteA } from '../../../storage/testing/conformance-env.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import { everyCrash } from '../../../storage/testing/every-crash.ts';
 import { seededRandom } from '../../../storage/testing/seeded-random.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { slowFiles } from '../../storage/replication/slow-files.ts';
 import { isSampled, seed } from '../../setup/sampling.ts';
 
@@ -201,46 +202,50 @@ describe('a cutover long after its proof', () => {
 });
 
 describe(`a live migration stopped at every operation (seed ${seed})`, () => {
-  test('the replica opens with all that was acknowledged, on what its record names; the migration goes on to its end [I1] [I4] [I8] [I11] [CUT-1] [CUT-2] [CUT-4] [DUAL-3]', async () => {
-    const operations = await everyCrash({
-      seed,
-      tries: (k) => isSampled(k, { oneIn: 5 }),
-      prepare: started,
-      run: (_files, run) => migrate(run),
-      check: async (survivor, { ended, context: { client } }) => {
-        const served = await ServedReplica.start(optionsOn(survivor));
-        const { state } = await served.open({ opener: '', resumes: 0n });
-        const found = await entriesOfReplica(served, state);
-        const { inFlight, entries } = client.told;
-        expect(inFlight.length === 0 ? [entries] : inFlight).toContainEqual(found);
-        expect(state.meta.term).toBeGreaterThanOrEqual(client.told.term);
-        const again = new Client(served);
-        await again.open();
-        await again.append(1n);
-        const replica = { cluster: 'kv', member: 'n1' };
-        const store = new RecordStore({
-          files: survivor,
-          stateDir: '/state',
-          replica,
-          now: () => new Date(),
-        });
-        const record = await store.read();
-        const isOnTarget = record?.primary.uris.log === target.log;
-        if (ended) expect([isOnTarget, record?.mirror]).toEqual([true, null]);
-        if (record?.mirror) {
-          await served.mirror.bootstrap();
-          await served.mirror.prove();
+  test(
+    'the replica opens with all that was acknowledged, on what its record names; the migration goes on to its end [I1] [I4] [I8] [I11] [CUT-1] [CUT-2] [CUT-4] [DUAL-3]',
+    async () => {
+      const operations = await everyCrash({
+        seed,
+        tries: (k) => isSampled(k, { oneIn: 5 }),
+        prepare: started,
+        run: (_files, run) => migrate(run),
+        check: async (survivor, { ended, context: { client } }) => {
+          const served = await ServedReplica.start(optionsOn(survivor));
+          const { state } = await served.open({ opener: '', resumes: 0n });
+          const found = await entriesOfReplica(served, state);
+          const { inFlight, entries } = client.told;
+          expect(inFlight.length === 0 ? [entries] : inFlight).toContainEqual(found);
+          expect(state.meta.term).toBeGreaterThanOrEqual(client.told.term);
+          const again = new Client(served);
+          await again.open();
           await again.append(1n);
-          await served.mirror.cutOver();
-          const swapped = await store.read();
-          expect(swapped?.primary.uris.log === target.log).toBe(!isOnTarget);
-        }
-        await again.append(1n);
-        await served.close();
-      },
-    });
-    expect(operations).toBeGreaterThan(100);
-  }, 600_000);
+          const replica = { cluster: 'kv', member: 'n1' };
+          const store = new RecordStore({
+            files: survivor,
+            stateDir: '/state',
+            replica,
+            now: () => new Date(),
+          });
+          const record = await store.read();
+          const isOnTarget = record?.primary.uris.log === target.log;
+          if (ended) expect([isOnTarget, record?.mirror]).toEqual([true, null]);
+          if (record?.mirror) {
+            await served.mirror.bootstrap();
+            await served.mirror.prove();
+            await again.append(1n);
+            await served.mirror.cutOver();
+            const swapped = await store.read();
+            expect(swapped?.primary.uris.log === target.log).toBe(!isOnTarget);
+          }
+          await again.append(1n);
+          await served.close();
+        },
+      });
+      expect(operations).toBeGreaterThan(100);
+    },
+    timeLimits.journey,
+  );
 });
 
 describe(`a copy that was overtaken and is made anew, stopped at every operation (seed ${seed})`, () => {

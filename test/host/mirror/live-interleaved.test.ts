@@ -12,12 +12,13 @@ import { FamilyRegistry } from '../../../storage/family-registry.ts';
 import { entriesOf } from '../../../storage/testing/conformance-env.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import { seededRandom, type SeededRandom } from '../../../storage/testing/seeded-random.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { slowFiles } from '../../storage/replication/slow-files.ts';
 import { seed as firstSeed } from '../../setup/sampling.ts';
 
 const families = new FamilyRegistry([createLocalFamily({ maxSegmentBytes: 400 })]);
 const lives = process.env['QUORUMSHIFT_LONG'] === '1' ? 400 : 8;
-const timeoutMs = Math.max(600_000, lives * 10_000);
+const timeoutMs = Math.max(timeLimits.journey, lives * 10_000);
 const hostsInALife = 4;
 
 /** One replica through hosts that are stopped at any moment, while operators ask for anything. */

@@ -21,13 +21,14 @@ import {
   type ModelMutation,
   type StateModel,
 } from '../../../storage/testing/state-model.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { slowFiles } from '../../storage/replication/slow-files.ts';
 import { FailingFiles } from '../support/failing-files.ts';
 import { seed as firstSeed } from '../../setup/sampling.ts';
 
 const families = new FamilyRegistry([createLocalFamily({ maxSegmentBytes: 400 })]);
 const lives = process.env['QUORUMSHIFT_LONG'] === '1' ? 200 : 3;
-const timeoutMs = Math.max(600_000, lives * 10_000);
+const timeoutMs = Math.max(timeLimits.journey, lives * 10_000);
 const hostsInALife = 4;
 
 /** Not of syncs: what a disk drops after one that failed shows at the next power loss only. */

@@ -21,12 +21,13 @@ import {
   type ModelMutation,
   type StateModel,
 } from '../../../storage/testing/state-model.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { slowFiles } from '../../storage/replication/slow-files.ts';
 import { seed as firstSeed } from '../../setup/sampling.ts';
 
 const families = new FamilyRegistry([createLocalFamily({ maxSegmentBytes: 400 })]);
 const lives = process.env['QUORUMSHIFT_LONG'] === '1' ? 1000 : 8;
-const timeoutMs = Math.max(600_000, lives * 10_000);
+const timeoutMs = Math.max(timeLimits.journey, lives * 10_000);
 const cutovers = 4;
 const restlessTries = 5;
 const restingTurns = 50;

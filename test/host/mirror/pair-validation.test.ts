@@ -13,11 +13,12 @@ import {
 } from 'fast-check';
 import { expect, test } from 'vitest';
 
+import { timeLimits } from '../../setup/time-limits.ts';
 import { ValidatedPair, type Change, type Step } from '../support/validated-pair.ts';
 import { isExhaustive } from '../../setup/sampling.ts';
 
 const runs = process.env['QUORUMSHIFT_LONG'] === '1' ? 5000 : isExhaustive ? 150 : 50;
-const timeoutMs = Math.max(600_000, runs * 1000);
+const timeoutMs = Math.max(timeLimits.journey, runs * 1000);
 
 const back = integer({ min: 0, max: 250 });
 const count = integer({ min: 1, max: 150 });

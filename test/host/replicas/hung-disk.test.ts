@@ -79,7 +79,7 @@ describe('one replica whose disk does not answer', () => {
       expect(lines.join('\n')).toContain('kv/n2 is not served yet');
       standing.goOn();
       await expect
-        .poll(() => openReplica(client, 'n2').then(() => 'opened', codeOf), { timeout: 120_000 })
+        .poll(() => openReplica(client, 'n2').then(() => 'opened', codeOf))
         .toBe('opened');
       expect(await host.stop()).toEqual([]);
     },

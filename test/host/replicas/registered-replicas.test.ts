@@ -137,7 +137,7 @@ describe('deletion of a replica', () => {
     await called<object>((answer) => other.writeOne(request, answer));
     expect(await deleted(client, 'n1')).toBe('replica.in-use');
     other.close();
-    await expect.poll(() => deleted(client, 'n1'), { timeout: 20_000 }).toEqual({});
+    await expect.poll(() => deleted(client, 'n1')).toEqual({});
   });
 
   test('is refused while it has a mirror', async () => {

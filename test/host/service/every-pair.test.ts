@@ -10,6 +10,7 @@ import { writerPauses } from '../../../core/view/replica-steps.ts';
 import { ownPaths } from '../../../storage/binding/fences/parking.ts';
 import { defaultFamilies } from '../../../storage/families/registry.ts';
 import { sideFilesOf } from '../../../storage/side-files.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { formats, opened, oracle } from '../../storage/families/hashicorp/raft-directories.ts';
 import { durablePairs } from './durable-pairs.ts';
@@ -63,7 +64,7 @@ describe.skipIf(missing('go'))('a running service', () => {
 
   test.for(durablePairs)(
     'moves from $source.name to $target.name with every write and its own files, through a kill and a rollback [FAM-4] [CUT-7] [CUT-23] [DUAL-10] [I1]',
-    { timeout: 480_000 },
+    { timeout: timeLimits.journey },
     async (pair) => {
       const service = await SingleVoter.start(pair.source.name);
       const home = service.dataDirectory;

@@ -8,9 +8,8 @@ import { join, resolve } from 'node:path';
 
 import { runCli } from '../../cli/run-cli.ts';
 import { freePorts } from '../../setup/free-ports.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import type { BraftPrograms } from './braft-programs.ts';
-
-const patienceMs = 60_000;
 
 export interface LoadOptions {
   readonly seconds: number;
@@ -167,7 +166,7 @@ export class BraftCluster {
   async put(name: string, group: string): Promise<boolean> {
     const [ip, port] = this.peer(name).split(':');
     const body = JSON.stringify({ group, key: 'key', value: 'value' });
-    const signal = AbortSignal.timeout(patienceMs);
+    const signal = AbortSignal.timeout(timeLimits.wait);
     const answer = await fetch(`http://${ip}:${port}/KeyValues/Put`, {
       method: 'POST',
       body,
@@ -199,7 +198,7 @@ export class BraftCluster {
   }
 
   async until(what: string, isSo: () => Promise<boolean>): Promise<void> {
-    const deadline = Date.now() + patienceMs;
+    const deadline = Date.now() + timeLimits.wait;
     while (!(await isSo().catch(() => false))) {
       if (Date.now() > deadline)
         throw new Error(`not within a minute: ${what}\n${await this.logs()}`);

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 
 import { afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { repeatedly } from '../cpp/repeatedly.ts';
 import { BraftCluster } from './braft-cluster.ts';
@@ -17,96 +18,108 @@ describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
 
   beforeAll(async () => {
     programs = await braftPrograms();
-  }, 1_800_000);
+  }, timeLimits.longJourney);
 
   afterEach(async () => {
     await cluster?.remove();
     cluster = null;
   });
 
-  test('directories of plain braft are adopted, and the leader and a follower migrate under load: no write is lost or fails, and nobody is elected [CUT-1]', async () => {
-    const braft = await BraftCluster.create(programs);
-    cluster = braft;
-    for (const name of braft.names) braft.startNode(name, 'plain');
-    await braft.leader();
-    await braft.load({ seconds: 1 });
-    for (const name of braft.names) await braft.end(`${name} node`, 'SIGTERM');
-
-    braft.startAll();
-    const leader = await braft.leader();
-    const follower = braft.names.find((name) => name !== leader) ?? '';
-    const term = (await braft.status(leader)).get('term');
-    const stopWriting = repeatedly(async () => {
-      expect(await braft.load({ seconds: 2 })).toMatchObject({ lost: 0, failed: 0 });
-    });
-    for (const name of [leader, follower]) {
-      await braft.migrate(name, `rocksdb://${braft.directory(name)}/moved`);
-    }
-    await stopWriting();
-    expect((await braft.status(leader)).get('term')).toBe(term);
-    expect(await braft.load({ seconds: 0, everyNode: true })).toMatchObject({ lost: 0 });
-  }, 600_000);
-
-  test('three nodes move to rocksdb under load, run there without any storage host, and return to plain braft [CUT-10] [FAM-13]', async () => {
-    const braft = await BraftCluster.create(programs);
-    cluster = braft;
-    const onAll = (work: (name: string) => Promise<unknown>) => Promise.all(braft.names.map(work));
-    const expectAll = async () => {
+  test(
+    'directories of plain braft are adopted, and the leader and a follower migrate under load: no write is lost or fails, and nobody is elected [CUT-1]',
+    async () => {
+      const braft = await BraftCluster.create(programs);
+      cluster = braft;
+      for (const name of braft.names) braft.startNode(name, 'plain');
       await braft.leader();
-      const { lost, acknowledged } = await braft.load({ seconds: 1, writers: 1, everyNode: true });
-      expect({ lost, commits: acknowledged > 0 }).toEqual({ lost: 0, commits: true });
-    };
-    const moveAll = async (target: (directory: string) => string, times: number) => {
+      await braft.load({ seconds: 1 });
+      for (const name of braft.names) await braft.end(`${name} node`, 'SIGTERM');
+
+      braft.startAll();
+      const leader = await braft.leader();
+      const follower = braft.names.find((name) => name !== leader) ?? '';
+      const term = (await braft.status(leader)).get('term');
       const stopWriting = repeatedly(async () => {
-        expect(await braft.load({ seconds: 2, writers: 1 })).toMatchObject({ lost: 0 });
-        await onAll((name) => braft.snapshot(name));
+        expect(await braft.load({ seconds: 2 })).toMatchObject({ lost: 0, failed: 0 });
       });
-      await onAll((name) => braft.migrate(name, target(braft.directory(name))));
-      await onAll((name) => braft.handedBack(name, times));
+      for (const name of [leader, follower]) {
+        await braft.migrate(name, `rocksdb://${braft.directory(name)}/moved`);
+      }
       await stopWriting();
-    };
-    const snapshotsIn = async (name: string, path: string) =>
-      (await readdir(join(braft.directory(name), path))).filter((one) => /\d$/.test(one));
-    braft.startAll();
-    await expectAll();
-    await onAll((name) => braft.snapshot(name));
-    await moveAll((directory) => `rocksdb://${directory}/moved`, 1);
-    expect(await snapshotsIn('n1', 'storage/kv.snapshots')).toEqual([]);
-    expect(await snapshotsIn('n1', 'moved/snapshots')).toHaveLength(1);
+      expect((await braft.status(leader)).get('term')).toBe(term);
+      expect(await braft.load({ seconds: 0, everyNode: true })).toMatchObject({ lost: 0 });
+    },
+    timeLimits.journey,
+  );
 
-    await onAll((name) => braft.end(`${name} host`, 'SIGKILL'));
-    await expectAll();
-    await onAll((name) => braft.end(`${name} node`, 'SIGKILL'));
-    for (const name of ['n1', 'n2']) braft.startNode(name);
-    const leader = await braft.leader();
-    // The second one drops the entries that n3 needs.
-    for (let taken = 0; taken < 2; taken += 1) {
-      await braft.load({ seconds: 1, writers: 1 });
-      await braft.snapshot(leader);
-    }
-    braft.startNode('n3');
-    await expectAll();
-    expect(await snapshotsIn('n3', 'moved/snapshots')).toEqual(
-      await snapshotsIn(leader, 'moved/snapshots'),
-    );
+  test(
+    'three nodes move to rocksdb under load, run there without any storage host, and return to plain braft [CUT-10] [FAM-13]',
+    async () => {
+      const braft = await BraftCluster.create(programs);
+      cluster = braft;
+      const onAll = (work: (name: string) => Promise<unknown>) =>
+        Promise.all(braft.names.map(work));
+      const expectAll = async () => {
+        await braft.leader();
+        const { lost, acknowledged } = await braft.load({
+          seconds: 1,
+          writers: 1,
+          everyNode: true,
+        });
+        expect({ lost, commits: acknowledged > 0 }).toEqual({ lost: 0, commits: true });
+      };
+      const moveAll = async (target: (directory: string) => string, times: number) => {
+        const stopWriting = repeatedly(async () => {
+          expect(await braft.load({ seconds: 2, writers: 1 })).toMatchObject({ lost: 0 });
+          await onAll((name) => braft.snapshot(name));
+        });
+        await onAll((name) => braft.migrate(name, target(braft.directory(name))));
+        await onAll((name) => braft.handedBack(name, times));
+        await stopWriting();
+      };
+      const snapshotsIn = async (name: string, path: string) =>
+        (await readdir(join(braft.directory(name), path))).filter((one) => /\d$/.test(one));
+      braft.startAll();
+      await expectAll();
+      await onAll((name) => braft.snapshot(name));
+      await moveAll((directory) => `rocksdb://${directory}/moved`, 1);
+      expect(await snapshotsIn('n1', 'storage/kv.snapshots')).toEqual([]);
+      expect(await snapshotsIn('n1', 'moved/snapshots')).toHaveLength(1);
 
-    for (const name of braft.names) braft.startHost(name);
-    await onAll((name) =>
-      braft.until(
-        'the storage host runs',
-        async () => (await braft.replica(name, ['show'])) !== '',
-      ),
-    );
-    await moveAll((directory) => `local://${directory}/storage/kv`, 2);
-    await onAll((name) => braft.end(`${name} node`, 'SIGTERM'));
-    await onAll((name) => braft.replica(name, ['release']));
-    for (const name of braft.names) braft.startNode(name, 'plain');
-    await expectAll();
-  }, 600_000);
+      await onAll((name) => braft.end(`${name} host`, 'SIGKILL'));
+      await expectAll();
+      await onAll((name) => braft.end(`${name} node`, 'SIGKILL'));
+      for (const name of ['n1', 'n2']) braft.startNode(name);
+      const leader = await braft.leader();
+      // The second one drops the entries that n3 needs.
+      for (let taken = 0; taken < 2; taken += 1) {
+        await braft.load({ seconds: 1, writers: 1 });
+        await braft.snapshot(leader);
+      }
+      braft.startNode('n3');
+      await expectAll();
+      expect(await snapshotsIn('n3', 'moved/snapshots')).toEqual(
+        await snapshotsIn(leader, 'moved/snapshots'),
+      );
+
+      for (const name of braft.names) braft.startHost(name);
+      await onAll((name) =>
+        braft.until(
+          'the storage host runs',
+          async () => (await braft.replica(name, ['show'])) !== '',
+        ),
+      );
+      await moveAll((directory) => `local://${directory}/storage/kv`, 2);
+      await onAll((name) => braft.end(`${name} node`, 'SIGTERM'));
+      await onAll((name) => braft.replica(name, ['release']));
+      for (const name of braft.names) braft.startNode(name, 'plain');
+      await expectAll();
+    },
+    timeLimits.journey,
+  );
 
   test.skipIf(process.getuid?.() !== 0).for(['local', 'rocksdb'])(
     'a full disk fails a snapshot on %s and keeps the log, and a start names the cause [I1]',
-    { timeout: 240_000 },
     async (family) => {
       const flags = ['--socket={dir}/host.sock&retry_seconds=1'];
       const braft = await BraftCluster.create(programs, { flags });
@@ -152,7 +165,6 @@ describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
 
   test.for(['rocksdb', 'local'])(
     'groups are created on %s, lose their caches and are deleted, and no storage host ever runs [CUT-21] [CUT-22]',
-    { timeout: 240_000 },
     async (family) => {
       cluster = await BraftCluster.create(programs);
       const data = join(cluster.data, 'groups');
@@ -208,7 +220,7 @@ describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
     await Promise.all([braft.end('n3 host', 'SIGKILL'), braft.end('n3 node', 'SIGKILL')]);
     braft.startNode('n3');
     expect(await braft.load({ seconds: 1, everyNode: true })).toMatchObject({ lost: 0 });
-  }, 240_000);
+  });
 
   test('plain braft meets a fence while the host has the replica, and the process has it again when it starts next [CUT-7]', async () => {
     const braft = await BraftCluster.create(programs);
@@ -230,7 +242,7 @@ describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
     braft.startNode(follower);
     await braft.until('the process has its storage', isWithProcess);
     expect(await braft.load({ seconds: 1, everyNode: true })).toMatchObject({ lost: 0 });
-  }, 240_000);
+  });
 
   test('a node that cannot copy its snapshot says so to the migration, and hands over once it can', async () => {
     const braft = await BraftCluster.create(programs);
@@ -253,7 +265,7 @@ describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
     await rename(`${cache}.aside`, cache);
     await mirrored;
     expect(await braft.load({ seconds: 1 })).toMatchObject({ lost: 0, failed: 0 });
-  }, 240_000);
+  });
 
   test('any three URIs are adopted, also with local-merged, and a part of the state is refused', async () => {
     const layout = (meta: string) => [
@@ -304,7 +316,7 @@ describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
       '--snapshot_uri=',
     ]);
     await braft.until('plain braft has the term', async () => (await termOf('n1')) === second);
-  }, 240_000);
+  });
 
   test('leaders of more groups than brpc has workers keep committing without their storage host', async () => {
     const groups = Array.from({ length: 12 }, (_, i) => `g${i}`);
@@ -322,7 +334,7 @@ describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
       const written = await Promise.all(groups.map((group) => braft.put('n1', group)));
       expect(written).not.toContain(false);
     }
-  }, 240_000);
+  });
 
   test('the whole tree of a snapshot is restored from the storage host [FAM-9]', async () => {
     const braft = await BraftCluster.create(programs);
@@ -349,7 +361,7 @@ describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
     const restored = join(storage, 'kv.snapshots', latest);
     expect(await readFile(join(restored, 'unlisted'), 'utf8')).toBe('kept');
     expect(await readdir(join(restored, 'empty'))).toEqual([]);
-  }, 240_000);
+  });
 
   test('a node that was away gets the snapshot of a leader whose host has the storage since [I6]', async () => {
     const braft = await BraftCluster.create(programs, { flags: ['--raft_max_segment_size=65536'] });
@@ -366,5 +378,5 @@ describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
     await braft.replica(leader, ['mirror', `rocksdb://${braft.directory(leader)}/mirror`]);
     braft.startNode(away);
     expect(await braft.load({ seconds: 1, everyNode: true })).toMatchObject({ lost: 0 });
-  }, 240_000);
+  });
 });

@@ -65,9 +65,7 @@ describe.skipIf(missing('cpp'))('a C++ process that opens its storage itself', (
     const mirrored = mirror(place);
     const shown = () =>
       new Operator(place).ask(async (admin) => (await admin.show('kv/n1')).refusal);
-    await expect
-      .poll(shown, { timeout: 20_000 })
-      .toContain('retries automatically: its disk is full');
+    await expect.poll(shown).toContain('retries automatically: its disk is full');
     await append(2);
     await rm(busy);
     await mirrored;

@@ -12,12 +12,13 @@ import { entriesOf } from '../../../storage/testing/conformance-env.ts';
 import { runCli } from '../../cli/run-cli.ts';
 import { readEntries } from '../../host/support/host-session.ts';
 import { started, type Operator } from '../../host/support/hosts-of-a-test.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { buildMs, cppPrograms, type Flavour } from './cpp-programs.ts';
 import { loneMachine } from './lone-machine.ts';
 import { StoreDriver } from './store-driver.ts';
 
-const patience = { timeout: 60_000 };
+const patience = { timeout: timeLimits.wait };
 const flavours: Flavour[] =
   process.env['QUORUMSHIFT_LONG'] === '1' ? ['plain', 'address', 'thread'] : ['plain'];
 
@@ -41,7 +42,7 @@ async function expectWait(command: string, reason: string): Promise<void> {
 
 describe.skipIf(missing('cpp'))(
   'a C++ process without its storage host',
-  { timeout: 600_000 },
+  { timeout: timeLimits.journey },
   () => {
     beforeAll(() => cppPrograms(), buildMs);
 

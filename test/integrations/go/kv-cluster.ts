@@ -8,11 +8,10 @@ import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 
 import { freePorts } from '../../setup/free-ports.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 
 const threeFamilies = ['local', 'rocksdb', 'sqlite'];
 
-/** Beyond this a cluster does not commit. */
-const patienceMs = 150_000;
 const requestMs = 15_000;
 
 /** Lines of the cluster's log that are kept in memory; its file has all. */
@@ -114,13 +113,13 @@ export class KvCluster {
   }
 
   async until(what: string, isSo: () => Promise<boolean>): Promise<void> {
-    let deadline = Date.now() + patienceMs;
+    let deadline = Date.now() + timeLimits.wait;
     while (!(await isSo().catch(() => false))) {
       // With empty caches, Go takes minutes on a busy machine.
       const isBuilding = this.#pids.size === 0 && this.#launcher.exitCode === null;
-      if (isBuilding) deadline = Date.now() + patienceMs;
+      if (isBuilding) deadline = Date.now() + timeLimits.wait;
       if (Date.now() > deadline)
-        throw new Error(`not within ${patienceMs} ms: ${what}\n${this.log}`);
+        throw new Error(`not within ${timeLimits.wait} ms: ${what}\n${this.log}`);
       await new Promise((next) => setTimeout(next, 50));
     }
   }
@@ -167,7 +166,7 @@ export class KvCluster {
    */
   async changeNothing(leader: string): Promise<boolean> {
     const body = this.#memberOf(Number(leader.slice(1)) - 1, true);
-    const signal = AbortSignal.timeout(patienceMs);
+    const signal = AbortSignal.timeout(timeLimits.wait);
     const node = this.#addressOf(Number(leader.slice(1)) - 1);
     const answer = await fetch(`${node}/members`, { method: 'POST', body, signal });
     await answer.body?.cancel();

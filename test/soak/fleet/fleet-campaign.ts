@@ -204,7 +204,7 @@ export class FleetCampaign {
         if (kind === 'budget' || kind === 'failed') throw new Error(JSON.stringify(status));
         return run === 'completed';
       },
-      patienceMs,
+      { limitMs: patienceMs },
     );
   }
 
@@ -221,7 +221,7 @@ export class FleetCampaign {
         if (run !== 'running') throw new Error(`it has ended: ${run} ${failure ?? ''}`);
         return status !== null && holds(status) ? status : null;
       },
-      this.#options.patienceMs,
+      { limitMs: this.#options.patienceMs },
     );
   }
 }

@@ -18,13 +18,16 @@ export class KillableFleet {
   static async start(options: {
     bin: string;
     machines: number | readonly MachineAt[];
+    hasBarriers?: boolean;
   }): Promise<KillableFleet> {
     const server = await KillableServer.start(options.bin);
-    const { machines: wanted } = options;
+    const { machines: wanted, hasBarriers = false } = options;
     const places = typeof wanted === 'number' ? Array.from<undefined>({ length: wanted }) : wanted;
     const { address, namespace } = server;
     const machines = await Promise.all(
-      places.map((at) => MigrationEnvironment.create({ address, namespace, ...(at && { at }) })),
+      places.map((at) =>
+        MigrationEnvironment.create({ address, namespace, hasBarriers, ...(at && { at }) }),
+      ),
     );
     const [first] = machines;
     if (first === undefined) throw new Error('a fleet has a machine');

@@ -9,6 +9,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import type { ReplicaStatus } from '../../../host/proto/gen/storage_host_admin.ts';
 import type { SeededRandom } from '../../../storage/testing/seeded-random.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import type { CommandResult } from '../operator-command.ts';
 import type { ReplicaCommand, ReplicaOperator } from '../replica-operator.ts';
 import { nextFamily } from './family-tour.ts';
@@ -17,9 +18,6 @@ import type { ReplicaView } from './movement.ts';
 
 /** Until a host that was killed is asked again. */
 const retryMs = 100;
-
-/** Far more than a migration takes under a load of kills. */
-const patienceMs = 600_000;
 
 /** What an operator may be told while things are killed and written: ask again. */
 // A process of a host that was killed may hold an instance until it has ended too.
@@ -111,7 +109,7 @@ export class LiveReplica implements MovedReplica {
     const { directory, families, random, log } = this.#options;
     const family = nextFamily(families, primary, this.ended.finalized);
     this.#places += 1;
-    this.#deadline = Date.now() + patienceMs;
+    this.#deadline = Date.now() + timeLimits.journey;
     const target = `${family}://${join(directory, `m${this.#places}`)}`;
     // Once in three times it goes back, and now and then forth again.
     const cutovers = [1, 1, 1, 1, 2, 3][random.below(6)] ?? 1;

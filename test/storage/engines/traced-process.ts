@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
+import { timeLimits } from '../../setup/time-limits.ts';
 import { compileShim, type EngineFault } from './fault-shim.ts';
 import { parseTrace, type TraceRecord } from './operation-trace.ts';
 import { allEnded, needsRestart, type TracedCase } from './traced-case.ts';
@@ -15,7 +16,7 @@ const script = fileURLToPath(new URL('./process-under-test.js', import.meta.url)
 export const long = process.env['QUORUMSHIFT_LONG'] === '1';
 
 /** For one test. */
-export const testTimeoutMs = long ? 3_600_000 : 240_000;
+export const testTimeoutMs = long ? timeLimits.exhaustive : timeLimits.test;
 
 /** A case that never answers is a failure: an engine's promise that hangs. */
 const timeoutMs = testTimeoutMs - 10_000;

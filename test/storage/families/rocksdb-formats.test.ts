@@ -60,7 +60,7 @@ test('a prefix truncation frees its space without further writes', () =>
       );
       return found.reduce((sum, { size }) => sum + size, 0);
     };
-    await expect.poll(bytes, { timeout: 20_000 }).toBeLessThan(700_000);
+    await expect.poll(bytes).toBeLessThan(700_000);
   }));
 
 test('a snapshot that braft could not load is not converted [FAM-13]', () =>

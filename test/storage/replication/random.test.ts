@@ -19,6 +19,7 @@ import {
   type ModelMutation,
   type StateModel,
 } from '../../../storage/testing/state-model.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { slowFiles } from './slow-files.ts';
 import { seed as firstSeed } from '../../setup/sampling.ts';
 
@@ -32,7 +33,7 @@ const pair: PairFamilyOptions = {
 const uris: InstanceUris = { log: 'pair:', meta: 'pair:', snapshot: 'pair:' };
 /** Lives of a pair, each of several crashes. */
 const lives = process.env['QUORUMSHIFT_LONG'] === '1' ? 2000 : 60;
-const timeoutMs = Math.max(600_000, lives * 1000);
+const timeoutMs = Math.max(timeLimits.journey, lives * 1000);
 const crashesInALife = 6;
 
 /** One pair through mutations and crashes; `model` is what was acknowledged. */

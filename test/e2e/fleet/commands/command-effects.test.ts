@@ -5,6 +5,7 @@ import { commands } from '../../../cli/command-parser.ts';
 import { runCli } from '../../../cli/run-cli.ts';
 import { freePort } from '../../../setup/free-ports.ts';
 import { isExhaustive } from '../../../setup/sampling.ts';
+import { timeLimits } from '../../../setup/time-limits.ts';
 import { missing } from '../../../setup/toolchain.ts';
 import { eventually } from '../../support/eventually.ts';
 import { FleetEnvironment } from '../fleet-environment.ts';
@@ -73,7 +74,7 @@ describe.runIf(isExhaustive && !missing('temporal')).each(['directly', 'with --a
 
     test.for(Object.entries(journeys))(
       'each command has its effect on %s',
-      { timeout: 900_000 },
+      { timeout: timeLimits.journey },
       async ([, cases]) => {
         for (const { prepare, line, more, holds, needsApi } of cases) {
           if (needsApi && way === 'directly') continue;

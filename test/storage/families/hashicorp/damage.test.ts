@@ -9,11 +9,12 @@ import { decodeMeta } from '../../../../storage/families/hashicorp/bbolt/pages.t
 import { seededRandom, type SeededRandom } from '../../../../storage/testing/seeded-random.ts';
 import { dumpState } from '../../../../storage/testing/state-dump.ts';
 import { isLong } from '../../../setup/long.ts';
+import { timeLimits } from '../../../setup/time-limits.ts';
 import { formatOf, opened, unpack } from './raft-directories.ts';
 import { seed } from '../../../setup/sampling.ts';
 
 const rounds = isLong ? 10_000 : 250;
-const timeout = Math.max(240_000, rounds * 180);
+const timeout = Math.max(timeLimits.test, rounds * 180);
 
 /** The state, or the code of its refusal. */
 async function outcome(uri: string, mode: 'read-only' | 'read-write' = 'read-only') {

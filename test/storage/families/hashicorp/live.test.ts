@@ -10,6 +10,7 @@ import { appendMessage, openReplica, WriteStream } from '../../../host/support/h
 import { replica, started } from '../../../host/support/hosts-of-a-test.ts';
 import { KvCluster } from '../../../integrations/go/kv-cluster.ts';
 import { hasAll, KvWriter } from '../../../integrations/go/kv-writer.ts';
+import { timeLimits } from '../../../setup/time-limits.ts';
 import { missing } from '../../../setup/toolchain.ts';
 import {
   asLibraryEntry,
@@ -110,6 +111,6 @@ describe.skipIf(missing('go'))('a Go service', () => {
         expect(snapshots).toEqual([expect.objectContaining({ sha256: expect.any(String) })]);
       }
     },
-    300_000,
+    timeLimits.journey,
   );
 });

@@ -30,7 +30,7 @@ async function rewrite(source: string, target: string): Promise<void> {
 
 const du = (path: string) => allocatedBytes(files, [path]);
 
-describe.skipIf(missing('go'))('a file that bbolt wrote [CUT-17]', { timeout: 240_000 }, () => {
+describe.skipIf(missing('go'))('a file that bbolt wrote [CUT-17]', () => {
   test.each([
     { what: 'many leaves', count: 60_000, size: 3000, keep: 2 },
     { what: 'values that fill half a leaf', count: 2000, size: 16_400, keep: 4 },
@@ -79,7 +79,7 @@ async function importLog(source: string, target: string): Promise<void> {
   await staging.close();
 }
 
-describe.skipIf(missing('go'))('the size of a copy', { timeout: 240_000 }, () => {
+describe.skipIf(missing('go'))('the size of a copy', () => {
   test.each([
     { count: 20_000, size: 800 },
     { count: 2000, size: 9000 },

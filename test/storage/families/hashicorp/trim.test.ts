@@ -50,7 +50,7 @@ async function dataDirectory(root: string): Promise<{ log: string; vaultDb: stri
   return { log, vaultDb };
 }
 
-describe.skipIf(missing('go'))('a trim [SPACE-5]', { timeout: 240_000 }, () => {
+describe.skipIf(missing('go'))('a trim [SPACE-5]', () => {
   const seeds = Array.from({ length: isExhaustive ? 200 : 8 }, (_, i) => seed + i);
   test.each(seeds)('keeps both transactions for bbolt (seed %i)', async (own) => {
     const path = `${await scratch()}/vault.db`;

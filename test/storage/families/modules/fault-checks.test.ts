@@ -24,7 +24,7 @@ async function check(family: Family, beginning = ''): Promise<string[]> {
 
 test('a correct family passes, and its store is closed once [FAM-7]', async () => {
   expect(await check(correct)).toEqual([]);
-}, 120_000);
+});
 
 test.each([
   ['an append', lateEntries],
