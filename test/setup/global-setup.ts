@@ -4,15 +4,18 @@
  * eye on tests that hang.
  */
 import { chmod, rm } from 'node:fs/promises';
-import { createServer, type Server } from 'node:http';
+import { createServer } from 'node:http';
+import type { Server } from 'node:net';
+import { join } from 'node:path';
 
 import type { TestProject } from 'vitest/node';
 
 import type { TemporalServer } from '../../worker/dev/temporal-server.ts';
 import { ReadyProcesses } from '../e2e/support/ready-processes.ts';
-import { makeHungTests, type HungTests } from './hung-tests.ts';
+import { makeHungTests, type HungTests } from './run/hung-tests.ts';
 import { lightenProcesses } from './process-environment.ts';
 import { provideToolchains } from './provide-toolchains.ts';
+import { serveSlots } from './run/slots.ts';
 import { startTestServer } from './test-server.ts';
 import { makeMemoryDirectory } from './memory-directory.ts';
 import { timeLimits } from './time-limits.ts';
@@ -23,6 +26,8 @@ declare module 'vitest' {
     temporalStarter: string;
     /** Directory of the notes of running-test.ts. */
     runningTests: string;
+    /** The socket of run/slots.ts. */
+    slots: string;
     /** For temporary-directory.ts. */
     memoryDirectory: string;
   }
@@ -36,6 +41,7 @@ let starting: Promise<TemporalServer> | undefined;
 let server: TemporalServer | undefined;
 const processes = new ReadyProcesses();
 let starter: Server | undefined;
+let slots: Server | undefined;
 let hung: HungTests | undefined;
 let memory: string | undefined;
 let looking: NodeJS.Timeout | undefined;
@@ -52,6 +58,8 @@ export async function setup(project: TestProject): Promise<void> {
   memory = await makeMemoryDirectory('q');
   await chmod(memory, 0o1777);
   project.provide('memoryDirectory', memory);
+  slots = await serveSlots(join(memory, 'slots'));
+  project.provide('slots', join(memory, 'slots'));
   project.provide('runningTests', await watchForHungTests());
   project.provide('temporalStarter', await listenForStart());
 }
@@ -60,6 +68,7 @@ export async function teardown(): Promise<void> {
   clearInterval(looking);
   for (const test of lost) console.error(test);
   await hung?.close();
+  slots?.close();
   starter?.close();
   await starting?.catch(() => {});
   await processes.killAll();

@@ -61,7 +61,6 @@ export const gateAndAll: readonly string[] = [
   'control/tokens.test.ts',
   'control/windows.test.ts',
   'docs/api-example.test.ts',
-  'docs/family-tutorial.test.ts',
   'docs/tutorials.test.ts',
   'e2e/cluster/cluster-shapes.test.ts',
   'e2e/cluster/cluster.test.ts',
@@ -225,6 +224,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'api/generated-clients/clients.test.ts':
     'Generates and compiles two clients. api/openapi checks the forms that they need',
   'control/machines-down.test.ts': 'Needs QUORUMSHIFT_LONG=1 and an idle machine',
+  'docs/family-tutorial.test.ts':
+    'Installs two packages, and checks LMDB. storage/families/modules/ loads and checks a family too',
   'docs/hashicorp-tutorials.test.ts': 'e2e/hashicorp/ rolls out the same real servers',
   'docs/rollout-tutorials.test.ts': 'e2e/cluster/ and e2e/fleet/fleet make the same journeys',
   'e2e/alerts.test.ts': 'Waits minutes for the scrapes of Prometheus and for a missed schedule',

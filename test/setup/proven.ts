@@ -1,4 +1,4 @@
-/** What the gate must prove. test/tidy/suites checks its sources, and run-report.ts its results. */
+/** What the gate must prove. test/tidy/suites checks its sources, and `npm test` its results. */
 
 /** The gate runs at least one of the files of each kind. */
 export const kinds = {
@@ -18,7 +18,7 @@ export const kinds = {
   signing: /^e2e\/signing\/signed/,
   'Consul, Nomad and Vault': /^e2e\/hashicorp\//,
   schedule: /^e2e\/fleet\/schedules/,
-  'own family': /^docs\/family-tutorial/,
+  'own family': /^storage\/families\/modules\/family-modules/,
   demo: /^e2e\/demo/,
 };
 

@@ -1,10 +1,8 @@
 /** The test files of `npm test`, `npm test -- --gate` and `npm test -- --all`. */
 import { readdirSync, readFileSync } from 'node:fs';
+import { relative } from 'node:path';
 
 import { gateAndAll, onlyAll } from './long-files.ts';
-
-/** Four files keep two cores busy, because many wait for processes most of the time. */
-export const filesAtOnce = 4;
 
 const outsideGate = Object.keys(onlyAll);
 const skipped = { quick: [...gateAndAll, ...outsideGate], gate: outsideGate, all: [] } as const;
@@ -14,6 +12,11 @@ export type Suite = keyof typeof skipped;
 /** Whether an entry of long-files.ts names this file, or a folder that contains it. */
 export function matches(entry: string, file: string): boolean {
   return entry.endsWith('/') ? file.startsWith(entry) : file === entry;
+}
+
+/** Returns the path below `test/` of a compiled test's source. */
+export function sourceOf(compiled: string): string {
+  return relative('dist/test', compiled).replace(/\.js$/, '.ts');
 }
 
 /** Paths of the sources below `test/`. */

@@ -3,11 +3,9 @@
  * would otherwise spend half of their time waiting for syncs whose effect they cannot observe.
  * With `--all`, they use the disk.
  */
-import { relative } from 'node:path';
-
 import { expect, inject } from 'vitest';
 
-import { matches } from './suites.ts';
+import { matches, sourceOf } from './suites.ts';
 import { isExhaustive } from './sampling.ts';
 
 /**
@@ -24,7 +22,7 @@ const inMemory = [
   'host/service/',
 ];
 
-const file = relative('dist/test', expect.getState().testPath ?? '').replace(/js$/, 'ts');
+const file = sourceOf(expect.getState().testPath ?? '');
 if (!isExhaustive && inMemory.some((entry) => matches(entry, file))) {
   process.env['TMPDIR'] = inject('memoryDirectory');
 }

@@ -52,8 +52,8 @@ test('no test draws a seed of its own', () => {
   ).toEqual([]);
 });
 
-test('at most 35 files are outside the gate', () => {
-  expect(filesOf('all').length - filesOf('gate').length).toBeLessThanOrEqual(35);
+test('at most 36 files are outside the gate', () => {
+  expect(filesOf('all').length - filesOf('gate').length).toBeLessThanOrEqual(36);
 });
 
 test('every file belongs to a part, and the workflow runs every part', () => {

@@ -1,10 +1,10 @@
 /** Why a file has skipped tests. Vitest keeps no reason, so the file's conditions tell it. */
 import { existsSync } from 'node:fs';
 
-import { isLong } from './long.ts';
-import { mayMount } from './may-mount.ts';
-import { isExhaustive } from './sampling.ts';
-import { isPresent, toolchainsIn } from './toolchain.ts';
+import { isLong } from '../long.ts';
+import { mayMount } from '../may-mount.ts';
+import { isExhaustive } from '../sampling.ts';
+import { isPresent, toolchainsIn } from '../toolchain.ts';
 
 const conditions: readonly (readonly [RegExp, isMet: () => boolean, need: string])[] = [
   [/If\(isExhaustive/, () => isExhaustive, '--all'],

@@ -1,0 +1,34 @@
+/** Runs before each test file. It waits for the file's slots, and then measures what it costs. */
+import { afterAll, expect, inject, TestRunner } from 'vitest';
+
+import { sourceOf } from '../suites.ts';
+import type { FileCost } from './durations.ts';
+import { usageOfTree } from './process-usage.ts';
+import { takeSlots, weightOf } from './slots.ts';
+
+declare module 'vitest' {
+  interface TaskMeta {
+    cost?: FileCost;
+  }
+}
+
+const sampleMs = 5_000;
+
+await takeSlots(inject('slots'), weightOf(sourceOf(expect.getState().testPath ?? '')));
+
+const start = performance.now();
+const most = { cpuSeconds: 0, peakMiB: 0 };
+const { file } = TestRunner.getCurrentSuite();
+
+/** Keeps the largest figures. The CPU time falls when a tree of processes is killed. */
+function sample(): void {
+  const { cpuSeconds, residentMiB } = usageOfTree();
+  most.cpuSeconds = Math.max(most.cpuSeconds, Math.round(cpuSeconds * 10) / 10);
+  most.peakMiB = Math.max(most.peakMiB, Math.round(residentMiB));
+}
+
+setInterval(sample, sampleMs).unref();
+afterAll(() => {
+  sample();
+  file.meta.cost = { seconds: Math.round((performance.now() - start) / 100) / 10, ...most };
+});
