@@ -4,14 +4,12 @@
  * good, by Temporal workflows on an embedded server. The agent is killed with -9 during the first
  * copy, and again during the second cutover.
  */
-import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 
 import pc from 'picocolors';
 
@@ -23,6 +21,7 @@ import { migrationInputSchema } from '../schemas/migration.ts';
 import { digestInstance } from '../storage/equivalence/state-digest.ts';
 import { defaultFamilies } from '../storage/families/registry.ts';
 import { nodeFileLayer } from '../storage/files/node-file-layer.ts';
+import { runTool } from '../storage/os/run-command.ts';
 import { endsText } from '../worker/agent/crash-counter.ts';
 import { startDev } from '../worker/dev/dev.ts';
 import { connectClient } from '../worker/temporal/temporal-connection.ts';
@@ -59,7 +58,7 @@ async function quickstart(): Promise<void> {
   const root = await mkdtemp(join(tmpdir(), 'quorumshift-quickstart-'));
   const data = join(root, 'data');
   await mkdir(join(data, 'a'), { recursive: true });
-  await promisify(execFile)('tar', ['xzf', fixture, '-C', join(data, 'a')]);
+  await runTool('tar', ['xzf', fixture, '-C', join(data, 'a')]);
   const source = `local://${join(data, 'a')}`;
   const target = `rocksdb://${join(data, 'b')}`;
   title('A replica that braft wrote; its node was killed');

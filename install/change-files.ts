@@ -1,8 +1,6 @@
 /** The writer of all that is installed. It changes one file at a time, atomically and durably. */
-import { execFile } from 'node:child_process';
 import { readdir, readFile, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { promisify } from 'node:util';
 
 import {
   nullIfAbsent,
@@ -11,6 +9,7 @@ import {
   wholeFileAt,
   type WholeFile,
 } from '../storage/files/replace-file.ts';
+import { runTool } from '../storage/os/run-command.ts';
 
 export type Undo = () => Promise<unknown>;
 
@@ -29,7 +28,7 @@ export interface FileChange {
 
 export async function run(program: string, ...args: string[]): Promise<string> {
   const env = { ...process.env, PATH: `${process.env['PATH']}:/usr/sbin:/sbin` };
-  return (await promisify(execFile)(program, args, { env })).stdout.trim();
+  return (await runTool(program, args, { env })).stdout.trim();
 }
 
 export function textAt(path: string): Promise<string | null> {

@@ -1,11 +1,10 @@
 /** Works out what a machine needs to unpack and run the upload. */
-import { execFile } from 'node:child_process';
 import { readdir, readFile } from 'node:fs/promises';
 import { machine } from 'node:os';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 
 import { isOlder } from '../core/text/versions.ts';
+import { runTool } from '../storage/os/run-command.ts';
 
 export interface UploadNeeds {
   /** As `uname -sm` prints it. */
@@ -28,7 +27,7 @@ export async function uploadNeeds(
 ): Promise<UploadNeeds> {
   const sizes = archives.map((bytes) => bytes.length + bytes.readUInt32LE(bytes.length - 4));
   // It fails for a static program.
-  const linked = await promisify(execFile)('ldd', [process.execPath]).catch(() => ({ stdout: '' }));
+  const linked = await runTool('ldd', [process.execPath]).catch(() => ({ stdout: '' }));
   const addon = (await readdir(addonDirectory).catch(() => [])).find((name) =>
     name.endsWith('.node'),
   );

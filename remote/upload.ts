@@ -3,7 +3,6 @@
  * modules. The first two are large and rarely change, so their archive is cached, and a second
  * archive follows it in the same stream.
  */
-import { execFile } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import { cp, mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
@@ -11,9 +10,9 @@ import { createRequire } from 'node:module';
 import { machine } from 'node:os';
 import { dirname, join, relative } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 
 import type { Log } from '../core/log.ts';
+import { runTool } from '../storage/os/run-command.ts';
 import { productCache } from '../worker/dev/product-cache.ts';
 import { uploadNeeds, type UploadNeeds } from './upload-needs.ts';
 
@@ -58,7 +57,7 @@ async function archive(directory: string, paths: readonly string[]): Promise<Buf
   const fixed = ['--sort=name', '--mtime=2020-01-01Z', '--owner=0', '--group=0', '--numeric-owner'];
   const args = ['-czhf', '-', '-C', directory, '--exclude=*.map', '--exclude=*.ts', ...fixed];
   const options = { encoding: 'buffer', maxBuffer: Infinity } as const;
-  return (await promisify(execFile)('tar', [...args, ...paths], options)).stdout;
+  return (await runTool('tar', [...args, ...paths], options)).stdout;
 }
 
 async function runtimeArchive(say: Log): Promise<Buffer> {

@@ -1,24 +1,22 @@
 /** Parses and validates the inventory in a request before the route receives it. */
 import { Worker } from 'node:worker_threads';
 
+import { SerialQueue } from '../../core/serial-queue.ts';
 import { limits } from '../limits.ts';
 import { UnfitFields } from '../problems.ts';
 import { readInventory, type GivenInventory, type InventoryReading } from './read-inventory.ts';
 
 /** Large inventories are parsed one at a time, because each needs many times its size in memory. */
-let last: Promise<unknown> = Promise.resolve();
+const largeBodies = new SerialQueue();
 
-/** @throws UnfitFields */
+/** Parses and validates a request's inventory. @throws UnfitFields */
 export async function readInventoryBody(bytes: Buffer): Promise<GivenInventory> {
-  const reading = bytes.length <= limits.bodyBytes ? readInventory(bytes) : await inTurn(bytes);
+  const reading =
+    bytes.length <= limits.bodyBytes
+      ? readInventory(bytes)
+      : await largeBodies.run(() => inThread(bytes));
   if (reading.ok) return reading.given;
   throw new UnfitFields(reading.errors);
-}
-
-function inTurn(bytes: Buffer): Promise<InventoryReading> {
-  const reading = last.then(() => inThread(bytes));
-  last = reading.catch(() => {});
-  return reading;
 }
 
 function inThread(bytes: Buffer): Promise<InventoryReading> {

@@ -10,6 +10,7 @@ import { confirmName } from '../options/confirm-name.ts';
 import { instanceUris } from '../options/instance-options.ts';
 import { bytesText, print, type OutputFormat } from '../text/output.ts';
 import { ProgressLine } from '../text/progress.ts';
+import { textTable } from '../text/text-table.ts';
 
 interface ReplicaOptions {
   readonly socket: string;
@@ -196,15 +197,8 @@ async function withProgressLine<Result>(
 function tableOf(replicas: readonly ReplicaStatus[]): string {
   const served = replicas.filter(({ refusal }) => refusal === '');
   const rows = [columns.map(([title]) => title), ...served.map(cellsOf)];
-  const widths = columns.map((_, i) => Math.max(...rows.map((row) => row[i]?.length ?? 0)));
-  const lines = rows.map((row) =>
-    row
-      .map((cell, i) => cell.padEnd(widths[i] ?? 0))
-      .join('  ')
-      .trimEnd(),
-  );
   return [
-    ...(served.length === 0 ? [] : lines),
+    ...(served.length === 0 ? [] : [textTable(rows)]),
     ...replicas.filter(({ refusal }) => refusal !== '').map(refusalOf),
     ...replicas.flatMap(({ replica, alarms }) =>
       alarms.map((text) => `ALARM  ${replica}: ${text}`),

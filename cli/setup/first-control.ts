@@ -1,7 +1,5 @@
 /** What the first control machine needs before its files: a user, and the key that signs orders. */
-import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { promisify } from 'node:util';
 
 import {
   appendKeys,
@@ -13,8 +11,7 @@ import {
 import { publicKeyOf } from '../../control/signing/signatures.ts';
 import { fail } from '../../core/errors.ts';
 import { configPath, keyDir, type Role } from '../../core/installed-paths.ts';
-
-const run = promisify(execFile);
+import { runTool } from '../../storage/os/run-command.ts';
 
 /** @throws `usage.invalid` */
 export function requireFirstControl(role: Role, root: string): void {
@@ -31,8 +28,8 @@ export function requireFirstControl(role: Role, root: string): void {
 /** Keeps what exists. @returns what it has created */
 export async function createUserAndKey(user: string): Promise<string[]> {
   const created: string[] = [];
-  if ((await run('id', ['-u', user]).catch(() => null)) === null) {
-    await run('useradd', ['--system', '--user-group', '--shell', '/bin/false', user]);
+  if ((await runTool('id', ['-u', user]).catch(() => null)) === null) {
+    await runTool('useradd', ['--system', '--user-group', '--shell', '/bin/false', user]);
     created.push(`the user ${user}`);
   }
   if (!existsSync(trustedKeysFile(keyDir))) {
@@ -41,6 +38,6 @@ export async function createUserAndKey(user: string): Promise<string[]> {
     await appendKeys(keyDir, [{ role: 'orders', name: 'api', key, isRevoked: false }]);
     created.push(`the key that signs orders, ${signingKeyFile(keyDir)}`);
   }
-  await run('chown', ['-R', user, keyDir]);
+  await runTool('chown', ['-R', user, keyDir]);
   return created;
 }

@@ -2,14 +2,13 @@
  * The restart check (EQ-2): before dual write begins, the new mirror is closed. Another process,
  * which knows nothing of how it was made, opens it and computes its digest.
  */
-import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { setPriority } from 'node:os';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 
 import { fail } from '../../core/errors.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
+import { runTool } from '../../storage/os/run-command.ts';
 
 /** Computes the digest of a closed instance. `signal` kills the process that computes it. */
 export type DigestElsewhere = (uris: InstanceUris, signal?: AbortSignal) => Promise<string>;
@@ -29,7 +28,7 @@ export async function digestElsewhere(
   signal?: AbortSignal,
   modules: readonly string[] = [],
 ): Promise<string> {
-  const run = promisify(execFile)(process.execPath, [program, JSON.stringify(uris), ...modules], {
+  const run = runTool(process.execPath, [program, JSON.stringify(uris), ...modules], {
     ...(signal && { signal }),
     killSignal: 'SIGKILL',
   });

@@ -9,6 +9,7 @@
  */
 import { assert, fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
+import { SerialQueue } from '../../core/serial-queue.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
 import { urisNow } from '../../storage/binding/fences/parking.ts';
 import { settleFormer } from '../../storage/binding/locations/former-mirror.ts';
@@ -39,7 +40,7 @@ export class LiveMirror {
   readonly #prover: MirrorProver;
   readonly #removal: MirrorRemoval;
   /** One operation at a time: each begins with the state that the previous one left. */
-  #turn: Promise<unknown> = Promise.resolve();
+  readonly #operations = new SerialQueue();
   readonly #stopping = new AbortController();
 
   constructor(options: LiveMirrorOptions) {
@@ -89,19 +90,17 @@ export class LiveMirror {
 
   /** Runs operations one after the other: operators and agents may request several at once. */
   inTurn<Result>(operation: () => Promise<Result>): Promise<Result> {
-    const done = this.#turn.then(() => {
+    return this.#operations.run(() => {
       this.#stopping.signal.throwIfAborted();
       return operation();
     });
-    this.#turn = done.catch(() => {});
-    return done;
   }
 
   /** Starts nothing new, and aborts a running copy or proof. Resolves when everything has ended. */
   async stop(): Promise<void> {
     const instance = replicaText(this.#context.store.replica);
     this.#stopping.abort(fail('instance.closed', { action: 'change the mirror of', instance }));
-    await this.#turn;
+    await this.#operations.drained();
   }
 
   #stoppable({ signal, ...options }: TransferOptions): TransferOptions {

@@ -4,6 +4,7 @@
  */
 import { fail } from '../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
+import { SerialQueue } from '../../core/serial-queue.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
 import { RecordStore } from '../../storage/binding/record/record-store.ts';
 import type {
@@ -100,7 +101,7 @@ export class ServedReplica {
   /** The epoch of the session that may write; 0 until one opens. */
   #admitted = 0n;
   readonly #presence = new ClientPresence();
-  #opening: Promise<unknown> = Promise.resolve();
+  readonly #openings = new SerialQueue();
   /** Why the store, having failed, could not be opened again. */
   #refusal: Error | null = null;
   /** Another process has written the storage; the watermark does not reflect that. */
@@ -190,7 +191,7 @@ export class ServedReplica {
    *   then
    */
   open({ opener, resumes, connection = null }: SessionOpener): Promise<OpenedSession> {
-    const opened = this.#opening.then(async () => {
+    return this.#openings.run(async () => {
       this.#requireServed();
       if (resumes > 0n && opener !== this.#epoch.opener) throw this.#fenced(resumes);
       this.#admitted = 0n;
@@ -208,8 +209,6 @@ export class ServedReplica {
       const state = instance.state();
       return { epoch, state, lastTerm: (await entryTerm(instance, state.lastIndex)) ?? 0n };
     });
-    this.#opening = opened.catch(() => {});
-    return opened;
   }
 
   /**
@@ -217,7 +216,7 @@ export class ServedReplica {
    * @returns why it cannot be served then
    */
   lookAtDisk(): Promise<Error | null> {
-    const looked = this.#opening.then(async () => {
+    const looked = this.#openings.run(async () => {
       if (this.#closed) return;
       this.#admitted = 0n;
       await this.#serving.commits.drained();
@@ -225,7 +224,6 @@ export class ServedReplica {
       // Its failure becomes the refusal.
       if (this.#serving.instance.isPoisoned) await this.#reopen().catch(() => {});
     });
-    this.#opening = looked.catch(() => {});
     return looked.then(() => this.#refusal);
   }
 
@@ -372,7 +370,7 @@ export class ServedReplica {
     if (this.#closed) return;
     this.#closed = true;
     this.#admitted = 0n;
-    await this.#opening;
+    await this.#openings.drained();
     try {
       await this.mirror.stop();
       await this.#serving.commits.drained();

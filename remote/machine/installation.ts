@@ -1,10 +1,8 @@
 /** The files and the unit of `migrate` on a machine. They are durable before any stop. */
-import { execFile } from 'node:child_process';
 import { existsSync, lstatSync } from 'node:fs';
 import { readFile, realpath, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 
 import { unitPath } from '../../core/installed-paths.ts';
 import {
@@ -15,12 +13,13 @@ import {
 } from '../../control/signing/key-directory.ts';
 import { publicKeyOf } from '../../control/signing/signatures.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
-import { launcherVariable, migrateLauncher } from '../../core/migrate-launcher.ts';
-import { quoted } from '../../core/text/shell-word.ts';
+import { migrateLauncher } from '../../core/migrate-launcher.ts';
 import { changeFiles } from '../../install/change-files.ts';
+import { migrateLauncherText, migrateUnitText } from '../../install/migrate-files.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import { knownReplicas } from '../../storage/binding/record/named-instances.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
+import { runTool } from '../../storage/os/run-command.ts';
 import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
 import { rolloutIdOf } from '../../workflows/cluster/member-input.ts';
 import {
@@ -40,28 +39,9 @@ const unitFile = `/etc/systemd/system/${agentUnit}`;
 /** Says that the machine had no state directory before. */
 const firstUseFile = `${home}/first-use`;
 
-const run = promisify(execFile);
-const systemctl = (...args: string[]) => run('systemctl', args);
-const beside = (path: string) => fileURLToPath(new URL(path, import.meta.url));
-
-const unitText = `[Unit]
-Description=Quorumshift's agent, until "quorumshift migrate" has finished
-After=network.target remote-fs.target
-StartLimitIntervalSec=0
-
-[Service]
-User=root
-ExecStart=${process.execPath} ${beside('agent-main.js')}
-Restart=always
-RestartSec=1
-# Steps survive a kill, and a node that a hook has started must outlive the agent.
-KillSignal=SIGKILL
-SuccessExitStatus=SIGKILL
-KillMode=process
-
-[Install]
-WantedBy=multi-user.target
-`;
+const systemctl = (...args: string[]) => runTool('systemctl', args);
+const commandOf = (module: string): string =>
+  `${process.execPath} ${fileURLToPath(new URL(module, import.meta.url))}`;
 
 const write = (path: string, text: string, mode = 0o600): Promise<void> =>
   changeFiles([{ path, text, mode }]);
@@ -72,7 +52,7 @@ export async function readJob(): Promise<Job | null> {
 
 export async function keepJob(job: Job): Promise<void> {
   await confirmSecrets();
-  await run('sync', ['-f', home, dirname(unitFile)]);
+  await runTool('sync', ['-f', home, dirname(unitFile)]);
   await write(jobFile, JSON.stringify(job, null, 2));
 }
 
@@ -99,11 +79,10 @@ export async function startAgent(orderKey: string): Promise<string> {
   if (!existsSync(signingKeyFile(home))) await createSigningKey(home);
   await write(trustedKeysFile(home), `orders operator ${orderKey}\n`);
   const { stateDir } = await readAgentConfig(agentConfigFile);
-  const variables = `${launcherVariable}=${agentConfigFile} QUORUMSHIFT_STATE_DIR=${quoted(stateDir)}`;
-  const launcher = (module: string) =>
-    `#!/bin/sh\nexport ${variables}\nexec ${process.execPath} ${beside(module)} "$@"\n`;
-  await write(migrateLauncher, launcher('../../cli/main.js'), 0o700);
-  await write(statusCommand, launcher('status-main.js'), 0o700);
+  const agent = { configFile: agentConfigFile, stateDir };
+  await write(migrateLauncher, migrateLauncherText(commandOf('../../cli/main.js'), agent), 0o700);
+  await write(statusCommand, migrateLauncherText(commandOf('status-main.js'), agent), 0o700);
+  const unitText = migrateUnitText(commandOf('agent-main.js'));
   const isCurrent = (await readFile(unitFile, 'utf8').catch(() => '')) === unitText;
   if (!isCurrent) await write(unitFile, unitText, 0o644);
   await systemctl('enable', agentUnit);
@@ -140,11 +119,11 @@ export async function uninstall(): Promise<void> {
   // kill leaves no half of a runtime for the next command to run.
   const real = await realpath(home);
   const removed = `${real}.removed`;
-  await run('rm', ['-rf', removed]);
+  await runTool('rm', ['-rf', removed]);
   if (lstatSync(home).isSymbolicLink()) await rm(home);
   await rename(real, removed);
   for (const path of [home, real]) await nodeFileLayer.syncDirectory(dirname(path));
-  await run('rm', ['-rf', removed]);
+  await runTool('rm', ['-rf', removed]);
 }
 
 async function removeUnit(): Promise<void> {

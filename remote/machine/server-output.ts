@@ -2,12 +2,11 @@
  * What a server itself said about a failure. It may contain secrets, so it goes straight to the
  * operator's terminal, and never through Temporal.
  */
-import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
-import { promisify } from 'node:util';
 
 import { unitNamedIn } from '../../activities/server/find-server.ts';
 import { serverOutputFile } from '../../activities/server/server-output.ts';
+import { runTool } from '../../storage/os/run-command.ts';
 import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
 import { agentConfigFile, home, type OutputQuestion } from '../contract.ts';
 import { logExcerpt } from '../log-excerpt.ts';
@@ -35,7 +34,7 @@ export async function serverOutput({ replica, period }: OutputQuestion): Promise
     '--output=cat',
     '--quiet',
   ];
-  const { stdout } = await promisify(execFile)('journalctl', args, { maxBuffer: 2 ** 26 });
+  const { stdout } = await runTool('journalctl', args, { maxBuffer: 2 ** 26 });
   return logExcerpt(stdout.split('\n'), shownLines);
 }
 

@@ -10,6 +10,7 @@ import { createServer } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 
 import { unitName } from '../../core/installed-paths.ts';
+import { SerialQueue } from '../../core/serial-queue.ts';
 import { openJobText } from '../machine-obstacles.ts';
 import { hookProblems } from './enrollment/agent-access.ts';
 import { applyChange, changePlanned, settleChange, undoChange } from './enrollment/change.ts';
@@ -109,15 +110,11 @@ async function admitAgent(namespace: string): Promise<void> {
   });
 }
 
-let lastChange: Promise<unknown> = Promise.resolve();
+const changes = new SerialQueue();
 
-/** A change that an interrupted command has requested must end before the removal begins. */
+/** Queues a change, because that of an interrupted command must end before a removal. */
 function inTurn<Given extends unknown[], Result>(change: (...given: Given) => Promise<Result>) {
-  return (...given: Given) => {
-    const result = lastChange.then(() => change(...given));
-    lastChange = result.catch(() => {});
-    return result;
-  };
+  return (...given: Given) => changes.run(() => change(...given));
 }
 
 const operator: Peer<OperatorCalls> = new Peer(process.stdin, process.stdout, {
@@ -154,7 +151,7 @@ const operator: Peer<OperatorCalls> = new Peer(process.stdin, process.stdout, {
 } satisfies MachineCalls);
 for (const signal of ['SIGINT', 'SIGHUP', 'SIGTERM']) process.on(signal, () => operator.close());
 await operator.closed;
-await lastChange;
+await changes.drained();
 // Nobody has seen the changed agent answer.
 await undoChange().catch((error: unknown) =>
   spawnSync('logger', ['-t', 'quorumshift', '--', String(error)]),

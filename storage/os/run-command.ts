@@ -1,8 +1,15 @@
-/** Runs an operator's command within a time limit. Hooks share only the wait for its end. */
-import { spawn, type ChildProcess } from 'node:child_process';
+/** Runs other programs. Hooks share only the wait for their end. */
+import { execFile, spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
+import { promisify } from 'node:util';
 
 import { messageOf } from '../../core/errors.ts';
+
+/**
+ * Runs a system tool, such as `tar`, without a shell, and returns its output. An operator's command
+ * needs {@link runCommand}, which also ends the command's children.
+ */
+export const runTool = promisify(execFile);
 
 export interface Command {
   readonly exec: readonly string[];
@@ -34,7 +41,10 @@ export class CommandFailed extends Error {
 
 export class CommandTimedOut extends Error {}
 
-/** @returns the standard output @throws CommandFailed, CommandTimedOut, Error */
+/**
+ * Runs an operator's command within its time limit, and returns its standard output.
+ * @throws CommandFailed, CommandTimedOut, Error
+ */
 export async function runCommand(command: Command): Promise<string> {
   const { exec, timeoutMs, env, input, maxOutputBytes = 0 } = command;
   const [program = '', ...args] = exec;
@@ -75,7 +85,7 @@ export async function runCommand(command: Command): Promise<string> {
   throw new CommandFailed(child, stderr.trim() || stdout.trim().slice(-shownCharacters));
 }
 
-/** Null if the process has ended. Otherwise it still runs, and the caller must kill it. */
+/** Waits for a process, and returns null when it has ended. Otherwise the caller must kill it. */
 export async function endOrInterrupt(
   child: ChildProcess,
   until: {

@@ -3,13 +3,13 @@
  * the machine cannot reach any of its ports. Temporal's SDK needs a TCP address, so this process
  * listens at the same port outside, and hands in only the connections of its own user.
  */
-import { execFile, spawn, type ChildProcess } from 'node:child_process';
+import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer, type Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
-import { promisify } from 'node:util';
 
 import { messageOf } from '../../core/errors.ts';
+import { runTool } from '../../storage/os/run-command.ts';
 import { tcpSockets } from '../../storage/os/tcp-sockets.ts';
 
 const loopback = '127.0.0.1';
@@ -26,7 +26,7 @@ const unshareArguments = [
 /** Why this user cannot have such a namespace; null if it is possible. */
 export async function whyNoPrivateNetwork(): Promise<string | null> {
   try {
-    await promisify(execFile)('unshare', [...unshareArguments, 'true']);
+    await runTool('unshare', [...unshareArguments, 'true']);
     return null;
   } catch (error) {
     return (error as { stderr?: string }).stderr?.trim() || messageOf(error);

@@ -3,15 +3,15 @@
  * method returns null if the program is at `target`, and otherwise a description of the failure.
  * The program appears there by an atomic rename, so concurrent installations do no harm.
  */
-import { execFile, spawn } from 'node:child_process';
+import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { createWriteStream } from 'node:fs';
 import { mkdir, mkdtemp, readFile, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { promisify } from 'node:util';
 
 import type { Log } from '../../core/log.ts';
+import { runTool } from '../../storage/os/run-command.ts';
 
 /** The newest version that `go install` can build; newer ones have replace directives. */
 const temporalCliVersion = 'v1.5.1';
@@ -69,7 +69,7 @@ export async function downloadTemporal(options: InstallOptions): Promise<string 
       throw new Error(
         `${archiveUrl} has the SHA-256 ${digest}, which is not that of ${temporalCliVersion} or QUORUMSHIFT_TEMPORAL_SHA256`,
       );
-    await promisify(execFile)('tar', ['-xzf', archive, '-C', directory, '--', fileToExtract]);
+    await runTool('tar', ['-xzf', archive, '-C', directory, '--', fileToExtract]);
     return join(directory, fileToExtract);
   });
 }
@@ -86,7 +86,7 @@ export async function condaInstallTemporal(options: InstallOptions): Promise<str
     const from = ['--override-channels', '--channel', 'conda-forge'];
     // With its own root prefix, micromamba keeps no second copy.
     const to = ['--root-prefix', join(directory, 'root'), '--prefix', prefix, '--always-copy'];
-    await promisify(execFile)('micromamba', ['create', '--yes', ...from, ...to, condaPackage], {
+    await runTool('micromamba', ['create', '--yes', ...from, ...to, condaPackage], {
       timeout: condaMs,
       env,
     });
@@ -101,7 +101,7 @@ export async function goInstallTemporal(options: InstallOptions): Promise<string
   log(`building the Temporal server: go install ${module}`);
   return installBy(options, async (directory) => {
     // Answers as soon as the module proxy does, or from Go's own cache.
-    await promisify(execFile)('go', ['list', '-m', module], {
+    await runTool('go', ['list', '-m', module], {
       cwd: directory,
       timeout: firstByteMs,
       env,

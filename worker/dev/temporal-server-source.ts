@@ -11,15 +11,14 @@
  *
  * The launchers in scripts/ and `quorumshift dev` share this one implementation.
  */
-import { execFile } from 'node:child_process';
 import { accessSync, constants } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
-import { promisify } from 'node:util';
 
 import { loadClientConfigProfile } from '@temporalio/envconfig';
 
 import { fail, messageOf } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
+import { runTool } from '../../storage/os/run-command.ts';
 import { installationTurn } from './install-lock.ts';
 import { productCache } from './product-cache.ts';
 import { condaInstallTemporal, downloadTemporal, goInstallTemporal } from './temporal-binary.ts';
@@ -163,7 +162,7 @@ function executable(path: string): boolean {
 /** The program's server version, or a description of its problem. */
 async function probe(path: string, foundBy: string): Promise<ServerBinary | string> {
   try {
-    const { stdout } = await promisify(execFile)(path, ['--version'], {
+    const { stdout } = await runTool(path, ['--version'], {
       timeout: versionTimeoutMs,
     });
     const serverVersion = serverVersionOf(stdout);

@@ -90,6 +90,7 @@ export function overlaps(a: string, b: string): boolean {
   return contains(a, b) || contains(b, a);
 }
 
-function contains(outer: string, inner: string): boolean {
+/** Whether the real path `inner` is `outer`, or lies inside it. */
+export function contains(outer: string, inner: string): boolean {
   return inner === outer || inner.startsWith(outer.endsWith(sep) ? outer : outer + sep);
 }

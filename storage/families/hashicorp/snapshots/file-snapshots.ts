@@ -9,6 +9,7 @@
 import { join } from 'node:path';
 
 import { assert, fail } from '../../../../core/errors.ts';
+import { SerialQueue } from '../../../../core/serial-queue.ts';
 import type {
   FoundSnapshot,
   PreparedSnapshot,
@@ -84,7 +85,7 @@ export class FileSnapshots implements SnapshotStorage {
   #newest: StoredSnapshot | null = null;
   #serial = 0;
   /** Keeps the opening of a snapshot apart from its replacement. */
-  #turn: Promise<unknown> = Promise.resolve();
+  readonly #queue = new SerialQueue();
 
   private constructor(options: FileSnapshotsOptions) {
     this.#options = options;
@@ -146,7 +147,7 @@ export class FileSnapshots implements SnapshotStorage {
   }
 
   latest(): Promise<SnapshotReader | null> {
-    return this.#inTurn(async () => {
+    return this.#queue.run(async () => {
       const { files, directory, instance } = this.#options;
       const stored = this.#newest;
       return stored && openState(files, { path: join(directory, stored.id), stored, instance });
@@ -173,7 +174,7 @@ export class FileSnapshots implements SnapshotStorage {
     const { files, directory } = this.#options;
     const { stored } = prepared;
     const path = join(directory, stored.id);
-    return this.#inTurn(async () => {
+    return this.#queue.run(async () => {
       const isReplacing = (await files.stat(path)) !== null;
       if (isReplacing) await removeTag(files, path);
       await (isReplacing ? files.exchange(prepared.path, path) : files.rename(prepared.path, path));
@@ -209,12 +210,6 @@ export class FileSnapshots implements SnapshotStorage {
     const names = (await files.list(directory)).toSorted();
     const stats = await Promise.all(names.map((name) => files.stat(join(directory, name))));
     return names.filter((_, i) => stats[i]?.kind === 'directory');
-  }
-
-  #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
-    const done = this.#turn.then(work);
-    this.#turn = done.catch(() => {});
-    return done;
   }
 }
 
