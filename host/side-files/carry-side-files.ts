@@ -36,6 +36,16 @@ export interface Carrying {
   readonly isIntact: () => Promise<boolean>;
 }
 
+/** The primary and the second side, which is a mirror or was one. Their log URIs name them. */
+interface Sides {
+  readonly primaryLog: string;
+  readonly secondLog: string;
+  /** Where the second side is now. */
+  readonly secondUris: InstanceUris;
+  readonly isDetached: boolean;
+  readonly open: ReadonlyMap<string, Instance>;
+}
+
 interface Seen {
   /** The side files of each open side, by its log URI in the record. */
   readonly found: ReadonlyMap<string, SideFiles>;
@@ -58,52 +68,85 @@ interface Decision extends Version {
  * @throws `mirror.file-conflict`
  */
 export async function carrySideFiles(carrying: Carrying): Promise<boolean> {
-  const { families, store, pair, isIntact } = carrying;
-  const { primary, mirror } = pair.engine;
+  const { store, pair, isIntact } = carrying;
   const record = await store.read();
   const second = record?.mirror ?? (record?.former?.next === 'keep' ? record.former : null);
   if (record === null || second === null) return false;
-  const [primaryLog, mirrorLog] = [record.primary.uris.log, second.ref.uris.log];
-  const sides = new Map([[primaryLog, primary]]);
-  if (mirror !== null) sides.set(mirrorLog, mirror);
-  const served = sideFilesOf(pair.instance.state().meta);
-  const secondUris = urisNow(families, second.ref);
-  const left: SideFiles = record.mirror
-    ? new Map()
-    : (await otherFilesOf({ families, files: store.files }, secondUris)).sideFiles;
-  const writable = [...sides].filter(([, side]) => side.noteSideFiles).map(([log]) => log);
-  if (left.size > 0) writable.push(mirrorLog);
-  if (served.size === 0 && writable.length === 0) return true;
+  const sides = sidesOf(carrying, record, second);
+  const seen = await readSides(carrying, sides);
+  if (seen === null) return true;
 
-  const found = new Map<string, SideFiles>();
-  for (const [log, side] of sides) found.set(log, await filesOnDisk(families, store, side));
-  // Nothing checks a detached side, so a file that it lacks does not count as removed.
-  if (left.size > 0) found.set(mirrorLog, new Map([...(found.get(primaryLog) ?? []), ...left]));
-  const stored = await readLedger(store, [primaryLog, mirrorLog]);
+  const stored = await readLedger(store, [sides.primaryLog, sides.secondLog]);
   const ledger = ledgerOf(stored, record, second);
-  const decisions = decide(ledger, { found, served, writable });
+  const decisions = decide(ledger, seen);
   const changes = decisions.filter(({ replaces }) => replaces.length > 0);
-  if (changes.length > 0 && !(await isIntact())) return false;
-
   const during = withDecisions(ledger, decisions);
-  if (changes.length > 0) await writeLedger(store, during);
-  for (const change of changes) await keepReplaced(store, change);
-  for (const [log, files] of found) await sides.get(log)?.noteSideFiles?.(files);
-  const auxiliary = new Map(
-    changes.map(({ name, bytes }) => [sideFilePrefix + name, bytes ?? null]),
-  );
-  if (changes.length > 0) await pair.instance.apply({ meta: { auxiliary } });
-  if (writable.length > 1) {
-    for (const { name, side } of changes) {
-      const [from, to] =
-        side === primaryLog ? [primary.uris, secondUris] : [secondUris, primary.uris];
-      await keepPrivate(carrying, { name, from, to });
-    }
+  if (changes.length > 0) {
+    if (!(await isIntact())) return false;
+    await writeLedger(store, during);
   }
+  await applyChanges(carrying, { sides, seen, changes });
   // A copy in progress, or a mirror that was just detached, may still have an earlier version.
   const after = pair.engine.mirror === null ? during : settled(ledger, decisions);
   if (changes.length > 0 || !isDeepStrictEqual(after, stored)) await writeLedger(store, after);
   return true;
+}
+
+function sidesOf(
+  { families, pair }: Carrying,
+  record: BindingRecord,
+  { ref }: Pick<MirrorState, 'ref'>,
+): Sides {
+  const { primary, mirror } = pair.engine;
+  const [primaryLog, secondLog] = [record.primary.uris.log, ref.uris.log];
+  const open = new Map([[primaryLog, primary]]);
+  if (mirror !== null) open.set(secondLog, mirror);
+  return {
+    primaryLog,
+    secondLog,
+    secondUris: urisNow(families, ref),
+    isDetached: !record.mirror,
+    open,
+  };
+}
+
+/** Reads the side files of both sides. Returns null if neither side has or can get any. */
+async function readSides({ families, store, pair }: Carrying, sides: Sides): Promise<Seen | null> {
+  const { primaryLog, secondLog, secondUris, isDetached, open } = sides;
+  const served = sideFilesOf(pair.instance.state().meta);
+  const left: SideFiles = isDetached
+    ? (await otherFilesOf({ families, files: store.files }, secondUris)).sideFiles
+    : new Map();
+  const writable = [...open].filter(([, side]) => side.noteSideFiles).map(([log]) => log);
+  if (left.size > 0) writable.push(secondLog);
+  if (served.size === 0 && writable.length === 0) return null;
+
+  const found = new Map<string, SideFiles>();
+  for (const [log, side] of open) found.set(log, await filesOnDisk(families, store, side));
+  // Nothing checks a detached side, so a file that it lacks does not count as removed.
+  if (left.size > 0) found.set(secondLog, new Map([...(found.get(primaryLog) ?? []), ...left]));
+  return { found, served, writable };
+}
+
+/** Tells each open side what it has on disk, and writes the changed files through the pair. */
+async function applyChanges(
+  carrying: Carrying,
+  { sides, seen, changes }: { sides: Sides; seen: Seen; changes: readonly Decision[] },
+): Promise<void> {
+  const { store, pair } = carrying;
+  for (const change of changes) await keepReplaced(store, change);
+  for (const [log, files] of seen.found) await sides.open.get(log)?.noteSideFiles?.(files);
+  if (changes.length === 0) return;
+  const auxiliary = new Map(
+    changes.map(({ name, bytes }) => [sideFilePrefix + name, bytes ?? null]),
+  );
+  await pair.instance.apply({ meta: { auxiliary } });
+  if (seen.writable.length < 2) return;
+  const [primary, second] = [pair.engine.primary.uris, sides.secondUris];
+  for (const { name, side } of changes) {
+    const [from, to] = side === sides.primaryLog ? [primary, second] : [second, primary];
+    await keepPrivate(carrying, { name, from, to });
+  }
 }
 
 async function filesOnDisk(
@@ -115,7 +158,7 @@ async function filesOnDisk(
   return (await otherFilesOf({ families, files }, side.uris)).sideFiles;
 }
 
-/** A ledger that an earlier pair of the same paths has left, in the other direction, is void. */
+/** Returns the stored ledger or a new one. That of an earlier, reversed pair does not count. */
 function ledgerOf(
   stored: Ledger | null,
   { primary }: BindingRecord,

@@ -89,8 +89,13 @@ async function retirePath(
   const aside = parkedUris(families, former.ref.uris, retiredTag(former));
   const { sideFiles, strays } = await otherFilesOf({ files, families }, aside);
   const { guardNames } = families.familyOf(aside);
-  if (guardNames !== undefined && parked.length > 0 && (await isProgramDirectory(store, former))) {
-    await store.locked(() => guardPath(files, path, { guardNames, sideFiles }));
+  const [directory] = parked;
+  if (guardNames !== undefined && directory !== undefined) {
+    const names = await files.list(directory);
+    const isEmptied = sideFiles.size === 0 && !guardNames.some((name) => names.includes(name));
+    if (await needsGuards(store, former, isEmptied)) {
+      await store.locked(() => guardPath(files, path, { guardNames, sideFiles }));
+    }
   }
   if (former.next !== 'delete' || strays.length > 0) return parked;
   await deleteParked(store, former, path);
@@ -99,13 +104,20 @@ async function retirePath(
 
 /**
  * Whether the former mirror is the source, where the program may keep files of its own. A rollback
- * moves the source aside only to create it again at the same path.
+ * moves the source aside only to create it again at the same path. A source that has lost those
+ * files keeps its fence, because a program that finds no `node-id` may create a new one.
  */
-async function isProgramDirectory(store: RecordStore, { ref }: FormerMirror): Promise<boolean> {
+async function needsGuards(
+  store: RecordStore,
+  { ref }: FormerMirror,
+  isEmptied: boolean,
+): Promise<boolean> {
   const record = await store.read();
   if (record === null || record.migration?.rollback) return false;
   const ledger = await readLedger(store, [record.primary.uris.log, ref.uris.log]);
-  return ledger === null || ledger.source === ref.uris.log;
+  if (ledger === null) return true;
+  const hadFiles = ledger.entries.some(({ copies }) => copies.length > 0);
+  return ledger.source === ref.uris.log && !(isEmptied && hadFiles);
 }
 
 /** Cancels a deletion that has not been completed, if there is one. */

@@ -251,6 +251,15 @@ describe('the directory of a finalized source [CUT-7]', () => {
     },
   );
 
+  test('stays fenced if it was emptied, so that the program creates no new identity', async () => {
+    const machine = await new Machine().soak();
+    for (const name of ['a/raft.db', 'a/id']) await machine.remove(name);
+    await machine.restart();
+    await machine.mirror.drop();
+    expect(await readFence(machine.files, '/data/a')).toMatchObject({ holds: 'deleted' });
+    expect(await machine.read('/data/b/id')).toBe('1');
+  });
+
   test('becomes a target again once the program’s files are moved out', async () => {
     const machine = await new Machine().soak();
     await machine.mirror.finalize({ deletes: false });
