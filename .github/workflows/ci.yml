@@ -27,6 +27,8 @@ jobs:
     container:
       image: rust:1-bookworm
       options: --privileged --init --shm-size=6g
+      # A volume is on a real file system, and the container's own /tmp is an overlay.
+      volumes: [/tmp]
     env:
       PART: ${{ matrix.part }}
       ALL: ${{ (github.event_name == 'schedule' || github.event_name == 'workflow_dispatch') && '1' || '' }}
@@ -43,6 +45,10 @@ jobs:
         with:
           go-version: stable
           cache-dependency-path: '**/go.sum'
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: |
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
           rustup component add clippy rustfmt

@@ -4,11 +4,11 @@
  * logs in to them as `admin`, who may use sudo.
  */
 import type { ChildProcess } from 'node:child_process';
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { Computer, holdNamespaces } from './computer.ts';
+import { makeDiskDirectory, removeDiskDirectory } from './disk-directory.ts';
 import { Machine, type MachineSpec } from './machine.ts';
 
 const subnet = '10.77.0';
@@ -46,7 +46,7 @@ export class Network {
   readonly #holders: ChildProcess[];
 
   static async start(names: readonly string[], shared: MachineSpec['shared']): Promise<Network> {
-    const directory = await mkdtemp(join(tmpdir(), 'quorumshift-machines-'));
+    const directory = await makeDiskDirectory();
     const network = new Network(await holdNamespaces('--net', '--mount'), directory);
     try {
       await network.#build(names, shared);
@@ -74,7 +74,7 @@ export class Network {
   async close(): Promise<void> {
     await Promise.all(this.machines.map((machine) => machine.powerOff()));
     for (const holder of this.#holders) holder.kill();
-    await rm(this.operator.directory, { recursive: true, force: true });
+    await removeDiskDirectory(this.operator.directory);
   }
 
   async #build(names: readonly string[], shared: MachineSpec['shared']): Promise<void> {
