@@ -46,22 +46,24 @@ export interface Terms {
   readonly options: Pick<EnrollOptions, 'user' | 'listen'>;
   readonly addresses: Readonly<Record<string, string>>;
   readonly temporal: TemporalSettings;
-  /** The control plane's. */
+  /** The keys that the control plane trusts. */
   readonly keys: readonly TrustedKey[];
-  /** Of the upload. */
+  /** The digest of the upload. */
   readonly digest: string;
   readonly version: string;
 }
 
+type Script = Pick<WantedFile, 'path' | 'text'>;
+
 export const commandText = `#!/bin/sh\nexec ${launcher} "$@"\n`;
 
-/** The agent reads these only when it starts. */
+/** The files that the agent reads only when it starts. */
 const readAtStart = [launcher, environmentPath, configPath('agent'), unitPath('agent')];
 
-/** An operator's script may contain a password. */
+/** The mode of an operator's own script, which may contain a password. */
 const ownScriptMode = 0o750;
 
-/** @throws `enroll.refused` */
+/** Plans the changes that give a machine what it should have. @throws `enroll.refused` */
 export function planMachine(wanted: WantedMachine, terms: Terms): MachinePlan {
   return new Planning(wanted, terms).plan();
 }
@@ -76,7 +78,7 @@ class Planning {
   readonly #changesUser: boolean;
   readonly #files: FileChange[] = [];
   readonly #renewed: FileChange[] = [];
-  /** Of the hooks and rules that are ours. */
+  /** The digests of the hooks and rules that are ours. */
   readonly #digests: Record<string, string> = {};
   readonly #actions: string[] = [];
   readonly #notes: string[] = [];
@@ -124,10 +126,13 @@ class Planning {
       );
     const keys = this.#keys(config.signing?.keyDir ?? keyDir);
     this.#credentials();
-    const scripts = Object.entries(this.#wanted.scripts)
-      // A migration rolls back with the generated hooks that it began with.
-      .filter(([path]) => !(keepsHooks && this.#wanted.isDiscovered && path in this.#survey.files))
-      .map(([path, text]) => ({ path, text }));
+    const wanted = Object.entries(this.#wanted.scripts).map(([path, text]) => ({ path, text }));
+    // A migration rolls back with the generated hooks that it began with.
+    const kept = wanted.filter(
+      ({ path }) => keepsHooks && this.#wanted.isDiscovered && path in this.#survey.files,
+    );
+    const scripts = wanted.filter((script) => !kept.includes(script));
+    const outdatedHooks = this.#noteKeptHooks(kept);
     const unit = unitText('agent', { ...options, user }, [launcher]);
     const { variables } = temporal;
     this.#install({ role: 'agent', user, config: written, scripts, units, variables, unit });
@@ -159,7 +164,32 @@ class Planning {
       keys,
       actions: this.#actions,
       notes: this.#notes,
+      outdatedHooks,
     };
+  }
+
+  /** Notes each kept hook that is not the current one, and returns those that a later run replaces. */
+  #noteKeptHooks(kept: readonly Script[]): string[] {
+    return kept.flatMap((script) => {
+      const { path, text } = script;
+      if (isSameText(path, this.#survey.files[path] ?? null, text)) return [];
+      if (this.#isEdited(script)) {
+        this.#notes.push(
+          `${path} was edited, and stays; to get the current one, delete it after the migration has ended`,
+        );
+        return [];
+      }
+      this.#notes.push(`${path} is outdated, and stays while a migration is open`);
+      return path;
+    });
+  }
+
+  /** Tells whether the machine's file has neither the wanted text nor one that `enroll` wrote. */
+  #isEdited({ path, text }: Script): boolean {
+    const { files, receipts } = this.#survey;
+    const present = files[path];
+    const known = [digestOf(text), ...receipts.map(({ digests }) => digests[path])];
+    return present !== undefined && !known.includes(digestOf(present));
   }
 
   #noteSettings(config: AgentConfig): void {
@@ -192,7 +222,7 @@ class Planning {
     if (!isSameText(path, before, text)) this.#files.push({ path, before, text, mode, ...group });
   }
 
-  /** For a file that the agent reads at each use. Without a text, it only follows a new user. */
+  /** Plans a file that the agent reads at each use. Without a text, only its owner may change. */
   #writeCredential(path: string, given?: string, mode = 0o600): void {
     const before = this.#survey.files[path] ?? null;
     const withoutKey = this.#survey.withoutKeys?.[path];
@@ -211,7 +241,7 @@ class Planning {
       this.#renewed.push(file);
   }
 
-  /** @returns false if it keeps a program that may be too old for the hooks */
+  /** Plans the program's upgrade. @returns false if the kept one may be too old for the hooks */
   #program(): boolean {
     const { agent, storageHost, version: present, files } = this.#survey;
     const { version, digest } = this.#terms;
@@ -242,7 +272,7 @@ class Planning {
     return true;
   }
 
-  /** @returns the lines for the control plane */
+  /** Plans the machine's key files. @returns the lines for the control plane */
   #keys(directory: string): TrustedKey[] {
     const { host: name } = this.#wanted;
     const { keys } = this.#terms;
@@ -309,7 +339,7 @@ class Planning {
     // A rule of `setup` stays the operator's.
     if (agent?.isOurs === false && present === text && known.length === 0 && kind === 'rule')
       return;
-    if (present === undefined || [digestOf(text), ...known].includes(digestOf(present))) {
+    if (!this.#isEdited({ path, text })) {
       this.#write(
         path,
         text,
@@ -356,8 +386,9 @@ class Planning {
   }
 
   /**
-   * It follows its files, so that those of the last run do not look edited after an interruption.
-   * In a first run, one without settings also precedes them, so that they can be removed.
+   * Plans the receipt. It is written after its files, so that those of the last run do not look
+   * edited after an interruption. In a first run, a receipt without settings also precedes them,
+   * so that they can be removed.
    */
   #writeReceipt(): void {
     const { name, overrides, units, roots, settings } = this.#wanted;
@@ -380,7 +411,10 @@ class Planning {
     this.#files.unshift({ path, before: null, text, mode: 0o600 });
   }
 
-  /** `migrate` names a cluster after its program, which in a fleet only one cluster can be. */
+  /**
+   * Finds the records that know the members' storage under another name. `migrate` names a cluster
+   * after its program, and only one cluster of a fleet can have that name.
+   */
   #former(): ReplicaName[] {
     const { host, members, isDiscovered } = this.#wanted;
     const { records, config } = this.#survey;

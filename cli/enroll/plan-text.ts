@@ -21,6 +21,7 @@ export interface Result {
     readonly ssh: string;
     readonly user: string;
     readonly files: readonly ShownFile[];
+    readonly outdatedHooks?: readonly string[];
   })[];
   /** The members that enter and leave the inventory. */
   readonly added: readonly string[];
@@ -46,6 +47,7 @@ export function resultOf(
       actions,
       files: filesOf(one),
       notes: one.notes,
+      outdatedHooks: one.outdatedHooks ?? [],
     };
   });
   const [added, removed] = [onlyIn(after, before), onlyIn(before, after)];
@@ -89,7 +91,7 @@ export function planText(plan: Plan): string {
   ].join('\n\n');
 }
 
-export function resultText({ cluster, outcome, checks, next, ok }: Result): string {
+export function resultText({ cluster, outcome, checks, next, ok, machines }: Result): string {
   if (outcome === 'planned' || outcome === 'declined') return 'Nothing was changed.';
   if (checks.length === 0)
     return outcome === 'removed' ? 'Removed.' : 'There is nothing to remove.';
@@ -100,6 +102,7 @@ export function resultText({ cluster, outcome, checks, next, ok }: Result): stri
     ...together(checks.filter((one) => !passed.includes(one))).map(checkText),
     '',
     `${cluster} is ${state}${ok ? '' : ', but correct those problems before a rollout'}.`,
+    ...outdatedHooksText(machines),
     ...(next === null
       ? []
       : [
@@ -112,6 +115,16 @@ export function resultText({ cluster, outcome, checks, next, ok }: Result): stri
         ]
       : []),
   ].join('\n');
+}
+
+function outdatedHooksText(machines: Result['machines']): string[] {
+  const hosts = machines.flatMap(({ host, outdatedHooks = [] }) =>
+    outdatedHooks.length > 0 ? host : [],
+  );
+  if (hosts.length === 0) return [];
+  return [
+    `The hooks on ${hosts.join(', ')} are still outdated, because a migration is open. Run this command again after it has ended.`,
+  ];
 }
 
 /** One check for all machines that have the same result. */

@@ -106,6 +106,8 @@ export interface MachinePlan {
   /** For the operator. */
   readonly actions: readonly string[];
   readonly notes: readonly string[];
+  /** The paths of generated hooks that a later run must replace, because a migration is open. */
+  readonly outdatedHooks?: readonly string[];
 }
 
 export interface Plan {

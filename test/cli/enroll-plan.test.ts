@@ -12,7 +12,8 @@ import { agentTemporal } from '../../cli/enroll/agent-temporal.ts';
 import { failureAfter } from '../../cli/enroll/carry-out.ts';
 import { whyAhead } from '../../cli/enroll/control-side.ts';
 import { withNames } from '../../cli/enroll/machine-names.ts';
-import { changesMachine, refused } from '../../cli/enroll/plan.ts';
+import { resultOf, resultText } from '../../cli/enroll/plan-text.ts';
+import { changesMachine, refused, type Linked, type MachinePlan } from '../../cli/enroll/plan.ts';
 import { packageVersion } from '../../cli/package-version.ts';
 import { variablesIn, withVariables } from '../../install/environment-file.ts';
 import { parseInventory } from '../../control/inventory/inventory-file.ts';
@@ -37,6 +38,15 @@ import {
 import { runCli } from './run-cli.ts';
 
 const enrolled = () => new PaperMachine().apply();
+
+/** What the command prints last, if this is its only machine and the checks pass. */
+function closingText(machine: MachinePlan): string {
+  const machines = [{ ...machine, link: { name: 'admin@m1' } } as Linked<MachinePlan>];
+  const plan = { cluster: 'consul', machines, before: null, after: null, notes: [], next: null };
+  return resultText(
+    resultOf(plan, 'unchanged', [{ check: 'agent', ok: true, measured: '', remedy: '' }]),
+  );
+}
 
 describe('a machine', () => {
   test('converges after an interruption at any file, and can be removed from there [ENROLL-1]', () => {
@@ -247,11 +257,27 @@ describe('a machine', () => {
     expect(runInNewContext(text, { polkit: { addRule, Result: { YES: 'yes' } } })).toBe('yes');
   });
 
-  test('keeps its hooks while a migration is open', () => {
+  test('keeps its hooks while a migration is open, and says that they are still outdated', () => {
     const machine = enrolled();
     const replica = { cluster: 'consul', member: 'n1' };
     machine.facts = { records: [{ replica, uris: memberOf('consul').source, phase: 'soak' }] };
-    expect(machine.plan({ scripts: { [hooks]: 'second' } }).change.files).toEqual([]);
+    const newer = { scripts: { [hooks]: 'second' } };
+    const plan = machine.plan(newer);
+    expect(plan.change.files).toEqual([]);
+    expect(plan.notes).toEqual([`${hooks} is outdated, and stays while a migration is open`]);
+    expect(closingText(plan)).toContain(`The hooks on ${plan.host} are still outdated`);
+    expect(machine.plan()).toMatchObject({ notes: [], outdatedHooks: [] });
+
+    machine.edit(hooks, 'first', 'edited');
+    expect(machine.plan(newer)).toMatchObject({
+      notes: [expect.stringContaining('was edited')],
+      outdatedHooks: [],
+    });
+    machine.edit(hooks, 'edited', 'first');
+
+    machine.apply(plan).facts = {};
+    expect(closingText(machine.plan(newer))).not.toContain('outdated');
+    expect(machine.apply(machine.plan(newer)).files[hooks]).toBe('second');
   });
 
   test('with an agent from setup has our program for as long as its hooks need that', () => {
