@@ -23,11 +23,11 @@ export interface Clients {
   readonly fleets: FleetClient;
   readonly schedules: ScheduleClient;
   readonly machines: MachineClient;
-  /** Of the key with which they sign. */
+  /** The directory of the key with which the clients sign. */
   readonly keyDir?: string | undefined;
 }
 
-/** The clients hold nothing but the connection. */
+/** Creates the clients for one caller. The clients hold nothing but the connection. */
 export function clientsOf(
   client: Client,
   store?: ControlStore,

@@ -10,7 +10,7 @@ export const limits = {
   selectionBytes: 1024 * kibibyte,
   /** The nesting depth of objects and arrays. Valid requests have at most eight levels. */
   jsonDepth: 32,
-  /** The longest legitimate URL has a cursor of 1,200 bytes and its filters. */
+  /** The limit of a URL. The longest legitimate URL has a cursor of 1,200 bytes and its filters. */
   urlBytes: 4 * kibibyte,
   /** The size of a name in the path. */
   parameterBytes: 256,

@@ -34,7 +34,9 @@ const always = [400, 414, 429, 431, 500, 503] as const;
 const guarded = [401, 403] as const;
 const changing = [404, 409, 413, 415, 422, 423, 502] as const;
 
-/** Optional in the document, so that a missing key gets its own error. */
+/**
+ * The idempotency header. It is optional in the document, so that a missing key gets its own error.
+ */
 const keyHeader = z.looseObject({
   'idempotency-key': z
     .string()

@@ -11,7 +11,7 @@ import type { ClusterClient } from './temporal/cluster-client.ts';
 import type { FleetClient, StartedFleet } from './temporal/fleet-client.ts';
 import type { ScheduleClient } from './temporal/schedule-client.ts';
 
-/** The methods are documented in {@link ClusterClient}. */
+/** Controls the rollouts of clusters. The methods are documented in {@link ClusterClient}. */
 export type Clusters = Pick<
   ClusterClient,
   | 'start'
@@ -31,7 +31,7 @@ export type Clusters = Pick<
   | 'abandon'
 >;
 
-/** The methods are documented in {@link FleetClient}. */
+/** Controls the rollouts of fleets. The methods are documented in {@link FleetClient}. */
 export type Fleets = Pick<
   FleetClient,
   | 'status'
@@ -50,7 +50,7 @@ export type Fleets = Pick<
   | 'abandon'
 >;
 
-/** The methods are documented in {@link ScheduleClient}. */
+/** Controls schedules. The methods are documented in {@link ScheduleClient}. */
 export type Schedules = Pick<
   ScheduleClient,
   'describe' | 'list' | 'pause' | 'resume' | 'trigger' | 'delete'
@@ -63,15 +63,15 @@ export type ScheduleGiven = Omit<FleetSchedule, 'snapshot' | 'policy' | 'request
 /** How a schedule's clusters were chosen. */
 export interface ScheduleSource {
   readonly selection: Selection;
-  /** From an inventory file instead of the stored inventory. */
+  /** Whether the clusters come from an inventory file instead of the stored inventory. */
   readonly isFromFile: boolean;
 }
 
-/** An absent setting stays as it is. */
+/** The settings to change in a schedule. An absent setting stays as it is. */
 export interface ScheduleChange extends Partial<Omit<ScheduleGiven, 'schedule'>> {
   readonly policy?: FleetSchedule['policy'];
   readonly selection?: Selection;
-  /** Added to the policy's overrides. */
+  /** Overrides that are added to the policy's overrides. */
   readonly allow?: NonNullable<FleetSchedule['policy']['allow']>;
 }
 
@@ -97,7 +97,10 @@ export interface ControlPlane {
    * @throws `agent.duplicate`
    */
   checkFleet?(fleet: string, rollouts: readonly ClusterRollout[]): Promise<void>;
-  /** @throws as {@link ScheduleClient.create} */
+  /**
+   * Pins the rollouts' configuration, and creates a schedule that runs it.
+   * @throws as {@link ScheduleClient.create}
+   */
   createSchedule(
     given: ScheduleGiven,
     rollouts: readonly ClusterRollout[],

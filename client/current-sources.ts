@@ -12,7 +12,7 @@ import {
 } from './inventory-difference.ts';
 
 export interface MovedMember {
-  /** `<cluster>/<member>` */
+  /** The replica, as `<cluster>/<member>`. */
   readonly replica: string;
   readonly host: string;
   readonly from: InstanceUris;
@@ -24,8 +24,9 @@ export interface UnsettledMember {
   readonly replica: string;
   readonly host: string;
   /**
-   * `away`: its machine did not answer. `in-transition`: a migration owns it. `unclear`: an
-   * operator must investigate, because its record is damaged or another machine has one too.
+   * Why its source is not known. `away`: its machine did not answer. `in-transition`: a migration
+   * owns it. `unclear`: an operator must investigate, because its record is damaged or another
+   * machine has one too.
    */
   readonly kind: 'away' | 'in-transition' | 'unclear';
   readonly note: string;

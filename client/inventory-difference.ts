@@ -62,9 +62,9 @@ export function inventoryDifferences(
 class Comparison {
   readonly #families: FamilyRegistry;
   readonly #declared: ReadonlyMap<string, DeclaredMember>;
-  /** Keyed by the machines that did not respond. */
+  /** The problem of each machine that did not respond. */
   readonly #problems = new Map<string, string>();
-  /** By machine, then replica. */
+  /** What the machines have reported, by machine, then replica. */
   readonly #reported = new Map<string, Map<string, HostedReplica>>();
   /** For each replica, the machines that have it. */
   readonly #hosts = new Map<string, string[]>();

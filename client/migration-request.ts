@@ -10,7 +10,10 @@ import { controlPlaneFamilies as families } from '../storage/families/registry.t
 import { requestedUris } from '../storage/uris/absolute-uris.ts';
 import { asSent, newId, unfit } from './request-fields.ts';
 
-/** A {@link MigrationInput} is a request with every field filled in. */
+/**
+ * Describes a migration to plan or start. A {@link MigrationInput} is a request with every field
+ * filled in.
+ */
 export interface MigrationRequest {
   readonly replica: ReplicaName;
   /** The replica's machine, as named in its agent's configuration. */
@@ -19,12 +22,15 @@ export interface MigrationRequest {
   readonly source: string | InstanceUris;
   /** The storage to migrate to. For mode `binary`, this is the source. */
   readonly target: string | InstanceUris;
-  /** Two starts with the same id are one migration. If absent, a new id is generated. */
+  /**
+   * The migration's id. Two starts with the same id are one migration. If absent, a new id is
+   * generated.
+   */
   readonly migrationId?: string;
   readonly policy?: Partial<MigrationInput['policy']>;
   /**
-   * If null, the mode is live if the machine's storage host serves the replica, and otherwise
-   * stopped.
+   * How to migrate. If null, the mode is live if the machine's storage host serves the replica, and
+   * otherwise stopped.
    */
   readonly mode?: MigrationInput['mode'];
   /** Skips the group's lock. You then take responsibility for the group, and must give a reason. */
@@ -36,7 +42,10 @@ export interface MigrationRequest {
   readonly contractVersion?: number;
 }
 
-/** @throws `usage.invalid` naming the field, `uri.*` */
+/**
+ * Validates a request, and fills in its defaults.
+ * @throws `usage.invalid` naming the field, `uri.*`
+ */
 export function migrationInput(request: MigrationRequest, identity: string): MigrationInput {
   const { requestedBy = identity, standalone = null } = request;
   const parsed = migrationInputSchema.safeParse(

@@ -27,14 +27,17 @@ export interface StartedMigration {
   readonly replica: ReplicaName;
   readonly migrationId: string;
   readonly workflowId: string;
-  /** False when a migration with this id had been started before. */
+  /**
+   * Whether this call has started the migration. False when a migration with this id had been
+   * started before.
+   */
   readonly fresh: boolean;
 }
 
 export interface MigrationListing extends ListedRun {
   readonly replica: ReplicaName;
   readonly migrationId: string | null;
-  /** While it runs; null without search attributes. */
+  /** The migration's phase while it runs; null without search attributes. */
   readonly phase?: string | null;
 }
 
@@ -57,11 +60,13 @@ export interface Migrations {
   plan(request: MigrationRequest): Promise<PlanAnswer>;
   /** Says that no agent serves the machine, and which machines have one; null if one does. */
   missingAgent?(host: string): Promise<string | null>;
-  /** @throws `migration.not-found` */
+  /** Reports the state of the replica's latest migration. @throws `migration.not-found` */
   status(replica: ReplicaName): Promise<MigrationReport>;
   /** Reports until the migration has ended, once every `intervalMs`. */
   watch(replica: ReplicaName, options?: WatchOptions): AsyncGenerator<MigrationReport>;
-  /** Running ones first, then those that ended last; it lags by a moment. */
+  /**
+   * Lists migrations: running ones first, then those that ended last. The list lags by a moment.
+   */
   list(options: { readonly limit: number }): Promise<MigrationListing[]>;
   pause(replica: ReplicaName, options?: OperationOptions): Promise<Accepted>;
   /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
@@ -80,7 +85,10 @@ export interface Migrations {
     bytesPerSecond: number | null,
     options?: OperationOptions,
   ): Promise<Accepted>;
-  /** @throws `migration.illegal-action` when it is final or rolling back already */
+  /**
+   * Requests a return to the source.
+   * @throws `migration.illegal-action` when it is final or rolling back already
+   */
   rollback(replica: ReplicaName, reason: string, options?: OperationOptions): Promise<Accepted>;
   /**
    * Cancels the rollback of a stopped replica. It stays on the target if that has lost nothing.

@@ -30,19 +30,28 @@ export interface RolloutMemberRequest {
   readonly agentId?: string | null;
 }
 
-/** A {@link ClusterRollout} is a request with every field filled in. */
+/**
+ * Describes a cluster's rollout to plan or start. A {@link ClusterRollout} is a request with every
+ * field filled in.
+ */
 export interface ClusterRolloutRequest {
   readonly cluster: string;
   readonly members: readonly RolloutMemberRequest[];
   readonly policy: RolloutPolicyRequest;
-  /** Two starts with the same id are one rollout. If absent, a new id is generated. */
+  /**
+   * The rollout's id. Two starts with the same id are one rollout. If absent, a new id is
+   * generated.
+   */
   readonly rolloutId?: string;
   /** Defaults to the client's identity. */
   readonly requestedBy?: string;
   readonly contractVersion?: number;
 }
 
-/** @throws `usage.invalid` naming the field, `uri.*`, `rollout.invalid` */
+/**
+ * Validates a request, and fills in its defaults and the members' targets.
+ * @throws `usage.invalid` naming the field, `uri.*`, `rollout.invalid`
+ */
 export function clusterRollout(request: ClusterRolloutRequest, identity: string): ClusterRollout {
   const { cluster } = request;
   const policy = rolloutPolicy(request.policy);
@@ -77,13 +86,16 @@ export function clusterRollout(request: ClusterRolloutRequest, identity: string)
   throw unfit('rollout', parsed.error);
 }
 
-/** @throws `usage.invalid` naming the field of the policy */
+/**
+ * Fills in the defaults of a fleet's start.
+ * @throws `usage.invalid` naming the field of the policy
+ */
 export function fleetRollout(request: FleetStart, identity: string) {
   const { fleet, snapshot, rolloutId = newId('r'), requestedBy = identity } = request;
   return { fleet, rolloutId, snapshot, policy: rolloutPolicy(request.policy), requestedBy };
 }
 
-/** With its defaults filled in. @throws `usage.invalid` naming the field */
+/** Validates a policy, and fills in its defaults. @throws `usage.invalid` naming the field */
 function rolloutPolicy(request: RolloutPolicyRequest): RolloutPolicy {
   const parsed = rolloutPolicySchema.safeParse(asSent(request), inPlainWords);
   if (parsed.success) return parsed.data;
@@ -92,7 +104,7 @@ function rolloutPolicy(request: RolloutPolicyRequest): RolloutPolicy {
 
 export interface FleetStart {
   readonly fleet: string;
-  /** 1 to 20 letters, digits, "_" or "-". If absent, a new id is generated. */
+  /** The rollout's id: 1 to 20 letters, digits, "_" or "-". If absent, a new id is generated. */
   readonly rolloutId?: string;
   /** The digest of the pinned configuration (inventory and policy). */
   readonly snapshot: string;

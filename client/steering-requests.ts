@@ -34,7 +34,7 @@ export interface SteeringRequest<Subject, Body extends BodyName = BodyName> {
   readonly summary?: string;
   /** Its name in earlier releases: an alias, and still the action in the audit log. */
   readonly formerName?: string;
-  /** Null if it has no command of its own. */
+  /** The request's command. Null if it has no command of its own. */
   readonly command?: SteeringCommand | null;
   /** Returns the reason for the audit log, instead of the one in the body. */
   audited?(body: BodyOf<Body>): string;
@@ -48,7 +48,7 @@ export interface SteeringRequest<Subject, Body extends BodyName = BodyName> {
   ): Promise<Accepted>;
 }
 
-/** By name, in the order of the help. */
+/** A subject's requests by name, in the order of the help. */
 export type SteeringRequests<Subject> = Readonly<
   Record<string, { [Body in BodyName]: SteeringRequest<Subject, Body> }[BodyName]>
 >;
@@ -290,7 +290,10 @@ export const fleetRequests = {
   },
 } satisfies SteeringRequests<string>;
 
-/** Temporal itself carries these out, and the API accepts them from an admin. */
+/**
+ * A request that steers a schedule. Temporal itself carries these out, and the API accepts them
+ * from an admin.
+ */
 export interface ScheduleRequest {
   readonly description: string;
   /** Replaces the description in the API. */

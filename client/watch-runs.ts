@@ -6,7 +6,7 @@ import type { RunState } from './temporal/workflow-calls.ts';
 export interface WatchOptions {
   /** Defaults to one second. */
   readonly intervalMs?: number;
-  /** On abort, the report in progress is the last one. */
+  /** Ends the watch. On abort, the report in progress is the last one. */
   readonly signal?: AbortSignal;
 }
 

@@ -13,8 +13,8 @@ export type ErrorDetails<Code extends ErrorCode> = Readonly<
 >;
 
 /**
- * A family's module may bring its own copy of this file, and the bundled commands have one too.
- * The mark makes `instanceof` hold across copies.
+ * Marks Quorumshift's errors. A family's module may bring its own copy of this file, and the
+ * bundled commands have one too. The mark makes `instanceof` hold across copies.
  */
 const mark = Symbol.for('quorumshift.error');
 
@@ -64,7 +64,9 @@ export function hasCode(error: unknown, code: ErrorCode): error is QuorumshiftEr
   return error.code === code || formerCode === code;
 }
 
-/** False also for a code that only a later release has. */
+/**
+ * Tells whether this release knows the code. A code that only a later release has does not count.
+ */
 export function isErrorCode(text: unknown): text is ErrorCode {
   return typeof text === 'string' && Object.hasOwn(errorRegistry, text);
 }

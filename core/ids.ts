@@ -13,12 +13,12 @@ export function isName(text: string): boolean {
   return namePattern.test(text);
 }
 
-/** `cluster/member`, as operators type it. */
+/** Formats a replica's name as `cluster/member`, as operators type it. */
 export function replicaText(replica: ReplicaName): string {
   return `${replica.cluster}/${replica.member}`;
 }
 
-/** @throws `usage.invalid` */
+/** Parses `cluster/member`. @throws `usage.invalid` */
 export function parseReplica(text: string): ReplicaName {
   const [cluster = '', member = '', ...rest] = text.split('/');
   if (rest.length > 0 || !isName(cluster) || !isName(member)) {

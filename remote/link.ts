@@ -40,7 +40,7 @@ const lastWordsMs = 2_000;
 
 /** The same for all machines of a command. */
 export interface LinkOptions {
-  /** By default `migrate`. */
+  /** The command that uses the link. By default `migrate`. */
   readonly purpose?: Purpose;
   readonly upload: Upload;
   readonly password: SudoPassword;
@@ -114,7 +114,10 @@ export class Link {
     return this.#session !== null;
   }
 
-  /** @throws `migrate.unreachable`; `migrate.refused`, with any code in the detail `machineCode` */
+  /**
+   * Calls a function on the machine.
+   * @throws `migrate.unreachable`; `migrate.refused`, with any code in the detail `machineCode`
+   */
   async call<Name extends keyof MachineCalls>(
     name: Name,
     ...given: Parameters<MachineCalls[Name]>

@@ -21,7 +21,7 @@ const flawTexts: Readonly<Record<string, string>> = {
 export const openJobText =
   '"quorumshift migrate" has a migration open there; end it with --finalize or --rollback';
 
-/** Each has its remedy. */
+/** Lists the obstacles to running an agent on a machine. Each has its remedy. */
 export function obstaclesIn(
   facts: string,
   needs: UploadNeeds,
@@ -85,12 +85,18 @@ export function warningsIn(facts: string, { addonGlibc }: UploadNeeds): string[]
   ].flatMap((text) => (text === false ? [] : oneLine(text)));
 }
 
-/** It may have an open migration, which a refusal would block. */
+/**
+ * Tells whether a machine has a job or an agent. It may have an open migration, which a refusal
+ * would block.
+ */
 function isInUse(facts: string): boolean {
   return valuesOf(facts, 'has').some((what) => what === 'job' || what === 'agent');
 }
 
-/** /opt counts with any --remote-dir, because it has the link by which root finds the agent. */
+/**
+ * Reports the parent directories that other users can change. /opt counts with any --remote-dir,
+ * because it has the link by which root finds the agent.
+ */
 function ofParents(facts: string): string[] {
   return openPaths(facts, 'owner').map(
     (path) =>

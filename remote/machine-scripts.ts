@@ -15,7 +15,7 @@ export interface Placement {
   readonly directory?: string | undefined;
 }
 
-/** Offered if the directory is not usable. */
+/** The directories that are offered if the directory is not usable. */
 const otherDirectories = '/usr/local/lib /usr/local/share /var/lib /srv /root';
 
 const runtime = (digest: string, within = home): string => `${within}/${digest.slice(0, 16)}`;
@@ -58,7 +58,8 @@ export function inspectScript(
 }
 
 /**
- * The runtime gets its name only when it is verified, durable, and known to run.
+ * Builds the script that unpacks the upload. The runtime gets its name only when it is verified,
+ * durable, and known to run.
  * @param hasBuild an enrolled agent has the same files, so nothing is uploaded
  */
 export function unpackScript(

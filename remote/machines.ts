@@ -6,7 +6,7 @@ import { Link, type LinkOptions } from './link.ts';
 import type { Destination } from './root-shell.ts';
 
 export class Machines {
-  /** By the machine's name in the rollout. */
+  /** The connections, by the machine's name in the rollout. */
   readonly links = new Map<string, Link>();
   readonly #opened = new Map<Destination, Link>();
   readonly #options: LinkOptions;
@@ -65,7 +65,10 @@ export class Machines {
     return records.flat().toSorted((a, b) => (a.member < b.member ? -1 : 1));
   }
 
-  /** The first machine goes last, because a repeated command learns of the others from its job. */
+  /**
+   * Removes the agents. The first machine goes last, because a repeated command learns of the
+   * others from its job.
+   */
   async uninstall(): Promise<void> {
     const [first, ...others] = this.links.values();
     await allEnded(others.map((link) => link.call('uninstall')));
@@ -92,7 +95,10 @@ export class Machines {
   }
 }
 
-/** @throws `migrate.refused` with every obstacle of every machine, before any upload */
+/**
+ * Opens the connections.
+ * @throws `migrate.refused` with every obstacle of every machine, before any upload
+ */
 async function openTogether(links: readonly Link[]): Promise<void> {
   const found: { name: string; obstacle: string }[] = [];
   // One at a time, because `ssh` may ask about a host key, and sudo for a password.
@@ -108,7 +114,10 @@ async function openTogether(links: readonly Link[]): Promise<void> {
   await allEnded(links.map((link) => link.open()));
 }
 
-/** Fails only when all have ended, so that nothing is installed after the clean-up. */
+/**
+ * Waits for all promises. It fails only when all have ended, so that nothing is installed after the
+ * clean-up.
+ */
 async function allEnded<T>(work: readonly Promise<T>[]): Promise<T[]> {
   await Promise.allSettled(work);
   return Promise.all(work);

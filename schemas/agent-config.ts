@@ -57,8 +57,8 @@ export const hooksSchema = z.strictObject({
 });
 
 /**
- * A member is queried before each cutover, by calls that have 5 s in total. A slower adapter would
- * look like an unreachable machine.
+ * The longest timeout of an adapter. A member is queried before each cutover, by calls that have 5
+ * s in total. A slower adapter would look like an unreachable machine.
  */
 const longestAdapterSeconds = 4;
 
@@ -169,7 +169,10 @@ const replicaSchema = z.strictObject({
     .describe('Replicas of this machine with the same process stop together.'),
 });
 
-/** The other adapters cannot tell one group from another. */
+/**
+ * One adapter for all replicas of a storage host. The other adapters cannot tell one group from
+ * another.
+ */
 const hostedReplicasSchema = z.strictObject({
   adapter: z
     .discriminatedUnion('kind', [braftAdapterSchema.omit({ group: true }), execAdapterSchema])

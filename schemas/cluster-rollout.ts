@@ -12,7 +12,7 @@ export const rolloutMemberSchema = z.strictObject({
   /** The member's id in the group's Raft configuration. */
   raftId: z.string().min(1),
   source: instanceUrisSchema,
-  /** Null if its storage does not move (shape `binary`). */
+  /** The member's new storage. Null if its storage does not move (shape `binary`). */
   target: instanceUrisSchema.nullable(),
 });
 

@@ -46,7 +46,7 @@ const notifySchema = z.union([
   }),
 ]);
 
-/** `127.0.0.1:8240`, `[::1]:8240` */
+/** An address with a port, such as `127.0.0.1:8240` or `[::1]:8240`. */
 const placeSchema = z
   .string()
   .regex(/^(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9.-]+):\d{1,5}$/, 'must be <host>:<port>')
@@ -95,7 +95,10 @@ function isPostgresUrl(text: string): boolean {
   return /^postgres(ql)?:\/\//.test(text) && URL.canParse(text);
 }
 
-/** Also a password with "/" or "#", which makes the rest of it look like a path or a fragment. */
+/**
+ * Tells whether a URL has a password, even one with "/" or "#", which makes the rest of it look
+ * like a path or a fragment.
+ */
 function hasPassword(text: string): boolean {
   if (/^[^:]*:\/\/[^@]*:[^@]*@/.test(text)) return true;
   if (!URL.canParse(text)) return false;

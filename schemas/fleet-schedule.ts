@@ -10,7 +10,7 @@ const shortestIntervalSeconds = 60;
 
 export const scheduleTimesSchema = z.union([
   z.strictObject({
-    /** Five fields each: `0 22 * * sat`; in the schedule's time zone. */
+    /** Cron expressions of five fields, such as `0 22 * * sat`, in the schedule's time zone. */
     cron: z.array(z.string().min(1)).min(1).max(20),
   }),
   z.strictObject({
@@ -18,7 +18,7 @@ export const scheduleTimesSchema = z.union([
     /** The offset from a multiple of the interval since 1970. */
     offsetSeconds: z.number().int().min(0).default(0),
   }),
-  /** Once. */
+  /** A single run, at this time. */
   z.strictObject({ at: z.iso.datetime({ offset: true }) }),
 ]);
 

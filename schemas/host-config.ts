@@ -7,7 +7,9 @@ import { z } from 'zod';
 import { familyModulesSchema } from './family-modules.ts';
 import { instanceUrisSchema, replicaNameSchema } from './migration.ts';
 
-/** sun_path of a unix socket has 108 bytes, including its terminator. */
+/**
+ * The longest path of a socket. sun_path of a unix socket has 108 bytes, including its terminator.
+ */
 const maxSocketBytes = 107;
 
 const socketPath = z
@@ -166,7 +168,7 @@ export const hostConfigSchema = settingsSchema.refine(
   },
 );
 
-/** `host.sock` → `host-admin.sock`. */
+/** Returns the admin socket's path. For `host.sock`, the default is `host-admin.sock`. */
 export function adminSocketOf({ socket, adminSocket }: HostConfig): string {
   return adminSocket ?? `${socket.replace(/\.sock$/, '')}-admin.sock`;
 }

@@ -12,7 +12,7 @@ export const replicaNameSchema = z.strictObject({ cluster: nameSchema, member: n
 export const instanceUrisSchema = z.strictObject({
   log: z.string().min(1),
   meta: z.string().min(1),
-  /** Empty if the replica keeps no snapshots. */
+  /** The URI of the snapshots. Empty if the replica keeps no snapshots. */
   snapshot: z.string(),
   groupId: z.string().min(1).exactOptional(),
 });
@@ -34,13 +34,11 @@ export const migrationPolicySchema = z.strictObject({
    * null.
    */
   probeFailures: z.number().int().min(1).nullable().default(defaults.probeFailures),
-  /** Live only: how often both sides are compared again during the soak; never if null. */
+  /** How often both sides are compared again during the soak; never if null. Live only. */
   validateEverySeconds: z.number().int().min(1).nullable().default(defaults.validateEverySeconds),
-  /** Live only: the maximum age of the proof that a cutover relies on; unlimited if null. */
+  /** The maximum age of the proof that a cutover relies on; unlimited if null. Live only. */
   proofMaxAgeSeconds: z.number().int().min(1).nullable().default(defaults.proofMaxAgeSeconds),
-  /**
-   * Live only: a probe fails if the append p99 of the last minute exceeds this; no limit if null.
-   */
+  /** The append p99 of the last minute above which a probe fails; no limit if null. Live only. */
   appendP99Ms: z.number().positive().nullable().default(defaults.appendP99Ms),
   /** Delete the source at finalize, instead of moving it aside. */
   deleteSource: z.boolean().default(defaults.deleteSource),
@@ -62,7 +60,7 @@ export const migrationModeSchema = z.enum(['live', 'stopped', 'binary']);
 export const migrationInputSchema = z
   .strictObject({
     contractVersion: z.number().int(),
-    /** Part of file names beside the instances. */
+    /** The migration's id, which becomes part of file names beside the instances. */
     migrationId: z
       .string()
       .regex(/^[A-Za-z0-9_-]{1,32}$/, 'must be 1 to 32 letters, digits, "_" or "-"'),
@@ -75,8 +73,8 @@ export const migrationInputSchema = z
     target: instanceUrisSchema,
     policy: migrationPolicySchema,
     /**
-     * If null, the mode is live if the machine's storage host serves the replica, and otherwise
-     * stopped.
+     * How to migrate. If null, the mode is live if the machine's storage host serves the replica,
+     * and otherwise stopped.
      */
     mode: migrationModeSchema.nullable().default(null),
     /** Who states that no other voter of the group is at risk, and why. */

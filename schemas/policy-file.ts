@@ -19,7 +19,10 @@ const size = () => z.string().regex(sizePattern).transform(bytesOf);
 const zero = () => z.literal(0).transform(() => null);
 const none = z.literal('none').transform(() => null);
 
-/** A problem is reported in the words of `stored`, unless the value is text of another form. */
+/**
+ * Extends a schema by the other forms in which a file may give its value. A problem is reported in
+ * the words of `stored`, unless the value is text of another form.
+ */
 function written<Stored extends z.ZodType>(
   stored: Stored,
   others: readonly z.ZodType<unknown, string | number>[],

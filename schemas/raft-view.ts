@@ -26,10 +26,13 @@ const memberSchema = z.object({
   healthy: z.boolean().exactOptional(),
 });
 
-/** More than any group has; a workflow's messages stay below 10 kB. */
+/**
+ * The most members that an adapter may report. That is more than any group has, and keeps a
+ * workflow's messages below 10 kB.
+ */
 const mostMembers = 30;
 
-/** Additional fields from an adapter are dropped. */
+/** A member's Raft state. Additional fields from an adapter are dropped. */
 export const raftViewSchema: z.ZodType<RaftView> = z.object({
   program: z.enum(programNames).exactOptional(),
   raftId: raftIdSchema.exactOptional(),

@@ -19,9 +19,9 @@ export const windowSchema = z.strictObject({
     .min(1)
     .exactOptional(),
   from: timeOfDay,
-  /** If this is at or before `from`, it means the next day. */
+  /** When the window ends. If this is at or before `from`, it means the next day. */
   to: timeOfDay,
-  /** IANA name. */
+  /** The window's time zone, as an IANA name. */
   timeZone: z
     .string()
     .default('UTC')
@@ -44,7 +44,10 @@ const waveSchema = z.strictObject({
 
 export const rolloutPolicySchema = z
   .strictObject({
-    /** `binary`: hooks replace the program, the storage stays. `staged`: storage, then binary. */
+    /**
+     * What the rollout changes. `binary`: hooks replace the program, the storage stays. `staged`:
+     * storage, then binary.
+     */
     shape: z.enum(['storage', 'binary', 'staged']).default('storage'),
     /** Where a member's state goes; {cluster}, {member}, {host} and {path} are replaced. */
     target: z
@@ -85,7 +88,8 @@ export const rolloutPolicySchema = z
     /** For a fleet: how many clusters may fail before no further cluster begins. */
     failureBudget: shareSchema.default(0),
     /**
-     * Outside these windows, no member begins and no cutover starts. If empty, any time is allowed.
+     * The maintenance windows. Outside these windows, no member begins and no cutover starts. If
+     * empty, any time is allowed.
      */
     windows: z.array(windowSchema).default([]),
     /**
@@ -116,11 +120,17 @@ export const rolloutPolicySchema = z
      * be only a part of their group. Each member is then judged as a single migration is.
      */
     smallGroup: z.boolean().exactOptional(),
-    /** Only for `migrate`: 6acfd42 began single migrations, whose cutovers need no permission. */
+    /**
+     * Continues the single migrations of an earlier release as a rollout. Only for `migrate`:
+     * 6acfd42 began single migrations, whose cutovers need no permission.
+     */
     continuesSingles: z.boolean().exactOptional(),
     /** A cluster that is unhealthy, unreachable or refused for this long is left untouched. */
     skipBlockedAfterSeconds: z.number().int().min(1).max(31_536_000).exactOptional(),
-    /** Counted from the start. No cutover happens after the deadline. Null means no deadline. */
+    /**
+     * The rollout's deadline, counted from the start. No cutover happens after the deadline. Null
+     * means no deadline.
+     */
     deadlineSeconds: z.number().int().min(1).nullable().default(null),
     /**
      * The policy of each member. docs/operate/rollouts.md lists what the rollout decides itself.

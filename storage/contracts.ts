@@ -15,8 +15,8 @@ import type { Trimming } from './trimming.ts';
 export type Auxiliary = ReadonlyMap<string, Uint8Array>;
 
 /**
- * Metadata. `votedFor` null is "none" (an empty vote, or braft's ANY peer); else its bytes as
- * given.
+ * A node's term, vote and auxiliary data. `votedFor` has the vote's bytes as given, or is null for
+ * no vote (an empty one, or braft's ANY peer).
  */
 export interface RaftMeta {
   readonly term: bigint;
@@ -61,7 +61,7 @@ export type SnapshotFileName = Omit<SnapshotFile, 'bytes'>;
 
 /** A snapshot's tree, as far as it is known without reading its files. */
 export interface SnapshotSurvey {
-  /** Sorted by the bytes of `path`. */
+  /** The snapshot's files, sorted by the bytes of `path`. */
   readonly files: readonly SnapshotFile[];
   /** Describes, with its full path, anything that no family can store, such as a socket. */
   readonly unsupported: readonly string[];
@@ -69,20 +69,26 @@ export interface SnapshotSurvey {
   readonly changing: readonly string[];
 }
 
-/** A snapshot that stays readable until closed, whatever is published meanwhile (LOG-7). */
 /** Where the bytes of a snapshot's file come from. A writer may use it to save work. */
 export interface FileOrigin {
   /** A file that holds exactly these bytes. */
   readonly path: string;
-  /** As hashicorp/raft writes it. The bytes end with an error unless they match it. */
+  /**
+   * The file's checksum, as hashicorp/raft writes it. The bytes end with an error unless they match
+   * it.
+   */
   readonly crc64?: string;
 }
 
+/** A snapshot that stays readable until closed, whatever is published meanwhile (LOG-7). */
 export interface SnapshotReader {
   readonly meta: SnapshotMeta;
-  /** Sorted by the bytes of `path`. */
+  /** The snapshot's files, sorted by the bytes of `path`. */
   readonly files: readonly SnapshotFile[];
-  /** As in {@link SnapshotSurvey}. It is not among `files`, so a copy or export must refuse. */
+  /**
+   * What no copy can carry, as in {@link SnapshotSurvey}. It is not among `files`, so a copy or
+   * export must refuse.
+   */
   readonly unsupported?: readonly string[];
   /** Directory that holds the tree on disk, or null (memory). */
   readonly treePath: string | null;
@@ -106,7 +112,7 @@ export interface PreparedSnapshot {
  */
 export interface FoundSnapshot extends PreparedSnapshot {
   readonly tag: string;
-  /** Sorted by the bytes of `path`. */
+  /** The snapshot's files, sorted by the bytes of `path`. */
   readonly files: readonly SnapshotFile[];
 }
 
@@ -175,8 +181,8 @@ export interface ReadOptions {
    */
   readonly maxBytes?: number;
   /**
-   * The reader is done with each batch before it requests the one after the next, so its memory may
-   * then be reused. Otherwise a batch keeps its bytes.
+   * Allows the reuse of buffers. The reader is done with each batch before it requests the one
+   * after the next, so its memory may then be reused. Otherwise a batch keeps its bytes.
    */
   readonly passing?: boolean;
   /**
@@ -272,10 +278,12 @@ export interface StagingInstance {
    */
   append(batch: EntryBatch): Promise<void>;
   setMeta(meta: RaftMeta): Promise<void>;
-  /** The snapshot of the staged state; commits with `prepare()`; a second one replaces it. */
+  /**
+   * Begins the snapshot of the staged state. `prepare()` commits it, and a second one replaces it.
+   */
   snapshot(meta: SnapshotMeta): Promise<SnapshotWriter>;
   checkpoint(progress: StagingProgress): Promise<void>;
-  /** Everything durable, then the one atomic step that makes it an instance. Closes. */
+  /** Makes everything durable, turns it into an instance in one atomic step, and closes it. */
   publish(): Promise<void>;
   /** Closes it. It stays a staging directory that can be resumed. */
   close(): Promise<void>;
@@ -286,7 +294,7 @@ export interface StagingProgress {
   /** Last log index that is durable; `firstIndex - 1n` when none. */
   readonly lastIndex: bigint;
   readonly firstIndex: bigint;
-  /** Opaque to the family; at most 64 KiB. */
+  /** The importer's own data. It is opaque to the family, and has at most 64 KiB. */
   readonly note: Readonly<Record<string, unknown>>;
 }
 
@@ -317,9 +325,9 @@ export interface InstanceUris {
 /** A directory that belongs to an instance, and that a process configuration may name. */
 export interface InstancePlace {
   readonly role: 'log' | 'meta' | 'snapshot' | 'all';
-  /** Absolute, normalised. */
+  /** The directory's absolute, normalised path. */
   readonly path: string;
-  /** Shared with other groups: never fenced, moved, parked or sealed. */
+  /** Whether other groups share it. A shared one is never fenced, moved, parked or sealed. */
   readonly shared: boolean;
 }
 
@@ -336,11 +344,17 @@ export interface FamilyLimits {
   path(path: string): string | null;
   /** Whether its program can append only directly after the log's last entry. */
   readonly isGapless?: boolean;
-  /** Present if the family holds the state of one Raft library only. */
+  /**
+   * Checks that a state has the form that the family requires. Present if the family holds the
+   * state of one Raft library only.
+   */
   readonly form?: StateForm;
 }
 
-/** Each check throws `limit.exceeded`, or an error that names the missing option of the URI. */
+/**
+ * Checks that a state is one of a particular Raft library. Each check throws `limit.exceeded`, or
+ * an error that names the missing option of the URI.
+ */
 export interface StateForm {
   entries(batch: EntryBatch): void;
   meta(meta: RaftMeta): void;
@@ -348,22 +362,25 @@ export interface StateForm {
 }
 
 /**
- * `create` makes a new, empty instance; `read-write` and `create` are exclusive, `read-only`
- * shared.
+ * How an instance is opened. `create` makes a new, empty instance; `read-write` and `create` are
+ * exclusive, `read-only` shared.
  */
 export type OpenMode = 'read-only' | 'read-write' | 'create';
 
 export interface OpenContext {
   readonly files: FileLayer;
   /**
-   * Read-only: the opener reads the whole log next, as an export, a copy and a validation do. Then
-   * checks of what it will read may wait until it is read, so that nothing is read twice. They
-   * refuse with the same errors.
+   * Announces that the opener reads the whole log next, as an export, a copy and a validation do.
+   * Checks of what it will read may then wait until it is read, so that nothing is read twice. They
+   * refuse with the same errors. It applies only to the mode `read-only`.
    */
   readonly readsAll?: boolean;
   /** Opens it despite files that no copy would carry, if the program ignores them too. */
   readonly skipsStrayFiles?: boolean;
-  /** Read-only: a program may be writing the files, so an unfinished write is not damage. */
+  /**
+   * Announces that a program may be writing the files, so an unfinished write is not damage. It
+   * applies only to the mode `read-only`.
+   */
   readonly peeks?: boolean;
   /** What {@link Family.checkAhead} has found; opaque to everyone but the family. */
   readonly checked?: Map<string, unknown>;
@@ -428,9 +445,9 @@ export interface Family {
   /** The same instance with every unshared directory moved by `move`. */
   relocate(uris: InstanceUris, move: (path: string) => string): InstanceUris;
   /**
+   * Opens or creates an instance.
    * @throws `instance.missing`, `instance.not-empty` (create), `instance.locked`,
-   * `instance.staging`,
-   *   `data.corrupt`, `meta.conflict`
+   *   `instance.staging`, `data.corrupt`, `meta.conflict`
    */
   open(uris: InstanceUris, mode: OpenMode, context: OpenContext): Promise<Instance>;
   /**
@@ -526,7 +543,7 @@ export interface Family {
   unusedBytes?(uris: InstanceUris, context: OpenContext): Promise<number>;
   /** The part of {@link unusedBytes} that is room inside pages, which later writes leave again. */
   refilledBytes?(uris: InstanceUris, context: OpenContext): Promise<number>;
-  /** Absent if its files cannot give up unused space in place. */
+  /** Frees unused space. Absent if its files cannot give up unused space in place. */
   readonly trimming?: Trimming;
   /** The newest stored configuration of its group. It takes no lock. */
   storedServers?(uris: InstanceUris, context: OpenContext): Promise<StoredServer[]>;

@@ -20,7 +20,9 @@ import { nativePart, offsetRoom, type NativeRun } from './bulk/native-addon.ts';
 
 export const entryHeaderBytes = 24;
 
-/** Below this, a native call costs more than it saves. */
+/**
+ * The least size that the native addon parses. Below this, a native call costs more than it saves.
+ */
 const minNativeParse = 16 * 1024;
 
 /** Where a canonical header has its type, and its index. */

@@ -22,7 +22,10 @@ import { planMutation, type MutationPlan } from './mutation-plan.ts';
 import { withSideFiles } from './side-files.ts';
 import { requireKept } from './snapshots/snapshot-listing.ts';
 
-/** The size is large enough for bulk work, and small beside the memory bound. */
+/**
+ * The default options of a read. The size is large enough for bulk work, and small beside the
+ * memory bound.
+ */
 const defaultRead: Required<ReadOptions> = {
   maxBytes: 1024 * 1024,
   passing: false,
@@ -131,7 +134,10 @@ export class ManagedInstance implements Instance {
     this.#poison ??= cause instanceof Error ? cause : new Error(String(cause));
   }
 
-  /** @throws `instance.closed`, `instance.read-only`, `instance.poisoned` */
+  /**
+   * Checks that the instance accepts mutations.
+   * @throws `instance.closed`, `instance.read-only`, `instance.poisoned`
+   */
   requireWritable(action: string): void {
     this.#requireOpen(action);
     const instance = this.uris.log;

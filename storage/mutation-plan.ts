@@ -47,7 +47,7 @@ export interface MutationPlan {
 }
 
 export interface PlanContext {
-  /** For messages. */
+  /** The instance's name, for messages. */
   readonly instance: string;
   readonly family: string;
   readonly limits: FamilyLimits;
@@ -57,10 +57,13 @@ export interface PlanContext {
   readonly termOf?: (index: bigint) => Promise<bigint>;
 }
 
-/** A term is an i64. */
+/** The largest term. A term is an i64. */
 const maxTerm = 2n ** 63n - 1n;
 
-/** @throws the refusals of LOG-2 to LOG-7; nothing has changed then */
+/**
+ * Checks a mutation against the state, and plans its changes.
+ * @throws the refusals of LOG-2 to LOG-7; nothing has changed then
+ */
 export async function planMutation(
   context: PlanContext,
   state: DurableState,
@@ -145,7 +148,7 @@ function keepUpTo(instance: string, range: PlannedRange, lastKept: bigint): Plan
   return lastKept >= range.last ? range : { ...range, last: lastKept, lastKept };
 }
 
-/** LOG-4: an append that follows a snapshot beyond the log's end moves the empty log there. */
+/** Moves the empty log to a snapshot beyond its end, if an append follows that snapshot (LOG-4). */
 function followSnapshot(
   range: PlannedRange,
   snapshot: SnapshotMeta | null,
@@ -166,7 +169,10 @@ function checkBatches(context: PlanContext, entries: NonNullable<Mutation['entri
   }
 }
 
-/** FAM-10 for entries. @throws `limit.exceeded` naming the first entry that does not fit */
+/**
+ * Checks that the family can store the entries (FAM-10).
+ * @throws `limit.exceeded` naming the first entry that does not fit
+ */
 export function checkLimits(
   context: Pick<PlanContext, 'family' | 'limits'>,
   batch: EntryBatch,
@@ -199,7 +205,7 @@ function beyondLimit(
   return fail('limit.exceeded', { family: context.family, what, limit, actual });
 }
 
-/** FAM-10 for votes. @throws `limit.exceeded` */
+/** Checks that the family can store the vote (FAM-10). @throws `limit.exceeded` */
 export function checkVote(
   { family, limits }: Pick<PlanContext, 'family' | 'limits'>,
   { votedFor }: Pick<RaftMeta, 'votedFor'>,
@@ -210,7 +216,10 @@ export function checkVote(
   throw fail('limit.exceeded', { family, what, limit, actual });
 }
 
-/** FAM-10 for terms: hashicorp/raft's are u64. @throws `limit.exceeded` */
+/**
+ * Checks that the term fits an i64, because hashicorp/raft's are u64 (FAM-10).
+ * @throws `limit.exceeded`
+ */
 function checkTerm({ family }: PlanContext, { term }: Pick<RaftMeta, 'term'>): void {
   if (term <= maxTerm) return;
   const [what, limit, actual] = ['the term', `at most ${maxTerm}`, term];
@@ -218,8 +227,8 @@ function checkTerm({ family }: PlanContext, { term }: Pick<RaftMeta, 'term'>): v
 }
 
 /**
- * I5 from one batch to the next, and from the entry before them. Within a batch, its creator is
- * responsible.
+ * Checks that terms do not fall from one batch to the next, or from the entry before them (I5).
+ * Within a batch, its creator is responsible.
  * @throws `log.term-falls`
  */
 async function checkTerms(
@@ -243,7 +252,7 @@ async function checkTerms(
   }
 }
 
-/** FAM-10 for indexes. @throws `limit.exceeded` */
+/** Checks that the family can store the index (FAM-10). @throws `limit.exceeded` */
 export function checkIndex(context: Pick<PlanContext, 'family' | 'limits'>, index: bigint): void {
   const { minIndex, maxIndex } = context.limits;
   if (index < minIndex || index > maxIndex) {

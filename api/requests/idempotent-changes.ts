@@ -36,12 +36,14 @@ const keyPattern = /^[\x21-\x7e]{1,200}$/;
 const storedAs = 'operation';
 
 export interface Change {
-  /** `migration.pause`. */
+  /** The change's name in the audit log, such as `migration.pause`. */
   readonly action: string;
-  /** `replica/<cluster>/<member>`. */
+  /** What it changes, such as `replica/<cluster>/<member>`. */
   readonly subject: string;
   readonly reason?: string | undefined;
-  /** False for an operation that changes nothing, such as a plan. */
+  /**
+   * Whether the audit log records it. False for an operation that changes nothing, such as a plan.
+   */
   readonly audited?: boolean;
   /** The requested action; a function if that depends on the current state. */
   readonly does: Deed | (() => Promise<Deed>);
@@ -50,14 +52,14 @@ export interface Change {
 export interface Deed {
   /** The digests that the change is based on, such as an input's or a proof's. */
   readonly digests: readonly string[];
-  /** Must be idempotent for the same operation id. */
+  /** Makes the change. It must be idempotent for the same operation id. */
   run(): Promise<unknown>;
 }
 
 /** The caller of a change, and the operation id. */
 export interface Asker {
   readonly operationId: string;
-  /** Recorded in workflows and in the audit log. */
+  /** The caller, as recorded in workflows and in the audit log. */
   readonly by: string;
   readonly role: Role;
 }
@@ -162,7 +164,10 @@ export class Changes {
     setTimeout(() => void renew(), leaseMs / 4).unref();
   }
 
-  /** @throws `operation.not-found`, also for one whose server has died */
+  /**
+   * Reads the state of an operation.
+   * @throws `operation.not-found`, also for one whose server has died
+   */
   async operation(id: string): Promise<OperationAnswer> {
     const found = await this.#store.operations.find({ principal: storedAs, key: id });
     if (found === null || (found.isInterrupted && !this.#underWay.has(id))) {
@@ -183,12 +188,18 @@ export class Changes {
     for (const wait of this.#waits) wait.abort();
   }
 
-  /** Never rejects with an error of the change itself, because that error is its outcome. */
+  /**
+   * Runs and audits a change. It never rejects with an error of the change itself, because that
+   * error is its outcome.
+   */
   async #run({ id, principal, change, createdAt, log }: Taken): Promise<OperationAnswer> {
     const by = identityOf(principal);
     const { action, subject, reason = '', does } = change;
     const line = { by, role: principal.role, action, subject, reason };
-    /** Null until the change is recorded, and for a change that is not audited. */
+    /**
+     * The digests for the audit log. Null until the change is recorded, and for a change that is
+     * not audited.
+     */
     let digests: string[] | null = null;
     let ended: Pick<OperationAnswer, 'state' | 'result' | 'problem'>;
     try {
@@ -235,7 +246,10 @@ async function throughOutage<Result>(write: () => Promise<Result>): Promise<Resu
 
 const unended = { state: 'running', endedAt: null, result: null, problem: null } as const;
 
-/** Refused before the body is read. @throws `idempotency.key-missing` */
+/**
+ * Refuses a request without an idempotency key, before its body is read.
+ * @throws `idempotency.key-missing`
+ */
 export function requireKey(request: FastifyRequest): void {
   keyOf(request);
 }
@@ -250,7 +264,10 @@ function keyOf(request: FastifyRequest): string {
   throw fail('idempotency.key-missing', { actual });
 }
 
-/** Formatted as a UUID (version 8, custom), like the update ids of workflows. */
+/**
+ * Derives an operation's id from its caller and key. It is formatted as a UUID (version 8, custom),
+ * like the update ids of workflows.
+ */
 function operationIdOf(principal: Principal, key: string): string {
   const hex = createHash('sha256').update(`${principal.id}\n${key}`).digest('hex');
   const parts = [hex.slice(0, 8), hex.slice(8, 12), `8${hex.slice(13, 16)}`];

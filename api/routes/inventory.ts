@@ -246,13 +246,13 @@ async function atRevision(store: ControlStore, revision: number): Promise<Stored
   return present(await store.inventories.at(revision), `revision ${revision} of the inventory`);
 }
 
-/** @throws `request.not-found` */
+/** Returns what was found. @throws `request.not-found` */
 function present<Found>(found: Found | null, what: string): Found {
   if (found === null) throw fail('request.not-found', { path: what });
   return found;
 }
 
-/** @throws `request.invalid` */
+/** Parses a revision's number. @throws `request.invalid` */
 function revisionNumber(place: string): number {
   const revision = Number(place);
   if (Number.isSafeInteger(revision) && revision >= 1) return revision;

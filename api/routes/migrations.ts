@@ -117,7 +117,9 @@ function addReads(app: ApiApp, context: ApiContext): void {
   });
 }
 
-/** With its summary. A workflow of an earlier release may have fewer input fields. */
+/**
+ * Adds the summary to a report, and the input fields that a workflow of an earlier release lacks.
+ */
 export function shownMigration(
   report: MigrationReport,
 ): MigrationReport & { readonly summary: ReplicaView } {

@@ -130,7 +130,10 @@ const editSchema = {
   response: { 202: scheduleEditOperationSchema, 412: problemAnswer(412) },
 };
 
-/** `If-Match` takes precedence over the body's revision. */
+/**
+ * Returns the revisions that a request expects. `If-Match` takes precedence over the body's
+ * revision.
+ */
 function expectedOf(header?: string, revision?: string): string[] | undefined {
   const revisions = tagsIn(header)?.map((tag) => tag.replaceAll('"', ''));
   return revisions ?? (revision === undefined ? undefined : [revision]);
@@ -243,7 +246,10 @@ function addUpdate(app: ApiApp, context: ApiContext): void {
   );
 }
 
-/** The change has been made in any case, and the store worker copies it a little later. */
+/**
+ * Copies a changed schedule into the store. If that fails, the change has still been made, and the
+ * store worker copies it a little later.
+ */
 async function kept<Result extends { schedule: string }>(
   { temporal: client, store }: ApiContext,
   result: Result,

@@ -53,13 +53,18 @@ export async function doctor(options: DoctorOptions): Promise<void> {
   if (!ok) process.exitCode = exitCodes.needsOperator;
 }
 
-/** Either is fine: without the native addon, bulk work only takes longer. */
+/**
+ * Says whether the native addon is in use. Either is fine: without the native addon, bulk work only
+ * takes longer.
+ */
 function bulkWork(): string {
   if (nativePartMissing === null) return 'The native addon does bulk work on this machine.';
   return `Bulk work on this machine runs in TypeScript, which is slower: ${nativePartMissing}.`;
 }
 
-/** If no machine is named, uses the machine of the local `dev` process. */
+/**
+ * Lists the machines to check. If no machine is named, uses the machine of the local `dev` process.
+ */
 async function machinesOf(options: DoctorOptions): Promise<ExpectedMachine[]> {
   const { inventory, stored = false, policy, address } = options;
   const hasInventory = stored || inventory !== undefined;

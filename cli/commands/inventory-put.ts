@@ -40,7 +40,10 @@ export async function put(file: string, options: PutOptions): Promise<void> {
   if (schedules.some(({ problem }) => problem !== null)) process.exitCode = exitCodes.needsOperator;
 }
 
-/** Needs Temporal only if a schedule follows the inventory, and then connects before it stores. */
+/**
+ * Stores the inventory without the API. It needs Temporal only if a schedule follows the inventory,
+ * and then connects before it stores.
+ */
 async function putHere(inventory: DeclaredInventory, options: PutOptions) {
   const { withControlStore } = await import('../options/control-store-options.ts');
   const { inventoryDigest } = await import('../../control/inventory/inventory-table.ts');

@@ -45,7 +45,10 @@ interface UpdateOptions extends Partial<CreateOptions> {
   readonly revision?: string;
 }
 
-/** Null if the API is used, or if this user or machine has no control store. */
+/**
+ * Runs `work` with this machine's control store. Null if the API is used, or if this user or
+ * machine has no control store.
+ */
 async function withLocalStore<T>(
   options: Partial<ScheduleOptions>,
   work: (store: ControlStore) => Promise<T>,
@@ -160,7 +163,7 @@ async function updateHere(schedule: string, change: ScheduleChange, options: Upd
 
 const givenSchema = fleetScheduleSchema.omit({ snapshot: true, policy: true, requestedBy: true });
 
-/** @throws `usage.invalid` */
+/** Builds a schedule from the command's options. @throws `usage.invalid` */
 function scheduleOf(schedule: string, options: CreateOptions): ScheduleGiven {
   const { fleet, timeZone, overlap, note, paused = false, followInventory } = options;
   const when = timesOf(options);

@@ -66,7 +66,10 @@ or, if the machine is gone,
   quorumshift key revoke ${host}`;
 }
 
-/** For schedules that do not follow the inventory. @param cluster null if it is removed */
+/**
+ * Writes the warnings for schedules that do not follow the inventory.
+ * @param cluster null if it is removed
+ */
 export function staleNotes(
   schedules: ReadonlyMap<string, ClusterRollout>,
   cluster: DeclaredCluster | null,

@@ -23,7 +23,10 @@ import {
 
 const agentStartMs = 120_000;
 
-/** The inventory has a cluster only while its machines have their agents (ENROLL-1). */
+/**
+ * Applies the plan to the machines, the inventory and the schedules. The inventory has a cluster
+ * only while its machines have their agents (ENROLL-1).
+ */
 export function carryOut(
   run: Run,
   { cluster: name, machines, before, after, schedules = [] }: Plan,
@@ -67,7 +70,10 @@ export function carryOut(
   });
 }
 
-/** A refusal's exit code would say that nothing was changed. */
+/**
+ * Turns a failure after a change into `enroll.incomplete`, because a refusal's exit code would say
+ * that nothing was changed.
+ */
 export function failureAfter(changed: readonly string[], cause: unknown): unknown {
   if (changed.length === 0) return cause;
   const {
@@ -79,7 +85,10 @@ export function failureAfter(changed: readonly string[], cause: unknown): unknow
   return fail('enroll.incomplete', { changed: changed.join(', '), reason: why }, { cause });
 }
 
-/** @param changed gets what may no longer be as it was */
+/**
+ * Applies one machine's plan, and waits for its agent.
+ * @param changed gets what may no longer be as it was
+ */
 async function changeMachine(
   run: Run,
   machine: Linked<MachinePlan>,

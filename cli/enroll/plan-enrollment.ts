@@ -93,7 +93,10 @@ function wantedCluster(run: Run): Promise<WantedCluster> {
   return wantedByDiscovery(run, run.options.program);
 }
 
-/** Also finds a server that is enrolled already, as a member of another cluster. */
+/**
+ * Validates the inventory as it would be with this cluster. That also finds a server that is
+ * enrolled already, as a member of another cluster.
+ */
 function requireValid({ control, cluster }: Run, after: DeclaredCluster): void {
   const whole = writtenInventory(withCluster(control.inventory, cluster, after));
   const checked = checkInventory(families, JSON.stringify(whole));

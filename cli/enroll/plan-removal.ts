@@ -243,7 +243,10 @@ function whyAgentStays(
     : null;
 }
 
-/** A root goes only if every other replica has a receipt that says which roots it needs. */
+/**
+ * Removes the cluster from the agent's configuration. A root goes only if every other replica has a
+ * receipt that says which roots it needs.
+ */
 function withoutCluster({ files, config, receipts, agent }: Survey, cluster: string): string {
   const text = files[configPath('agent')];
   const present = settingsIn(text);

@@ -54,11 +54,11 @@ export interface Control {
 export interface Run {
   readonly options: EnrollOptions;
   readonly cluster: string;
-  /** From `--inventory`. */
+  /** The cluster from `--inventory`. */
   readonly declared: DeclaredCluster | null;
   readonly control: Control;
   readonly machines: Machines;
-  /** Of the upload. */
+  /** The digest of the upload. */
   readonly digest: string;
   readonly say: Log;
 }
@@ -77,9 +77,9 @@ export interface WantedMachine {
   readonly roots: readonly string[];
   /** The cluster's other settings in `agent.json`. */
   readonly settings: Settings;
-  /** By their paths. */
+  /** The hooks' scripts, by their paths. */
   readonly scripts: Readonly<Record<string, string>>;
-  /** Only new ones. */
+  /** The credentials to store. Only new ones are listed. */
   readonly secrets: Secrets;
   readonly units: readonly string[];
   readonly overrides: Overrides;
@@ -101,9 +101,9 @@ export interface MachinePlan {
   /** Credentials that replace others. They go first, because a migration may wait for them. */
   readonly renewed: readonly FileChange[];
   readonly change: MachineChange;
-  /** For the control plane's `trusted-keys`. */
+  /** The lines for the control plane's `trusted-keys`. */
   readonly keys: readonly TrustedKey[];
-  /** For the operator. */
+  /** The changes, described for the operator. */
   readonly actions: readonly string[];
   readonly notes: readonly string[];
   /** The paths of generated hooks that a later run must replace, because a migration is open. */

@@ -86,7 +86,10 @@ async function continued(
   return job;
 }
 
-/** With `--finalize`, the server's new soak would end at once. */
+/**
+ * Tells whether `reverted-machine` is allowed. That is refused with `--finalize`, because the
+ * server's new soak would end at once.
+ */
 function allowsReverted({ allow = [], finalize }: MigrateOptions): boolean {
   const isAllowed = allow.includes('reverted-machine');
   if (isAllowed && finalize === true)

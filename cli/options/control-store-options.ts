@@ -26,7 +26,7 @@ export async function storeLocationOf(options: ControlStoreOptions): Promise<Sto
   return { controlDir, postgres };
 }
 
-/** @throws `store.unusable`; `usage.invalid` if it has none */
+/** Reads the control store's inventory. @throws `store.unusable`; `usage.invalid` if it has none */
 export async function storedInventory(options: ControlStoreOptions): Promise<DeclaredInventory> {
   const found = await withControlStore(options, { create: false }, (store) =>
     store.inventories.current(),

@@ -77,7 +77,7 @@ export async function rolloutTerms(
   return { policy, name: { rolloutId, requestedBy: identity() } };
 }
 
-/** Null if the API has it. */
+/** Reads the inventory from its file or from the control store. Null if the API has it. */
 async function givenInventory(options: RolloutInputOptions): Promise<DeclaredInventory | null> {
   if (options.inventory !== undefined) return readInventory(families, options.inventory);
   if (byApi(options) !== null) return null;
@@ -89,7 +89,7 @@ async function givenInventory(options: RolloutInputOptions): Promise<DeclaredInv
   });
 }
 
-/** @throws `rollout.invalid` */
+/** Checks that the given inventory matches the control plane's. @throws `rollout.invalid` */
 function requireSame(
   file: string,
   given: readonly ClusterRollout[],

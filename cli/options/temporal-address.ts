@@ -13,7 +13,10 @@ const leastMs = 750;
 /** Applies to a command that took longer to load. */
 const lateMs = 1_500;
 
-/** When there are more runnable processes than processors, a healthy server also responds late. */
+/**
+ * The time that a server gets on a busy machine. When there are more runnable processes than
+ * processors, a healthy server also responds late.
+ */
 const busyMs = 10_000;
 
 /** The time that the server has left to respond, `sinceStartMs` after the command started. */

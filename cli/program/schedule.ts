@@ -104,7 +104,7 @@ function followOption(): Option {
   );
 }
 
-/** In seconds. */
+/** Parses a duration into seconds. */
 function parseInterval(text: string): number {
   return parseDuration(text) / 1000;
 }

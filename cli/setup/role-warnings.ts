@@ -15,7 +15,9 @@ import {
   type RoleOptions,
 } from './role-files.ts';
 
-/** An option has no effect on a file that `setup` has kept. */
+/**
+ * Warns of options that were not applied. An option has no effect on a file that `setup` has kept.
+ */
 export async function unusedOptions(
   role: Role,
   options: RoleOptions & { readonly root: string },
@@ -67,7 +69,10 @@ export function sandboxWarnings(
   return warnings;
 }
 
-/** An invalid configuration is a failed check, and has no warnings. */
+/**
+ * Finds the warnings about an agent's configuration. An invalid configuration is a failed check,
+ * and has no warnings.
+ */
 export async function agentWarnings(root: string): Promise<HealthCheck[]> {
   const config = await readAgentConfig(join(root, configPath('agent'))).catch(() => null);
   if (config === null) return [];

@@ -30,7 +30,7 @@ import {
   type TextOptions,
 } from './view-text.ts';
 
-/** With the clusters that are shown member by member. */
+/** A fleet's report, with the clusters that are shown member by member. */
 export interface FleetTree extends FleetReport {
   readonly members: readonly ClusterReportSeen[];
 }
@@ -101,7 +101,7 @@ export interface FleetPlan {
     readonly wave: string;
     readonly hosts: readonly string[];
     readonly members: number;
-    /** Null if the cluster was not measured, or its agents did not respond. */
+    /** The cluster's size. Null if the cluster was not measured, or its agents did not respond. */
     readonly bytes: number | null;
     readonly refusals: readonly string[];
     readonly warnings?: readonly string[];

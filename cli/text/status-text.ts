@@ -102,7 +102,10 @@ function stepText({ phase, state, startedMs, endedMs, outcome }: StepView): stri
   return `${phase.padEnd(20)}${result.padEnd(12)}${took}`.trimEnd();
 }
 
-/** After the end, only the warning about a target that a rollback has kept still matters. */
+/**
+ * Formats a migration's warnings. After the end, only the warning about a target that a rollback
+ * has kept still matters.
+ */
 function warningLines({ findings }: MigrationStatus, { outcome }: ReplicaView): string[] {
   const current = findings.filter(({ check }) => outcome === null || check === 'discard');
   return current.filter(isWarning).map(({ check, measured, remedy }) => {

@@ -13,11 +13,15 @@ export type FoundReplica = DiscoveredReplica & { readonly host: string };
 const machinesAtOnce = 16;
 const pageReplicas = 16;
 
-/** An agent waits for its storage host, and then up to 4 s for its nodes. */
+/**
+ * How long to wait for a machine. An agent waits for its storage host, and then up to 4 s for its
+ * nodes.
+ */
 const waitMs = 15_000;
 
 /**
- * With a key directory, only answers that their machines have signed count.
+ * Asks the machines for their replicas. With a key directory, only answers that their machines have
+ * signed count.
  * @throws `discovery.no-answer`, `control.no-worker`, `key.unusable`
  */
 export async function askMachines(
@@ -32,7 +36,7 @@ export async function askMachines(
   return answers.filter((answer) => typeof answer !== 'string').flat();
 }
 
-/** @returns its replicas, or why they are unknown */
+/** Asks one machine, page by page. @returns its replicas, or why they are unknown */
 async function askMachine(
   { client, keyDir }: ClientOptions,
   host: string,

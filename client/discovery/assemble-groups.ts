@@ -21,7 +21,10 @@ export interface Groups {
 
 const byName = new Intl.Collator('en', { numeric: true }).compare;
 
-/** @param wanted the names of the groups, in their order; by default all, sorted by name */
+/**
+ * Sorts the found replicas into their Raft groups.
+ * @param wanted the names of the groups, in their order; by default all, sorted by name
+ */
 export function assembleGroups(found: readonly FoundReplica[], wanted?: readonly string[]): Groups {
   const groups = new Map<string, FoundReplica[]>();
   for (const one of found.toSorted((a, b) => byName(a.replica.member, b.replica.member))) {

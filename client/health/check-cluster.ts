@@ -33,11 +33,11 @@ const mostProblems = 12;
 const refusedKey =
   'its agent does not trust the schedule’s key, or the schedule is not signed (copy "trusted-keys" to its machine, as enroll does, or update the schedule with the current key)';
 
-/** A busy agent or an election has this long before the cluster is asked again. */
+/** The pause before a cluster is asked again, in which a busy agent or an election can finish. */
 const askAgainMs = 3_000;
 const mostAsks = 3;
 
-/** By machine, its failed checks. The clusters of one round share them. */
+/** The failed checks of each machine. The clusters of one round share them. */
 export type MachineProblems = Map<string, Promise<HealthCheck[]>>;
 
 interface Round {
@@ -227,7 +227,10 @@ export function judgeCluster(
 const isOfInventory = ({ kind, member }: Refusal): boolean =>
   kind === 'not-as-declared' && member === null;
 
-/** The quorum and the leader cannot be judged while the group has other members than declared. */
+/**
+ * Drops the refusals that may be wrong. The quorum and the leader cannot be judged while the group
+ * has other members than declared.
+ */
 function withoutGuesses(refusals: readonly Refusal[]): readonly Refusal[] {
   const reasons = new Set(refusals.filter(isOfInventory).map(({ reason }) => reason));
   if (reasons.size === 0) return refusals;
@@ -242,7 +245,10 @@ function healthOf(ill: readonly Refusal[], isMigrating: boolean): ClusterHealth[
   return isMigrating ? 'migrating' : 'healthy';
 }
 
-/** Null unless every member was measured, because a part would look like a compaction. */
+/**
+ * Sums the members' disk usage. Null unless every member was measured, because a part would look
+ * like a compaction.
+ */
 function usageOf({ members }: SurveyedPlan): ClusterHealth['usage'] {
   const all = members.flatMap(({ host, usage }) => (usage ? { ...usage, host } : []));
   const [fullest] = all.toSorted((a, b) => b.diskPercent - a.diskPercent);

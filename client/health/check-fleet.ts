@@ -30,7 +30,10 @@ export interface FleetChecker {
 /** A cluster with a problem is checked this often, and every cluster this long before a run. */
 const hourMs = 3_600_000;
 
-/** @param all also checks the clusters that are not due */
+/**
+ * Checks the clusters that are due, and stores the results.
+ * @param all also checks the clusters that are not due
+ */
 export async function checkFleet(checker: FleetChecker, { all = false } = {}): Promise<void> {
   const { client, store } = checker;
   const { schedules, clusters } = await fleetSubjects(client, store);

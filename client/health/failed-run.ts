@@ -26,7 +26,7 @@ export interface FailedRun {
 }
 
 export interface FleetFailures {
-  /** By cluster. */
+  /** The failed runs, by cluster. */
   readonly failed: ReadonlyMap<string, FailedRun>;
   /** The workflow ids of the open fleets that did not report their status. */
   readonly silent: readonly string[];
@@ -63,7 +63,8 @@ export async function fleetFailures(client: Client): Promise<FleetFailures> {
 }
 
 /**
- * Null if the cluster has no run, or its run continues.
+ * Finds the cluster's run that has failed and waits for an operator. Null if the cluster has no
+ * run, or its run continues.
  * @param inTransition the members whose records need a running migration
  */
 export async function failedRun(

@@ -8,7 +8,10 @@ import { checkCluster, clustersAtOnce, type MachineProblems } from './check-clus
 import { fleetFailures } from './failed-run.ts';
 import { fleetSubjects } from './fleet-subjects.ts';
 
-/** @throws `control.unreachable` */
+/**
+ * Runs the checks of `doctor` for the stored clusters and schedules.
+ * @throws `control.unreachable`
+ */
 export async function fleetChecks(client: Client, store: ControlStore): Promise<HealthCheck[]> {
   const { schedules, clusters } = await fleetSubjects(client, store);
   const ofSchedules = schedules.flatMap(({ schedule, problem }) =>

@@ -86,7 +86,7 @@ export async function fleetSubjects(
   return { schedules, clusters: [...subjects.values()] };
 }
 
-/** Empty also if the schedule would not run anyway. */
+/** Describes a schedule's pause. Empty if it is not paused, or would not run anyway. */
 function pauseOf({ schedule, paused, note, when }: ScheduleReport): Pick<ScheduleCheck, 'pause'> {
   const isOver = 'at' in when && Date.parse(when.at) <= Date.now();
   if (!paused || isOver || note.endsWith(emptyMark)) return {};

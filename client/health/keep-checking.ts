@@ -18,7 +18,7 @@ export function checkIntervalMs({
   return fleetCheckSeconds * 1000;
 }
 
-/** Runs until `signal` is aborted, and never rejects. */
+/** Checks the fleet repeatedly until `signal` is aborted. It never rejects. */
 export async function keepChecking(given: {
   readonly target: Parameters<typeof connectClient>[0];
   readonly config: ControlConfig;

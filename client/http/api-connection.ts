@@ -19,13 +19,16 @@ const pageItems = 200;
 /** The polling interval of an operation in progress. */
 const pollMs = 300;
 
-/** An unreachable server is reported within two seconds. Responses themselves may take longer. */
+/**
+ * How long to wait for the first contact. An unreachable server is reported within two seconds.
+ * Responses themselves may take longer.
+ */
 const reachWithinMs = 1_500;
 
 export interface ApiPlace {
-  /** `http://127.0.0.1:8240` */
+  /** The API's address, such as `http://127.0.0.1:8240` */
   readonly url: string;
-  /** If absent, the server must accept requests without a token. */
+  /** The API token. If absent, the server must accept requests without a token. */
   readonly token?: string;
 }
 
@@ -132,7 +135,7 @@ export class ApiConnection {
     }
   }
 
-  /** Runs before the first call, and resolves on any response from the address. */
+  /** Checks that the server is reachable, before the first call. Any response counts. */
   async #reach(): Promise<void> {
     const signal = AbortSignal.timeout(reachWithinMs);
     this.#reached ??= fetch(`${this.#place.url}/healthz`, { signal }).then((response) =>
@@ -174,7 +177,10 @@ const anyPath = '/v1/clusters/{cluster}/pause';
 type BodyOf<Path extends SteeringPath> =
   paths[Path]['post']['requestBody']['content']['application/json'];
 
-/** `body` may be omitted if all its fields are optional. */
+/**
+ * The arguments of a request that steers a run. `body` may be omitted if all its fields are
+ * optional.
+ */
 type SteeringRequest<Path extends SteeringPath> = {
   readonly path: paths[Path]['post']['parameters']['path'];
   readonly options?: OperationOptions | undefined;
@@ -189,7 +195,7 @@ interface RunningOperation<Result> {
   readonly problem: Problem | null;
 }
 
-/** Each change gets a new key, unless the caller repeats one. */
+/** Builds the idempotency header. Each change gets a new key, unless the caller repeats one. */
 export function keyHeader(options?: OperationOptions): { 'idempotency-key': string } {
   return { 'idempotency-key': options?.operationId ?? randomUUID() };
 }

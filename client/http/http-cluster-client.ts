@@ -15,7 +15,10 @@ import type { WatchOptions } from '../watch-runs.ts';
 import { ApiConnection, keyHeader, type ApiPlace } from './api-connection.ts';
 import type { components } from './gen/paths.ts';
 
-/** The members always come from the current inventory, whatever is passed. */
+/**
+ * A request to roll out a cluster through the API. The members always come from the current
+ * inventory, whatever is passed.
+ */
 export type PresentClusterRollout = Omit<ClusterRolloutRequest, 'members'> &
   Partial<Pick<ClusterRolloutRequest, 'members'>>;
 
@@ -125,7 +128,7 @@ export class HttpClusterClient implements Clusters {
   }
 }
 
-/** The server fills in the policy's defaults. */
+/** Builds the body of a start or plan. The server fills in the policy's defaults. */
 function bodyOf({ cluster, rolloutId, policy }: PresentClusterRollout): StartCluster {
   return { cluster, ...(rolloutId !== undefined && { rolloutId }), policy } as StartCluster;
 }

@@ -47,7 +47,7 @@ export class HttpControlPlane implements ControlPlane {
     return (await this.#api.answered(this.#api.calls.GET('/v1/cluster-health'))).clusters;
   }
 
-  /** With its ETag, for {@link putInventory}. */
+  /** Reads the stored inventory with its ETag, for {@link putInventory}. */
   async presentInventory(): Promise<{
     readonly inventory: DeclaredInventory;
     readonly etag: string;

@@ -122,8 +122,8 @@ export class HttpMigrationClient implements Migrations {
 }
 
 /**
- * The server sets the requester and the release itself. It also fills in defaults, although the
- * document's types describe only the completed body.
+ * Builds the body of a start or plan. The server sets the requester and the release itself. It also
+ * fills in defaults, although the document's types describe only the completed body.
  */
 function bodyOf({
   standalone = null,

@@ -45,7 +45,10 @@ export class HttpScheduleClient implements Schedules {
     return (await this.#api.done(asked)).run ?? 'triggered';
   }
 
-  /** @throws `schedule.changed` if a revision is given, and the schedule has another */
+  /**
+   * Changes the given settings of a schedule.
+   * @throws `schedule.changed` if a revision is given, and the schedule has another
+   */
   async update(
     schedule: string,
     change: ScheduleChange & { readonly revision?: string },
@@ -65,7 +68,7 @@ function paramsOf(schedule: string) {
   return { path: { schedule }, header: keyHeader() };
 }
 
-/** Without a note, the server records the caller. */
+/** Builds the body of a pause or resume. Without a note, the server records the caller. */
 function noteOf(note: string): { reason?: string } {
   return note === '' ? {} : { reason: note };
 }

@@ -2,9 +2,9 @@
 
 export interface ServerSentEvent {
   readonly id: string | null;
-  /** Such as `state`; null for a comment. */
+  /** The event's type, such as `state`; null for a comment. */
   readonly type: string | null;
-  /** Empty for a comment. */
+  /** The event's data. Empty for a comment. */
   readonly data: string;
 }
 

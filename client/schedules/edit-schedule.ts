@@ -28,7 +28,10 @@ import {
   type Editor,
 } from './pinning.ts';
 
-/** A repeated call recognizes the schedule that it created by its unique pinned configuration. */
+/**
+ * Pins the configuration, and creates the schedule. A repeated call recognizes the schedule that it
+ * created by its unique pinned configuration.
+ */
 export async function createSchedule(
   editor: Editor,
   given: ScheduleGiven,
@@ -49,13 +52,16 @@ export async function createSchedule(
 interface Terms {
   /** The schedule must have one of these revisions, unless nothing would change. */
   readonly expected?: readonly string[] | undefined;
-  /** From a file, instead of the stored one. */
+  /** An inventory from a file, to use instead of the stored one. */
   readonly inventory?: DeclaredInventory | undefined;
   /** The change repeats every setting, so only those that differ count as given. */
   readonly isWhole?: boolean;
 }
 
-/** @throws `schedule.not-found`, `schedule.changed`, `schedule.not-updated`, `rollout.invalid` */
+/**
+ * Changes the given settings, and pins the configuration again if they require that.
+ * @throws `schedule.not-found`, `schedule.changed`, `schedule.not-updated`, `rollout.invalid`
+ */
 export async function updateSchedule(
   editor: Editor,
   { schedule, ...change }: ScheduleChange & { readonly schedule: string },
@@ -84,7 +90,10 @@ export async function updateSchedule(
   return { schedule, revision, changed: revision !== before };
 }
 
-/** New times alone keep the pinned configuration. An empty change asks for the current one. */
+/**
+ * Tells whether a change needs a new pinned configuration. New times alone keep the pinned
+ * configuration. An empty change asks for the current one.
+ */
 function pinsAgain(change: ScheduleChange, basis: Basis | null, terms: Terms): boolean {
   const { fleet, policy, selection, allow, followInventory } = change;
   if (followInventory === true || Object.keys(change).length === 0) return true;

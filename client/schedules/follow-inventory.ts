@@ -40,7 +40,10 @@ export function planFollowing(
   return forFollowers(editor, async (name) => (await stepOf(editor, name, inventory))?.shown);
 }
 
-/** A schedule that cannot follow stays as it is, and has a `problem` in the result. */
+/**
+ * Updates the schedules that follow the stored inventory. A schedule that cannot follow stays as it
+ * is, and has a `problem` in the result.
+ */
 export function followInventory(editor: Editor): Promise<FollowedSchedule[]> {
   return forFollowers(editor, async (name) => {
     let done: FollowedSchedule | undefined;

@@ -37,7 +37,7 @@ export function refusal(schedule: string, reason: string): Error {
   return fail('schedule.not-updated', { schedule, reason });
 }
 
-/** @throws `rollout.invalid` */
+/** Builds the rollouts of the selected clusters. @throws `rollout.invalid` */
 export function rolloutsFor(
   { identity }: Editor,
   given: { inventory: DeclaredInventory; policy: RolloutPolicy; selection: Selection },
@@ -120,7 +120,7 @@ export async function basisOf(editor: Editor, present: FleetSchedule): Promise<B
   return { ...basis, doubt: verifies ? null : 'no trusted key has signed its present order' };
 }
 
-/** @throws `schedule.not-updated` */
+/** Returns the basis if a new order may inherit from it. @throws `schedule.not-updated` */
 export function trustedBasis(schedule: string, basis: Basis | null): Basis {
   if (basis !== null && basis.doubt === null) return basis;
   const doubt = basis?.doubt ?? 'the control store does not have its configuration';

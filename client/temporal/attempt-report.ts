@@ -12,7 +12,10 @@ export interface AttemptReport {
   readonly taken: boolean;
   /** When the attempt became available to agents. It is in the future if the attempt is delayed. */
   readonly scheduledAt: string | null;
-  /** Null before the first heartbeat. Steps that are short send none. */
+  /**
+   * The time of the last heartbeat. Null before the first heartbeat. Steps that are short send
+   * none.
+   */
   readonly heartbeatAt: string | null;
   readonly lastFailure: string | null;
 }

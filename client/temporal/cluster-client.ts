@@ -49,7 +49,10 @@ import {
 
 const workflowIdPrefix = clusterWorkflowId('');
 
-/** An abandoned run waits at most for one agent call, which has returned within this time. */
+/**
+ * How long to wait for a run that is ending. An abandoned run waits at most for one agent call,
+ * which has returned within this time.
+ */
 const endsWithinMs = 15_000;
 
 /** A rollout's externally visible state, available even if its workflow does not respond. */
@@ -64,7 +67,10 @@ export interface StartedRollout {
   readonly cluster: string;
   readonly rolloutId: string;
   readonly workflowId: string;
-  /** False if a rollout with this id is already running or has ended. */
+  /**
+   * Whether this call has started the rollout. False if a rollout with this id is already running
+   * or has ended.
+   */
   readonly fresh: boolean;
   /** The running rollout has taken this input's members. Absent otherwise. */
   readonly amended?: boolean;
@@ -156,8 +162,9 @@ export class ClusterClient {
   }
 
   /**
-   * A run that was abandoned or has its outcome ends once that is recorded. A start at that moment
-   * needs a new run, so it waits for the end, unless the store is down.
+   * Waits for a run that is about to end. A run that was abandoned or has its outcome ends once
+   * that is recorded. A start at that moment needs a new run, so it waits for the end, unless the
+   * store is down.
    */
   async #untilEnded(cluster: string): Promise<void> {
     const { workflowId } = subjectOf(cluster);
@@ -170,8 +177,9 @@ export class ClusterClient {
   }
 
   /**
-   * Null unless the newest run has this id, and differs from `input` at most in who its members
-   * are. Its memo has only the digest of its first input, so the run itself is asked.
+   * Finds how a repeated start changes the members. Null unless the newest run has this id, and
+   * differs from `input` at most in who its members are. Its memo has only the digest of its first
+   * input, so the run itself is asked.
    */
   async #membersChange(input: ClusterRollout) {
     const workflowId = clusterWorkflowId(input.cluster);
@@ -234,7 +242,7 @@ export class ClusterClient {
     return new MachineClient(this.#client).requireOneAgent(hosts, action);
   }
 
-  /** @throws `rollout.not-found` */
+  /** Reports the state of the cluster's latest rollout. @throws `rollout.not-found` */
   async status(cluster: string): Promise<ClusterReportSeen> {
     const { workflowId, text } = subjectOf(cluster);
     const seen = await this.#calls.report<ClusterStatus>(workflowId, 'clusterStatus');
@@ -249,12 +257,15 @@ export class ClusterClient {
     };
   }
 
-  /** Only the workflow's own status, in one call; null if it does not answer soon. */
+  /** Reads only the workflow's own status, in one call; null if it does not answer soon. */
   ownStatus(cluster: string): Promise<ClusterStatus | null> {
     return this.#calls.query<ClusterStatus>(clusterWorkflowId(cluster), 'clusterStatus');
   }
 
-  /** Null if there is no rollout, or if it does not answer soon. */
+  /**
+   * Reads what a program needs to steer the rollout. Null if there is no rollout, or if it does not
+   * answer soon.
+   */
   standing(cluster: string): Promise<ClusterStanding | null> {
     return this.#calls.query<ClusterStanding>(clusterWorkflowId(cluster), 'clusterStanding');
   }

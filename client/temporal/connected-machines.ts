@@ -11,8 +11,9 @@ const mostMachines = 20;
 const mostRuns = 100;
 
 /**
- * Temporal cannot list its task queues, so the other machines are those of recent migrations and
- * those that the caller knows of.
+ * Explains that a machine has no agent, and names the machines that have one. Temporal cannot list
+ * its task queues, so the other machines are those of recent migrations and those that the caller
+ * knows of.
  * @returns null if the machine has an agent, or the server does not say
  */
 export async function missingAgent(

@@ -41,7 +41,10 @@ export interface StartedFleet {
   readonly fleet: string;
   readonly rolloutId: string;
   readonly workflowId: string;
-  /** False when this rollout had been started before, and is running or has ended. */
+  /**
+   * Whether this call has started the rollout. False when this rollout had been started before, and
+   * is running or has ended.
+   */
   readonly fresh: boolean;
 }
 
@@ -118,7 +121,7 @@ export class FleetClient {
     return { fleet, rolloutId, workflowId, fresh };
   }
 
-  /** @throws `rollout.not-found` */
+  /** Reports the state of the fleet's latest rollout. @throws `rollout.not-found` */
   async status(fleet: string): Promise<FleetReport> {
     const { workflowId, text } = subjectOf(fleet);
     const seen = await this.#calls.report<FleetStatus>(workflowId, 'fleetStatus');

@@ -32,14 +32,14 @@ export interface HealthCheck extends CheckCodes {
   readonly check: string;
   readonly ok: boolean;
   readonly measured: string;
-  /** Empty if it has passed. */
+  /** What the operator should do. Empty if it has passed. */
   readonly remedy: string;
 }
 
 /** A machine that an inventory names. */
 export interface ExpectedMachine {
   readonly host: string;
-  /** If null, any agent that responds is accepted. */
+  /** The id that the machine's agent must have. If null, any agent that responds is accepted. */
   readonly agentId: string | null;
   /** URI schemes beyond the built-in ones that its agent must have loaded. */
   readonly schemes?: readonly string[];
@@ -198,8 +198,8 @@ export class HealthChecks {
   }
 
   /**
-   * These runs are not a problem. Their count shows whether the code of earlier releases is still
-   * needed.
+   * Counts the runs that use the workflow code of an earlier release. These runs are not a problem.
+   * Their count shows whether the code of earlier releases is still needed.
    */
   async #earlierRuns(): Promise<HealthCheck> {
     const check = 'runs of earlier releases';
@@ -298,7 +298,10 @@ export class HealthChecks {
   }
 }
 
-/** The agent's clock was read between two readings of the local clock. */
+/**
+ * Compares an agent's clock with the local one. The agent's clock was read between two readings of
+ * the local clock.
+ */
 function clockCheck(
   host: string,
   nowMs: number,
@@ -336,7 +339,10 @@ function bad(check: string, measured: string, remedy: string): HealthCheck {
   return { check, ok: false, status: 'failed', measured, remedy };
 }
 
-/** If two agents use one machine name, each step may reach either of them. */
+/**
+ * Builds the failed check for agents that share a name. If two agents use one machine name, each
+ * step may reach either of them.
+ */
 function namesakesCheck({ host, agents }: DuplicateAgents): HealthCheck {
   const measured = `${agents.length} answer: ${agentsText(agents)}`;
   const { remedy } = errorRegistry['agent.duplicate'];

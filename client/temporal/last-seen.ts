@@ -4,7 +4,10 @@ import { defaultPayloadConverter } from '@temporalio/common';
 
 import type { Marked } from '../../activities/contract.ts';
 
-/** It reads the history, because a query would depend on a control worker. */
+/**
+ * Finds the last step that a run has seen its machine record. It reads the history, because a query
+ * would depend on a control worker.
+ */
 export async function lastSeenBy(run: WorkflowHandle): Promise<Marked> {
   const { events } = await run.fetchHistory();
   const payloads = (events ?? []).flatMap(
@@ -17,7 +20,10 @@ export async function lastSeenBy(run: WorkflowHandle): Promise<Marked> {
   return lastSeenIn(payloads.map((payload) => defaultPayloadConverter.fromPayload(payload)));
 }
 
-/** @param received the run's argument, and then the results of its activities */
+/**
+ * Finds the newest mark in what a run has received.
+ * @param received the run's argument, and then the results of its activities
+ */
 export function lastSeenIn(received: readonly unknown[]): Marked {
   const marks = (received as ((Marked & { state?: Marked }) | null | undefined)[]).flatMap(
     (one) => one?.lastSeen ?? one?.state?.lastSeen ?? [],

@@ -59,19 +59,24 @@ const groupsAtOnce = 32;
  */
 const callsAtOnce = 2_000;
 
-/** Longer than the server needs for a queue that is in memory, even among this many other calls. */
+/**
+ * How long to wait for a queue's pollers. It is longer than the server needs for a queue that is in
+ * memory, even among this many other calls.
+ */
 const knownWithinMs = 10_000;
 
-/** Each agent has 5 s; the rest is the control worker's. */
+/**
+ * How long to wait for the machines' answers. Each agent has 5 s; the rest is the control worker's.
+ */
 const patienceMs = 20_000;
 
-/** An agent on a machine whose disk or processors are saturated can take this long. */
+/** How long an agent can take on a machine whose disk or processors are saturated. */
 const busyMs = 30_000;
 
-/** Some 400 bytes each. */
+/** The number of replicas in a page. Each takes some 400 bytes. */
 const pageReplicas = 40;
 
-/** A few kB each. */
+/** The number of replicas in a page that has their inputs. Each takes a few kB. */
 const pageInputs = 10;
 
 type PageRequest = Parameters<typeof listMachineReplicas>[0]['pages'][number];
@@ -88,7 +93,10 @@ export class MachineClient {
     this.#client = client;
   }
 
-  /** In the order of `hosts`. @throws `control.no-worker` */
+  /**
+   * Asks each machine's agent about itself, and returns the answers in the order of `hosts`.
+   * @throws `control.no-worker`
+   */
   machines(hosts: readonly string[]): Promise<Asked<MachineAnswer>[]> {
     return this.#inGroups(hosts, (some) =>
       this.#run<typeof readMachines>('readMachines', { hosts: some }),
@@ -134,7 +142,10 @@ export class MachineClient {
     return found.filter(({ agents }) => agents.length > 1);
   }
 
-  /** 0 if the server does not report them. A migration detects a second agent by itself. */
+  /**
+   * Counts the agents that Temporal lists for a machine; 0 if the server does not report them. A
+   * migration detects a second agent by itself.
+   */
   async #listedAgents(host: string): Promise<number> {
     const pollers = await this.#pollers(host).catch(() => []);
     return new Set(pollers.map(polledBy).filter((agent) => agent !== null)).size;
@@ -167,7 +178,7 @@ export class MachineClient {
     return this.#inGroups(hosts, (some) => this.#replicasOf(some, page));
   }
 
-  /** @throws `control.no-worker` */
+  /** Reads one page of a machine's replicas. @throws `control.no-worker` */
   async replicaPage(request: PageRequest, waitMs: number): Promise<Asked<ReplicaPage>> {
     const { host } = request;
     const [asked] = await this.#run<typeof listMachineReplicas>(
@@ -208,7 +219,10 @@ export class MachineClient {
     return Buffer.concat(parts);
   }
 
-  /** The newest lines first. @throws `control.no-worker`, `agent.unreachable` */
+  /**
+   * Reads a page of a replica's journal, the newest lines first.
+   * @throws `control.no-worker`, `agent.unreachable`
+   */
   async journal(
     host: string,
     request: Omit<ListJournalRequest, 'contractVersion'>,
@@ -233,7 +247,10 @@ export class MachineClient {
     return answerOf(asked, given.host).part;
   }
 
-  /** In the order of `hosts`. With many machines, does not wait for those that have no agent. */
+  /**
+   * Asks the machines in groups, and returns the answers in the order of `hosts`. With many
+   * machines, does not wait for those that have no agent.
+   */
   async #inGroups<Answer>(
     hosts: readonly string[],
     ask: (some: readonly string[]) => Promise<readonly Asked<Answer>[]>,
@@ -316,7 +333,7 @@ export class MachineClient {
   }
 }
 
-/** @throws `agent.unreachable` */
+/** Returns a machine's answer. @throws `agent.unreachable` */
 function answerOf<Answer>(asked: Asked<Answer> | undefined, host: string): Answer {
   if (asked !== undefined && asked.problem === null) return asked.answer;
   throw fail('agent.unreachable', { host, reason: asked?.problem ?? 'it was not asked' });

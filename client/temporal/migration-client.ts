@@ -130,7 +130,10 @@ export class MigrationClient implements Migrations {
     return { replica, migrationId, workflowId, fresh };
   }
 
-  /** A new run must not hide that the machine has lost what its predecessor saw (CUT-20). */
+  /**
+   * Reads the last step that this migration's previous run saw. A new run must not hide that the
+   * machine has lost what its predecessor saw (CUT-20).
+   */
   async #seenByLastRun(workflowId: string, migrationId: string): Promise<Marked> {
     if ((await this.#calls.describe(workflowId))?.memo?.['migrationId'] !== migrationId) return {};
     return lastSeenBy(this.#client.workflow.getHandle(workflowId));
@@ -199,7 +202,7 @@ export class MigrationClient implements Migrations {
     return new MachineClient(this.#client).requireOneAgent([host], action);
   }
 
-  /** @throws `migration.not-found` */
+  /** Reports the state of the replica's latest migration. @throws `migration.not-found` */
   async status(replica: ReplicaName): Promise<MigrationReport> {
     const seen = await this.#calls.report<MigrationStatus>(replicaWorkflowId(replica), 'status');
     if (seen === null) throw fail('migration.not-found', { replica: replicaText(replica) });
@@ -267,7 +270,10 @@ export class MigrationClient implements Migrations {
     return this.#update(replica, 'throttle', options, { bytesPerSecond });
   }
 
-  /** @throws `migration.illegal-action` when it is final or rolling back already */
+  /**
+   * Requests a return to the source.
+   * @throws `migration.illegal-action` when it is final or rolling back already
+   */
   rollback(replica: ReplicaName, reason: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(replica, 'rollback', options, { reason, decides: { kind: 'rollback' } });
   }
@@ -360,7 +366,7 @@ export class MigrationClient implements Migrations {
   }
 }
 
-/** Also null if the attempt has sent only heartbeats without progress. */
+/** Decodes the progress in a heartbeat. Null if there is no heartbeat, or it has no progress. */
 function progressOf(details: Payload | undefined): StepProgress | null {
   if (details === undefined) return null;
   return defaultPayloadConverter.fromPayload<StepProgress | null | undefined>(details) ?? null;

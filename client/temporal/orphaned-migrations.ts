@@ -13,13 +13,17 @@ export interface Orphan {
   readonly phase: Phase | null;
   /** How its workflow ended; `unknown` if Temporal has none. */
   readonly workflow: string;
-  /** Null if the agent is of an earlier release, or names an input that is not this replica's. */
+  /**
+   * The migration's input, from the machine's record. Null if the agent is of an earlier release,
+   * or names an input that is not this replica's.
+   */
   readonly input: MigrationInput | null;
 }
 
 const describedAtOnce = 16;
 
 /**
+ * Finds the migrations that are open on the machines but have no running workflow.
  * @returns also why a machine or a record could not be read
  * @throws `control.no-worker`
  */

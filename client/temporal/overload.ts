@@ -2,7 +2,10 @@ import { status } from '@grpc/grpc-js';
 
 import { hasStatus } from '../../worker/temporal/grpc-status.ts';
 
-/** Temporal takes no request for a run whose last tasks have timed out, until one succeeds. */
+/**
+ * Tells whether a request was refused because its run is behind. Temporal takes no request for a
+ * run whose last tasks have timed out, until one succeeds.
+ */
 export function isRunBehind(error: unknown): boolean {
   return hasStatus(error, status.FAILED_PRECONDITION, status.RESOURCE_EXHAUSTED);
 }

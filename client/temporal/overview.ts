@@ -21,7 +21,10 @@ const mostEnded = 10;
 const mostAsked = 60;
 const askedAtOnce = 8;
 
-/** A reason is read again after this, or when the workflow waits for something else. */
+/**
+ * How long the reason for a wait is cached. A reason is read again after this, or when the workflow
+ * waits for something else.
+ */
 const reasonMs = 5_000;
 
 /**
@@ -58,14 +61,14 @@ export const forPersons = [
 
 export interface OverviewRun {
   readonly kind: RunKind;
-  /** `prod`, `kv`, `kv/n1`. */
+  /** The fleet, cluster or replica, such as `prod`, `kv`, `kv/n1`. */
   readonly name: string;
   /** The id of the rollout or migration. */
   readonly id: string | null;
   readonly startedAt: string;
   /** `waiting-<kind>`, or its stage; null where the namespace lacks the search attribute. */
   readonly state: string | null;
-  /** Set for a replica. */
+  /** The migration's phase. Only a replica has one. */
   readonly phase: string | null;
   /** The fleet that a cluster belongs to. */
   readonly fleet: string | null;
@@ -75,7 +78,7 @@ export interface OverviewWaiting {
   readonly kind: RunKind;
   readonly name: string;
   readonly waits: string;
-  /** Null if the workflow was not queried, or did not respond. */
+  /** Why the run waits. Null if the workflow was not queried, or did not respond. */
   readonly reason: string | null;
   readonly remedy: string | null;
   readonly sinceMs: number | null;
@@ -84,14 +87,17 @@ export interface OverviewWaiting {
 export interface Overview {
   /** The runs that wait for an operator, the most urgent first. */
   readonly waiting: readonly OverviewWaiting[];
-  /** The members of a cluster rollout are not listed separately. */
+  /** The runs in progress. The members of a cluster rollout are not listed separately. */
   readonly runs: readonly OverviewRun[];
-  /** False if there are more than are listed. */
+  /** Whether the list is complete. */
   readonly isWhole: boolean;
   readonly ended: readonly (Omit<OverviewRun, 'state' | 'phase' | 'fleet'> & {
     readonly run: Run['run'];
     readonly closedAt: string | null;
-    /** Such as `rolled-back`; null where the run has none, or did not report it. */
+    /**
+     * How the run has ended, such as `rolled-back`; null where the run has none, or did not report
+     * it.
+     */
     readonly outcome: string | null;
   })[];
 }

@@ -5,7 +5,10 @@ import proto from '@temporalio/proto';
 import { storeTaskQueue } from '../../core/ids.ts';
 import { isUnavailableCall } from '../../worker/temporal/grpc-status.ts';
 
-/** A worker polls at least once a minute. A worker that is gone stays listed for five minutes. */
+/**
+ * How recent a poll must be to count. A worker polls at least once a minute. A worker that is gone
+ * stays listed for five minutes.
+ */
 const freshMs = 90_000;
 
 const { TaskQueueType } = proto.temporal.api.enums.v1;

@@ -35,7 +35,7 @@ export function rolloutStanding(
   });
 }
 
-/** A request found no open run. */
+/** Builds the error for a request that found no open run. */
 export function notRunningError(
   action: string,
   { text }: Subject,

@@ -29,7 +29,7 @@ export interface Run {
   readonly workflowId: string;
   readonly runId: string;
   readonly memo: (name: string) => string | null;
-  /** Also null if the namespace does not have the attribute. */
+  /** Reads a search attribute. Null if the run or the namespace does not have it. */
   readonly attribute: (name: SearchAttributeName) => string | null;
   readonly run: RunState;
   readonly startedAt: string;
@@ -41,7 +41,7 @@ export interface ListedRun {
   readonly run: RunState;
   readonly startedAt: string;
   readonly closedAt: string | null;
-  /** Null while it runs, and if it failed or was terminated. */
+  /** How the run has ended. Null while it runs, and if it failed or was terminated. */
   readonly outcome?: string | null;
   /** While it runs: its stage, or `waiting-<kind>`. Null without search attributes. */
   readonly state?: string | null;
@@ -111,7 +111,7 @@ export async function listedPage<Name>(
   return { items: listed, next };
 }
 
-/** The first `limit`, page by page. */
+/** Collects the first `limit` items, page by page. */
 export async function allOf<Item>(
   limit: number,
   pageOf: (request: RunPageRequest) => Promise<Page<Item>>,

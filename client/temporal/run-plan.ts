@@ -10,7 +10,9 @@ import { controlTaskQueue } from '../../core/ids.ts';
 import { strictTerms, type SiteTerms } from '../../core/migration/overrides.ts';
 import { controlTimeoutMs, controlUnreachable, type Subject } from './workflow-calls.ts';
 
-/** A preflight reads the whole log once, which may take as long as a copy. */
+/**
+ * How long a plan may take. A preflight reads the whole log once, which may take as long as a copy.
+ */
 const planTimeoutMs = 24 * 60 * 60_000;
 
 const surveyTimeoutMs = 10 * 60_000;
@@ -23,7 +25,10 @@ type Answering<Plan extends (input: never) => Promise<unknown>> = () => Promise<
   Awaited<ReturnType<Plan>>
 >;
 
-/** @throws `agent.unreachable`, `control.unreachable`, `key.unusable` */
+/**
+ * Runs a planning workflow, and returns its result.
+ * @throws `agent.unreachable`, `control.unreachable`, `key.unusable`
+ */
 export async function runPlan<Plan extends (input: never) => Promise<unknown>>(
   client: Client,
   request: {
@@ -32,7 +37,7 @@ export async function runPlan<Plan extends (input: never) => Promise<unknown>>(
     readonly subject: Subject;
     /** Names the machines that are queried. */
     readonly host: string;
-    /** Would sign the start; null if the client has no key. */
+    /** The signer that would sign the start; null if the client has no key. */
     readonly signer?: OrderSigner | null;
     /** Instead of a signer, the key of an order that exists. */
     readonly orderKey?: string | null | undefined;

@@ -8,10 +8,13 @@ import { messageOf } from '../../core/errors.ts';
 import { isEarlyQuery, runIsClosed } from '../../core/temporal/early-query.ts';
 import type { Unanswered } from '../../core/view/run-view.ts';
 
-/** A query that failed is sent again, because its run may have been starting or ending. */
+/**
+ * How often a query may fail. A query that failed is sent again, because its run may have been
+ * starting or ending.
+ */
 const mostFailures = 3;
 
-/** Before a query is repeated. */
+/** The pause before a query is repeated. */
 const pauseMs = 100;
 
 export type QueryAnswer<Status> =
@@ -52,7 +55,10 @@ export async function queryRun<Status>(
   return timedOut(withinMs);
 }
 
-/** The server gives up shortly before the caller's deadline, in words of its own. */
+/**
+ * Tells whether a query's error is a timeout. The server gives up shortly before the caller's
+ * deadline, in words of its own.
+ */
 function isLate(said: string): boolean {
   return /no poller seen|timed out|deadline exceeded/i.test(said);
 }

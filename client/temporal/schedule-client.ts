@@ -46,7 +46,10 @@ export { specOf };
 /** How many upcoming run times are shown. */
 const shownTimes = 5;
 
-/** The server applies an update or a trigger a moment after it has accepted it. */
+/**
+ * How often, and at what interval, to look for a request's effect. The server applies an update or
+ * a trigger a moment after it has accepted it.
+ */
 const [looks, lookMs] = [25, 200];
 
 const idPrefix = scheduleId('');
@@ -67,7 +70,10 @@ export interface ScheduleReport {
   readonly paused: boolean;
   readonly note: string;
   readonly requestedBy: string;
-  /** ISO 8601, UTC, the nearest first; empty for a schedule that is over or paused. */
+  /**
+   * The times of the next runs in ISO 8601, UTC, the nearest first; empty for a schedule that is
+   * over or paused.
+   */
   readonly next: readonly string[];
   /** The newest first. */
   readonly recent: readonly ScheduledRun[];
@@ -87,17 +93,25 @@ export interface ScheduleReport {
   /** Changes with its settings, its pause and its pinned configuration. */
   readonly revision?: string;
   readonly followInventory?: boolean;
-  /** These four come from the control store, and are absent without it. */
+  /**
+   * The policy of its runs. This and the next three fields come from the control store, and are
+   * absent without it.
+   */
   readonly policy?: FleetSchedule['policy'];
   readonly selection?: Selection;
   readonly pinnedClusters?: readonly string[];
   readonly outdated?: boolean;
 }
 
-/** During another rollout of the fleet, the overlap policy skips the run or lets it wait. */
+/**
+ * What became of a triggered run. During another rollout of the fleet, the overlap policy skips the
+ * run or lets it wait.
+ */
 export type TriggeredRun = 'triggered' | 'skipped' | 'waiting';
 
-/** A {@link FleetSchedule} is a request with every field filled in. */
+/**
+ * Describes a schedule to create. A {@link FleetSchedule} is a request with every field filled in.
+ */
 export interface FleetScheduleRequest extends Omit<
   z.input<typeof fleetScheduleSchema>,
   'requestedBy'
@@ -118,6 +132,7 @@ export class ScheduleClient {
   }
 
   /**
+   * Creates a schedule.
    * @throws `schedule.exists`, `usage.invalid` for times that are not valid cron or are in the past
    */
   async create(
@@ -181,7 +196,10 @@ export class ScheduleClient {
     };
   }
 
-  /** As Temporal has it, so it may be forged. @throws `schedule.not-found` */
+  /**
+   * Reads a schedule's definition from Temporal, where it may have been forged.
+   * @throws `schedule.not-found`
+   */
   async definition(schedule: string): Promise<FleetSchedule> {
     const described = await this.#found(schedule, (handle) => handle.describe());
     const settings = settingsOf(described);
@@ -238,7 +256,10 @@ export class ScheduleClient {
     throw unfit('schedule', parsed.error);
   }
 
-  /** @throws `schedule.not-found` */
+  /**
+   * Reports a schedule's settings, and its next, recent and missed runs.
+   * @throws `schedule.not-found`
+   */
   async describe(schedule: string): Promise<ScheduleReport> {
     const report = reportOf(await this.#found(schedule, (handle) => handle.describe()));
     return { ...report, missed: report.missed + (await this.#lateRuns(schedule)) };
@@ -274,12 +295,15 @@ export class ScheduleClient {
     return reports;
   }
 
-  /** No new run starts, but a run in progress continues. @throws `schedule.not-found` */
+  /**
+   * Pauses a schedule. No new run starts, but a run in progress continues.
+   * @throws `schedule.not-found`
+   */
   async pause(schedule: string, note: string): Promise<void> {
     await this.#found(schedule, (handle) => handle.pause(this.#noteOf('paused', note)));
   }
 
-  /** @throws `schedule.not-found` */
+  /** Lets a paused schedule start runs again. @throws `schedule.not-found` */
   async resume(schedule: string, note: string): Promise<void> {
     await this.#found(schedule, (handle) => handle.unpause(this.#noteOf('resumed', note)));
   }
@@ -360,7 +384,10 @@ function notesOf({ when, timeZone, asCron }: ScheduleSettings): string[] {
   return [...differences, ...clockChangeNotes(crons, { timeZone, nowMs: Date.now() })];
 }
 
-/** @throws `schedule.not-found` for a foreign schedule that has Quorumshift's prefix */
+/**
+ * Turns Temporal's description of a schedule into a report.
+ * @throws `schedule.not-found` for a foreign schedule that has Quorumshift's prefix
+ */
 function reportOf(described: ScheduleDescription): ScheduleReport {
   const { scheduleId: id, state, info, action } = described;
   const schedule = id.slice(idPrefix.length);

@@ -27,7 +27,9 @@ const settingsSchema = z.object({
 
 export type ScheduleSettings = z.infer<typeof settingsSchema>;
 
-/** Undefined for a schedule that is not Quorumshift's. */
+/**
+ * Reads a schedule's settings from its memo. Undefined for a schedule that is not Quorumshift's.
+ */
 export function settingsOf({ memo, action }: ScheduleDescription): ScheduleSettings | undefined {
   return settingsSchema.safeParse(action.memo?.['settings'] ?? memo).data;
 }
@@ -37,7 +39,10 @@ export function memoOf(given: FleetSchedule): Omit<ScheduleSettings, 'followInve
   return { fleet, snapshot, when, timeZone, overlap, requestedBy, asCron: true };
 }
 
-/** A digest instead of a counter, so that it also covers a pause by any client. */
+/**
+ * Computes a schedule's revision. It is a digest instead of a counter, so that it also covers a
+ * pause by any client.
+ */
 export function revisionOf(given: Omit<FleetSchedule, 'schedule' | 'policy'>): string {
   const { fleet, snapshot, when, timeZone, overlap, paused, note, followInventory = false } = given;
   const parts = [fleet, snapshot, when, timeZone, overlap, paused, note, followInventory];

@@ -20,8 +20,9 @@ import { memoOf, settingsOf } from './schedule-settings.ts';
 const catchupWindow = '1 minute';
 
 /**
- * Temporal's new scheduler also drops a run that has waited for another for longer than the window.
- * Such a schedule's runs therefore decide for themselves whether they were missed.
+ * The catch-up window of a `buffer-one` schedule. Temporal's new scheduler also drops a run that
+ * has waited for another for longer than the window. Such a schedule's runs therefore decide for
+ * themselves whether they were missed.
  */
 const bufferedWindow = '365 days';
 
@@ -30,7 +31,7 @@ export function refusedTimes(schedule: string, why: string, cause?: unknown): Er
   return fail('usage.invalid', { reason }, { cause });
 }
 
-/** @throws `usage.invalid` */
+/** Converts a schedule's times to Temporal's form. @throws `usage.invalid` */
 export function specOf(given: Pick<FleetSchedule, 'schedule' | 'when' | 'timeZone'>): ScheduleSpec {
   const { schedule, when, timeZone } = given;
   if ('cron' in when) {
@@ -84,7 +85,10 @@ export function policiesOf({ overlap }: FleetSchedule): NonNullable<ScheduleOpti
 
 const payloadOf = (value: unknown) => defaultPayloadConverter.toPayload(value);
 
-/** In the server's form, because the SDK's own update sends no conflict token. */
+/**
+ * Builds the updated schedule in the server's form, because the SDK's own update sends no conflict
+ * token.
+ */
 export function replacementOf(
   described: ScheduleDescription,
   given: FleetSchedule,

@@ -32,7 +32,10 @@ export async function presentAttributes(
   }
 }
 
-/** STARTS_WITH applies only to the type Keyword. */
+/**
+ * Tells whether the attributes exist as keywords, by querying them. STARTS_WITH applies only to the
+ * type Keyword.
+ */
 async function canQuery(client: Client, names: readonly string[]): Promise<boolean> {
   const { namespace } = client.options;
   const query = names.map((name) => `${name} STARTS_WITH "-"`).join(' AND ');

@@ -12,7 +12,10 @@ import {
 import type { MigrationInput } from '../../schemas/migration.ts';
 import { presentAttributes } from './search-attribute-types.ts';
 
-/** If the server does not list its attributes within this time, none are set. */
+/**
+ * How long to wait for the server. If the server does not list its attributes within this time,
+ * none are set.
+ */
 const describeTimeoutMs = 5_000;
 
 /** Queries one namespace, once. */

@@ -15,7 +15,10 @@ interface SigningCheck extends CheckCodes {
   readonly remedy: string;
 }
 
-/** @param keys those of the control plane; null if they are not known here */
+/**
+ * Checks a machine's keys, and whether it enforces signed orders.
+ * @param keys those of the control plane; null if they are not known here
+ */
 export function signingChecks(
   host: string,
   { signing }: MachineAnswer,

@@ -29,7 +29,7 @@ import { outcomeOfRun, queryRun, timedOut, unanswered, type QueryAnswer } from '
 
 export { runState, type RunState };
 
-/** A workflow usually answers well within this time. */
+/** How long to wait for a query. A workflow usually answers well within this time. */
 export const queryTimeoutMs = 2_000;
 
 /** The extra time for a status while a control worker is connected, which may have to replay. */
@@ -41,12 +41,15 @@ const slowQueryMs = 6_000;
  */
 export const controlTimeoutMs = 15_000;
 
-/** Before a request is sent again that the server could not pass on. */
+/** The pause before a request is sent again that the server could not pass on. */
 const repeatMs = 500;
 
 export interface ClientOptions {
   readonly client: Client;
-  /** Recorded with every operation; unverified. Defaults to `<user>@<machine>`. */
+  /**
+   * The caller's name, which every operation records without verifying it. Defaults to
+   * `<user>@<machine>`.
+   */
   readonly identity?: string;
   /** Machines that a message may suggest in place of a mistyped one. */
   readonly knownHosts?: () => Promise<readonly string[]>;
@@ -56,11 +59,14 @@ export interface ClientOptions {
 
 /** What a request decides. It is signed for the run that it is sent to. */
 export type Decides = Omit<Decided, 'subject' | 'id'> & {
-  /** For `allow`. Each explicit override gets an order of its own. */
+  /** The overrides for `allow`. Each explicit override gets an order of its own. */
   readonly overrides?: readonly Override[];
 };
 
-/** An operation is counted once by its id; give one to repeat a call safely. */
+/**
+ * The options of a request that changes a run. An operation is counted once by its id; give one to
+ * repeat a call safely.
+ */
 export interface OperationOptions {
   readonly operationId?: string;
 }
@@ -68,7 +74,7 @@ export interface OperationOptions {
 /** A workflow, and how errors name it. */
 export interface Subject {
   readonly workflowId: string;
-  /** `kv/n1`, `cluster kv`. */
+  /** Its name in messages, such as `kv/n1`, `cluster kv`. */
   readonly text: string;
 }
 
@@ -77,7 +83,7 @@ export interface RunReport<Status> {
   readonly run: RunState;
   readonly startedAt: string;
   readonly closedAt: string | null;
-  /** Null if the workflow did not answer. */
+  /** The workflow's own status. Null if the workflow did not answer. */
   readonly status: Status | null;
   /** Why the status is null. The API of an earlier release omits this and the outcome. */
   readonly unanswered?: Unanswered | null;
@@ -128,7 +134,7 @@ export class WorkflowCalls {
     return parts.length === 0 ? {} : { signed };
   }
 
-  /** Null where the server knows no run under the id. */
+  /** Describes a workflow's latest run. Null where the server knows no run under the id. */
   async describe(workflowId: string): Promise<WorkflowExecutionDescription | null> {
     try {
       return await this.client.workflow.getHandle(workflowId).describe();
@@ -166,7 +172,10 @@ export class WorkflowCalls {
     }
   }
 
-  /** Null when nobody answers soon: no worker, or the workflow failed before it could. */
+  /**
+   * Queries a workflow. Null when nobody answers soon: no worker, or the workflow failed before it
+   * could.
+   */
   async query<T>(workflowId: string, name: string): Promise<T | null> {
     return (await queryRun<T>(this.client, { workflowId, name, withinMs: queryTimeoutMs })).status;
   }

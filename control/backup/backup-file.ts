@@ -43,7 +43,8 @@ export interface BackupSummary extends RowsSummary {
 }
 
 /**
- * The file appears only when it is complete, durable and read back, for its owner alone.
+ * Writes the rows to a backup file. The file appears only when it is complete, durable and read
+ * back, for its owner alone.
  * @throws `backup.not-written`
  */
 export function writeBackup(file: string, rows: Iterable<StoreRow>): BackupSummary {
@@ -85,7 +86,7 @@ export function checkBackup(file: string): BackupSummary {
   }
 }
 
-/** @param ends receives the first and the last line */
+/** Reads the rows of a backup file. @param ends receives the first and the last line */
 export function* backupRows(
   file: string,
   ends: { header?: z.infer<typeof headerSchema>; trailer?: RowsSummary } = {},

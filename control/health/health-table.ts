@@ -15,7 +15,10 @@ export interface ClusterCheck extends Pick<
   readonly checkedMs: number;
   /** When the next check is due, unless something changes. */
   readonly dueMs: number;
-  /** Runs before the first check are not held against the cluster. */
+  /**
+   * When the cluster was first checked. Runs before the first check are not held against the
+   * cluster.
+   */
   readonly firstMs: number;
   readonly sampledMs: number;
   /** A digest of the members and schedules that were checked. */
@@ -27,7 +30,7 @@ export interface ClusterCheck extends Pick<
 export interface ScheduleCheck {
   readonly schedule: string;
   readonly clusters: readonly string[];
-  /** Null if it is paused or over. */
+  /** When the schedule runs next. Null if it is paused or over. */
   readonly nextMs: number | null;
   readonly lastMs: number | null;
   readonly skipped: number;
@@ -41,7 +44,7 @@ export interface ScheduleCheck {
   readonly checkedMs: number;
 }
 
-/** More than a year of daily checks and weekly runs. */
+/** How many sizes are kept for a cluster: more than a year of daily checks and weekly runs. */
 export const keptSizes = 500;
 
 const shownResults = 60;
@@ -58,7 +61,7 @@ export class HealthTable {
     this.#tables = tables;
   }
 
-  /** The size enters the history if it was measured at `sampledMs`. */
+  /** Stores a cluster's check. The size enters the history if it was measured at `sampledMs`. */
   putCluster(check: ClusterCheck): void {
     const { cluster, usage, sampledMs } = check;
     this.#tables.change(() => {
@@ -97,7 +100,7 @@ export class HealthTable {
     return this.#all('schedule') as ScheduleCheck[];
   }
 
-  /** By cluster. */
+  /** Reads each cluster's last result, and the time of its last success. */
   lastResults(): Map<string, Pick<ClusterHealth, 'lastResult' | 'lastSuccessMs'>> {
     const rows = this.#tables.all(
       `SELECT found.*, newest.success FROM (

@@ -7,7 +7,7 @@ export interface InventoryChanges {
   readonly added: readonly string[];
   readonly removed: readonly string[];
   readonly changed: readonly string[];
-  /** Absent if the order is the same. */
+  /** The clusters whose position has changed. Absent if the order is the same. */
   readonly reordered?: readonly string[];
 }
 
@@ -34,7 +34,7 @@ export function reorderedNames(before: readonly string[], after: readonly string
   return after.filter((name) => old.has(name)).filter((name, at) => kept[at] !== name);
 }
 
-/** With the cluster in the place of its namesake, or at the end. Null removes that one. */
+/** Returns the inventory with the named cluster replaced, or added at the end. Null removes it. */
 export function withCluster(
   inventory: DeclaredInventory | null,
   name: string,

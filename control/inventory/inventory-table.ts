@@ -9,11 +9,11 @@ import { inventoryChanges, withCluster, type InventoryChanges } from './inventor
 import type { DeclaredCluster, DeclaredInventory } from './inventory-file.ts';
 
 export interface InventoryRevision {
-  /** Counted from 1. */
+  /** The revision's number, counted from 1. */
   readonly revision: number;
   /** BLAKE3 of its canonical JSON. */
   readonly digest: string;
-  /** ISO 8601, UTC. */
+  /** When it was stored: ISO 8601, UTC. */
   readonly at: string;
   readonly by: string;
 }
@@ -59,12 +59,12 @@ export class InventoryTable {
   }
 
   /**
-   * Also returns the changes. Ignores `expected` if this inventory is already current, because
-   * the caller's first attempt may have stored it.
+   * Replaces the inventory, and returns the changes. Ignores `expected` if this inventory is
+   * already current, because the caller's first attempt may have stored it.
    * @throws `inventory.changed` or `request.exists`, with nothing changed
    */
   replace(replacement: InventoryReplacement): {
-    /** Null for a dry run. */
+    /** The stored revision. Null for a dry run. */
     readonly revision: InventoryRevision | null;
     readonly difference: InventoryChanges;
   } {
@@ -127,12 +127,12 @@ export class InventoryTable {
     return { revision, digest, at, by };
   }
 
-  /** Null until the first inventory is stored. */
+  /** Reads the current inventory. Null until the first inventory is stored. */
   current(): StoredInventory | null {
     return stored(this.#tables.one('SELECT * FROM inventory ORDER BY revision DESC LIMIT 1'));
   }
 
-  /** As canonical JSON, which a caller passes on without reading it. */
+  /** Reads the current inventory as canonical JSON, which a caller passes on without reading it. */
   currentText(): StoredInventoryText | null {
     const row = this.#tables.one('SELECT * FROM inventory ORDER BY revision DESC LIMIT 1');
     return row === null ? null : { ...revisionOf(row), content: text(row, 'content') };
@@ -142,7 +142,7 @@ export class InventoryTable {
     return stored(this.#tables.one('SELECT * FROM inventory WHERE revision = ?', revision));
   }
 
-  /** Newest first, below `before` if that is given. */
+  /** Lists the revisions, newest first, below `before` if that is given. */
   history(request: { readonly limit: number; readonly before?: number }): InventoryRevision[] {
     const { limit, before = Number.MAX_SAFE_INTEGER } = request;
     assert(limit >= 1 && limit <= mostRevisions, `a page has 1 to ${mostRevisions} revisions`);
@@ -167,7 +167,7 @@ export function revisionTag({ revision, digest }: InventoryRevision): string {
   return `"${revision}-${digest.slice(0, 16)}"`;
 }
 
-/** `*` matches any existing revision. */
+/** Tells whether the tag is among the expected ones. `*` matches any existing revision. */
 function isOneOf(expected: readonly string[], tag: string | null): boolean {
   return tag !== null && (expected.includes('*') || expected.includes(tag));
 }

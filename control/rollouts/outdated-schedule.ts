@@ -29,12 +29,18 @@ export function stillSelected(
   }
 }
 
-/** Empty if the store does not have that configuration. */
+/**
+ * Reads the clusters of a pinned configuration. Empty if the store does not have that
+ * configuration.
+ */
 export function pinnedClusters(store: ControlStore, snapshot: string) {
   return store.snapshots.first({ snapshot, limit: 2 ** 31 - 1 });
 }
 
-/** Such as "adds a, b; removes c". Null if both have the same clusters, order and members. */
+/**
+ * Describes the difference, such as "adds a, b; removes c". Null if both have the same clusters,
+ * order and members.
+ */
 export function clusterChanges(from: readonly Cluster[], to: readonly Cluster[]): string | null {
   const [before, after] = [membersByCluster(from), membersByCluster(to)];
   const names = [...after.keys()];
@@ -60,7 +66,8 @@ function membersByCluster(clusters: readonly Cluster[]): Map<string, string> {
 }
 
 /**
- * A sentence with the remedy. Null if the schedule is current, is over, or was pinned from a file.
+ * Explains why a schedule is outdated, in a sentence with the remedy. Null if the schedule is
+ * current, is over, or was pinned from a file.
  * @param inventory by default the stored one
  */
 export async function whyOutdated(

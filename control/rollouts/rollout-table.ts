@@ -15,7 +15,7 @@ export interface ClusterResult {
   readonly cluster: string;
   readonly outcome: 'finalized' | 'rolled-back' | 'partly' | 'abandoned' | 'skipped';
   readonly reason: string | null;
-  /** As its rollout reported it. */
+  /** The space that the cluster has freed, as its rollout reported it. */
   readonly freedBytes?: number;
 }
 
@@ -74,7 +74,7 @@ export class RolloutTable {
     return row === null ? null : text(row, 'snapshot');
   }
 
-  /** Durable; a later result of the same cluster replaces it. */
+  /** Durably stores a cluster's result. A later result of the same cluster replaces it. */
   record({
     fleet,
     rolloutId,

@@ -27,7 +27,7 @@ export function slowMirrorRemedy(
   return `check the mirror’s disk, or end dual write with "${command}"; the storage host’s setting "slowMirror" detaches such a mirror automatically`;
 }
 
-/** For a source that finalize replaces by a fence file. */
+/** Returns the warning and its remedy for a source that finalize replaces by a fence file. */
 export function fencedDirectoryAdvice(path: string): { warning: string; remedy: string } {
   return {
     warning: `finalize leaves a file at ${path}, so a service that creates or uses that directory itself cannot restart`,

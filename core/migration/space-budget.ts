@@ -4,10 +4,12 @@ import { bytesText } from '../text/amount-text.ts';
 /** A node that keeps this much room is not short of it, however much it had before. */
 export const ampleBytes = 2 ** 30;
 
-/** bbolt grows a file by 16 MiB, and Vault has two. */
+/**
+ * The least free space on which a server can run. bbolt grows a file by 16 MiB, and Vault has two.
+ */
 export const leastFreeBytes = 32 * 2 ** 20;
 
-/** Of a disk that holds both the source and the target. */
+/** The space of a disk that holds both the source and the target. */
 export interface SpaceBudget {
   readonly freeBytes: number;
   /** The node could write into them before. In a parked source, only a trim makes them useful. */
@@ -47,13 +49,19 @@ export function neededBytes(budget: SpaceBudget): number {
   return Math.max(forSoak, budget.copyBytes + budget.reserveBytes);
 }
 
-/** If it can wait, a trim comes when a proven copy exists. Null if none is needed. */
+/**
+ * Decides when to trim the source. If it can wait, a trim comes when a proven copy exists. Null if
+ * none is needed.
+ */
 export function trimTime(budget: SpaceBudget): TrimTime | null {
   if (shortage(budget) === null || budget.freePageBytes === 0) return null;
   return budget.freeBytes >= budget.copyBytes + leastFreeBytes ? 'after-admission' : 'before-copy';
 }
 
-/** Free space is low once half of the least room that a budget accepts is gone (SPACE-6). */
+/**
+ * Computes the threshold of a low disk. Free space is low once half of the least room that a budget
+ * accepts is gone (SPACE-6).
+ */
 export function lowMarkBytes(of: {
   readonly roomBytes: number;
   readonly copyBackBytes: number;
@@ -74,7 +82,7 @@ export interface TightSpace {
   readonly low: LowSpace | null;
 }
 
-/** @param replica `<cluster>/<member>` */
+/** Lists what an operator can do about a low disk. @param replica `<cluster>/<member>` */
 export function lowSpaceRemedy(
   replica: string,
   {

@@ -9,7 +9,7 @@ import type { Phase } from '../phases.ts';
 import type { Loss } from './losses.ts';
 import type { TrimTime } from './space-budget.ts';
 
-/** Any step may have these. A state is an outline as JSON (CUT-12). */
+/** The facts that any step may have. A state is an outline as JSON (CUT-12). */
 interface CommonFacts {
   reason: string;
   /** What the step found at its site, and did not refuse (SITE-1). */
@@ -78,7 +78,10 @@ interface Room {
   mayTrim: boolean;
 }
 
-/** A phase is listed if code reads its facts. Those of the others are only for people. */
+/**
+ * The facts of each phase. A phase is listed if code reads its facts. Those of the others are only
+ * for people.
+ */
 interface FactsByPhase {
   /** The checks of its site could have refused it, so they may refuse later steps too. */
   stop: { siteChecked: true };
@@ -92,7 +95,7 @@ interface FactsByPhase {
   probe: Room;
   /** `deleted`, `not found`, or where it is kept. Earlier agents did not check the survivor. */
   finalize: { source: string; survivor: 'good' | 'doubtful' };
-  /** Null if the target's disk could not be written. */
+  /** Where the target is parked. Null if the target's disk could not be written. */
   'rollback-fence': { parkedUnder: string | null };
   'rollback-look': Search;
   /** The target's digest, and whether both copies hold the proven state. */
@@ -108,7 +111,7 @@ export type StepFacts = {
   >;
 };
 
-/** A decision is stored as a result of the phase in which it was made. */
+/** The facts of a decision. A decision is stored as a result of the phase in which it was made. */
 export interface DecisionFacts {
   readonly decision: 'rollback' | 'forward-again' | 'accept' | 'adopt';
   readonly by: string;
@@ -121,12 +124,15 @@ interface StoredResult {
   readonly info: object;
 }
 
-/** Null for the result of a step. */
+/** Reads the decision in a stored result. Null for the result of a step. */
 export function decisionIn({ info }: StoredResult): DecisionFacts | null {
   return 'decision' in info ? (info as DecisionFacts) : null;
 }
 
-/** Null unless the result is that of a step of one of these phases. */
+/**
+ * Reads the facts in a stored result. Null unless the result is that of a step of one of these
+ * phases.
+ */
 export function factsOf<P extends Phase>(result: StoredResult, ...of: P[]): StepFacts[P] | null {
   const isMeant = of.some((phase) => phase === result.did) && decisionIn(result) === null;
   return isMeant ? result.info : null;

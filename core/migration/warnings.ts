@@ -38,7 +38,7 @@ export function isUnchecked(check: Measured): boolean {
   return checkStatus(check) === 'unchecked';
 }
 
-/** A check that could not be made has not passed. */
+/** Says how many checks have passed. A check that could not be made has not passed. */
 export function passedText(findings: readonly Measured[]): string {
   const unchecked = findings.filter(isUnchecked).length;
   const passed = findings.filter(({ ok }) => ok).length - unchecked;

@@ -12,11 +12,11 @@ export interface SeenMember {
   readonly member: string;
   /** The member's id in the group's Raft configuration. */
   readonly raftId: string;
-  /** Null if the member did not respond; `problem` gives the reason. */
+  /** The member's Raft state. Null if the member did not respond; `problem` gives the reason. */
   readonly raft: RaftView | null;
   readonly problem: string | null;
   readonly absence?: Absence;
-  /** Absent if it is unknown, or does not matter. */
+  /** Whether its agent has an adapter. Absent if it is unknown, or does not matter. */
   readonly hasAdapter?: boolean;
   /**
    * The phase in which its record is in transition, or null. Running workflows store this field
@@ -68,7 +68,10 @@ function asDeclared(group: GroupHealth): GroupHealth {
   return { ...group, members };
 }
 
-/** Without the fields that an upgraded agent sent to a workflow that ignored them. */
+/**
+ * Returns the member without the fields that an upgraded agent sent to a workflow that ignored
+ * them.
+ */
 function literal(seen: SeenMember): SeenMember {
   if (seen.raft === null) return seen;
   return { ...seen, raft: { ...seen.raft, raftId: seen.raftId, witness: false } };

@@ -8,14 +8,14 @@ export type Absence = 'sealed' | 'no-process';
 
 /** Indexes and terms: decimal strings (u64). */
 export interface RaftView {
-  /** Set by the adapter of a program whose groups have rules of their own. */
+  /** The member's program. Set by the adapter of a program whose groups have rules of their own. */
   readonly program?: ProgramName;
   /** The id of the member that answered; absent if its adapter does not report it. */
   readonly raftId?: string;
   /** A witness votes, but does not keep the payloads of entries, and so must never lead. */
   readonly witness?: boolean;
   readonly role: RaftRole;
-  /** `0` for all members of a program that reports none. */
+  /** The member's term. It is `0` for all members of a program that reports none. */
   readonly term: string;
   /** Raft id of the leader it follows, itself included; null if it knows of none. */
   readonly leader: string | null;

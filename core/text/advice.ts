@@ -1,13 +1,19 @@
 /** Advice as data, so that each reader gets only the commands that work for them. Pure. */
 import { migrateLauncher } from '../migrate-launcher.ts';
 
-/** A user of `migrate` has no installed control plane, and no command in a server's PATH. */
+/**
+ * Who reads the advice. A user of `migrate` has no installed control plane, and no command in a
+ * server's PATH.
+ */
 export type Reader = 'installed' | 'migrate';
 
 /** Text for everyone, or for each reader. A reader without a text gets none. */
 export type Advice = string | Readonly<Partial<Record<Reader | Occasion, string>>>;
 
-/** A finalize that was refused before it began has no step to resume, and so has its own text. */
+/**
+ * An occasion that needs other advice. A finalize that was refused before it began has no step to
+ * resume, and so has its own text.
+ */
 export type Occasion = 'beforeFinalize';
 
 /** The words for trying again: these after a failed step, and others after a refused finalize. */

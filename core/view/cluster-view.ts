@@ -54,7 +54,7 @@ export interface ReportedCluster extends ReportedStatus {
   };
   readonly stage: string;
   readonly members: readonly ReportedMember[];
-  /** Of the members that have not begun. */
+  /** The order of the members that have not begun. */
   readonly order: readonly string[];
   readonly departed?: readonly string[];
   readonly bytesPerSecond?: number | null;

@@ -26,7 +26,7 @@ interface OpenCluster {
   readonly stage: string;
   readonly waiting: Wait | null;
   readonly moved: number;
-  /** 0 if the fleet has no report. */
+  /** The number of its members; 0 if the fleet has no report. */
   readonly total: number;
   readonly outcome: string | null;
   readonly reason: string | null;
@@ -75,9 +75,12 @@ export interface FleetClusterView {
   readonly headline: Headline;
   /** Why it waits, failed or ended as it did. */
   readonly reason: string | null;
-  /** Null if unknown. */
+  /** How many members are migrated. Null if unknown. */
   readonly moved: { readonly members: number; readonly of: number } | null;
-  /** Empty if unknown. A member's headline is null if only the cluster's is known. */
+  /**
+   * The cluster's members. Empty if unknown. A member's headline is null if only the cluster's is
+   * known.
+   */
   readonly members: readonly {
     readonly member: string;
     readonly host: string;
@@ -99,7 +102,7 @@ export interface WaveView {
 
 export interface FleetView extends RunView {
   readonly total: number;
-  /** Each cluster is counted once. Null without a status. */
+  /** The number of clusters in each state. Each cluster is counted once. Null without a status. */
   readonly counts: Tally | null;
   readonly waves: readonly WaveView[];
 }
@@ -161,14 +164,20 @@ function whileOpen(
   return { headline: openHeadline(stage, shown), waiting: shown, actions, next };
 }
 
-/** The workflow's stage `finalizing` only means that every cluster has begun and none moves. */
+/**
+ * Chooses the stage to show. The workflow's stage `finalizing` only means that every cluster has
+ * begun and none moves.
+ */
 function stageOf({ stage, clusters }: ReportedFleet, pending: number): string {
   if (stage !== 'finalizing') return stage;
   const areFinal = clusters.every((one) => one.stage === 'finalizing' || one.stage === 'ended');
   return areFinal && pending === 0 ? stage : 'running';
 }
 
-/** It has failed, cannot begin, or waits for its second step or for another rollout. */
+/**
+ * Tells whether a cluster makes no progress: it has failed, cannot begin, or waits for its second
+ * step or for another rollout.
+ */
 function isStill({ stage, waiting, isBlocked }: OpenCluster): boolean {
   if (isBlocked === true && stage !== 'ended') return true;
   return stage === 'failed' || ['failed', 'slot', 'held'].includes(waiting?.kind ?? '');

@@ -3,7 +3,10 @@
 /** The key of the problem of a cluster whose run waits for an operator. */
 const failedKey = '/failed';
 
-/** @param schedules those whose next run it blocks */
+/**
+ * Describes a failed run as a problem of its cluster.
+ * @param schedules those whose next run it blocks
+ */
 export function failedProblem(
   { reason, command }: { readonly reason: string; readonly command: string },
   schedules: readonly string[],
@@ -33,7 +36,7 @@ export function earlierUsageMs(row: {
   return row.usage !== null && row.usage.atMs < (row.checkedMs ?? 0) ? row.usage.atMs : null;
 }
 
-/** The highest comes first. */
+/** Ranks a row of the table. The highest comes first. */
 export function urgencyOf(row: {
   readonly health: string;
   readonly problems: readonly unknown[];
@@ -50,7 +53,7 @@ export function outcomeText({ outcome }: { readonly outcome: string }): string {
   return { finalized: 'succeeded', partly: 'partly done' }[outcome] ?? outcome.replace('-', ' ');
 }
 
-/** In its largest unit, such as "3 h ago". */
+/** Formats an age in its largest unit, such as "3 h ago". */
 export function ageText(ms: number): string {
   const minutes = Math.floor(ms / 60_000);
   if (minutes < 1) return 'just now';

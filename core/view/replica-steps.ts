@@ -16,7 +16,7 @@ export interface TimedStep {
   readonly phase: Phase;
   readonly startedMs: number;
   readonly endedMs: number | null;
-  /** Null while it runs, and if it failed or was cancelled. */
+  /** The step's outcome. Null while it runs, and if it failed or was cancelled. */
   readonly outcome: StepOutcome | null;
 }
 
@@ -26,7 +26,7 @@ export interface StepView {
   readonly phase: Phase;
   readonly text: string;
   readonly state: (typeof stepStates)[number];
-  /** Null if it has not run, or ran under an earlier workflow. */
+  /** When the step began. Null if it has not run, or ran under an earlier workflow. */
   readonly startedMs: number | null;
   readonly endedMs: number | null;
   readonly outcome: StepOutcome | null;
@@ -60,7 +60,10 @@ export function replicaSteps(seen: StepsSeen): StepView[] {
   ];
 }
 
-/** A reversal repeats the steps of the forward direction. */
+/**
+ * Finds the direction in which a step of the timeline ran. A reversal repeats the steps of the
+ * forward direction.
+ */
 function directionAt({ timeline, position }: StepsSeen, index: number): Direction {
   const turn = timeline.slice(0, index).findLast(({ phase }) => turns.includes(phase));
   if (turn !== undefined) {

@@ -61,9 +61,9 @@ export interface ReplicaReport extends ReportedRun<ReplicaStatus> {
 }
 
 export interface ReplicaView extends RunView {
-  /** Null until the checks have found out. */
+  /** The migration's mode. Null until the checks have found out. */
   readonly mode: MigrationMode | null;
-  /** Null before the first step and after the last. */
+  /** The current phase. Null before the first step and after the last. */
   readonly phase: Phase | null;
   readonly progress: ProgressView | null;
   readonly steps: readonly StepView[];
@@ -146,7 +146,10 @@ function stageOf({ view, phase, requested }: ReplicaStatus): string {
   return phase === 'soak' || phase === 'soak-validate' ? 'soaking' : 'running';
 }
 
-/** A member's migration reports every wait for its rollout as one for approval. */
+/**
+ * Chooses the wait to show. A member's migration reports every wait for its rollout as one for
+ * approval.
+ */
 function ownWait(status: ReplicaStatus): Wait | null {
   const waiting = waitOf(status);
   // The workflow still reports its soak until the machine has recorded a rollback.

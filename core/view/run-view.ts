@@ -25,7 +25,7 @@ export interface Unanswered {
 export interface ReportedRun<Status> {
   readonly run: string;
   readonly status: Status | null;
-  /** From the run's result, which needs no worker. */
+  /** The outcome from the run's result, which needs no worker. */
   readonly outcome?: string | null;
   readonly unanswered?: Unanswered | null;
 }
@@ -34,9 +34,12 @@ export interface Wait {
   readonly kind: string;
   readonly reason: string;
   readonly remedy: string;
-  /** Read it with `codeOfWait`, which also knows the waits of earlier releases. */
+  /**
+   * The code of the error that caused the wait. Read it with `codeOfWait`, which also knows the
+   * waits of earlier releases.
+   */
   readonly code?: string;
-  /** Null if the workflow does not record when it began. */
+  /** The start of the wait. Null if the workflow does not record when it began. */
   readonly sinceMs: number | null;
 }
 
@@ -54,13 +57,13 @@ export interface Setting {
 
 export interface RunView extends WithEffect {
   readonly headline: Headline;
-  /** Null while it runs, and if it failed or was terminated. */
+  /** How the run has ended. Null while it runs, and if it failed or was terminated. */
   readonly outcome: string | null;
   /** Why the fields below are empty; null if the workflow has answered. */
   readonly unanswered: string | null;
   /** A replica's URI, or a rollout's families; null if unknown. */
   readonly from: string | null;
-  /** Null if unknown, or if only programs are replaced. */
+  /** The target. Null if unknown, or if only programs are replaced. */
   readonly to: string | null;
   readonly policy: readonly Setting[];
   /** The current throttle; null if there is none. */
@@ -76,7 +79,10 @@ export function outcomeOf({ status, outcome }: ReportedRun<ReportedStatus>): str
   return status?.outcome ?? outcome ?? null;
 }
 
-/** A run has its outcome a moment before Temporal closes it. */
+/**
+ * Tells whether a run is still in progress. A run has its outcome a moment before Temporal closes
+ * it.
+ */
 export function isOpen(report: ReportedRun<ReportedStatus>): boolean {
   return report.run === 'running' && outcomeOf(report) === null;
 }
@@ -110,7 +116,10 @@ const pause: Wait = {
   sinceMs: null,
 };
 
-/** A workflow that is paused in the middle of a step reports no wait, or an earlier one. */
+/**
+ * Returns the run's wait, or its pause. A workflow that is paused in the middle of a step reports
+ * no wait, or an earlier one.
+ */
 export function waitOf({ waiting, paused }: Pick<ReportedStatus, 'waiting' | 'paused'>) {
   const isSaid = waiting !== null && [...troubles, 'paused'].includes(waiting.kind);
   return paused && !isSaid ? pause : waiting;
@@ -128,7 +137,10 @@ export function openHeadline(stage: string, waiting: Wait | null): Headline {
   return headlineOf(isStageFirst && !isUrgent ? stage : `waiting-${waiting.kind}`);
 }
 
-/** A wait during which a node is stopped says that first (AVAIL-5). @param members in a rollout */
+/**
+ * Begins a wait's reason with the fact that a node is down (AVAIL-5).
+ * @param members in a rollout
+ */
 export function whileDown<Said extends { readonly reason: string }>(
   waiting: Said,
   members: readonly string[] = [],
@@ -203,12 +215,15 @@ export function answerTo(waiting: Wait | null, actions: readonly string[]): stri
   return action !== undefined && actions.includes(action) ? commandName(action) : null;
 }
 
-/** A status calls finalize `complete`. */
+/** Returns the command for an action. A status calls finalize `complete`. */
 export function commandName(action: string): string {
   return action === 'complete' ? 'finalize' : action;
 }
 
-/** @param isUseless by action: whether it would have no effect now */
+/**
+ * Drops the actions that would change nothing.
+ * @param isUseless by action: whether it would have no effect now
+ */
 export function usefulActions(
   actions: readonly string[],
   isUseless: Readonly<Record<string, boolean>>,

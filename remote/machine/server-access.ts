@@ -41,7 +41,10 @@ const systemAuthorities = [
   '/etc/pki/tls/certs/ca-bundle.crt',
 ];
 
-/** @throws `migrate.no-leader`, or an Error with the furthest attempt's obstacle and its remedy */
+/**
+ * Finds an address and TLS settings with which the server answers.
+ * @throws `migrate.no-leader`, or an Error with the furthest attempt's obstacle and its remedy
+ */
 export async function findAccess(
   given: Question,
   server: ListeningServer,
@@ -130,8 +133,9 @@ async function ownHosts(pid: number, { host: configured, port }: Listener): Prom
 }
 
 /**
- * The certificate is always verified. An option is binding, but the shell's settings may be meant
- * for a load balancer. The last resort is the server's own copy of its certificate.
+ * Finds the CA and the name that match the server's certificate. The certificate is always
+ * verified. An option is binding, but the shell's settings may be meant for a load balancer. The
+ * last resort is the server's own copy of its certificate.
  */
 async function verified(
   urls: readonly string[],

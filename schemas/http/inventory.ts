@@ -19,7 +19,7 @@ export const revisionParamsSchema = z.strictObject({
   revision: z.coerce.number().int().min(1).max(Number.MAX_SAFE_INTEGER),
 });
 
-/** With all defaults filled in. */
+/** An inventory with all defaults filled in. */
 export const declaredInventorySchema = z
   .object({
     version: z.literal(1),
@@ -73,7 +73,7 @@ const schedules = z.array(followedScheduleSchema).exactOptional();
 export const putInventoryOperationSchema = operationOf(
   'PutInventoryOperation',
   z.object({
-    /** Null for a dry run. */
+    /** The stored revision. Null for a dry run. */
     revision: revisionSchema.nullable(),
     /** The difference from the previous revision. */
     difference: inventoryDifferenceSchema,
@@ -120,7 +120,7 @@ const memberFields = { replica: z.string(), host: z.string() };
 export const updateInventoryOperationSchema = operationOf(
   'UpdateInventoryOperation',
   z.object({
-    /** Null for a dry run, and if no member has moved. */
+    /** The stored revision. Null for a dry run, and if no member has moved. */
     revision: revisionSchema.nullable(),
     schedules,
     moved: z.array(z.object({ ...memberFields, from: instanceUrisSchema, to: instanceUrisSchema })),

@@ -26,7 +26,7 @@ const instanceSchema = z.union([z.string().min(1).max(2048), instanceUrisSchema]
 
 export const startMigrationSchema = z
   .strictObject({
-    /** By default, derived from the operation id. */
+    /** The migration's id. By default, derived from the operation id. */
     migrationId: migrationInputSchema.shape.migrationId.exactOptional(),
     replica: replicaNameSchema,
     host: nameSchema.describe('machine whose agent serves the replica'),
@@ -35,8 +35,8 @@ export const startMigrationSchema = z
     target: instanceSchema,
     policy: requestMigrationPolicySchema,
     /**
-     * If null, live if a storage host serves the replica, else stopped. For `binary`, target is
-     * source.
+     * How to migrate. If null, live if a storage host serves the replica, else stopped. For
+     * `binary`, target is source.
      */
     mode: migrationModeSchema.nullable().default(null),
     /** Skips the group's lease. You take responsibility for the group, and give the reason. */
@@ -132,7 +132,7 @@ const bindingViewSchema = z
     primary: z.object({ log: z.string(), parkedTag: z.string().nullable() }),
     rollingBack: z.boolean(),
     rollbackReason: z.string().exactOptional(),
-    /** Present while a migration in place owns the replica. */
+    /** Which copy has the path. Present while a migration in place owns the replica. */
     inPlace: z.object({ isOnTarget: z.boolean() }).exactOptional(),
     /** The migration that ended last; absent in older histories. */
     lastEnded: z.string().nullable().exactOptional(),

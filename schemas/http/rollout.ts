@@ -40,7 +40,7 @@ export const startClusterSchema = z
   .strictObject({
     /** A cluster of the current inventory. */
     cluster: nameSchema,
-    /** By default, derived from the operation id. */
+    /** The rollout's id. By default, derived from the operation id. */
     rolloutId: rolloutId.exactOptional(),
     policy: requestPolicySchema,
     reason: reasonSchema.exactOptional(),
@@ -49,7 +49,7 @@ export const startClusterSchema = z
 
 /** Selects clusters of the current inventory; by default all of them. */
 export const selectionSchema = z.strictObject({
-  /** In this order. */
+  /** The clusters to migrate, in this order. */
   clusters: z.array(nameSchema).min(1).max(10_000).exactOptional(),
   /** Only clusters that have all of these labels. */
   labels: z.record(nameSchema, z.string().max(256)).exactOptional(),
@@ -58,7 +58,7 @@ export const selectionSchema = z.strictObject({
 export const startFleetSchema = z
   .strictObject({
     fleet: nameSchema,
-    /** By default, derived from the operation id. */
+    /** The rollout's id. By default, derived from the operation id. */
     rolloutId: rolloutId.exactOptional(),
     policy: requestPolicySchema,
     selection: selectionSchema.prefault({}),
@@ -84,7 +84,7 @@ export const skipClusterSchema = z.strictObject({
   reason: reasonSchema.exactOptional(),
 });
 export const rollbackClusterSchema = z.strictObject({
-  /** If null, all members that have moved, the newest first. */
+  /** The member to roll back. If null, all members that have moved, the newest first. */
   member: nameSchema.nullable().default(null),
   reason: reasonSchema,
 });
@@ -119,7 +119,10 @@ const memberSizeSchema = z.object({
 const memberReportSchema = z.object({
   member: z.string(),
   migrationId: z.string(),
-  /** Raised with each report of the migration, over all its runs, terminated ones included. */
+  /**
+   * The report's number. It is raised with each report of the migration, over all its runs,
+   * terminated ones included.
+   */
   seq: count,
   phase: z.enum(phaseNames).nullable(),
   rollingBack: z.boolean(),
@@ -293,7 +296,10 @@ const fleetStatusSchema = z
         name: z.string(),
         upTo: count,
         state: z.enum(['pending', 'running', 'soaking', 'approval', 'done', 'failed']),
-        /** Absent if an earlier release began the wave. */
+        /**
+         * The number of the wave's clusters in each state. Absent if an earlier release began the
+         * wave.
+         */
         counts: tallySchema.exactOptional(),
       }),
     ),
@@ -321,7 +327,7 @@ const fleetStatusSchema = z
         reason: z.string().nullable(),
         /** The cluster, or a member in progress, is paused until it is resumed. */
         paused: z.boolean().exactOptional(),
-        /** Counted from 0. */
+        /** The cluster's wave, counted from 0. */
         wave: count.exactOptional(),
         /** It cannot begin and has touched no member, so it may be skipped. */
         isBlocked: z.literal(true).exactOptional(),
@@ -340,7 +346,7 @@ const fleetStatusSchema = z
     isLimitRemoved: z.boolean().exactOptional(),
     actions: z.array(z.string()),
     outcome: rolloutOutcome.nullable(),
-    /** Of the clusters that have ended since the rollout was last started. */
+    /** The effect of the clusters that have ended since the rollout was last started. */
     effect: effectSchema.exactOptional(),
   })
   .meta({ id: 'FleetStatus' });

@@ -68,7 +68,7 @@ const keptIfAbsent = {
 
 const ignored = z.unknown().describe('ignored').exactOptional();
 
-/** Also accepts what GET returns. */
+/** The body that creates or replaces a schedule. It also accepts what GET returns. */
 export const putScheduleSchema = z
   .strictObject({
     ...(Object.fromEntries(

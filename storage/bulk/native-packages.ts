@@ -25,5 +25,8 @@ export const Blake3Hasher: {
 } = blake.Blake3Hasher;
 export const { crc32, crc32c } = load('@node-rs/crc32') as typeof checksums;
 
-/** Loaded on first use, because the native addon does most of its work. */
+/**
+ * Returns the LZ4 package. It is loaded on first use, because the native addon does most of its
+ * work.
+ */
 export const lz4Package = () => load('lz4-napi') as typeof lz4;

@@ -11,7 +11,9 @@
 
 export interface StoredChunk {
   readonly firstIndex: bigint;
-  /** 0 for a chunk; from 1 on for the pieces of a large entry after its chunk. */
+  /**
+   * The piece's number: 0 for a chunk; from 1 on for the pieces of a large entry after its chunk.
+   */
   readonly piece: number;
   readonly bytes: Buffer;
 }
@@ -25,9 +27,11 @@ export interface NewChunk extends StoredChunk {
 export interface StoreWrite {
   /** Removes the chunks and pieces whose first index is within `from..to`, inclusive. */
   readonly remove?: { readonly from: bigint; readonly to: bigint };
-  /** Without `remove` their bytes are copied before `write` returns its promise. */
+  /**
+   * The chunks to add. Without `remove` their bytes are copied before `write` returns its promise.
+   */
   readonly chunks: readonly NewChunk[];
-  /** Null removes the record. */
+  /** The records to set, by name. Null removes the record. */
   readonly records: ReadonlyMap<string, Uint8Array | null>;
   /** Whether it, and every write before it, must be durable when the promise resolves. */
   readonly durable: boolean;
@@ -35,7 +39,10 @@ export interface StoreWrite {
   readonly number?: number;
 }
 
-/** Every method that finds damage throws `data.corrupt`. Reads may run during a write. */
+/**
+ * The database below an engine family, which stores chunks of entries and named records. Every
+ * method that finds damage throws `data.corrupt`. Reads may run during a write.
+ */
 export interface ChunkStore {
   /** Whether it stores {@link NewChunk.packed}. Either way, it returns the plain bytes. */
   readonly keepsPacked: boolean;

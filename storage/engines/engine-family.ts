@@ -53,7 +53,10 @@ import {
 import { VoteFile } from './vote-file.ts';
 
 export interface EngineDefinition extends FormatVersions {
-  /** Every process has such a family, so its directories need no marker that names it. */
+  /**
+   * Whether the family ships with Quorumshift. Every process has such a family, so its directories
+   * need no marker that names it.
+   */
   readonly isBuiltIn?: boolean;
   readonly limits: FamilyLimits;
   openStore(options: StoreOpenOptions): Promise<ChunkStore>;
@@ -70,7 +73,9 @@ export const engineLimits: FamilyLimits = {
   path: snapshotPathFault,
 };
 
-/** A snapshot of a million files has a record of some 200 MB. */
+/**
+ * The largest checkpoint that is read. A snapshot of a million files has a record of some 200 MB.
+ */
 const maxCheckpointBytes = 512 * 1024 * 1024;
 
 const emptyState: EngineState = {
@@ -119,7 +124,10 @@ function directoryOf(uris: InstanceUris): string {
   return absolutePath(parseUri(uris.log).parameter);
 }
 
-/** An import closes its store before it publishes, and again with everything else that it holds. */
+/**
+ * Wraps a store so that it is closed only once. An import closes its store before it publishes, and
+ * again with everything else that it holds.
+ */
 function closingOnce(store: ChunkStore): ChunkStore {
   let closed: Promise<void> | undefined;
   return {
@@ -145,7 +153,7 @@ class EnginePlace {
   readonly #trees: SnapshotTrees;
   readonly #held: InstanceDirectory;
   readonly #snapshots: SnapshotsPlace;
-  /** That of a new database, until an existing one has been read. */
+  /** The format's version. It is that of a new database, until an existing one has been read. */
   #version: string;
 
   constructor(definition: EngineDefinition, uris: InstanceUris, context: OpenContext) {
@@ -171,7 +179,7 @@ class EnginePlace {
     }
   }
 
-  /** The steps of process-layout.ts. */
+  /** Converts the instance by the steps of process-layout.ts. */
   async convert(layout: ProcessLayout): Promise<void> {
     await this.#held.lettingGoOnFailure(async () => {
       const { store, state } = await this.#load('read-write');
@@ -250,7 +258,9 @@ class EnginePlace {
     return this.#manage(store, { state: { ...state, snapshot: null }, votes, snapshots });
   }
 
-  /** For writing, it also repairs what a crash has left. */
+  /**
+   * Opens the database, and reads its state. For writing, it also repairs what a crash has left.
+   */
   async #load(mode: 'read-only' | 'read-write') {
     await this.#held.holdPresent(mode);
     const store = await this.#openDatabase(mode);
@@ -289,7 +299,7 @@ class EnginePlace {
     return isNumbered ? withAppends(recorded, { store, file: this.#database }) : recorded;
   }
 
-  /** @param options.votes null for read-only access */
+  /** Builds the instance on an open store. @param options.votes null for read-only access */
   #manage(
     store: ChunkStore,
     options: { state: EngineState; votes: VoteFile | null; snapshots?: LibrarySnapshots },
@@ -354,7 +364,7 @@ class EnginePlace {
     return store;
   }
 
-  /** Also notes their version. */
+  /** Reads the store's records, and notes their version. */
   async #records(store: ChunkStore): Promise<ReadonlyMap<string, Buffer>> {
     const records = await store.records();
     this.#version = versionIn(this.#definition, {

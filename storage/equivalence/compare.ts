@@ -135,9 +135,9 @@ interface Sides {
 }
 
 interface CompareSidesOptions extends TransferOptions {
-  /** All entries that both have passed so far are the same. */
+  /** Called when all entries that both have passed so far are the same. */
   readonly passedEqual?: () => void;
-  /** Nothing more is read, whether or not the end was reached. */
+  /** Called when nothing more is read, whether or not the end was reached. */
   readonly ended?: () => void;
 }
 

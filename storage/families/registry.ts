@@ -23,6 +23,7 @@ export function loadFamilies(modules?: readonly string[]): Promise<FamilyRegistr
 }
 
 /**
- * For the control plane, which opens no storage: it accepts any scheme, and a machine judges it.
+ * The registry for the control plane, which opens no storage: it accepts any scheme, and a machine
+ * judges it.
  */
 export const controlPlaneFamilies: FamilyRegistry = withUnloadedFamilies(defaultFamilies());

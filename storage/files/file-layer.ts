@@ -8,13 +8,13 @@
  */
 
 export type FileOpenMode =
-  /** Must exist. */
+  /** Opens a file for reading. It must exist. */
   | 'read'
-  /** Must exist; reading and writing in place. */
+  /** Opens a file for reading and writing in place. It must exist. */
   | 'read-write'
-  /** Made if absent, emptied if present; reading and writing. */
+  /** Creates or empties a file, for reading and writing. */
   | 'create'
-  /** Must not exist (EEXIST); reading and writing. */
+  /** Creates a file for reading and writing. It must not exist (EEXIST). */
   | 'create-exclusive';
 
 /** Positions, lengths and memory of direct writes are multiples of it. */
@@ -38,7 +38,7 @@ export interface OpenHow {
   readonly isPrivate?: boolean;
 }
 
-/** `[start, end)` */
+/** The bytes from `start` up to, but not including, `end`. */
 export interface ByteRange {
   readonly start: number;
   readonly end: number;
@@ -49,9 +49,12 @@ export interface DiskSpace {
   readonly freeBytes: number;
   /** The same with the blocks that are reserved for root. */
   readonly unusedBytes: number;
-  /** Present if freed blocks may go to root instead of the path's owner. */
+  /**
+   * The blocks that are reserved for root. Present if freed blocks may go to root instead of the
+   * path's owner.
+   */
   readonly reserve?: RootReserve;
-  /** As on btrfs, an extent stays allocated while any part of it is in use. */
+  /** Whether an extent stays allocated while any part of it is in use, as on btrfs. */
   readonly keepsExtents?: boolean;
 }
 
@@ -135,9 +138,12 @@ export interface FileLayer {
   open(path: string, mode: FileOpenMode, how?: OpenHow): Promise<FileHandle>;
   /** Names in the directory, unsorted. */
   list(path: string): Promise<string[]>;
-  /** Does not follow a symbolic link at the end; null when nothing is there. */
+  /**
+   * Describes what is at the path. Does not follow a symbolic link at the end; null when nothing is
+   * there.
+   */
   stat(path: string): Promise<FileStat | null>;
-  /** One directory; its parent must exist; EEXIST when something is there. */
+  /** Creates one directory. Its parent must exist, and nothing may be at the path (EEXIST). */
   makeDirectory(path: string): Promise<void>;
   /** A symbolic link to `target`. Absent where there are none. */
   readonly makeLink?: (path: string, target: string) => Promise<void>;
@@ -145,10 +151,10 @@ export interface FileLayer {
   readonly hardLink?: (from: string, to: string) => Promise<void>;
   /** Makes a file that takes this much space, and has no meaning. Absent if there is no disk. */
   readonly allocate?: (path: string, bytes: number) => Promise<void>;
-  /** Of the file system that holds the path. Absent if there is no disk. */
+  /** Measures the space of the file system that holds the path. Absent if there is no disk. */
   readonly diskSpace?: (path: string) => Promise<DiskSpace>;
   removeFile(path: string): Promise<void>;
-  /** Must be empty. */
+  /** Removes a directory, which must be empty. */
   removeDirectory(path: string): Promise<void>;
   /** Replaces a file, or an empty directory by a directory. Durable after syncing both parents. */
   rename(from: string, to: string): Promise<void>;

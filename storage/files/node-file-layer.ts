@@ -92,7 +92,10 @@ class NodeFileHandle implements FileHandle {
   readonly #path: string;
   #fd: number;
   #direct: boolean;
-  /** Closed together with the file, because a sync of one of them may still be pending. */
+  /**
+   * The file's earlier descriptors. They are closed together with the file, because a sync of one
+   * of them may still be pending.
+   */
   readonly #former: number[] = [];
 
   constructor(path: string, fd: number, direct: boolean) {
@@ -190,7 +193,10 @@ async function openFile(path: string, mode: FileOpenMode, how?: OpenHow): Promis
   return new NodeFileHandle(path, await openOwned(path, flags, how), false);
 }
 
-/** A new file belongs to the owner of its directory, as far as this process may give it. */
+/**
+ * Opens a file. A new file belongs to the owner of its directory, as far as this process may give
+ * it.
+ */
 async function openOwned(path: string, flags: number, how?: OpenHow): Promise<number> {
   if ((flags & constants.O_CREAT) === 0) return openAsync(path, flags);
   if (how?.isPrivate === true) return create(path, flags, privateMode);
@@ -214,7 +220,10 @@ async function openOwned(path: string, flags: number, how?: OpenHow): Promise<nu
   }
 }
 
-/** The service's user may have put a link in the place of a temporary file (SITE-9). */
+/**
+ * Creates a file, and follows a link only if that is safe, because the service's user may have put
+ * one in the place of a temporary file (SITE-9).
+ */
 function create(path: string, flags: number, mode: number): Promise<number> {
   const opened = (at: string): Promise<number> => openAsync(at, flags | constants.O_NOFOLLOW, mode);
   return opened(path).catch((error: unknown) => {
@@ -237,7 +246,10 @@ async function makeDirectory(path: string): Promise<void> {
   if (owner !== null) await lchownAsync(path, owner.uid, owner.gid);
 }
 
-/** With `fs.protected_symlinks`, a program may follow only the links of some owners. */
+/**
+ * Creates a symbolic link with the owner that a new file would get. With `fs.protected_symlinks`, a
+ * program may follow only the links of some owners.
+ */
 async function makeLink(path: string, target: string): Promise<void> {
   const { owner } = inheritedAccess(path, fileMode);
   await promisify(symlink)(target, path);
@@ -284,8 +296,9 @@ async function exchange(a: string, b: string): Promise<void> {
 }
 
 /**
- * Only the sync goes through a thread. The caller has just changed a name in the directory, so
- * opening it reads nothing, and each of three round trips to a thread would take longer.
+ * Makes a directory's entries durable. Only the sync goes through a thread. The caller has just
+ * changed a name in the directory, so opening it reads nothing, and each of three round trips to a
+ * thread would take longer.
  */
 async function syncDirectory(path: string): Promise<void> {
   const fd = openSync(path, constants.O_RDONLY | constants.O_DIRECTORY);

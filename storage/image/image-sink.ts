@@ -8,13 +8,16 @@ import { SyncBehind } from '../files/background-sync.ts';
 import type { FileHandle, FileLayer, PathLock } from '../files/file-layer.ts';
 import { StreamedFile } from '../files/streamed-file.ts';
 
-/** Some disks accept no writes during a sync, so a larger sync would stall the export. */
+/**
+ * How much is written between two syncs. Some disks accept no writes during a sync, so a larger
+ * sync would stall the export.
+ */
 const syncBehindBytes = 8 * 1024 * 1024;
 
 export interface ImageSink {
   /** Takes the next bytes; the caller may reuse them when it resolves. */
   write(bytes: Uint8Array): Promise<void>;
-  /** The image is whole: makes it durable and visible, where the sink can. */
+  /** Makes the complete image durable and visible, where the sink can. */
   finish(): Promise<void>;
   /** Discards what was written; nothing is visible. */
   abort(): Promise<void>;
@@ -58,7 +61,7 @@ async function requireAbsent(files: FileLayer, path: string): Promise<void> {
   throw fail('instance.not-empty', { action: 'write the image to', instance: path, actual });
 }
 
-/** Temporary files of exports that died: nobody holds their lock. */
+/** Removes the temporary files of exports that died, whose lock nobody holds. */
 async function removeLeftovers(files: FileLayer, path: string): Promise<void> {
   const prefix = `${basename(path)}.`;
   for (const name of await files.list(dirname(path))) {

@@ -108,7 +108,10 @@ export class ByteCursor {
     this.#bytes = bytes;
   }
 
-  /** @throws `image.corrupt` when fewer bytes are left than `target` has */
+  /**
+   * Fills `target` with the next bytes.
+   * @throws `image.corrupt` when fewer bytes are left than `target` has
+   */
   async fill(target: Buffer): Promise<void> {
     const got = await this.#bytes.read(target);
     this.offset += got;

@@ -76,7 +76,7 @@ function imageHeaderOf(instance: Instance, sourceFormatVersion: string): ImageHe
 }
 
 export interface ImportImageOptions extends TransferOptions {
-  /** For tests: smaller steps. */
+  /** The bytes between two checkpoints. Tests make it smaller. */
   readonly checkpointBytes?: number;
   /** Refuses a state that no node could start on. Otherwise the result says what is wrong. */
   readonly requireSound?: boolean;

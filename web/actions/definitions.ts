@@ -11,7 +11,7 @@ export type SubjectKind = 'replica' | 'cluster' | 'fleet' | 'schedule';
 
 export interface Subject {
   readonly kind: SubjectKind;
-  /** `prod`, `kv`, `kv/n1`. */
+  /** The fleet, cluster or replica, such as `prod`, `kv`, `kv/n1`. */
   readonly name: string;
 }
 
@@ -22,7 +22,7 @@ export interface Given {
   readonly rate: number | null;
   /** A member, or a cluster; empty: all. */
   readonly part: string;
-  /** Of a replica, that the status shows. */
+  /** The proof that a replica's status shows. */
   readonly proof: { readonly digest: string; readonly generation: number } | null;
 }
 
@@ -52,7 +52,7 @@ export interface Action {
   readonly says: string;
   /** The same under a policy that deletes the sources. */
   readonly saysIfDeleting?: string;
-  /** Asked for besides the reason. */
+  /** What the dialog asks for besides the reason. */
   readonly asks?: 'rate' | 'part' | 'part-or-all';
   readonly reason?: 'required';
   /** What will be lost: it cannot be undone, so the name has to be typed. */
@@ -268,7 +268,7 @@ export function effectText(
   return deletes ? saysIfDeleting : says;
 }
 
-/** What cannot be undone is dangerous too. */
+/** Tells whether an action is marked as dangerous, or cannot be undone. */
 export function isDangerous(action: Action): boolean {
   return action.isDangerous === true || action.loses !== undefined;
 }

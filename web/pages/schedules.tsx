@@ -16,7 +16,7 @@ import { ScheduleRuns } from '../health/schedule-runs.tsx';
 
 type Schedule = Schemas['ScheduleList']['items'][number];
 
-/** Each list is a visibility call of Temporal. */
+/** How often the list is refreshed. Each list is a visibility call of Temporal. */
 const everyMs = 5_000;
 
 const shownTimes = 3;
@@ -92,7 +92,7 @@ function stateOf({ paused, running, next }: Schedule) {
   return { tone: 'waits', text: next.length === 0 ? 'Ended' : 'Waiting for its next run' } as const;
 }
 
-/** In the order of their rollout. */
+/** Lists a schedule's clusters in the order of their rollout. */
 function clustersText({ pinnedClusters: names, followInventory }: Schedule): string | null {
   if (names === undefined) return null;
   const more = names.length > shownClusters ? ` and ${names.length - shownClusters} more` : '';

@@ -9,7 +9,10 @@ import { readOrders } from '../agent/orders/grants.ts';
 export const scheduleKeyRemedy =
   'Sign it with the present key: run "quorumshift schedule update <schedule>" with its fleet, policy and selection.';
 
-/** Null if the schedule is not signed, or its key is trusted. */
+/**
+ * Explains why machines would refuse a schedule's signature. Null if the schedule is not signed, or
+ * its key is trusted.
+ */
 export function scheduleKeyProblem(
   schedule: temporal.api.schedule.v1.ISchedule | null | undefined,
   keys: readonly TrustedKey[],

@@ -20,7 +20,10 @@ import { spawnPrivately } from './private-network.ts';
 
 const loopback = '127.0.0.1';
 
-/** A cold start takes 1–2 s, and up to ten times as long on a fully loaded machine. */
+/**
+ * How long the server may take to start. A cold start takes 1–2 s, and up to ten times as long on a
+ * fully loaded machine.
+ */
 const startTimeoutMs = 60_000;
 
 /** Pause between two attempts to reach the starting server. */
@@ -29,16 +32,22 @@ const pollMs = 50;
 /** Bytes of the server's last output that go into an error. */
 const lastWordsBytes = 2_000;
 
-/** A clean shutdown takes 2 to 3.5 s; after this it is killed. */
+/**
+ * How long the server may take to stop. A clean shutdown takes 2 to 3.5 s; after this it is killed.
+ */
 const stopTimeoutMs = 15_000;
 
 /**
- * Each shard of a server looks for new tasks at most 20 times a second, and this server has one.
- * Every workflow task, activity and signal would wait up to 50 ms for its turn.
+ * Makes the server look for tasks more often. Each shard of a server looks for new tasks at most 20
+ * times a second, and this server has one. Every workflow task, activity and signal would wait up
+ * to 50 ms for its turn.
  */
 const oneShardSettings = { 'history.transferProcessorMaxPollRPS': 1_000 };
 
-/** A fleet's orders then do not wait for its clusters' reports (docs/operate/production.md). */
+/**
+ * Enables eager activities. A fleet's orders then do not wait for its clusters' reports
+ * (docs/operate/production.md).
+ */
 const eagerSettings = { 'system.enableActivityEagerExecution': true };
 
 export interface TemporalServerOptions {
@@ -63,14 +72,14 @@ export interface TemporalServerOptions {
 }
 
 export interface TemporalServer {
-  /** `127.0.0.1:<port>`. */
+  /** The server's address, as `127.0.0.1:<port>`. */
   readonly address: string;
   readonly namespace: string;
   readonly uiUrl: string | null;
   readonly pid: number;
   /** Resolves when the process has ended, for whatever reason. */
   readonly exited: Promise<void>;
-  /** SIGTERM, then waits until the process has ended and its port and file are free. */
+  /** Sends SIGTERM, then waits until the process has ended and its port and file are free. */
   stop(): Promise<void>;
   /** `kill -9`, then waits for the end. */
   kill(): Promise<void>;
@@ -206,7 +215,7 @@ export async function lastWordsOf(path: string): Promise<string> {
   return text.slice(-lastWordsBytes).trim();
 }
 
-/** Null when the server answers, else why not. */
+/** Waits for the starting server. Null when the server answers, else why not. */
 async function waitUntilReady(options: {
   readonly address: string;
   readonly namespace: string;

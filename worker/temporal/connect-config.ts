@@ -9,7 +9,10 @@ import { sdkVariables } from './temporal-variables.ts';
 
 type ConnectConfig = ReturnType<typeof loadClientConnectConfig>;
 
-/** @throws `file.unreadable` for a certificate or key that TLS could not use */
+/**
+ * Loads the connection's settings, and checks its certificates.
+ * @throws `file.unreadable` for a certificate or key that TLS could not use
+ */
 export function connectConfig(): ConnectConfig {
   const config = loaded();
   const { tls } = config.connectionOptions;
@@ -33,7 +36,10 @@ function pem(kind: CredentialKind, name: string, bytes: Uint8Array): Buffer {
   }
 }
 
-/** A home directory that a sandbox hides has no profile, unless one is asked for by name. */
+/**
+ * Reads Temporal's variables and profile. A home directory that a sandbox hides has no profile,
+ * unless one is asked for by name.
+ */
 function loaded(): ConnectConfig {
   const overrideEnvVars = sdkVariables();
   try {

@@ -12,16 +12,20 @@ import { temporalTarget, unanswered, unavailable, type TemporalTarget } from './
 
 export { temporalTarget, unavailable, type TemporalTarget };
 
-/** A process that starts together with its server gives it a moment. */
+/**
+ * How long to wait for a connection. A process that starts together with its server gives it a
+ * moment.
+ */
 const connectTimeoutMs = 5_000;
 
 /**
- * By default, gRPC backs off for up to two minutes while a server is down, and fails every call
- * until then, even if the server is back.
+ * Makes a client reconnect soon. By default, gRPC backs off for up to two minutes while a server is
+ * down, and fails every call until then, even if the server is back.
  */
 const reconnectArgs = { 'grpc.max_reconnect_backoff_ms': 2_000 };
 
 /**
+ * Connects to Temporal.
  * @param withinMs a server that does not respond within this time is reported as unavailable
  * @throws `temporal.unavailable`
  */

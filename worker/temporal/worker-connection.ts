@@ -32,6 +32,7 @@ interface Origin {
 const origins = new WeakMap<NativeConnection, Origin>();
 
 /**
+ * Opens the connection that workers use.
  * @param metricsPort the port on 127.0.0.1 where Prometheus finds the metrics of the process's
  *   workers
  * @throws `temporal.unavailable`, `metrics.not-served`
@@ -74,7 +75,10 @@ export function newestConnection(connection: NativeConnection): NativeConnection
   return origins.get(connection)?.newest ?? connection;
 }
 
-/** @returns the last connection that it has made, which the caller closes */
+/**
+ * Reconnects a worker whenever its certificates change.
+ * @returns the last connection that it has made, which the caller closes
+ */
 async function followCertificates(
   worker: Worker,
   origin: Origin,

@@ -34,11 +34,11 @@ interface FullServer {
   readonly disk: FullDisk;
 }
 
-/** For a restart, an automatic unseal, an election and autopilot's verdict. */
+/** The time for a restart, an automatic unseal, an election and autopilot's verdict. */
 const recoveryMs = 120_000;
 const retryMs = 2_000;
 
-/** A server would not get far with less. */
+/** The least gain that is worth a trim. A server would not get far with less. */
 const usefulBytes = 2 ** 20;
 
 interface Search extends Command {
@@ -155,7 +155,10 @@ async function fullServers(
   return full;
 }
 
-/** The files of Consul and Nomad have no names, so machines that `--ssh` names are tried too. */
+/**
+ * Finds the SSH destinations of the other servers. The files of Consul and Nomad have no names, so
+ * machines that `--ssh` names are tried too.
+ */
 function peerDestinations(
   options: MigrateOptions,
   peers: readonly { readonly raftId: string; readonly host: string }[],
@@ -169,13 +172,16 @@ function peerDestinations(
   return found;
 }
 
-/** A failure of this diagnosis must not hide the failure that it is to explain. */
+/**
+ * Returns the server if its disk is full, and ignores errors. A failure of this diagnosis must not
+ * hide the failure that it is to explain.
+ */
 async function ifFull(link: Link, question: DiskQuestion): Promise<FullServer[]> {
   const disk = await link.call('fullDisk', question).catch(() => null);
   return disk === null ? [] : [{ link, disk }];
 }
 
-/** @returns whether servers were trimmed and started */
+/** Offers to trim the stopped servers. @returns whether servers were trimmed and started */
 async function offerTrim({ options, say }: Command, full: readonly FullServer[]): Promise<boolean> {
   const stopped = full.filter(({ disk }) => !disk.isRunning && isWorthTrim(disk));
   const mayAsk = options.yes !== true && process.stdin.isTTY;

@@ -59,7 +59,10 @@ function healthText(refusals: readonly Refusal[]): string {
   return [...new Set(ofMembers.length > 0 ? ofMembers : texts)].join('; ');
 }
 
-/** @param unsealed as the servers report it now. A migration asks them less often */
+/**
+ * Describes the problems of the members in their soak.
+ * @param unsealed as the servers report it now. A migration asks them less often
+ */
 export function soakEvents(
   { status }: Pick<ClusterReportSeen, 'status'>,
   unsealed: readonly string[] = [],
@@ -98,7 +101,10 @@ export function failureLines({ status, failure, migrations }: ClusterReportSeen)
   ];
 }
 
-/** A rollout keeps the last report of a member that an earlier release ran. */
+/**
+ * Tells whether an earlier release reported the wait. A rollout keeps the last report of a member
+ * that an earlier release ran.
+ */
 function isEarlier(wait: Wait | null = null): boolean {
   return wait !== null && codeOfWait(wait) !== wait.code;
 }

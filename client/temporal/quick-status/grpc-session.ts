@@ -15,7 +15,7 @@ import {
 const prefixBytes = 5;
 
 export interface GrpcCall {
-  /** `/package.Service/Method` */
+  /** The method to call, as `/package.Service/Method`. */
   readonly path: string;
   readonly message: Buffer;
   readonly headers: Readonly<Record<string, string>>;
@@ -26,6 +26,7 @@ export class GrpcSession {
   readonly #session: ClientHttp2Session;
 
   /**
+   * Connects to a gRPC server.
    * @param url `http://host:port`, or `https:`, with the settings in `tls`
    * @throws `AbortError` if no HTTP/2 server responds in time
    */

@@ -23,7 +23,10 @@ import { payloadValue, ReceivedMessage } from './received-message.ts';
 
 const service = '/temporal.api.workflowservice.v1.WorkflowService';
 
-/** If a workflow does not answer within this time, Temporal's client finds out why. */
+/**
+ * How long to wait for a status. If a workflow does not answer within this time, Temporal's client
+ * finds out why.
+ */
 const answerWithinMs = 2_000;
 
 /** `temporal.api.enums.v1.PendingActivityState`: no worker has it now. */

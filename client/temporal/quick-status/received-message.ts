@@ -13,7 +13,7 @@ export class ReceivedMessage {
     this.#fields = parseMessage(bytes).fields;
   }
 
-  /** For a repeated field, returns the first element. */
+  /** Reads a field that is a message. For a repeated field, returns the first element. */
   message(field: number): ReceivedMessage | null {
     const [bytes] = allBytes(this.#fields, field);
     return bytes === undefined ? null : new ReceivedMessage(bytes);
@@ -27,7 +27,7 @@ export class ReceivedMessage {
     return allBytes(this.#fields, field)[0]?.toString('utf8') ?? null;
   }
 
-  /** 0 where it is absent, as everywhere in proto3. */
+  /** Reads an integer field. An absent one is 0, as everywhere in proto3. */
   number(field: number): number {
     return Number(lastInt64(this.#fields, field) ?? 0n);
   }

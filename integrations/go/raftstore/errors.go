@@ -115,7 +115,7 @@ func first(values metadata.MD, key string) string {
 	return ""
 }
 
-// codeOf is empty for an error that is not of the host.
+// codeOf returns an error's code. It is empty if the error is not from the storage host.
 func codeOf(err error) string {
 	var failed *Error
 	if errors.As(err, &failed) {

@@ -32,8 +32,8 @@ func (s *Store) LastIndex() (uint64, error) {
 	return at.last, nil
 }
 
-// GetLog reads one entry, with those after it in advance; [raft.ErrLogNotFound] itself when it is
-// not there.
+// GetLog reads one entry, and prefetches those after it. If the entry is missing, it returns
+// [raft.ErrLogNotFound], unwrapped.
 func (s *Store) GetLog(index uint64, log *raft.Log) error {
 	err := s.getLog(index, log)
 	if errors.Is(err, ErrClosed) && appliesCommitted() {

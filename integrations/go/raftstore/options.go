@@ -17,9 +17,10 @@ type Options struct {
 	Socket string
 	// Cluster and Member name the replica in the host's configuration. Required.
 	Cluster, Member string
-	// AppendTimeout, when it is set, ends the wait of appends and deletions for a host that is away
-	// or hangs: they fail with [ErrTimeout], and a leader steps down, so that another leads.
-	// Longer than a restart of the host, or each costs an election.
+	// AppendTimeout limits how long appends and deletions wait for a storage host that is down or
+	// hangs. They then fail with [ErrTimeout], and a leader steps down so that another can lead.
+	// Zero means no limit. Choose more than a restart of the storage host takes, or each restart
+	// causes an election.
 	AppendTimeout time.Duration
 	// Client says in the host's log and status who opened it. Default: the program's name and pid.
 	Client string

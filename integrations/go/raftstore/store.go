@@ -82,15 +82,16 @@ func Open(ctx context.Context, options Options) (*Store, error) {
 // should end. [Store.Err] says why.
 func (s *Store) Done() <-chan struct{} { return s.ended }
 
-// Err is nil while the store works, then why it does not: [ErrFenced], a refusal, [ErrClosed].
+// Err reports why the store has stopped working: [ErrFenced], a refusal, or [ErrClosed]. It returns
+// nil while the store works.
 func (s *Store) Err() error {
 	_, _, err := s.session.queue.bounds()
 	return err
 }
 
-// Close ends the session. Calls that wait fail with [ErrClosed]; whether what they gave is durable
-// is then unknown. Tell the library to shut down before, and wait for that after: it ends also while
-// the host is away.
+// Close ends the session. Calls that wait fail with [ErrClosed]; whether their writes are durable
+// is then unknown. Begin the node's shutdown before Close, and wait for it afterwards, so that it
+// finishes even while the storage host is down.
 //
 //	stopped := node.Shutdown()
 //	store.Close()
