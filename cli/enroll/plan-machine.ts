@@ -168,7 +168,7 @@ class Planning {
     };
   }
 
-  /** Notes each kept hook that is not the current one, and returns those that a later run replaces. */
+  /** Notes each kept hook that is outdated, and returns those that a later run replaces. */
   #noteKeptHooks(kept: readonly Script[]): string[] {
     return kept.flatMap((script) => {
       const { path, text } = script;
