@@ -322,7 +322,9 @@ export const unfollowedSignal = defineSignal<[{ readonly rolloutId: string }]>('
 export type ClusterReport = FleetStatus['clusters'][number];
 
 export interface SentClusterReport extends ClusterReport, OfSlot, WithEffect {
-  /** It has ended because it was blocked. */
+  /** Only deleted members remain, so an operator can skip it (ROLL-9). */
+  readonly isDeleted?: true;
+  /** It has ended because it was blocked or deleted. */
   readonly hasGivenUp?: true;
   /** The machines of its members; only if it waits for a slot, or its members have changed. */
   readonly hosts?: readonly string[];

@@ -3,8 +3,7 @@
  * nothing.
  */
 import { fail } from '../../core/errors.ts';
-import { replicaText } from '../../core/ids.ts';
-import { AdminClient } from '../../host/protocol/admin-client.ts';
+import { requireWanted } from '../../host/replicas/deletion-request.ts';
 import type { BindingRecord, MigrationState } from '../../schemas/binding-record.ts';
 import {
   checkAddressee,
@@ -16,14 +15,15 @@ import {
 import type { SoakAnswer, SoakRequest } from '../contract.ts';
 import { probeTarget } from '../hooks/probe-target.ts';
 import { revertedSetting } from '../server/site-steps.ts';
-import { spaceOf } from '../space/watch-space.ts';
+import { checkDisk } from '../space/watch-space.ts';
 import { inspectionOf } from '../steps/checks/copy-findings.ts';
 import { changedByHand, signOfRepair } from '../steps/checks/repair-checks.ts';
+import { sharedStatus, type StatusSource } from '../steps/live/storage-host-calls.ts';
 
 /**
  * Runs the probe and, for a live replica, compares the append latency with its limit.
- * @throws `host.unreachable`, `hook.still-running`; `record.superseded` when the migration is not
- *   in its soak, or belongs to another lease
+ * @throws `host.unreachable`, `hook.still-running`, `replica.deleted`; `record.superseded` when the
+ *   migration is not in its soak, or belongs to another lease
  */
 export async function checkSoak(
   context: AgentContext,
@@ -33,26 +33,28 @@ export async function checkSoak(
   checkAddressee(context, request);
   const store = recordStore(context, request);
   const migration = soaking(await store.read(), request);
+  // Not a failed probe, which would lead to a rollback.
+  await requireWanted(store);
   const found = await signOfRepair(inspectionOf(contextOf(context, migration), migration));
   if (found !== null) {
     return { failure: changedByHand(context, { ...request, found }).message, isRepair: true };
   }
   const setting = await revertedSetting(context, migration, request);
+  const status = sharedStatus(context, request.replica);
   const failure =
-    (await probeTarget(context, migration, signal)) ?? (await slowness(context, migration));
-  return { failure, ...(setting && { setting }), ...(await spaceOf(context, migration)) };
+    (await probeTarget(context, migration, signal)) ?? (await slowness(migration, status));
+  const disk = await checkDisk(context, migration, { status });
+  return { failure, ...(setting && { setting }), ...disk };
 }
 
-/** Null if appends are fast enough, or no limit is set. */
+/** Describes appends that exceed their latency limit; null if they do not, or there is none. */
 async function slowness(
-  { config }: AgentContext,
   { mode, input }: MigrationState,
+  status: StatusSource,
 ): Promise<string | null> {
   const limit = input.policy.appendP99Ms;
   if (mode !== 'live' || limit === null) return null;
-  const { appendP99Ms } = await AdminClient.use({ socket: config.hostAdminSocket }, (client) =>
-    client.show(replicaText(input.replica)),
-  );
+  const { appendP99Ms } = await status();
   if (appendP99Ms <= limit) return null;
   return `the append p99 of the last minute is ${appendP99Ms.toFixed(1)} ms, and the limit is ${limit} ms`;
 }

@@ -2,6 +2,7 @@
 import { fail, messageOf } from '../../core/errors.ts';
 import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
 import { isWitnessId } from '../../core/raft/raft-id.ts';
+import { isDeleted } from '../../host/replicas/deletion-request.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
 import { checkAddressee, presentView, recordStore, type AgentContext } from '../agent-context.ts';
 import type { MemberAnswer, MemberRequest, TransferRequest } from '../contract.ts';
@@ -33,10 +34,13 @@ export async function readMember(
   const matters = asked.hasAdapter === true || (withPeers === true && record?.migration != null);
   const isSilent = asked.raft === null && asked.absence === undefined;
   const isGone = isSilent && matters && uris && (await isAbsent(context, { replica, uris }));
+  const wasDeleted =
+    isSilent && (await isDeleted(recordStore(context, request)).catch(() => false));
   return {
     ...asked,
     ...(isGone && { absence: 'no-process' }),
     ...(isGone && asked.hasAdapter === true && { problem: `it is down: ${asked.problem}` }),
+    ...(wasDeleted && { isDeleted: true, problem: 'its replica was deleted' }),
     binding: record && presentView(record),
     sharesProcessWith: [
       ...sameProcess(context.config, replica),

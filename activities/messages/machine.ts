@@ -68,7 +68,12 @@ export interface DiscoveredMember {
 
 export type DiscoveredReplica =
   | DiscoveredMember
-  | { readonly replica: ReplicaName; readonly problem: string };
+  | {
+      readonly replica: ReplicaName;
+      readonly problem: string;
+      /** Only its copies remain, so it belongs to no group (CUT-24). */
+      readonly isDeleted?: true;
+    };
 
 export interface ReplicaPage {
   /** Present if it was requested. `replicas` is then empty. */

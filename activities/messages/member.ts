@@ -12,6 +12,8 @@ export interface MemberAnswer {
   readonly problem: string | null;
   /** Set if the agent has confirmed that the member does not vote (AVAIL-2). */
   readonly absence?: Absence;
+  /** Its replica was deleted on purpose, or its service has requested that (CUT-24). */
+  readonly isDeleted?: true;
   /** Absent from earlier releases. */
   readonly hasAdapter?: boolean;
   /** The member's binding record, or null if it has none. */

@@ -21,6 +21,7 @@ import { requireUnambiguous, spacedTwin } from '../../storage/uris/spaced-paths.
 import { checkAddressee, checkRoots, type AgentContext } from '../agent-context.ts';
 import type { PreflightAnswer, PreflightScope } from '../contract.ts';
 import { hooksOf } from '../hooks/hook-step.ts';
+import { checkSourceRoom } from '../space/source-room.ts';
 import {
   modeOf,
   requireHostedSnapshots,
@@ -113,6 +114,9 @@ async function checkMigration(
     await requireNoMountPoints(named);
     return `${sources.length + targets.length} places`;
   });
+  // The following checks write beside the source.
+  if (!(await checkSourceRoom(context, { ...request, mode }, check)))
+    return { findings, ...nothing };
   await check('atomic exchange', 'renameat2 RENAME_EXCHANGE works', async () => {
     const parents = new Set(
       await Promise.all([...sources, ...targets].map((path) => existingParent(files, path))),

@@ -1,8 +1,9 @@
 /** Lists the storage host's replicas, each with its location and the members of its group. */
-import { messageOf } from '../../core/errors.ts';
+import { hasCode, messageOf } from '../../core/errors.ts';
 import { parseReplica } from '../../core/ids.ts';
 import type { ReplicaStatus } from '../../host/proto/gen/storage_host_admin.ts';
 import { AdminClient } from '../../host/protocol/admin-client.ts';
+import { requireWanted } from '../../host/replicas/deletion-request.ts';
 import { knownLocation } from '../../host/replicas/registered-location.ts';
 import { checkRoots, recordStore, type AgentContext } from '../agent-context.ts';
 import type {
@@ -35,6 +36,7 @@ export async function discoverReplicas(
       memberOf(context, status).catch((error: unknown) => ({
         replica: parseReplica(status.replica),
         problem: messageOf(error).slice(0, shownCharacters),
+        ...(hasCode(error, 'replica.deleted') && { isDeleted: true }),
       })),
     ),
   );
@@ -45,6 +47,7 @@ export async function discoverReplicas(
 /** @throws Error whose message says why the replica cannot be a member of a rollout */
 async function memberOf(context: AgentContext, status: ReplicaStatus): Promise<DiscoveredMember> {
   const replica = parseReplica(status.replica);
+  await requireWanted(recordStore(context, { replica }));
   if (status.refusal !== '' && !status.withProcess)
     throw new Error(`its storage host refuses it: ${status.refusal}`);
   const source = await knownLocation(recordStore(context, { replica }));

@@ -1,7 +1,6 @@
 /** Queries for monitoring a replica: its journal and its write latency. */
 import { fail, hasCode } from '../../core/errors.ts';
-import { contractVersion, replicaText, type ReplicaName } from '../../core/ids.ts';
-import { AdminClient } from '../../host/protocol/admin-client.ts';
+import { contractVersion, type ReplicaName } from '../../core/ids.ts';
 import { replicaNameSchema } from '../../schemas/migration.ts';
 import {
   journalSummary,
@@ -16,6 +15,7 @@ import type {
   ListJournalRequest,
   ReplicaLatency,
 } from '../contract.ts';
+import { hostStatus } from '../steps/live/storage-host-calls.ts';
 
 /** With {@link mostCharacters} each, a page stays below 10 kB. */
 const mostLines = 30;
@@ -38,13 +38,12 @@ export async function listJournal(
 
 /** @throws `agent.contract-version`, `host.unreachable` */
 export async function readLatency(
-  { config }: AgentContext,
+  context: AgentContext,
   request: LatencyRequest,
 ): Promise<ReplicaLatency | null> {
-  const name = replicaText(replicaOf(request));
+  const replica = replicaOf(request);
   try {
-    const socket = config.hostAdminSocket;
-    const status = await AdminClient.use({ socket }, (client) => client.show(name));
+    const status = await hostStatus(context, replica);
     if (status.refusal !== '') return null;
     const { appendP50Ms, appendP99Ms, mirrorLagP99Ms, entriesPerSecond } = status;
     return { appendP50Ms, appendP99Ms, mirrorLagP99Ms, entriesPerSecond };

@@ -24,6 +24,7 @@ import {
 import type { SpaceAnswer, SpaceRequest } from '../contract.ts';
 import type { StepBody } from '../step-runner/step.ts';
 import { writesOf } from '../steps/live/host-reports.ts';
+import type { StatusSource } from '../steps/live/storage-host-calls.ts';
 import { parkedBoltFiles, targetDisk, trimmableBytes } from './source-files.ts';
 import { isTrimAllowed, trimEvent, trimNote } from './trim-steps.ts';
 
@@ -59,16 +60,26 @@ async function roomOf(context: AgentContext, migration: MigrationState): Promise
   return Math.min(mostRoomBytes, disk.freeBytes + (await trimmableBytes(context, paths)));
 }
 
-/** Never fails, because other checks report a disk that cannot be read. */
-export async function spaceOf(
+/** As {@link checkDisk}, with a request of its own to the storage host. */
+export function spaceOf(
   context: AgentContext,
   migration: MigrationState,
-  roomBytes: number | undefined = resultsOf(migration, 'probe')[0]?.info.roomBytes,
+  roomBytes?: number,
 ): Promise<SpaceAnswer> {
+  return checkDisk(context, migration, { roomBytes });
+}
+
+/** Reports low space and hindered writes. It never fails, since other checks report a bad disk. */
+export async function checkDisk(
+  context: AgentContext,
+  migration: MigrationState,
+  known: { readonly roomBytes?: number | undefined; readonly status?: StatusSource },
+): Promise<SpaceAnswer> {
+  const { roomBytes = resultsOf(migration, 'probe')[0]?.info.roomBytes, status } = known;
   const space = await tightSpace(contextOf(context, migration), migration, roomBytes).catch(
     () => null,
   );
-  return { ...(space && { space }), ...(await writesOf(context, migration)) };
+  return { ...(space && { space }), ...(await writesOf(context, migration, status)) };
 }
 
 async function tightSpace(

@@ -55,6 +55,7 @@ export async function runStep(agent: AgentContext, call: StepCall): Promise<Step
     throw await afterStepError(error, {
       store: recordStore(agent, call.request),
       phase: call.phase,
+      context: agent,
     });
   }
 }

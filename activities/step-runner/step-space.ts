@@ -6,6 +6,8 @@ import { readMarking, unlessFailing } from '../../storage/binding/locations/loca
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import { makeReserve, releaseReserve } from '../../storage/binding/record/reserve-file.ts';
 import { isOutOfSpace, systemFailure } from '../../storage/files/system-errors.ts';
+import type { AgentContext } from '../agent-context.ts';
+import { sourceShortage } from '../space/source-room.ts';
 import { inspect } from './step-locations.ts';
 import type { Step } from './step.ts';
 
@@ -26,19 +28,30 @@ export async function reserveRoom(step: Step): Promise<void> {
   else if (phase === 'rollback-stop' || phase === 'copy') await unlessFailing(reserve);
 }
 
+interface FailedStep {
+  readonly store: RecordStore;
+  readonly phase: StepPhase;
+  readonly context?: AgentContext;
+}
+
 /**
  * Frees the reserve if a step has failed for lack of space.
- * @returns the error to throw: `disk.full`, which is not retried, if the node waits for a copy
+ * @returns the error to throw: `disk.full`, which is not retried, if the node waits for a copy, or
+ *   if a live migration lacks room on the disk that it leaves (SPACE-8)
  */
 export async function afterStepError(
   error: unknown,
-  { store, phase }: { readonly store: RecordStore; readonly phase: StepPhase },
+  { store, phase, context }: FailedStep,
 ): Promise<unknown> {
   if (!isOutOfSpace(error)) return error;
   await unlessFailing(() => releaseReserve(store));
-  const { mode, phase: recorded } = (await store.read())?.migration ?? {};
-  if (recorded !== phase || !awaitsCopy(mode, phase)) return error;
-  const reason = messageOf(systemFailure(error) ?? error);
+  const migration = (await store.read())?.migration;
+  if (migration?.phase !== phase) return error;
+  const isLive = migration.mode === 'live' && context !== undefined;
+  const shortage = isLive ? await unlessFailing(() => sourceShortage(context, migration)) : null;
+  if (shortage === null && !awaitsCopy(migration.mode, phase)) return error;
+  const advice = shortage === null ? '' : `; ${shortage.text}`;
+  const reason = messageOf(systemFailure(error) ?? error) + advice;
   return fail(
     'disk.full',
     { replica: replicaText(store.replica), phase, reason },

@@ -1,12 +1,13 @@
 /** Builds an inventory, and a fleet's rollouts, from the replicas that storage hosts have. */
 import { isDeepStrictEqual } from 'node:util';
 
-import { askMachines } from '../../client/discovery/ask-machines.ts';
+import { askMachines, type FoundReplica } from '../../client/discovery/ask-machines.ts';
 import { assembleGroups, type IncompleteGroup } from '../../client/discovery/assemble-groups.ts';
 import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
 import { clusterRollouts, memberTarget } from '../../control/rollouts/rollout-input.ts';
 import { fail } from '../../core/errors.ts';
-import { contractVersion } from '../../core/ids.ts';
+import { contractVersion, replicaText } from '../../core/ids.ts';
+import { deleteCommand } from '../../core/raft/departure.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
@@ -30,7 +31,8 @@ export async function discoveredInventory(
   hosts: readonly string[],
   options: DiscoveryOptions,
 ): Promise<DeclaredInventory> {
-  const found = await withTemporal(options, (given) => askMachines(given, hosts));
+  const listed = await withTemporal(options, (given) => askMachines(given, hosts));
+  const found = withoutDeleted(listed, options);
   if (found.length === 0)
     throw fail('discovery.incomplete', { problems: 'these storage hosts have no replicas' });
   const { complete, incomplete } = assembleGroups(found, selectionOf(options).clusters);
@@ -43,6 +45,24 @@ export async function discoveredInventory(
     report(options, { t: 'skipped', incomplete }, `skipped ${share}${reasonsText(incomplete)}`);
   }
   return { version: 1, clusters: complete };
+}
+
+/** Omits the replicas that their services have deleted, and reports how to delete their copies. */
+function withoutDeleted(
+  listed: readonly FoundReplica[],
+  options: DiscoveryOptions,
+): FoundReplica[] {
+  const deleted = listed
+    .filter((one) => 'isDeleted' in one)
+    .map(({ host, replica }) => ({ host, replica: replicaText(replica) }));
+  if (deleted.length > 0) {
+    const commands = deleted.map(
+      ({ host, replica }) => `\n  on ${host}: ${deleteCommand(replica)}`,
+    );
+    const text = `ignored ${countText(deleted.length, 'deleted replica')}, whose copies still take space${commands.join('')}`;
+    report(options, { t: 'deleted', deleted }, text);
+  }
+  return listed.filter((one) => !('isDeleted' in one));
 }
 
 /** Omits the groups that are already migrated, so that none of them can be the canary. */

@@ -141,6 +141,12 @@ export const hostErrors = {
     remedy:
       'Start the node with the recorded URI. To change it, end any migration, stop the node, and run "quorumshift replica release <replica>" while the data is still at the recorded path. Then move that directory to the new path, and start the node.',
   },
+  'replica.deleted': {
+    ...refused,
+    message: '{replica} was deleted by its service during the migration',
+    remedy:
+      'Follow the status of its rollout, or run "quorumshift abandon <replica>" if it has none. Then delete its copies with "quorumshift replica delete <replica> --reason unused" on its machine.',
+  },
   'replica.in-use': {
     ...refused,
     message: '{replica} is in use: {actual}',

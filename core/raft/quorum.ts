@@ -16,6 +16,8 @@ export interface SeenMember {
   readonly raft: RaftView | null;
   readonly problem: string | null;
   readonly absence?: Absence;
+  /** Its replica was deleted on purpose, or its service has requested that (CUT-24). */
+  readonly isDeleted?: true;
   /** Whether its agent has an adapter. Absent if it is unknown, or does not matter. */
   readonly hasAdapter?: boolean;
   /**

@@ -23,6 +23,7 @@ import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import type { Family, InstanceUris } from '../../storage/contracts.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { removeDurably } from '../../storage/files/durable-files.ts';
+import { clearDeletionRequest } from '../replicas/deletion-request.ts';
 
 export interface Hands {
   readonly store: RecordStore;
@@ -163,6 +164,7 @@ export async function giveToProcess(hands: Hands): Promise<InstanceUris> {
     await requireStorage(hands, primary.uris);
     for (const place of heldPlaces(families, primary)) await unfencePath(files, place);
   }
+  await clearDeletionRequest(store);
   await writeHolder(files, directory.holder, { by: 'process', uris: primary.uris });
   await leaveWithProcess(hands);
   return primary.uris;

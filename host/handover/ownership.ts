@@ -15,7 +15,13 @@ import { knownLocation } from '../replicas/registered-location.ts';
 import { underReplicaLock } from '../replicas/replica-record.ts';
 import { ServedReplica } from '../replicas/served-replica.ts';
 import { AskedProcesses } from './handover-requests.ts';
-import { completeWrites, convertForProcess, giveToProcess, requireUnwritten, type Hands } from './handover.ts';
+import {
+  completeWrites,
+  convertForProcess,
+  giveToProcess,
+  requireUnwritten,
+  type Hands,
+} from './handover.ts';
 
 /** How often the storage host looks for a process that has not connected yet. */
 export const reconnectionMs = 50;
@@ -150,7 +156,6 @@ export class Ownership {
   handsOf(name: string): Hands {
     return { store: this.#hosted.recordOf(name), families: this.#families, by };
   }
-
 }
 
 /** The refusal that stands for a replica while its process owns it. */

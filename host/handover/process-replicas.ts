@@ -35,9 +35,9 @@ export class ProcessReplicas {
     this.#families = families;
     this.#log = log;
     this.#ownership = new Ownership(hosted, { families, log });
-this.#toHost = new HandoverToHost(hosted, this.#ownership, families);
-this.#toProcess = new HandoverToProcess(hosted, this.#ownership, { families, log });
-this.handBacks = this.#toProcess.handBacks;
+    this.#toHost = new HandoverToHost(hosted, this.#ownership, families);
+    this.#toProcess = new HandoverToProcess(hosted, this.#ownership, { families, log });
+    this.handBacks = this.#toProcess.handBacks;
   }
 
   /**
@@ -63,37 +63,44 @@ this.handBacks = this.#toProcess.handBacks;
     });
   }
 
-  keep(registration: Registration, schemes: readonly string[], how?: { isOpen?: boolean | undefined }): Promise<Kept> {
- return this.#toProcess.keep(registration, schemes, how);
-}
+  keep(
+    registration: Registration,
+    schemes: readonly string[],
+    how?: { isOpen?: boolean | undefined },
+  ): Promise<Kept> {
+    return this.#toProcess.keep(registration, schemes, how);
+  }
 
   handBack(name: string, session: { epoch: bigint; opens: readonly string[] }): Promise<void> {
- return this.#toProcess.handBack(name, session);
-}
+    return this.#toProcess.handBack(name, session);
+  }
 
   release(name: string, operator: string): Promise<InstanceUris> {
- return this.#toProcess.release(name, operator);
-}
+    return this.#toProcess.release(name, operator);
+  }
 
-  connected(name: string, ask: () => void, client?: { wholeTree?: boolean | undefined }): () => void {
- return this.#toHost.connected(name, ask, client);
-}
+  connected(
+    name: string,
+    ask: () => void,
+    client?: { wholeTree?: boolean | undefined },
+  ): () => void {
+    return this.#toHost.connected(name, ask, client);
+  }
 
   serve(registration: Registration): Promise<InstanceUris> {
- return this.#toHost.serve(registration);
-}
+    return this.#toHost.serve(registration);
+  }
 
   take(name: string, opener: SessionOpener): Promise<OpenedSession> {
- return this.#toHost.take(name, opener);
-}
+    return this.#toHost.take(name, opener);
+  }
 
   obtain(name: string, signal: AbortSignal): Promise<void> {
- return this.#toHost.obtain(name, signal);
-}
+    return this.#toHost.obtain(name, signal);
+  }
 
   /** Notes that the process will hand over later. @returns whether any caller is waiting */
   postpone(name: string, reason: string): boolean {
     return this.#ownership.processes.postpone(name, reason);
   }
-
 }

@@ -139,7 +139,9 @@ export class HandoverToHost {
 
   async #requireCarriedSnapshot(name: string): Promise<void> {
     if (!this.#ownership.isWithProcess(name)) return;
-    await requireCarriedSnapshot(this.#ownership.handsOf(name), { wholeTree: !this.#oldClients.has(name) });
+    await requireCarriedSnapshot(this.#ownership.handsOf(name), {
+      wholeTree: !this.#oldClients.has(name),
+    });
   }
 
   /** Checks in advance, so that at the handover the process waits only for the end of its log. */
@@ -155,5 +157,4 @@ export class HandoverToHost {
     }
     this.#ownership.checked.set(name, checked);
   }
-
 }

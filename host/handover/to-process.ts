@@ -7,6 +7,7 @@ import { sameUris } from '../../storage/binding/fences/parking.ts';
 import { readHolder, writeHolder } from '../../storage/binding/record/holder-file.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
+import { clearDeletionRequest } from '../replicas/deletion-request.ts';
 import { findReplica } from '../replicas/find-replica.ts';
 import type { HostedReplicas } from '../replicas/hosted-replicas.ts';
 import { knownLocation } from '../replicas/registered-location.ts';
@@ -14,7 +15,14 @@ import type { Registration } from '../replicas/registration.ts';
 import { underReplicaLock } from '../replicas/replica-record.ts';
 import { ServedReplica } from '../replicas/served-replica.ts';
 import { HandBacks, requireIntactSnapshot } from './hand-back.ts';
-import { isConverted, isHalfDeleted, requireStorage, whyInUse, whyKept, whyUnopenable } from './handover.ts';
+import {
+  isConverted,
+  isHalfDeleted,
+  requireStorage,
+  whyInUse,
+  whyKept,
+  whyUnopenable,
+} from './handover.ts';
 import { by, withProcess, type Ownership } from './ownership.ts';
 
 /** Who owns a replica when its process starts and, if not the process, why. */
@@ -33,7 +41,11 @@ export class HandoverToProcess {
   readonly #families: FamilyRegistry;
   readonly #log: Log;
 
-  constructor(hosted: HostedReplicas, ownership: Ownership, { families, log }: { families: FamilyRegistry; log: Log }) {
+  constructor(
+    hosted: HostedReplicas,
+    ownership: Ownership,
+    { families, log }: { families: FamilyRegistry; log: Log },
+  ) {
     this.#hosted = hosted;
     this.#ownership = ownership;
     this.#families = families;
@@ -57,6 +69,7 @@ export class HandoverToProcess {
       await this.#requireUndeleted(registration, isOpen);
       await this.#hosted.add(registration);
       const hands = this.#ownership.handsOf(name);
+      await clearDeletionRequest(hands.store);
       const { files, directory } = hands.store;
       const given = (open: InstanceUris) => ({ open, directory: directory.root });
       const holder = await readHolder(files, directory.holder);
@@ -175,12 +188,13 @@ export class HandoverToProcess {
       if (served instanceof ServedReplica) await served.lookAtDisk();
       const holder = await readHolder(store.files, store.directory.holder);
       const uris =
-        holder?.by === 'process' ? holder.uris : await this.#ownership.give(name, served, { operator });
+        holder?.by === 'process'
+          ? holder.uris
+          : await this.#ownership.give(name, served, { operator });
       await this.#hosted.leave(name);
       return uris;
     });
   }
-
 }
 
 /**
@@ -191,4 +205,3 @@ async function requireNotBehind(served: ServedReplica | Error | undefined): Prom
   const refusal = served instanceof ServedReplica ? await served.lookAtDisk() : served;
   if (hasCode(refusal, 'pair.below-watermark')) throw refusal;
 }
-

@@ -19,6 +19,7 @@ import { urisBehindFences } from '../../storage/binding/fences/find-fenced-insta
 import { removeGuards } from '../../storage/binding/fences/guarded-directory.ts';
 import { ownPaths, urisNow } from '../../storage/binding/fences/parking.ts';
 import { discardDirectory } from '../../storage/binding/locations/former-mirror.ts';
+import { removeMarkers } from '../../storage/binding/locations/location-marker.ts';
 import { hasFiles, missingStorage } from '../../storage/binding/locations/missing-storage.ts';
 import { firstRecord } from '../../storage/binding/record/first-record.ts';
 import { generationStampName } from '../../storage/binding/record/generation-stamp.ts';
@@ -31,6 +32,7 @@ import { removeDurably } from '../../storage/files/durable-files.ts';
 import { readFence } from '../../storage/files/fence-text.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { isHalfDeleted, whyInUse } from '../handover/handover.ts';
+import { clearDeletionRequest } from './deletion-request.ts';
 import { knownLocation } from './registered-location.ts';
 import { removeRegistration } from './registration.ts';
 import { lockReplica } from './replica-record.ts';
@@ -41,6 +43,8 @@ export interface Deletion {
   readonly reason: string;
   /** An operator may also make the storage host forget a replica that was released, or is lost. */
   readonly isOperator?: boolean;
+  /** Its service has requested it, so a migration is no obstacle (CUT-24). */
+  readonly wasRequested?: boolean;
 }
 
 interface Host {
@@ -61,7 +65,7 @@ const creationSchema = z.object({
 });
 
 /**
- * The replica must not be served. Durable when resolved.
+ * Deletes the replica's copies and its record, durably. The replica must not be served.
  * @returns a description of what was not deleted, and why
  * @throws `replica.in-use`, before any change; `instance.locked`
  */
@@ -72,15 +76,21 @@ export function deleteReplica(
 ): Promise<string[]> {
   const where = { files: store.files, families: host.families };
   return removing(store, host, async (record) => {
-    requireUnused(record);
-    const { uris } = record.primary;
-    const missing = await missingStorage(where, uris);
-    const kept = missing === null ? [] : [`${missing}, so nothing was deleted there`];
+    if (deletion.wasRequested !== true) requireUnused(record);
+    const copies = instancesOf(record);
+    const missing = await Promise.all(copies.map(({ uris }) => missingStorage(where, uris)));
+    const kept = missing.flatMap((why) =>
+      why === null ? [] : `${why}, so nothing was deleted there`,
+    );
     await journal(store, record, { ...deletion, kept });
     await removeRegistration({ ...host, ...where }, store.replica);
-    await host.families.familyOf(uris).withdraw?.(uris, where);
-    await deleteData(where, record.primary, missing === null);
-    await removeFences(store, host.families, uris);
+    for (const [n, copy] of copies.entries()) {
+      await host.families.familyOf(copy.uris).withdraw?.(copy.uris, where);
+      await deleteData(where, copy, missing[n] === null);
+      await removeFences(store, host.families, copy.uris);
+    }
+    const { migration } = record;
+    if (migration !== null) await removeMarkers({ ...host, ...where, migration });
     for (const first of await createdLocations(store))
       await removeFences(store, host.families, first);
     return kept;
@@ -138,6 +148,7 @@ async function removing(
       }
     }
     if (named) await removeFences(store, families, named);
+    await clearDeletionRequest(store);
     await store.remove();
     await removeTombstone(store);
     return kept;
@@ -170,7 +181,7 @@ function instancesOf({ primary, mirror, former }: BindingRecord): InstanceRef[] 
 async function journal(
   store: RecordStore,
   read: BindingRecord,
-  { by, reason, kept }: Deletion & { readonly kept: readonly string[] },
+  { by, reason, kept, wasRequested }: Deletion & { readonly kept: readonly string[] },
 ): Promise<void> {
   await store.locked(async ({ record, write }) => {
     const next = record ?? read;
@@ -182,7 +193,8 @@ async function journal(
       result: 'abandoned',
     };
     const event = kept.length === 0 ? 'delete' : 'forget';
-    await write({ next, audit: { event, by, details: { reason, kept, ...ended } } });
+    const details = { reason, kept, ...ended, ...(wasRequested && { wasRequested }) };
+    await write({ next, audit: { event, by, details } });
   });
 }
 

@@ -22,12 +22,13 @@ import {
   requireUnused,
   type Deletion,
 } from './delete-replica.ts';
+import { isDeletionRequested, noteDeletionRequest } from './deletion-request.ts';
 import type { ServedReplicas } from './find-replica.ts';
 import { NamingBatches } from './first-record-batches.ts';
 import { parallelWithTimeout, type Patience } from './parallel-with-timeout.ts';
 import { releaseRegistration, writeRegistration, type Registration } from './registration.ts';
 import { adviceFor } from './replica-advice.ts';
-import { prepareTaking } from './replica-record.ts';
+import { prepareTaking, underReplicaLock } from './replica-record.ts';
 import type { ServedReplicaOptions } from './served-replica-options.ts';
 import { ServedReplica } from './served-replica.ts';
 
@@ -252,7 +253,10 @@ export class HostedReplicas {
       const isUsed = record !== null && whyInUse(record) !== null;
       // Otherwise nothing could end the migration of a replica that no side can continue.
       const isGivenUp = isUsed && deletion.isOperator === true && (await isLost(found));
-      if (isUsed && !isGivenUp) requireUnused(record);
+      const wasRequested = deletion.isOperator === true && (await isDeletionRequested(store));
+      if (record?.migration?.mode === 'live' && deletion.isOperator !== true)
+        await noteUnlessOpen(store, found);
+      if (isUsed && !isGivenUp && !wasRequested) requireUnused(record);
       if (hasCode(found, 'replica.opening')) throw found;
       if (found instanceof ServedReplica) {
         const actual = 'a client has it open';
@@ -263,7 +267,11 @@ export class HostedReplicas {
       try {
         const remove = isGivenUp ? forgetReplica : deleteReplica;
         const named = this.namedLocation(name);
-        const kept = await remove(store, { ...this.#options, named }, deletion);
+        const kept = await remove(
+          store,
+          { ...this.#options, named },
+          { ...deletion, wasRequested },
+        );
         this.forget(name);
         const line = [`${name} was deleted: ${deletion.reason}`, ...kept].join('; ');
         this.#options.log(line, { replica: name, by: deletion.by });
@@ -405,4 +413,17 @@ async function isLost(found: ServedReplica | Error | undefined): Promise<boolean
   if (!(found instanceof ServedReplica)) return isLoss(found);
   if (found.refusal !== null) return isLoss(found.refusal);
   return (await found.mirror.primaryLoss()) !== null;
+}
+
+/** Records a process's request to delete its replica, unless a node still runs on it. */
+async function noteUnlessOpen(
+  store: RecordStore,
+  found: ServedReplica | Error | undefined,
+): Promise<void> {
+  try {
+    if (found instanceof ServedReplica) await noteDeletionRequest(store, () => found.hasSession);
+    else await underReplicaLock(store, () => noteDeletionRequest(store));
+  } catch (error) {
+    if (!hasCode(error, 'instance.locked')) throw error;
+  }
 }

@@ -4,6 +4,7 @@
  */
 import { hasCode, QuorumshiftError } from '../../core/errors.ts';
 import { slowMirrorRemedy } from '../../core/migration/live-remedies.ts';
+import { deleteCommand } from '../../core/raft/departure.ts';
 import type { BindingRecord, InstanceRef } from '../../schemas/binding-record.ts';
 import { isOutOfSpace } from '../../storage/files/system-errors.ts';
 import { isLoss } from '../disk-checks/lost-state.ts';
@@ -25,6 +26,8 @@ export interface Advised {
   readonly failure?: Error | null;
   /** Whether its process has begun a deletion, and has not finished it. */
   readonly hasTombstone?: boolean;
+  /** Whether its process wanted to delete it during a migration. */
+  readonly isUnwanted?: boolean;
 }
 
 export interface Advice {
@@ -49,6 +52,7 @@ function adviceOnState(advised: Advised): Advice {
   const { record, refusal } = advised;
   const alarms = alarmsOf(record);
   if (advised.hasTombstone === true) return halfDeleted(advised);
+  if (advised.isUnwanted === true) return { ...unwanted(advised), alarms };
   if (hasCode(refusal, 'replica.with-process') && hasCode(refusal.cause, 'replica.storage-lost'))
     return refusedStart(refusal.cause);
   const failure = refusal ?? advised.failure;
@@ -81,6 +85,13 @@ function halfDeleted(advised: Advised): Advice {
     situation: 'Its process has begun to delete it. If that was interrupted, delete it again.',
     next: [command(advised, 'delete', '--reason "…"')],
     alarms: ['deletion unfinished: its node cannot start'],
+  };
+}
+
+function unwanted({ name }: Advised): Told {
+  return {
+    situation: 'Its service deleted it during a migration, so its copies were kept.',
+    next: [deleteCommand(name)],
   };
 }
 

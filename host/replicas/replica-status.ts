@@ -5,6 +5,7 @@ import { isOutOfSpace } from '../../storage/files/system-errors.ts';
 import { isHalfDeleted } from '../handover/handover.ts';
 import type { HostActivity } from '../metrics/host-activity.ts';
 import type { HostStatus, ReplicaStatus } from '../proto/gen/storage_host_admin.ts';
+import { isDeletionRequested } from './deletion-request.ts';
 import type { HostedReplicas } from './hosted-replicas.ts';
 import { knownLocation } from './registered-location.ts';
 import { adviceFor, type Advice } from './replica-advice.ts';
@@ -84,6 +85,7 @@ async function servedStatus(name: string, served: ServedReplica): Promise<Replic
       loss,
       slowMirror,
       failure: served.failure,
+      isUnwanted: !served.hasSession && (await isDeletionRequested(served.store)),
     }),
     replica: name,
     refusal: '',

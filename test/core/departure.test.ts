@@ -32,6 +32,13 @@ test.each<[string, SeenMember[], boolean]>([
   expect(whyNotDeparted([...others, seen('c', 'abc')], 'c') === null).toBe(hasLeft);
 });
 
+test('a silent member has left only if it was deleted, and nobody lists it [ROLL-9]', () => {
+  const deleted = ['a', 'b'].map((one): SeenMember => ({ ...seen(one, ''), isDeleted: true }));
+  expect(whyNotDeparted([...deleted, seen('c', '')], 'a')).toBeNull();
+  expect(whyNotDeparted([...deleted, seen('c', '')], 'c')).toMatch(/^neither/);
+  expect(whyNotDeparted([...deleted, seen('c', 'cab')], 'a')).toBe('c still lists a');
+});
+
 test.each(['abcd', 'dabc'])('a group that has grown to %s names its new server', (peers) => {
   const members = ['a', 'b', 'c'].map((member) => seen(member, peers));
   const group = { members, maxLagEntries: 0, undeclared: undeclaredNames(members) };

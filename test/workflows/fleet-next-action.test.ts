@@ -95,6 +95,16 @@ const rows: readonly Row[] = [
     null,
   ],
   [
+    'a skipped cluster of a later wave does not end this one',
+    { waves: [{ clusters: 1 }, { clusters: 2 }, { clusters: '100%' }], finalize: 'manual' },
+    (one) => {
+      begin(one, 'soaked');
+      for (const position of [8, 9]) passPosition(one, position);
+    },
+    { do: 'begin' },
+    null,
+  ],
+  [
     'its line in the audit log comes first [I18]',
     {},
     (one) => (one.announcedWaves = 0),

@@ -31,6 +31,8 @@ export interface ClusterActions {
   'roll-back': { readonly member: string; readonly back: Omit<Rollback, 'sentMs'> };
   /** Ends the migration of a member that an operator has given up. */
   drop: { readonly member: string };
+  /** Checks which members were deleted, and gives them up. */
+  'give-up-deleted': { readonly by: string };
   /** Applies the failure policy. */
   'handle-failure': { readonly member: string };
   'leave-out': { readonly reason: string };

@@ -25,7 +25,7 @@ import {
 } from './audit-lines.ts';
 import { giveUpMs, isUntouched } from './blocked.ts';
 import { checkMembers, checkNext } from './check-members.ts';
-import { dropMember } from './departures.ts';
+import { dropMember, giveUpDeleted } from './departures.ts';
 import { checkBeforeFinalize } from './finalize-check.ts';
 import { checkAgainMs } from './group-risk.ts';
 import { memberAttemptOf, memberMigrationId } from './member-input.ts';
@@ -107,6 +107,8 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     await migrations.giveUp(member);
     dropMember(state, member);
   },
+
+  'give-up-deleted': ({ state }, { by }) => giveUpDeleted(state, by),
 
   'go-on': ({ state }) => allFound(state),
 

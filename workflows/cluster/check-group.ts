@@ -82,7 +82,7 @@ async function checkMember(
       const doubt = await answers.verifyAnswer({ host, replica, challenge, answer });
       if (doubt !== null) return unknownMember({ member, raftId }, doubt);
     }
-    const { raft, problem, binding, absence } = answer;
+    const { raft, problem, binding, absence, isDeleted } = answer;
     const phase = binding?.phase ?? null;
     const halfWay = isInTransition(phase) ? phase : null;
     return {
@@ -94,6 +94,7 @@ async function checkMember(
       binding,
       isAway: false,
       ...(absence && { absence }),
+      ...(isDeleted && { isDeleted }),
       ...(withPeers && answer.hasAdapter === false && { hasAdapter: false }),
     };
   } catch (error) {

@@ -1,27 +1,30 @@
 /**
- * Finds the members that have left their Raft group during their migrations, and gives them up at
- * an operator's request (ROLL-9). Nothing changes on their machines.
+ * Finds the members that have left their Raft group or were deleted during a rollout, and gives
+ * them up at an operator's request (ROLL-9). Nothing changes on their machines.
  */
 import { condition } from '@temporalio/workflow';
 
 import { whyNotDeparted } from '../../core/raft/departure.ts';
+import { isUntouched } from './blocked.ts';
+import type { GroupHealth } from '../../core/raft/quorum.ts';
 import { checkGroup, type GroupCheck } from './check-group.ts';
 import { isTroubled, type Member } from './members.ts';
 import { rules } from './rules.ts';
-import { membersAt, rolloutOf, type ClusterState } from './state.ts';
+import { membersAt, rolloutOf, type ClusterState, remainingMembers } from './state.ts';
+import { cleanupText, deletionText } from './status.ts';
 import { soakingText } from './unsealing.ts';
 
 /** The pause between two checks is a quarter of the trouble's age, within these limits. */
 const shortestPauseMs = 10_000;
 const longestPauseMs = 60 * 60_000;
 
-/** Runs outside the loop, and changes only what the rollout shows. */
+/** Looks for such members while one has trouble. It changes only what the rollout shows. */
 export async function watchDepartures(state: ClusterState): Promise<never> {
   const suspects = (): Member[] =>
     membersAt(state, 'moving', 'soaking', 'failed').filter(
       (one) => !state.isOver && (isTroubled(one) || state.finalizeRefusal !== undefined),
     );
-  const isCalm = (): boolean => suspects().length === 0;
+  const isCalm = (): boolean => suspects().length === 0 && !hasSeenDeletion(state);
   for (;;) {
     if (isCalm()) delete state.departures;
     await condition(() => !isCalm() && rules.knowsDepartures());
@@ -34,11 +37,43 @@ export async function watchDepartures(state: ClusterState): Promise<never> {
       .filter((one) => isAway(group, one) || group.undeclared !== undefined)
       .filter((one) => whyKept(group, one) === null)
       .map(({ spec }) => spec.member);
-    state.departures = { sinceMs, members };
+    const deleted = deletedMembers(state, group).map(({ spec }) => spec.member);
+    state.departures = { sinceMs, members: [...new Set([...members, ...deleted])], deleted };
   }
 }
 
-/** @param unasked a member whose machine is probably gone, and would only delay the answer */
+/** Whether the loop's last check found a deleted member. An untouched rollout ends by ROLL-7. */
+function hasSeenDeletion(state: ClusterState): boolean {
+  if (state.isOver || isUntouched(state)) return false;
+  return remainingMembers(state).some((one) => isDeletedIn(state.group, one));
+}
+
+function isDeletedIn(group: GroupHealth | null, { spec }: Member): boolean {
+  return group?.members.find(({ member }) => member === spec.member)?.isDeleted === true;
+}
+
+function deletedMembers(state: ClusterState, group: GroupCheck): Member[] {
+  return remainingMembers(state).filter(
+    (one) => isDeletedIn(group, one) && whyKept(group, one) === null,
+  );
+}
+
+/** Gives up the members whose machines still confirm their deletion. */
+export async function giveUpDeleted(state: ClusterState, by: string): Promise<void> {
+  const deleted = deletedMembers(state, await askGroup(state));
+  delete state.dropsDeletedFor;
+  if (deleted.length === 0) return;
+  const names = deleted.map(({ spec }) => spec.member);
+  const reason = `${deletionText(state, names)}; ${cleanupText(state)}`;
+  for (const member of deleted) member.givenUp = { by, reason };
+  const isMigrated = state.members.some(({ stage }) => stage === 'finalized');
+  if (remainingMembers(state).length === 0 && !isMigrated) state.gaveUp = reason;
+}
+
+/**
+ * Checks the whole group, including the members that were given up.
+ * @param unasked a member whose machine is probably gone, and would only delay the answer
+ */
 export function askGroup(state: ClusterState, unasked?: string): Promise<GroupCheck> {
   const rollout = rolloutOf(state);
   return checkGroup(rollout, { isSigned: state.signed !== undefined, unasked });
@@ -47,7 +82,7 @@ export function askGroup(state: ClusterState, unasked?: string): Promise<GroupCh
 /** Why the member cannot be given up; null if it can. */
 export function whyKept(group: GroupCheck, member: Member): string | null {
   const { member: name } = member.spec;
-  const isRunning = member.stage === 'moving' && !isTroubled(member);
+  const isRunning = member.stage === 'moving' && !isTroubled(member) && !isDeletedIn(group, member);
   return (
     whyNotDeparted(group.members, name) ??
     (isRunning ? `the migration of ${name} is in progress, and may bring it back` : null)
@@ -58,7 +93,7 @@ function isAway({ members }: GroupCheck, { spec }: Member): boolean {
   return members.some((seen) => seen.member === spec.member && seen.isAway);
 }
 
-/** A refused finalize is forgotten, so the next one checks the other members again. */
+/** Skips a given-up member, and forgets a refused finalize so that the next one checks again. */
 export function dropMember(state: ClusterState, member: Member): void {
   const wereUnsealed = state.unsealed === soakingText(state);
   const ended = { migrationId: null, report: null, foreign: null, back: null, final: null };

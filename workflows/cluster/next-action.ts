@@ -70,6 +70,8 @@ export function alarmMs(state: ClusterState, nowMs: number): number {
 export function nextAction(state: ClusterState, nowMs: number): ClusterAction {
   if (state.abandon !== null) return { do: 'end', outcome: 'abandoned' };
   if (state.rollout === null) return { do: 'read-rollout' };
+  if (state.dropsDeletedFor !== undefined)
+    return { do: 'give-up-deleted', by: state.dropsDeletedFor };
   const left = state.members.find(({ givenUp, stage }) => givenUp && stage !== 'skipped');
   if (left !== undefined) return { do: 'drop', member: left.spec.member };
   if (state.amendment !== undefined) return { do: 'amend', members: state.amendment };

@@ -13,7 +13,7 @@ import {
   waitsForSlot,
   type ClusterState,
 } from './state.ts';
-import { clusterEffect, departedOf, departureOf, waitingOf } from './status.ts';
+import { clusterEffect, departedOf, departureOf, isGroupDeleted, waitingOf } from './status.ts';
 
 /** @returns whether every report has been sent */
 export function reportToFleet(state: ClusterState, outbox: Outbox): () => boolean {
@@ -91,6 +91,7 @@ function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClu
     ...(state.outcome !== null && clusterEffect(state)),
     ...(isBlocked(state) && { isBlocked: true }),
     ...(state.gaveUp !== undefined && { hasGivenUp: true }),
+    ...(isGroupDeleted(state) && { isDeleted: true }),
     ...(namesHosts && { hosts: members.map(({ host }) => host) }),
   };
 }

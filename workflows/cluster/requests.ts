@@ -49,7 +49,7 @@ import {
   type ClusterState,
   type Order,
 } from './state.ts';
-import { clusterStatus, mayDecline } from './status.ts';
+import { clusterStatus, deletedOf, mayDecline } from './status.ts';
 import { endHold } from './step-downs.ts';
 
 export type ClusterLog = AuditLog<PendingRequest<ClusterRequests>>;
@@ -142,7 +142,8 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       const member = memberNamed(state, name);
       if (member && departed === true && rules.knowsDepartures()) {
         const reason = `${name} has left the group and was given up; its copies were not deleted`;
-        if (member.stage !== 'finalized') member.givenUp = { by, reason };
+        if (deletedOf(state).includes(name)) state.dropsDeletedFor = by;
+        else if (member.stage !== 'finalized') member.givenUp = { by, reason };
         return;
       }
       if (member === undefined || !canBeSkipped(member)) return;
@@ -249,7 +250,8 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
 }
 
 async function requireDeparted(state: ClusterState, name: string): Promise<void> {
-  const actual = whyKept(await askGroup(state, name), knownMember(state, name));
+  const unasked = deletedOf(state).includes(name) ? undefined : name;
+  const actual = whyKept(await askGroup(state, unasked), knownMember(state, name));
   if (actual !== null)
     refuseIn(state, `give up ${name} in`, 'it must have left the Raft configuration', actual);
 }
@@ -311,8 +313,10 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
     state.needsSlot = false;
     // The report that answers must not name the wait any more.
     if (state.waiting?.kind === 'slot') state.waiting = null;
-  } else if (order.order === 'give-up') state.isSkipped = true;
-  else if (order.order === 'rollback') {
+  } else if (order.order === 'give-up') {
+    state.isSkipped = true;
+    if (deletedOf(state).length > 0) state.dropsDeletedFor = order.by;
+  } else if (order.order === 'rollback') {
     accept(state, log, { name: 'rollback', given: { ...order, member: null } });
   } else if (order.order === 'throttle') accept(state, log, { name: 'throttle', given: order });
   else if (order.order === 'abandon') accept(state, log, { name: 'abandon', given: order });

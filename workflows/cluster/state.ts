@@ -136,7 +136,14 @@ export class ClusterState extends ReplayedRules {
   mayBeUnhealthy?: boolean;
   finalizeRefusal?: FinalizeRefusal;
   /** While a member has trouble: since when, and who has left the group (departures.ts). */
-  departures?: { readonly sinceMs: number; readonly members: readonly string[] };
+  departures?: {
+    readonly sinceMs: number;
+    readonly members: readonly string[];
+    /** Those of the members whose replicas were deleted. */
+    readonly deleted?: readonly string[];
+  };
+  /** Who has requested that the deleted members are given up. */
+  dropsDeletedFor?: string;
   abandon: Decision | null = null;
   /** A run under this id has requested a member's migration or a leadership transfer. */
   isTouched?: boolean;
@@ -146,7 +153,7 @@ export class ClusterState extends ReplayedRules {
   isSkipped?: boolean;
   /** A record showed an open migration, and is read again at this time. */
   giveUpAfterMs?: number;
-  /** Why it ends without having touched a member. */
+  /** Why it ends as skipped: it has touched no member, or its group was deleted. */
   gaveUp?: string;
   /** How many migrations were begun again after a rescue (AVAIL-7). */
   rescues?: number;
@@ -273,6 +280,13 @@ export function clusterNameOf({ request: { rollout } }: ClusterState): string {
 
 export function membersAt(state: ClusterState, ...stages: Member['stage'][]): Member[] {
   return state.members.filter(({ stage }) => stages.includes(stage));
+}
+
+/** The members that are neither finalized nor skipped, nor about to be given up. */
+export function remainingMembers({ members }: ClusterState): Member[] {
+  return members.filter(
+    ({ stage, givenUp }) => stage !== 'finalized' && stage !== 'skipped' && givenUp === undefined,
+  );
 }
 
 export function memberNamed(state: ClusterState, name: string): Member | undefined {

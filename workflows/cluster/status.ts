@@ -1,10 +1,18 @@
 /** Builds a rollout's status: its state, and the requests that are possible now. */
 import { totalEffect, type WithEffect } from '../../core/migration/compaction.ts';
-import { giveUpCommand } from '../../core/raft/departure.ts';
+import { deleteCommand, giveUpCommand } from '../../core/raft/departure.ts';
 import type { ClusterStanding, ClusterStatus, RolloutWaiting } from '../messages.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
 import { canBeSkipped, canGoBack, isRetrying, isWaitingPaused, memberStatus } from './members.ts';
-import { goingBack, isChecked, membersAt, rolloutOf, stageOf, type ClusterState } from './state.ts';
+import {
+  goingBack,
+  isChecked,
+  membersAt,
+  rolloutOf,
+  stageOf,
+  type ClusterState,
+  remainingMembers,
+} from './state.ts';
 
 export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus {
   const { members, order, refusals, paused, outcome, bytesPerSecond } = state;
@@ -31,13 +39,43 @@ export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus
 export function departedOf(state: ClusterState): string[] {
   if (state.isOver || state.departures === undefined) return [];
   const { members } = state.departures;
-  return membersAt(state, 'moving', 'soaking', 'failed')
-    .filter(({ spec, givenUp }) => givenUp === undefined && members.includes(spec.member))
-    .map(({ spec }) => spec.member);
+  return remainingMembers(state)
+    .map(({ spec }) => spec.member)
+    .filter((name) => members.includes(name));
 }
 
-/** Null if no member has left. */
+/** The departed members whose replicas were deleted. */
+export function deletedOf(state: ClusterState): string[] {
+  return departedOf(state).filter((name) => state.departures?.deleted?.includes(name));
+}
+
+/** Whether only deleted members remain, or the rollout ends for that reason. */
+export function isGroupDeleted(state: ClusterState): boolean {
+  if (state.gaveUp !== undefined) return state.members.some(({ givenUp }) => givenUp);
+  const { length } = deletedOf(state);
+  return length > 0 && length === remainingMembers(state).length;
+}
+
+export function deletionText({ members }: ClusterState, names: readonly string[]): string {
+  if (names.length === members.length) return 'the group was deleted';
+  return `${names.join(', ')} ${names.length === 1 ? 'was' : 'were'} deleted`;
+}
+
+export function cleanupText(state: ClusterState): string {
+  const command = deleteCommand(`${rolloutOf(state).cluster}/<member>`);
+  return `delete the remaining copies with "${command}" on their machines`;
+}
+
+/** Says who has left the group, and what to do about it; null if no member has. */
 export function departureOf(state: ClusterState): Pick<RolloutWaiting, 'reason' | 'remedy'> | null {
+  const deleted = deletedOf(state);
+  if (deleted[0] !== undefined) {
+    const command = giveUpCommand(rolloutOf(state).cluster, deleted[0]);
+    return {
+      reason: deletionText(state, deleted),
+      remedy: `give up every deleted member with "${command}", then ${cleanupText(state)}`,
+    };
+  }
   const [name] = departedOf(state);
   if (name === undefined) return null;
   return {

@@ -50,6 +50,8 @@ export class FleetCluster {
   namedSlotMs: number | undefined;
   /** It has reported that it cannot begin, and has touched no member. */
   isBlocked?: true | undefined;
+  /** It has reported that its group was deleted. */
+  isDeleted?: true | undefined;
   /** How often its workflow was gone without a report. */
   lost = 0;
   report: ClusterReport | null = null;
@@ -166,13 +168,21 @@ function standingOf({ stage, waiting }: ClusterReport): Standing {
  * newest counts.
  */
 export function takeReport(member: FleetCluster, sent: SentClusterReport, nowMs: number): boolean {
-  const { hosts = member.hosts, slotMs: _, isBlocked, hasGivenUp: _given, ...report } = sent;
+  const {
+    hosts = member.hosts,
+    slotMs: _,
+    isBlocked,
+    isDeleted,
+    hasGivenUp: _given,
+    ...report
+  } = sent;
   const { seq } = report;
   if (member.standing === 'ended' || (seq <= (member.report?.seq ?? 0) && seq !== 1)) return false;
   const standing = hasCrossed(member, sent, nowMs) ? 'under-way' : standingOf(report);
   if (standing === 'failed' && member.standing !== 'failed') member.retry = false;
   Object.assign(member, { report, hosts, standing, heardMs: nowMs, absent: false, reason: null });
   member.isBlocked = isBlocked;
+  member.isDeleted = isDeleted;
   member.hasRefused =
     (report.stage === 'soaking' && report.waiting?.code !== undefined) || undefined;
   // Its second step needs a separate order to finalize.

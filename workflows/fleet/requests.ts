@@ -79,7 +79,14 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
   skip: {
     check: (state, { cluster }) => {
       const member = clusterNamed(state, cluster);
-      if (member === undefined || isStill(member) || isUnread(member) || member.isBlocked) return;
+      if (
+        member === undefined ||
+        isStill(member) ||
+        isUnread(member) ||
+        member.isBlocked ||
+        member.isDeleted
+      )
+        return;
       refuseIn(state, `skip ${cluster} in`, 'the cluster must not be in progress', member.standing);
     },
     apply: (state, { cluster }) => {
@@ -91,7 +98,10 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
         return;
       }
       // A cluster in progress keeps its slot until it reports its end, because it may just begin.
-      const mayEnd = member.isBlocked === true || member.report?.stage === 'preflight';
+      const mayEnd =
+        member.isBlocked === true ||
+        member.isDeleted === true ||
+        member.report?.stage === 'preflight';
       if (mayEnd && !member.absent && !isUnread(member) && rules.endsSkippedCluster()) {
         sendOrder(state, member, { order: 'give-up' });
       }

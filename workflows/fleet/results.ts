@@ -89,6 +89,7 @@ function receiveEnd(
   if (outcome === null) return;
   if (report.hasGivenUp === true) {
     endCluster(state, member, { outcome: 'skipped', reason });
+    if (report.isDeleted === true) return;
     notify(state, 'failed', `${member.cluster} was skipped, and is unchanged: ${reason ?? ''}`);
     return;
   }

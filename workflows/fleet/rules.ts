@@ -10,6 +10,7 @@ export class ReplayedRules {
   hasSecondRules = false;
   overlooksLostClusters = false;
   finalizesOverBudget = false;
+  countsLaterSkips = false;
 }
 
 const second = (state: ReplayedRules): boolean => !state.hasOldRules;
@@ -28,6 +29,7 @@ export const rules = {
 
   adoptsLostClusters: (state: ReplayedRules): boolean => !state.overlooksLostClusters,
   holdsWaveOverBudget: (state: ReplayedRules): boolean => !state.finalizesOverBudget,
+  ignoresLaterSkips: (state: ReplayedRules): boolean => !state.countsLaterSkips,
 
   handsReportsOver: (): boolean => patched('reports-handed-over'),
   keepsShownWave: (): boolean => patched('wave-is-kept'),
@@ -50,6 +52,7 @@ export function chooseRules(state: ReplayedRules): void {
   chooseReportRules(state);
   state.overlooksLostClusters = !patched('lost-clusters-are-adopted');
   state.finalizesOverBudget = !patched('spent-budget-holds-wave');
+  state.countsLaterSkips = !patched('later-skips-are-ignored');
 }
 
 /** The same for the rules that apply to a cluster's report. */

@@ -183,7 +183,7 @@ function ofNextWave(state: FleetState, nowMs: number): Reason | null | undefined
       return { kind: 'soak', reason, remedy: 'wait' };
     }
     // The next ones begin in a moment.
-    if (begun < wave.to) return null;
+    if ((rules.ignoresLaterSkips(state) ? state.cursor : begun) < wave.to) return null;
   }
   const between = clustersAt(state, 'between-steps').length;
   return between > 0 && between === moving ? closed : undefined;
@@ -194,6 +194,12 @@ function ofSoak(state: FleetState): Reason | null {
   if (soaking === 0) return null;
   const soaked = clustersAt(state, 'soaked').length;
   const isDue = state.request.policy.finalize === 'manual' && soaked === soaking;
+  const deleted = state.clusters.filter(({ isDeleted }) => isDeleted).map(({ cluster }) => cluster);
+  if (deleted.length > 0) {
+    const reason = `${firstOf(deleted)} ${deleted.length === 1 ? 'was' : 'were'} deleted`;
+    const remedy = `run "quorumshift fleet skip ${state.request.fleet} ${deleted[0]}"`;
+    return { kind: isDue ? 'finalize' : 'soak', reason, remedy };
+  }
   const refused = state.clusters
     .filter(({ hasRefused }) => hasRefused)
     .map(({ cluster }) => cluster);

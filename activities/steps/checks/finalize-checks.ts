@@ -119,7 +119,12 @@ async function whyNotServing(
   signal: AbortSignal,
 ): Promise<string | null> {
   const { replica } = migration.input;
-  const { absence } = await readMember(context, { contractVersion, agentId: null, replica });
+  const { absence, isDeleted } = await readMember(context, {
+    contractVersion,
+    agentId: null,
+    replica,
+  });
+  if (isDeleted) throw fail('replica.deleted', { replica: replicaText(replica) });
   if (absence !== undefined) return absence === 'sealed' ? 'it is sealed' : 'it is down';
   return probeTarget(context, migration, signal).catch((error: unknown) => {
     // A probe of the soak has begun at the same moment.

@@ -11,7 +11,7 @@ import type { StepEnding } from '../../../storage/binding/migration/step-guard.t
 import type { AgentContext } from '../../agent-context.ts';
 import { targetDisk } from '../../space/source-files.ts';
 import type { Step, StepBody } from '../../step-runner/step.ts';
-import { askHost, hasLostMirror, hostStatus } from './storage-host-calls.ts';
+import { askHost, hasLostMirror, sharedStatus } from './storage-host-calls.ts';
 
 export interface FullDisk {
   readonly path: string;
@@ -32,13 +32,13 @@ const failedWriteBytes = 128 * 1024 * 1024;
 export async function fullTarget(
   context: AgentContext,
   { input }: MigrationState,
-  { hasFailed = false } = {},
+  { hasFailed = false, status = sharedStatus(context, input.replica) } = {},
 ): Promise<FullDisk | null> {
   const disk = await targetDisk(context, input).catch(() => null);
   if (disk === null) return null;
   const space = hasFailed ? null : await context.files.diskSpace?.(disk.path).catch(() => null);
   if ((space?.unusedBytes ?? disk.freeBytes) < noRoomBytes && !disk.hasSource) return disk;
-  const { outOfSpace } = (await hostStatus(context, input.replica).catch(() => null)) ?? {};
+  const { outOfSpace } = (await status().catch(() => null)) ?? {};
   if (outOfSpace === undefined) return null;
   // A quota does not show in the free space.
   return disk.freeBytes < failedWriteBytes || outOfSpace.includes(`${disk.path}/`) ? disk : null;

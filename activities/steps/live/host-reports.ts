@@ -9,7 +9,7 @@ import type { Finding, SoakAnswer } from '../../contract.ts';
 import type { Warning } from '../../preflight/findings.ts';
 import type { StepBody } from '../../step-runner/step.ts';
 import { fullTarget } from './full-target.ts';
-import { hostStatus } from './storage-host-calls.ts';
+import { hostStatus, sharedStatus, type StatusSource } from './storage-host-calls.ts';
 
 type PauseCounter = Pick<StepFacts['mirror'], 'hostSince' | 'hostHeldMs'>;
 
@@ -43,10 +43,11 @@ export function reportingPauses(body: StepBody): StepBody {
 export async function writesOf(
   context: AgentContext,
   migration: MigrationState,
+  ask: StatusSource = sharedStatus(context, migration.input.replica),
 ): Promise<Pick<SoakAnswer, 'writes'>> {
   if (migration.mode !== 'live') return {};
-  const status = await statusOf(context, migration);
-  const disk = await fullTarget(context, migration);
+  const status = await ask().catch(() => null);
+  const disk = await fullTarget(context, migration, { status: ask });
   if (disk === null) {
     const slow = slowMirrorOf(status);
     return slow === null ? {} : { writes: findingOf(slow) };

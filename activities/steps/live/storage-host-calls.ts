@@ -24,11 +24,19 @@ export async function modeOf(context: AgentContext, input: MigrationInput): Prom
   return (await files.stat(directory.lock)) === null ? 'stopped' : 'live';
 }
 
-/** @throws `host.unreachable`, `session.unknown-replica` */
+/** Asks the storage host about a replica. @throws `host.unreachable`, `session.unknown-replica` */
 export function hostStatus({ config }: AgentContext, replica: ReplicaName): Promise<ReplicaStatus> {
   return AdminClient.use({ socket: config.hostAdminSocket }, (client) =>
     client.show(replicaText(replica)),
   );
+}
+
+export type StatusSource = () => Promise<ReplicaStatus>;
+
+/** Lets several checks share one {@link hostStatus}, which is requested at its first use. */
+export function sharedStatus(context: AgentContext, replica: ReplicaName): StatusSource {
+  let status: Promise<ReplicaStatus> | undefined;
+  return () => (status ??= hostStatus(context, replica));
 }
 
 /**

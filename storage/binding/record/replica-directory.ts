@@ -17,6 +17,8 @@ export interface ReplicaDirectory {
   readonly tombstone: string;
   /** Its process has deleted it, which the journal does not say yet. */
   readonly deleted: string;
+  /** Its process wanted to delete it during a migration (CUT-24). */
+  readonly deletionRequest: string;
   /** The epoch of client sessions, which each opening raises (CUT-3). */
   readonly epoch: string;
   /** Up to where everything was acknowledged (DUAL-5). */
@@ -47,6 +49,7 @@ export function replicaDirectory(stateDir: string, replica: ReplicaName): Replic
     holder: join(root, 'holder'),
     tombstone: join(root, 'tombstone'),
     deleted: join(root, 'deleted'),
+    deletionRequest: join(root, 'deletion-request'),
     epoch: join(root, 'epoch'),
     watermark: join(root, 'watermark'),
     recordLock: join(root, 'record.lock'),

@@ -1,5 +1,5 @@
 /** `--discover` on one machine that enforces signed orders. Its groups have one voter each. */
-import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { expect, onTestFinished, test } from 'vitest';
@@ -8,17 +8,19 @@ import { configuredAdapters } from '../../../activities/members/adapters/registr
 import { readMember } from '../../../activities/members/read-member.ts';
 import { parseInventory } from '../../../control/inventory/inventory-file.ts';
 import { contractVersion } from '../../../core/ids.ts';
+import type { OpenResponse } from '../../../host/proto/gen/storage_host.ts';
 import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
 import { readAgentConfig } from '../../../worker/agent/agent-configuration.ts';
 import { machineContext } from '../../activities/steps/machine-driver.ts';
 import { runCli } from '../../cli/run-cli.ts';
 import { makeHostPlace } from '../../host/support/host-process.ts';
-import { called } from '../../host/support/host-session.ts';
+import { called, codeOf } from '../../host/support/host-session.ts';
 import { Operator, started } from '../../host/support/hosts-of-a-test.ts';
 import { families, OwnStorageProcess } from '../../host/support/own-storage-process.ts';
 import { startTestServer } from '../../setup/test-server.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
+import { eventually } from '../support/migration-environment.ts';
 import { ReadyProcesses } from '../support/ready-processes.ts';
 
 async function startMachine() {
@@ -87,11 +89,60 @@ async function startMachine() {
   return { place, host, path, cli, write, report, register };
 }
 
+type Machine = Awaited<ReturnType<typeof startMachine>>;
+
+/** Deletes the group as `braft::gc_raft_data` does, and follows the printed commands. */
+async function deleteInSoak(
+  { place, host, path, cli, write }: Machine,
+  cluster: string,
+): Promise<void> {
+  const policy = await write('manual.json', {
+    target: 'sqlite://{path}-new',
+    soakSeconds: 0,
+    finalize: 'manual',
+    replica: { probeEverySeconds: 1 },
+  });
+  const start = ['fleet', 'start', 'f', '--discover', 'm1', '--policy', policy];
+  await cli(0, ...start, '--until', 'finalize');
+  const asked = { replica: { cluster, member: 'n1' }, client: 'test' };
+  const request = () => called((answer) => host.client.delete({ ...asked, reason: 'gc' }, answer));
+  const remove = `replica delete ${cluster}/n1 --reason unused`;
+  const removal = [...remove.split(' '), '--yes', '--socket', place.adminSocket];
+
+  // A node that has started again, or has only stopped, is not deleted.
+  await expect(request().catch(codeOf)).resolves.toBe('replica.in-use');
+  const { epoch } = await called<OpenResponse>((answer) =>
+    host.client.open({ ...asked, protocolMajor: 1, opener: '', resumes: 0n }, answer),
+  );
+  await expect(request().catch(codeOf)).resolves.toBe('replica.in-use');
+  await called((answer) => host.client.closeSession({ ...asked, epoch }, answer));
+  await rm(path(`${cluster}.view`));
+  expect((await cli(3, ...removal)).stderr).toContain('is in use');
+  expect((await cli(3, ...start)).stderr).toContain('does not report its group');
+
+  await expect(request().catch(codeOf)).resolves.toBe('replica.in-use');
+  await eventually('the status names the deletion', async () =>
+    (await cli(0, 'fleet', 'status', 'f')).stdout.includes(`quorumshift fleet skip f ${cluster}`),
+  );
+  await cli(0, 'fleet', 'skip', 'f', cluster);
+  await eventually('the fleet ends', async () =>
+    /"outcome": ?"partly"/.test((await cli(0, 'fleet', 'status', 'f', '--output', 'json')).stdout),
+  );
+  expect(await cli(0, ...start)).toEqual({
+    stdout: 'nothing to migrate\n',
+    stderr: expect.stringContaining(`on m1: quorumshift ${remove}`),
+  });
+  await cli(0, ...removal);
+  const left = await readdir(path('data'), { recursive: true });
+  expect(left.filter((name) => name.startsWith(cluster))).toEqual([cluster]);
+}
+
 test.skipIf(missing('temporal'))(
-  'one entry and one command migrate the complete groups, and a later run finds new and deleted ones [ROLL-8] [OPS-9]',
+  'one entry and one command migrate the complete groups, and a later run finds new and deleted ones [ROLL-8] [ROLL-9] [CUT-24] [OPS-9]',
   { timeout: timeLimits.journey },
   async () => {
-    const { place, host, path, cli, write, report, register } = await startMachine();
+    const machine = await startMachine();
+    const { place, host, path, cli, write, report, register } = machine;
     const policy = await write('policy.json', {
       target: 'sqlite://{path}-new',
       soakSeconds: 0,
@@ -162,6 +213,8 @@ test.skipIf(missing('temporal'))(
       withHosted: true,
     });
     expect(member.sharesProcessWith).toHaveLength(17);
+
+    await deleteInSoak(machine, 'young');
 
     const keys = path('keys/trusted-keys');
     await writeFile(keys, (await readFile(keys, 'utf8')).replace(/^machine /m, 'revoked '));
