@@ -194,7 +194,7 @@ function metricsSocketOf({ metrics }: HostConfig): readonly string[] {
   return metrics !== null && 'socket' in metrics ? [metrics.socket] : [];
 }
 
-/** Null unless metrics are configured. Only then is prom-client loaded. */
+/** Creates the metrics. Null unless metrics are configured. Only then is prom-client loaded. */
 async function newMetrics({ metrics }: HostConfig): Promise<HostMetrics | null> {
   if (metrics === null) return null;
   const { HostMetrics: Metrics } = await import('./metrics/host-metrics.ts');
@@ -260,7 +260,7 @@ function bound(server: Server, path: string): Promise<void> {
   });
 }
 
-/** Only the socket's owner may connect, from the moment it exists. */
+/** Listens on a Unix socket. Only the socket's owner may connect, from the moment it exists. */
 async function listen(
   bind: (path: string) => Promise<void>,
   { path, mode }: { readonly path: string; readonly mode: string },

@@ -47,13 +47,21 @@ export interface Trimming {
   forecast?(files: FileLayer, paths: TrimmableFiles): Promise<TrimForecast>;
   /** Lists what takes the space in a data directory, with remedies. @throws `instance.fenced` */
   describeUsage?(files: FileLayer, directory: string): Promise<string[]>;
-  /** Durable when resolved. @throws `instance.locked`, `data.corrupt`, `trim.failed` */
+  /**
+   * Frees the files' unused pages. Durable when resolved.
+
+   * @throws `instance.locked`, `data.corrupt`, `trim.failed`
+   */
   trimFiles(
     files: FileLayer,
     paths: readonly string[],
     options?: TrimOptions,
   ): Promise<TrimmedFile[]>;
-  /** Of a server's data directory, or its Raft directory. @throws `instance.fenced` */
+  /**
+   * Lists the BoltDB files of a server's data directory, or its Raft directory.
+
+   * @throws `instance.fenced`
+   */
   filesIn(files: FileLayer, directory: string): Promise<TrimmableFiles>;
   /** Trims those files. @throws as both functions above, and `usage.invalid` if there are none */
   trimDirectory(files: FileLayer, directory: string): Promise<TrimmedDirectory>;
@@ -61,7 +69,7 @@ export interface Trimming {
 
 export const noHolesText = 'its file system cannot punch holes';
 
-/** That of BoltDB files, which the families `boltdb` and `wal` share. */
+/** Returns the trimming of BoltDB files, which the families `boltdb` and `wal` share. */
 export function trimmingOf(registry: {
   readonly families: readonly { readonly trimming?: Trimming }[];
 }): Trimming {

@@ -56,7 +56,10 @@ export function createStoreActivities(context: StoreContext): StoreActivities {
   };
 }
 
-/** Both requests have a durable line before they are sent (I18). */
+/**
+ * Whether a run has requested a migration or a leadership transfer. Both requests have a durable
+ * line before they are sent (I18).
+ */
 async function wasTouched(
   { audit }: ControlStore,
   { subject, rolloutId, startId }: Parameters<StoreActivities['wasTouched']>[0],
@@ -68,7 +71,7 @@ async function wasTouched(
   return requests.some(({ id, seq }) => seq < start && id.startsWith(`${subject}/${rolloutId}/`));
 }
 
-/** The same for every attempt of an activity, so that a retry does not notify twice. */
+/** Returns an id that all attempts of an activity share, so that a retry does not notify twice. */
 function noticeId({ kind }: Notice): string {
   const { workflowExecution, activityId } = Context.current().info;
   const { workflowId = '', runId = '' } = workflowExecution ?? {};

@@ -14,7 +14,9 @@ import { hostedTogether } from './hosted-members.ts';
 const shownCharacters = 500;
 
 /**
- * If the member does not answer, `raft` is null and `problem` says why.
+ * Reads a member's Raft state and its record. If the member does not answer, `raft` is null and
+ * `problem` says why.
+
  * @throws `agent.wrong-machine`, `agent.contract-version`; `record.corrupt`, because a record that
  *   cannot be read does not mean that there is none
  */
@@ -118,7 +120,7 @@ function sameProcess({ replicas }: AgentConfig, replica: ReplicaName): ReplicaNa
     .map(([name]) => parseReplica(name));
 }
 
-/** The request names the agent only if it is pinned. */
+/** Checks that the request is for this agent. The request names the agent only if it is pinned. */
 function checkMemberAddressee(context: AgentContext, request: MemberRequest): void {
   checkAddressee(context, { ...request, agentId: request.agentId ?? context.agentId });
 }

@@ -84,7 +84,10 @@ export interface StoreActivities {
     /** Recorded as its start, instead of the present time. */
     readonly dueMs?: number | undefined;
   }): Promise<{ readonly fresh: boolean; readonly startedMs: number }>;
-  /** Durable when it returns; a later result of the same cluster and rollout replaces it. */
+  /**
+   * Stores a cluster's result. Durable when it returns; a later result of the same cluster and
+   * rollout replaces it.
+   */
   recordResult(
     request: ClusterResult & { readonly fleet: string; readonly rolloutId: string },
   ): Promise<void>;

@@ -134,7 +134,7 @@ async function finding(
   }
 }
 
-/** The name of a location's check ends with the location. */
+/** Looks up the remedy of a check. The name of a location's check ends with the location. */
 function remedyOf(check: string): string | undefined {
   return remedies[check.replace(/( in)? \/.*$/s, '')];
 }

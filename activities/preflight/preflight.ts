@@ -271,7 +271,10 @@ async function checkSource(
   }
 }
 
-/** A running replica has started on its state. The copy checks whether it fits the target. */
+/**
+ * Checks and measures a source that its node has locked. A running replica has started on its
+ * state. The copy checks whether it fits the target.
+ */
 async function checkRunning(
   context: AgentContext,
   input: MigrationInput,
@@ -285,7 +288,7 @@ async function checkRunning(
   return { entries: String(await runningEntries(context, input.source)), bytes };
 }
 
-/** Live migrations too: the storage host gives the mirror the access of the primary. */
+/** Checks that the target can have the source's ACLs, which a live mirror gets too. */
 async function checkAcls(
   context: AgentContext,
   input: MigrationInput,

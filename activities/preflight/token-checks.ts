@@ -106,7 +106,10 @@ async function checkParent(access: ServerAccess, cluster: string): Promise<Findi
   ];
 }
 
-/** In milliseconds since 1970; null if the token lasts, and a warning if the lookup fails. */
+/**
+ * Returns when the token expires, in milliseconds since 1970; null if the token lasts, and a
+ * warning if the lookup fails.
+ */
 export function tokenExpiry(access: ServerAccess): Promise<number | null | Warning> {
   return lookUpExpiryMs(access).catch((error: unknown) => {
     const ifRefused =

@@ -18,7 +18,9 @@ const mostReplicas = 16;
 const shownCharacters = 500;
 
 /**
- * Pages follow the names, so a replica that is deleted meanwhile hides no other.
+ * Lists one page of replicas. Pages follow the names, so a replica that is deleted meanwhile hides
+ * no other.
+
  * @throws `host.unreachable`
  */
 export async function discoverReplicas(

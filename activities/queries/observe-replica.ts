@@ -23,7 +23,11 @@ const mostLines = 30;
 /** The limit for the text of one line, because a hook's failure message may be long. */
 const mostCharacters = 200;
 
-/** The newest first. @throws `agent.contract-version`, `data.corrupt` */
+/**
+ * Lists one page of the journal, the newest first.
+
+ * @throws `agent.contract-version`, `data.corrupt`
+ */
 export async function listJournal(
   { config, files }: AgentContext,
   request: ListJournalRequest,

@@ -39,7 +39,7 @@ export async function readMachine(context: AgentContext): Promise<MachineAnswer>
   };
 }
 
-/** In the order of their names. @throws `agent.contract-version` */
+/** Lists the machine's replicas in the order of their names.  @throws `agent.contract-version` */
 export async function listReplicas(
   context: AgentContext,
   request: ListReplicasRequest,
@@ -89,7 +89,10 @@ async function hostedReplica(
   }
 }
 
-/** Null if the path does not exist, which means that no storage host serves the machine. */
+/**
+ * Checks that only its owner may use the path. Null if the path does not exist, which means that no
+ * storage host serves the machine.
+ */
 async function ownerOnly(check: string, path: string): Promise<Finding | null> {
   const found = await stat(path).catch((error: unknown) => {
     if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return null;

@@ -31,7 +31,7 @@ import { isTrimAllowed, trimEvent, trimNote } from './trim-steps.ts';
 /** More room does not raise the low mark. */
 const mostRoomBytes = 2 * ampleBytes;
 
-/** For `probe`, so that the rollout knows of a low disk before it begins the next member. */
+/** Measures the disk after `probe`, so that a rollout knows of a low one before the next member. */
 export function thenMeasureRoom(body: StepBody): StepBody {
   return async (step) => {
     const ending = await body(step);
@@ -51,7 +51,7 @@ export function thenMeasureRoom(body: StepBody): StepBody {
   };
 }
 
-/** About the room that the node had before its migration. */
+/** Estimates the room that the node had before its migration. */
 async function roomOf(context: AgentContext, migration: MigrationState): Promise<number | null> {
   const disk = migration.mode === 'binary' ? null : await targetDisk(context, migration.input);
   if (disk === null) return null;
@@ -139,7 +139,10 @@ export async function watchSpace(
   }
 }
 
-/** A rollback that has not stopped the node yet may be waiting for room. */
+/**
+ * Checks that the node runs on this migration's target. A rollback that has not stopped the node
+ * yet may be waiting for room.
+ */
 function onTarget(record: BindingRecord | null, request: SpaceRequest): OwnedRecord {
   const migration = record?.migration ?? null;
   const isOwn = migration?.id === request.migrationId && record?.lease === request.lease;

@@ -126,7 +126,10 @@ export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
   'forward-restore': forwardRestore,
 };
 
-/** A phase without a body in a mode is not in that mode's table. */
+/**
+ * Chooses the body by the migration's mode. A phase without a body in a mode is not in that mode's
+ * table.
+ */
 function byMode(bodies: Readonly<Partial<Record<MigrationMode, StepBody>>>): StepBody {
   return (step) => {
     const { mode } = step.guard.migration;
@@ -136,7 +139,7 @@ function byMode(bodies: Readonly<Partial<Record<MigrationMode, StepBody>>>): Ste
   };
 }
 
-/** The storage did not move, so the source is the target. */
+/** Finalizes a program upgrade. The storage did not move, so the source is the target. */
 async function nothingToRetire(): Promise<StepEnding> {
   return { outcome: 'done', info: { retired: 'nothing' } };
 }

@@ -109,8 +109,10 @@ async function withLocations(step: Step, body: StepBody): Promise<StepEnding> {
 }
 
 /**
- * A state directory may be restored while its workflow runs (CUT-2). A storage host checks the
- * stamps of a live replica itself. @throws `record.stamp-newer`
+ * Checks that no stamp is newer than the record. A state directory may be restored while its
+ * workflow runs (CUT-2). A storage host checks the stamps of a live replica itself.
+
+ * @throws `record.stamp-newer`
  */
 async function requireCurrentRecord({
   context,

@@ -17,7 +17,10 @@ function awaitsCopy(mode: MigrationMode | undefined, phase: StepPhase): boolean 
   return isBeforeCutover({ mode, phase, direction: 'forward' });
 }
 
-/** No node is stopped, and nothing is copied, without the reserve. A rollback only tries. */
+/**
+ * Reserves room in the state directory. No node is stopped, and nothing is copied, without the
+ * reserve. A rollback only tries.
+ */
 export async function reserveRoom(step: Step): Promise<void> {
   const { phase, guard, store } = step;
   const { mode, direction } = guard.migration;

@@ -59,7 +59,10 @@ export function thenDeleteTarget(probe: StepBody): StepBody {
   };
 }
 
-/** A node also passes its probe on a source that was emptied, or has lost a file since. */
+/**
+ * Deletes the target, unless the source has lost something. A node also passes its probe on a
+ * source that was emptied, or has lost a file since.
+ */
 async function deleteUnlessBehind(step: Step): Promise<StepEnding> {
   const { signal } = step.attempt;
   const doubt = await survivorDoubt(inspect(step), { side: 'source', serves: true, signal });
@@ -92,7 +95,7 @@ async function deleteTarget(step: Step): Promise<StepEnding> {
   return discardStaging(step, { discarded: targetTag });
 }
 
-/** False if an earlier pass of this rollback has deleted it. */
+/** Whether the target may still exist. False if an earlier pass of this rollback has deleted it. */
 async function mayHoldTarget(step: Step): Promise<boolean> {
   const { files, families } = step.context;
   const { target, targetTag, results } = step.guard.migration;

@@ -79,9 +79,9 @@ async function reserveInstance(step: Step, uris: InstanceUris, tag: string): Pro
 }
 
 /**
- * Only one migration owns a replica at a time, so a fence of another migration of this replica
- * belongs to one that has ended. Anything still behind that fence (a target left by a copy back)
- * stays under its parked name.
+ * Whether the fence is of an ended migration. Only one migration owns a replica at a time, so a
+ * fence of another migration of this replica belongs to one that has ended. Anything still behind
+ * that fence (a target left by a copy back) stays under its parked name.
  */
 function isOfEnded(present: Fence, owner: FenceOwner): boolean {
   return present.replica === owner.replica && present.migration !== owner.migration;
@@ -147,7 +147,7 @@ export async function unfenceInstance(step: Step, uris: InstanceUris, tag: strin
   }
 }
 
-/** In place, the fence may still name the other copy. */
+/** Makes an existing fence name this copy. In place, the fence may still name the other copy. */
 async function takeOverFence(step: Step, place: FencedPath, holds: Fence['holds']): Promise<void> {
   const { migration } = step.guard;
   const present = isInPlace(migration) ? await readFence(step.context.files, place.path) : null;
@@ -155,7 +155,10 @@ async function takeOverFence(step: Step, place: FencedPath, holds: Fence['holds'
   await pointFence(step, place, holds);
 }
 
-/** If somebody has deleted a fence, the others keep the node out until that path is filled. */
+/**
+ * Sorts the paths so that the fenced ones come last. If somebody has deleted a fence, the others
+ * keep the node out until that path is filled.
+ */
 async function fencedLast({ context }: Step, uris: InstanceUris): Promise<string[]> {
   const [open, fenced]: [string[], string[]] = [[], []];
   for (const path of ownPaths(context.families, uris)) {

@@ -69,7 +69,10 @@ async function ranOn(step: Step): Promise<Side | null> {
   return results.some(({ did }) => did === 'unfence') ? 'source' : null;
 }
 
-/** Source and target change roles. The old source stays parked, whatever is left of it. */
+/**
+ * Turns the rollback into a copy back. Source and target change roles. The old source stays parked,
+ * whatever is left of it.
+ */
 async function copyBack(
   step: Step,
   { source, target }: Readonly<Record<Side, Examined>>,

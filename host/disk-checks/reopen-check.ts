@@ -46,7 +46,10 @@ export const peeksVariable = 'QUORUMSHIFT_REOPEN_PEEKS';
 
 const program = fileURLToPath(new URL('reopen-process.js', import.meta.url));
 
-/** @param modules the modules of the families that are not built in */
+/**
+ * Returns a check that opens an instance in another process.
+ * @param modules the modules of the families that are not built in
+ */
 export async function reopenElsewhere(
   instances: readonly InstanceUris[],
   signal: AbortSignal,

@@ -65,7 +65,10 @@ async function openSnapshotFiles({ snapshots }: Instance): Promise<void> {
   }
 }
 
-/** A store that groups share has its own lock, so failing to open it proves nothing. */
+/**
+ * Reports a failed opening. A store that groups share has its own lock, so failing to open it
+ * proves nothing.
+ */
 function failed(error: unknown): Reopened {
   if (hasCode(error, 'instance.stray-file')) {
     const { path = '', reason = '' } = error.details;

@@ -74,7 +74,9 @@ export class SideChecks {
   }
 
   /**
-   * Call this before the other side is given up. The primary must have its stamp too.
+   * Checks that the primary has lost nothing. Call this before the other side is given up. The
+   * primary must have its stamp too.
+
    * @throws `replica.storage-lost`
    */
   async requirePrimary(depth: Depth): Promise<void> {
@@ -87,8 +89,10 @@ export class SideChecks {
   }
 
   /**
-   * Call this before an unfinished copy is deleted, which may hold the only copy of what the
-   * primary has lost. The primary has no stamp before dual write.
+   * Checks that the primary would open again. Call this before an unfinished copy is deleted, which
+   * may hold the only copy of what the primary has lost. The primary has no stamp before dual
+   * write.
+
    * @throws `replica.storage-lost`
    */
   async requireReopenable(): Promise<void> {
@@ -106,7 +110,10 @@ export class SideChecks {
     return losses[1] ?? null;
   }
 
-  /** Without a mirror no later write would be durable, so none is acknowledged any more. */
+  /**
+   * Throws if the primary has a loss. Without a mirror no later write would be durable, so none is
+   * acknowledged any more.
+   */
   #requireNone(loss: string | null): void {
     const { instance, engine } = this.#options.pair();
     this.#lastLoss.set(engine.primary, loss);

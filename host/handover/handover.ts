@@ -114,8 +114,9 @@ export async function prepareFences(hands: Hands, { primary }: BindingRecord): P
 }
 
 /**
- * From here on the storage host owns the replica, whatever happens. When this resolves, fences are
- * at the paths that the replica's process may open.
+ * Writes the holder file, and fences the storage. From here on the storage host owns the replica,
+ * whatever happens. When this resolves, fences are at the paths that the replica's process may
+ * open.
  */
 export async function holdByHost(hands: Hands, { primary }: BindingRecord): Promise<void> {
   const { files, directory, replica } = hands.store;
@@ -170,7 +171,7 @@ export async function giveToProcess(hands: Hands): Promise<InstanceUris> {
   return primary.uris;
 }
 
-/** The storage is at its own paths. Records that, and leaves no fence beside them. */
+/** Records that the storage is at its own paths, and leaves no fence beside them. */
 export async function leaveWithProcess({ store, families, by }: Hands): Promise<void> {
   await store.locked(async ({ record, write }) => {
     if (record?.primary.parkedTag !== heldTag) return;
@@ -217,7 +218,10 @@ export function whyUnopenable(
   return `it is on ${family.name}, which its process cannot open`;
 }
 
-/** @param opens the schemes and the formats that a process has announced */
+/**
+ * Whether a process can open the family.
+ * @param opens the schemes and the formats that a process has announced
+ */
 export function canOpen(family: Family, opens: readonly string[]): boolean {
   return family.schemes.some((scheme) => opens.includes(scheme)) || isConverted(family, opens);
 }

@@ -110,7 +110,7 @@ function placeText(place: MetricsPlace): string {
   return 'port' in place ? `${place.address ?? '127.0.0.1'}:${place.port}` : place.socket;
 }
 
-/** Both register themselves with the registry in their options. */
+/** Creates a gauge or a counter. Both register themselves with the registry in their options. */
 function gauge<Label extends string>(options: GaugeConfiguration<Label>): Gauge<Label> {
   return new Gauge(options);
 }
@@ -126,7 +126,7 @@ function summary<Label extends string>(options: GaugeConfiguration<Label>): void
   Object.assign(new Gauge(options), { type: 'summary' });
 }
 
-/** The values are read at each scrape. */
+/** Registers the metrics. The values are read at each scrape. */
 function describe(registry: Registry, { replicas, activity }: Measured): void {
   const registers = [registry];
   const served = () =>

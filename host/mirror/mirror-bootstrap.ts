@@ -164,8 +164,8 @@ export class MirrorBootstrap {
   }
 
   /**
-   * The restart check runs before the copy is opened here, because opening and closing it once more
-   * would cost the replica's appends a dozen syncs.
+   * Copies a cut of the primary to the mirror. The restart check runs before the copy is opened
+   * here, because opening and closing it once more would cost the replica's appends a dozen syncs.
    */
   async #copyCut(options: TransferOptions): Promise<ClosedBase> {
     const { families, files, uris, pair } = this.#options;
@@ -271,7 +271,10 @@ export class MirrorBootstrap {
     );
   }
 
-  /** The last round, with writers waiting; false when too much is missing for that. */
+  /**
+   * Begins dual write after the last round, with writers waiting; false when too much is missing
+   * for that.
+   */
   async #join(base: Base): Promise<boolean> {
     const { families, pair, uris, joined } = this.#options;
     const { instance, engine } = pair;
@@ -306,7 +309,7 @@ export class MirrorBootstrap {
   }
 }
 
-/** False when the cut that the work reads was overtaken. */
+/** Runs the work. False when the cut that the work reads was overtaken. */
 async function unlessOvertaken(work: () => Promise<void>): Promise<boolean> {
   try {
     await work();

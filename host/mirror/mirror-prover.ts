@@ -38,7 +38,7 @@ export class MirrorProver {
     this.#validation = new PairValidation({ fullEverySeconds, now: () => store.now() });
   }
 
-  /** Null if there is none, or if the pair has been reopened since. */
+  /** The last proof. Null if there is none, or if the pair has been reopened since. */
   get heldProof(): HeldProof | null {
     return this.#held?.pair === this.#context.pair() ? this.#held : null;
   }
@@ -53,7 +53,7 @@ export class MirrorProver {
     this.#held = null;
   }
 
-  /** The next validation reads everything again. */
+  /** Forgets what was validated, so the next validation reads everything again. */
   forgetValidations(): void {
     this.#validation.forget();
   }
@@ -134,7 +134,7 @@ export class MirrorProver {
     );
   }
 
-  /** A difference counts even if its report cannot be stored. */
+  /** Stores the report of a difference. A difference counts even if its report cannot be stored. */
   async #keepReport(name: string, report: EquivalenceReport): Promise<string> {
     const { files, directory } = this.#context.store;
     const file = `${name}-difference.json`;

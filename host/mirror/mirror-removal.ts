@@ -132,7 +132,9 @@ export class MirrorRemoval {
   }
 
   /**
-   * The previous primary may still be used by the replica's process, which was configured with it.
+   * Checks that no process uses the previous primary. The previous primary may still be used by the
+   * replica's process, which was configured with it.
+
    * @throws `snapshot.kept-elsewhere`; `instance.locked` while another process has files open there
    */
   async #requirePreviousPrimaryUnused(): Promise<void> {

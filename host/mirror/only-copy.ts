@@ -25,8 +25,10 @@ interface Sides {
 }
 
 /**
- * A listed file that the primary lacks counts too if a detached side cannot show that it was never
- * written, because that side may hold the last state on which the node can start.
+ * Looks for a snapshot file that only the second side has. A listed file that the primary lacks
+ * counts too if a detached side cannot show that it was never written, because that side may hold
+ * the last state on which the node can start.
+
  * @returns the file's name; null if there is none
  */
 export async function fileOnlyInSecond(
@@ -72,8 +74,9 @@ async function absentFiles(instance: Instance): Promise<string[]> {
 }
 
 /**
- * Runs before a storage host finishes a deletion that a kill has interrupted. The primary may have
- * been damaged since, and then the other side is kept (CUT-18).
+ * Cancels the deletion of a side that may be needed. Runs before a storage host finishes a deletion
+ * that a kill has interrupted. The primary may have been damaged since, and then the other side is
+ * kept (CUT-18).
  */
 export async function keepIfInDoubt(store: RecordStore, sides: Sides, by: string): Promise<void> {
   const record = await store.read();

@@ -2,7 +2,7 @@
 import type { Pair } from '../../storage/replication/open-pair.ts';
 import type { PauseReason } from '../../storage/replication/writer-pauses.ts';
 
-/** New snapshots wait, so that frequent ones cannot overtake `work`. Appends continue. */
+/** Runs `work` while new snapshots wait, so that they cannot overtake it. Appends continue. */
 export async function whileSnapshotsWait(pair: Pair, work: () => Promise<void>): Promise<void> {
   const { snapshots } = pair.engine;
   do await snapshots.ended();

@@ -52,9 +52,12 @@ export interface Promotion {
 const mostBehind = 2;
 
 /**
- * The replica must not be served. Durable when resolved, in the order journal line, record, stamp.
- * A migration that owns the replica ends as abandoned, unless this is its rollback.
+ * Makes one side the replica's only instance. The replica must not be served. Durable when
+ * resolved, in the order journal line, record, stamp. A migration that owns the replica ends as
+ * abandoned, unless this is its rollback.
+
  * @returns the location of the new primary
+
  * @throws `promotion.refused`, `pair.below-watermark`, `record.stamp-newer`, `state.unsound` and
  *   errors from opening the side, all before any change; `instance.locked`
  */
@@ -190,7 +193,10 @@ function promoted(
   return { ...record, primary: chosen, mirror: null, former, generation: record.generation + 1 };
 }
 
-/** The migration needs both sides, so it ends. The higher lease shows that to its workflow. */
+/**
+ * Ends the record's migration. The migration needs both sides, so it ends. The higher lease shows
+ * that to its workflow.
+ */
 function endedWith(
   { migration, lease, token }: BindingRecord,
   { promotion, at }: { readonly promotion: Promotion; readonly at: string },

@@ -157,7 +157,9 @@ async function asBulkWork<Result>(
 /** How often the caller gets a progress message for the same phase. */
 const reportEveryMs = 100;
 
-/** A message for each batch would noticeably slow the copy. */
+/**
+ * Limits the rate of progress messages. A message for each batch would noticeably slow the copy.
+ */
 function nowAndThen(report: (progress: TransferProgress) => void) {
   let last: { readonly phase: string; readonly at: number } | null = null;
   return (progress: TransferProgress): void => {

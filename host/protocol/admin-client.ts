@@ -107,7 +107,10 @@ export class AdminClient {
     return this.#streamed(this.#client.mirror(request), onProgress);
   }
 
-  /** @param asked.readWithinSeconds as in the protocol; null uses the storage host's setting */
+  /**
+   * Compares both sides, and returns the proof.
+   * @param asked.readWithinSeconds as in the protocol; null uses the storage host's setting
+   */
   async prove(
     { readWithinSeconds, ...asked }: Asked & { readonly readWithinSeconds: number | null },
     onProgress: (progress: Progress) => void,
@@ -122,7 +125,10 @@ export class AdminClient {
     throw new Error("the storage host's response ended without a proof");
   }
 
-  /** @param asked.digest the digest of the proof to rely on; empty for the last proof */
+  /**
+   * Makes the mirror the primary.
+   * @param asked.digest the digest of the proof to rely on; empty for the last proof
+   */
   cutOver(asked: Asked & { readonly digest: string }): Promise<CutOverResponse> {
     return this.#asked((answer) => this.#client.cutOver(asked, answer));
   }

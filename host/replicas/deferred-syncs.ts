@@ -18,7 +18,9 @@ export class LateSyncs {
   }
 
   /**
-   * Everything is durable when resolved. From now on the layer behaves like the one below it.
+   * Waits for the deferred syncs. Everything is durable when resolved. From now on the layer
+   * behaves like the one below it.
+
    * @throws why a sync has failed
    */
   async end(): Promise<void> {

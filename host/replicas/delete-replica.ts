@@ -220,7 +220,10 @@ async function removeFences(
   }
 }
 
-/** They would be newer than the first record of the next replica of this name (CUT-2). */
+/**
+ * Removes the instance's stamps. They would be newer than the first record of the next replica of
+ * this name (CUT-2).
+ */
 async function removeStamps({ files, families }: Where, uris: InstanceUris): Promise<void> {
   const [path] = ownPaths(families, uris);
   if (path === undefined) return;

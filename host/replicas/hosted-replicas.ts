@@ -363,7 +363,9 @@ export class HostedReplicas {
     return done;
   }
 
-  /** A replica without a record names its paths while no other replica names any. */
+  /**
+   * Opens one replica. A replica without a record names its paths while no other replica names any.
+   */
   async #startAlone(name: string, how: Start = {}): Promise<void> {
     if ((await this.recordOf(name).read()) !== null) await this.#start(name, how);
     else await this.#naming.run((named) => this.#start(name, { ...how, named }));

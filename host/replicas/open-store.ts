@@ -111,7 +111,9 @@ async function openRef(
 }
 
 /**
- * Null when it cannot be opened and the policy is to continue without it (DUAL-8).
+ * Opens the mirror. Null when it cannot be opened and the policy is to continue without it
+ * (DUAL-8).
+
  * @throws `pair.below-watermark` when it cannot be opened and holds the acknowledged state. It then
  *   remains the mirror
  */
@@ -148,7 +150,10 @@ async function openMirror(
   }
 }
 
-/** It gets no new operations until its earlier ones have returned. */
+/**
+ * Builds the error for a mirror that does not respond. It gets no new operations until its earlier
+ * ones have returned.
+ */
 function lateMirror({ uris }: InstanceRef): Error {
   const holder = 'this storage host, whose writes to it have not returned';
   return fail('instance.locked', { action: 'open', instance: uris.log, holder });
@@ -186,7 +191,10 @@ async function leaveMirror(
   log(line, { replica: name, alarm: alarm ?? null }, alarm ? 'error' : 'warn');
 }
 
-/** After a cutover, this mirror was the instance that a rollback needs. */
+/**
+ * Describes a detached mirror for the record. After a cutover, this mirror was the instance that a
+ * rollback needs.
+ */
 function leftOf({ ref, wasPrimary }: MirrorState): Omit<FormerMirror, 'tag' | 'next' | 'why'> {
   return { ref, wasPrimary, ...(wasPrimary && { alarm: 'rollback target lost' as const }) };
 }

@@ -102,7 +102,11 @@ async function followLog(locating: Locating, change: Move, { hasState }: { hasSt
   if (actual !== null) throw refusal(actual);
 }
 
-/** For a log that has stayed where it was. @returns whether the other directories have moved */
+/**
+ * Follows moved meta and snapshot directories, for a log that has stayed where it was.
+
+ * @returns whether the other directories have moved
+ */
 async function followParts(
   locating: Locating,
   change: Move,
@@ -177,7 +181,9 @@ async function whyImmovable({ store, named }: Locating): Promise<string | null> 
 }
 
 /**
- * The record decides. After a crash, the next `Keep` brings the holder file up to date.
+ * Records the new location if that is safe. The record decides. After a crash, the next `Keep`
+ * brings the holder file up to date.
+
  * @returns why the replica stays where it is; null if it has moved
  */
 async function tryMove(locating: Locating, { from, to }: Move): Promise<string | null> {

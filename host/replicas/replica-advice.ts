@@ -134,7 +134,10 @@ function damaged(advised: Advised): Told {
   };
 }
 
-/** Its migration has to be steered, not the storage host. `--local` works without Temporal too. */
+/**
+ * Advises on a replica that a migration owns. Its migration has to be steered, not the storage
+ * host. `--local` works without Temporal too.
+ */
 function owned({ name }: Advised, { id, phase }: NonNullable<BindingRecord['migration']>): Told {
   return {
     situation: `Migration ${id} owns it, in phase ${phase}. The storage host accepts only that migration's steps.`,

@@ -113,8 +113,10 @@ export async function accessOf(directory: string, { alone = false } = {}): Promi
 }
 
 /**
- * A service may write to a directory that it does not own, and keep its files private, as bbolt
- * does. A copy with `access` would lock that service out, so the service has to own the copy.
+ * Finds a service that could not use the copy. A service may write to a directory that it does not
+ * own, and keep its files private, as bbolt does. A copy with `access` would lock that service out,
+ * so the service has to own the copy.
+
  * @returns its user; null if there is none, or if it would gain the private files of another user
  */
 function lockedOutService(
@@ -215,8 +217,9 @@ export async function giveAccess(path: string, access: PathAccess): Promise<void
 }
 
 /**
- * Only an ACL must be set. Other attributes must not hold up a rollback, and `plan` warns about
- * those that cannot be set (storage/binding/locations/access-checks.ts).
+ * Sets the extended attributes. Only an ACL must be set. Other attributes must not hold up a
+ * rollback, and `plan` warns about those that cannot be set
+ * (storage/binding/locations/access-checks.ts).
  */
 function setAttributes(fd: number, path: string, attributes: Attributes): void {
   for (const [name, value] of Object.entries(attributes)) {
@@ -244,7 +247,10 @@ export function ownerProblem({ uid, gid }: PathAccess): string | null {
   return `its files belong to user ${whose}, and this process runs as ${nameIn('/etc/passwd', own)} and cannot change their owner`;
 }
 
-/** CAP_CHOWN, the first of capabilities(7): root may lack it in a container. */
+/**
+ * Whether this process has CAP_CHOWN, the first of capabilities(7): root may lack it in a
+ * container.
+ */
 function mayChangeOwners(): boolean {
   const effective = /^CapEff:\s*([0-9a-f]+)$/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1];
   return effective !== undefined && (BigInt(`0x${effective}`) & 1n) === 1n;

@@ -127,7 +127,7 @@ export class PairEngine implements StoreEngine {
     this.#trackers.delete(tracker);
   }
 
-  /** Dual write begins: `mirror` must equal the primary, and no write may be in progress. */
+  /** Begins dual write. `mirror` must equal the primary, and no write may be in progress. */
   attach(mirror: Instance): void {
     assert(this.#mirror === null, 'a pair has one mirror');
     assert(!this.snapshots.areWritten, 'no snapshot is being written');
@@ -318,8 +318,8 @@ function namedChange(plan: MutationPlan, firstIndex: bigint) {
 }
 
 /**
- * A reset changes where the log begins. A reset to the present first index only removes entries, so
- * it is named as a truncation.
+ * Names a change of the log for the watermark. A reset changes where the log begins. A reset to the
+ * present first index only removes entries, so it is named as a truncation.
  */
 function namedLogChange(plan: MutationPlan, firstIndex: bigint): NamedLogChange | null {
   const { resetTo, append } = plan;

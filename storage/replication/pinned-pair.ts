@@ -16,7 +16,10 @@ export interface PinnedPair {
   readonly keep: () => ChangeTracker;
 }
 
-/** The cut is taken between two mutations. The views are closed when `work` has ended. */
+/**
+ * Runs `work` on views of both sides at one cut. The cut is taken between two mutations. The views
+ * are closed when `work` has ended.
+ */
 export async function withPinned<Result>(
   { instance, engine }: Pair,
   work: (pinned: PinnedPair) => Promise<Result>,

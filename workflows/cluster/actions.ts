@@ -112,7 +112,10 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
 
   'go-on': ({ state }) => allFound(state),
 
-  /** Records name the migrations that have begun; others may be waiting to begin. */
+  /**
+   * Finds the migrations of an earlier run. Records name the migrations that have begun; others may
+   * be waiting to begin.
+   */
   async 'find-members'({ state, migrations }) {
     const { rolloutId } = rolloutOf(state);
     const checked = await checkMembers(state);
@@ -150,7 +153,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
   preflight: ({ state }) => preflight(state),
   'check-group': ({ state }) => checkNext(state),
 
-  /** Runs outside the loop, so that a rollback does not wait for the store. */
+  /** Reads the window outside the loop, so that a rollback does not wait for the store. */
   async 'read-window'(run) {
     const { state } = run;
     const { windows } = rolloutOf(state).policy;

@@ -52,7 +52,7 @@ export function startLine(state: ClusterState, runId: string): AuditEntry {
   });
 }
 
-/** Only a fleet sends `next-step`. */
+/** Builds the line of a request. Only a fleet sends `next-step`. */
 export function requestLine(
   state: ClusterState,
   request:
@@ -85,7 +85,10 @@ export function beginLine(state: ClusterState, member: Member): AuditEntry {
   return clusterLine(state, { action: 'begin', reason: memberText(state, member), digests });
 }
 
-/** @param proof null if the member is to be stopped, and has no proof yet */
+/**
+ * Builds the line that permits a stop or a cutover.
+ * @param proof null if the member is to be stopped, and has no proof yet
+ */
 export function permitLine(
   state: ClusterState,
   { member, proof, untilMs }: { member: Member; proof: ProofName | null; untilMs: number | null },
@@ -107,7 +110,7 @@ export function rollbackLine(
   return clusterLine(state, { by, action: 'take-back', reason: text });
 }
 
-/** Which migration of which member. */
+/** Names a member and its migration. */
 export function memberText(state: ClusterState, member: Member): string {
   return `${member.spec.member} (${migrationIdOf(state, member)})`;
 }

@@ -37,7 +37,10 @@ export async function checkMembers(state: ClusterState): Promise<GroupCheck> {
   return check;
 }
 
-/** The status shows the next member, and the reasons against migrating it now. */
+/**
+ * Checks the group, and orders the pending members. The status shows the next member, and the
+ * reasons against migrating it now.
+ */
 export async function checkNext(state: ClusterState): Promise<GroupCheck> {
   const progress = progressOf(state);
   const soaking = soakingText(state);

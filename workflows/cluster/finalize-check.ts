@@ -78,7 +78,10 @@ export async function checkBeforeFinalize(state: ClusterState): Promise<boolean>
   return false;
 }
 
-/** One obstacle decides, and without a quorum the other members' probes would wait for minutes. */
+/**
+ * Collects the obstacles, and waits only briefly after the first. One obstacle decides, and without
+ * a quorum the other members' probes would wait for minutes.
+ */
 async function promptly(asked: readonly Promise<Obstacle[]>[]): Promise<Obstacle[]> {
   const answers = asked.map((): Obstacle[] | null => null);
   for (const [n, one] of asked.entries()) void one.then((answer) => (answers[n] = answer));
@@ -89,7 +92,10 @@ async function promptly(asked: readonly Promise<Obstacle[]>[]): Promise<Obstacle
   return found();
 }
 
-/** Most remedies are written for a failed step, but here no member has one to resume. */
+/**
+ * Chooses the remedy of an obstacle. Most remedies are written for a failed step, but here no
+ * member has one to resume.
+ */
 function repairOf({ kind, code }: Obstacle): string {
   if (kind === 'agent-away') return 'Start that agent, and finalize again.';
   return code === undefined
@@ -124,13 +130,13 @@ async function obstacleOf(
   }
 }
 
-/** Temporal's worker answers so for an activity that it does not have. */
+/** Whether Temporal's worker has answered that it does not have the activity. */
 function isOfEarlierAgent(error: unknown): boolean {
   const cause = error instanceof ActivityFailure ? error.cause : null;
   return cause instanceof ApplicationFailure && cause.type === 'NotFoundError';
 }
 
-/** For a rollout whose members all soak. Pure. */
+/** Waits or tries again after a refused finalize, for a rollout whose members all soak. Pure. */
 export function afterRefusedFinalize(state: ClusterState, nowMs: number): ClusterAction | null {
   if (state.finalizeRefusal === undefined) return null;
   const { reason, remedy, code, sinceMs, atMs, repeatsFor } = state.finalizeRefusal;

@@ -29,8 +29,9 @@ const longestCheckMs = 60_000;
 const transferCheckMs = 500;
 
 /**
- * Null when the group can lose the member now, and another member is the leader. The policy may
- * allow a leader that cannot transfer its leadership.
+ * Decides what must happen before a member is put at risk. Null when the group can lose the member
+ * now, and another member is the leader. The policy may allow a leader that cannot transfer its
+ * leadership.
  */
 export function atRisk(
   state: ClusterState,

@@ -103,7 +103,7 @@ export function isOpen({ migrationId, report }: Member): boolean {
   return migrationId !== null && report?.outcome == null && report?.failed !== true;
 }
 
-/** It has failed, its probes fail, or its machine does not answer. */
+/** Whether it has failed, its probes fail, or its machine does not answer. */
 export function isTroubled({ stage, report }: Member): boolean {
   return (
     stage === 'failed' ||
@@ -112,17 +112,19 @@ export function isTroubled({ stage, report }: Member): boolean {
   );
 }
 
-/** Started, and not heard from yet. */
+/** Whether it was started, and not heard from yet. */
 export function isBeginning({ stage, migrationId }: Member): boolean {
   return stage === 'pending' && migrationId !== null;
 }
 
-/** Paused by anyone, including its own operators or an earlier run of the rollout. */
+/**
+ * Whether it was paused by anyone, including its own operators or an earlier run of the rollout.
+ */
 export function isWaitingPaused({ report }: Member): boolean {
   return report?.waiting?.kind === 'paused';
 }
 
-/** It rolls back now, and will report its outcome. */
+/** Whether it rolls back now, and will report its outcome. */
 export function isGoingBack(member: Member): boolean {
   const { report } = member;
   if (report === null || !isOpen(member)) return false;
@@ -131,7 +133,10 @@ export function isGoingBack(member: Member): boolean {
   return report.rollingBack || isAsking;
 }
 
-/** Only once, because a rollback that fails leads to the same start again. */
+/**
+ * Whether its node has failed to start. That counts only once, because a rollback that fails leads
+ * to the same start again.
+ */
 export function hasFailedToStart({ report, isOrderedBack }: Member): boolean {
   const isStarting = report?.phase === 'start' || report?.phase === 'probe';
   if (!isStarting || report.waiting?.kind !== 'failed' || isOrderedBack === true) return false;
@@ -139,33 +144,33 @@ export function hasFailedToStart({ report, isOrderedBack }: Member): boolean {
   return codeOfWait(report.waiting) !== 'site.dependent-down';
 }
 
-/** It is tried again as soon as it has rolled back, and needs no operator for that. */
+/** Whether it is tried again as soon as it has rolled back, and needs no operator for that. */
 export function isRetrying({ wantsRetry, report }: Member): boolean {
   return wantsRetry && !needsOperator.includes(report?.waiting?.kind ?? '');
 }
 
-/** Cut over at some time, and not rolled back since. */
+/** Whether it was cut over at some time, and not rolled back since. */
 export function isMoved({ stage, movedAs }: Member): boolean {
   return movedAs !== null && (stage === 'soaking' || stage === 'finalized');
 }
 
-/** Its migration has stopped its node, according to its last report. */
+/** Whether its migration has stopped its node, according to its last report. */
 export function isDown(member: Member): boolean {
   return !candidateOf(member).staysUp && isNodeDown('stopped', member.report?.phase ?? null);
 }
 
-/** It is stopped, its copy is proven, and it waits for the rollout's permission. */
+/** Whether it is stopped, its copy is proven, and it waits for the rollout's permission. */
 export function awaitsCutoverDown(member: Member): boolean {
   const { phase, waiting } = member.report ?? {};
   return phase === 'swap' && waiting?.kind === 'approval' && !candidateOf(member).staysUp;
 }
 
-/** An operator has ended its migration on the machine, after a repair by hand. */
+/** Whether an operator has ended its migration on the machine, after a repair by hand. */
 export function isAdopted(report: MemberReport | null): boolean {
   return report?.outcome === 'abandoned' && report.phase === 'ended';
 }
 
-/** Its migration has ended without moving it, so only a new one can. */
+/** Whether its migration has ended without moving it, so only a new one can. */
 export function isSpent(report: MemberReport | null): boolean {
   return report?.outcome === 'rolled-back' || isAdopted(report);
 }
@@ -184,13 +189,13 @@ export function canBeSkipped(member: Member): boolean {
   return stage === 'failed' && !isOpen(member) && (hasNoPhase || report?.phase === 'ended');
 }
 
-/** For the rules of the group's quorum. */
+/** Describes the member for the rules of the group's quorum. */
 export function candidateOf({ spec, mode, size, stage, report }: Member): Candidate {
   const staysUp = (mode ?? size?.mode ?? 'stopped') === 'live';
   return { member: spec.member, staysUp, isUnderWay: stage === 'moving' && report?.phase != null };
 }
 
-/** @param moved members that have been cut over so far */
+/** Applies a report to the member. @param moved members that have been cut over so far */
 export function takeReport(member: Member, report: MemberReport, moved: number): void {
   const hasEnded = report.outcome !== null || report.failed;
   const { contact } = member;
@@ -237,7 +242,9 @@ export function retry(member: Member): void {
   }
 }
 
-/** It has been sent a resume: the failure that it has reported is over once that arrives. */
+/**
+ * Notes that it has been sent a resume: the failure that it has reported is over once that arrives.
+ */
 export function noteResume(member: Member): void {
   const { report } = member;
   if (report?.waiting == null || !needsOperator.includes(report.waiting.kind)) return;
@@ -246,7 +253,8 @@ export function noteResume(member: Member): void {
 }
 
 /**
- * If it were mistaken for a new failure, the cluster would lose its slot while the member moves.
+ * Removes a failure that was resumed from the report. If it were mistaken for a new failure, the
+ * cluster would lose its slot while the member moves.
  */
 export function withoutResumedFailure(member: Member, report: MemberReport): MemberReport {
   const { kind = '', sinceMs } = report.waiting ?? {};
@@ -254,7 +262,10 @@ export function withoutResumedFailure(member: Member, report: MemberReport): Mem
   return isResumed ? { ...report, waiting: null } : report;
 }
 
-/** If its last migration was rolled back, the next one is a new migration. */
+/**
+ * Makes the member pending again. If its last migration was rolled back, the next one is a new
+ * migration.
+ */
 export function beginAnew(member: Member): void {
   const { spec, step, attempt, size, migrationId, report } = member;
   const isNext = migrationId !== null && isSpent(report);

@@ -61,7 +61,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     Object.assign(contact, { state, sinceMs: Date.now(), tries: contact.tries + 1 });
   }
 
-  /** From now on its operators decide. */
+  /** Detaches the migration from the rollout. From now on its operators decide. */
   async release(member: Member): Promise<void> {
     const { migrationId } = member;
     const asker = workflowInfo().workflowId;
@@ -126,7 +126,10 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     return child !== null;
   }
 
-  /** A run that has just been started knows of no request, and its machine may not either. */
+  /**
+   * Repeats the rollout's requests. A run that has just been started knows of no request, and its
+   * machine may not either.
+   */
   #catchUp(member: Member): void {
     const { state } = this;
     const { bytesPerSecond, paused } = state;
@@ -171,7 +174,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     if (!isThere) this.#lose(member, migrationId);
   }
 
-  /** Its workflow was terminated. It is started again, and continues from the record. */
+  /** Notes that its workflow was terminated. It is started again, and continues from the record. */
   #lose(member: Member, migrationId: string): void {
     if (member.migrationId !== migrationId || !isOpen(member)) return;
     member.contact.state = 'lost';

@@ -93,8 +93,9 @@ export function nextAction(state: ClusterState, nowMs: number): ClusterAction {
 }
 
 /**
- * A new run of a failed member would retry its step, although the fleet has given the cluster's
- * slot away. It is therefore started only after a resume, or for a rollback.
+ * Whether a failed member is left alone. A new run of a failed member would retry its step,
+ * although the fleet has given the cluster's slot away. It is therefore started only after a
+ * resume, or for a rollback.
  */
 function isLeftFailed(state: ClusterState, { stage, back, report }: Member): boolean {
   const needsSlot = state.fleet.coordinator !== null && rules.leavesFailedMember(state);
@@ -122,7 +123,7 @@ function silentUntilMs(member: Member): number {
   return contact.sinceMs + patienceMs;
 }
 
-/** A migration whose workflow is gone, or silent, is started again or queried. */
+/** Queries a silent migration, or starts it again if its workflow is gone. */
 function toReach(state: ClusterState, nowMs: number): ClusterAction | null {
   if (state.found === 'no') return null;
   const silent = membersToReach(state).find((one) => nowMs >= silentUntilMs(one));
@@ -170,7 +171,7 @@ function toEnd(state: ClusterState): ClusterAction | null {
   return { do: 'end', outcome: isPartly ? 'partly' : 'rolled-back' };
 }
 
-/** A member that is down and awaits its cutover does not wait for other members (AVAIL-5). */
+/** Cuts over or rolls back a member that is down, without waiting for the others (AVAIL-5). */
 function toBringBack(state: ClusterState, nowMs: number): ClusterAction | null {
   const member = membersAt(state, 'moving').find(awaitsCutoverDown);
   if (member?.back !== null || state.paused || !rules.bringsStoppedMemberBack(state)) return null;
@@ -198,7 +199,7 @@ function toFinalize(state: ClusterState, nowMs: number): ClusterAction | null {
   return waitFor({ kind: 'member', reason, remedy: 'wait' }, untilMs);
 }
 
-/** Before a member begins, all that are to begin pass their preflight. */
+/** Runs the preflight of all pending members before one begins. */
 function toCheck(state: ClusterState, nowMs: number): ClusterAction | null {
   if (waitsForSlot(state, nowMs)) {
     const reason = 'its second step waits for a slot in its fleet';
@@ -214,7 +215,7 @@ function toCheck(state: ClusterState, nowMs: number): ClusterAction | null {
   return waitFor(waiting, untilMs ?? Infinity);
 }
 
-/** Members failed, or were rolled back: nothing else begins before an operator has decided. */
+/** Waits for an operator after a member has failed or was rolled back. */
 function toStop(state: ClusterState, nowMs: number): ClusterAction | null {
   const undecided = membersAt(state, 'failed', 'rolled-back');
   if (undecided.length === 0) return null;
@@ -256,7 +257,10 @@ function toMove(state: ClusterState, nowMs: number): ClusterAction | null {
   return atRisk(state, next, { nowMs }) ?? { do: 'begin', member: next.spec.member };
 }
 
-/** A program upgrade has no cutover, and no node stays down to wait for a person (AVAIL-5). */
+/**
+ * Whether the approval comes before the stop. A program upgrade has no cutover, and no node stays
+ * down to wait for a person (AVAIL-5).
+ */
 function isApprovedAtStop(state: ClusterState, member: Member): boolean {
   return (
     member.step === 'binary' || (!candidateOf(member).staysUp && rules.approvesBeforeStop(state))
@@ -343,7 +347,7 @@ function soakProblemsText(members: readonly Member[]): string {
     .join('');
 }
 
-/** A paused migration neither ends its soak nor is finalized. */
+/** Waits for paused members. A paused migration neither ends its soak nor is finalized. */
 function untilResumed(state: ClusterState, members: readonly Member[]): ClusterAction | null {
   const names = members.filter(isWaitingPaused).map(({ spec }) => spec.member);
   if (names.length === 0 || !rules.reportsPausedMembers(state)) return null;
@@ -351,7 +355,7 @@ function untilResumed(state: ClusterState, members: readonly Member[]): ClusterA
   return waitFor({ kind: 'paused', reason, remedy: 'resume' });
 }
 
-/** Null while a window is open, or none is needed. */
+/** Waits for a maintenance window. Null while a window is open, or none is needed. */
 function untilOpen(state: ClusterState, nowMs: number): ClusterAction | null {
   const { window } = state;
   if (rolloutOf(state).policy.windows.length === 0) return null;

@@ -43,14 +43,17 @@ export function reportToFleet(state: ClusterState, outbox: Outbox): () => boolea
   });
 }
 
-/** The cluster stays in its fleet, whose slots and waves an operator now has to stand in for. */
+/**
+ * Notes that the fleet no longer follows the cluster. The cluster stays in its fleet, whose slots
+ * and waves an operator now has to stand in for.
+ */
 export function noteUnfollowed({ fleet }: ClusterState): void {
   if (rules.notesUnfollowed()) fleet.isUnfollowed = true;
 }
 
 /**
- * It has failed, and a resume waits for its line in the audit log. The fleet would mistake a report
- * for another failure, and give away the slot that it has just given.
+ * Whether it has failed, and a resume waits for its line in the audit log. The fleet would mistake
+ * a report for another failure, and give away the slot that it has just given.
  */
 function isAboutToRetry(state: ClusterState): boolean {
   const isResumed = state.log.lines.some(({ request }) => request?.name === 'resume');

@@ -264,8 +264,8 @@ export function cancelCluster(state: ClusterState, log: ClusterLog): void {
 }
 
 /**
- * An order waits until the rollout has been read, because audit lines name the rollout. Only
- * `abandon` does not, because the pinned configuration may be lost.
+ * Obeys or queues an order. An order waits until the rollout has been read, because audit lines
+ * name the rollout. Only `abandon` does not, because the pinned configuration may be lost.
  */
 function takeOrder(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   if (state.rollout !== null) {
@@ -293,7 +293,10 @@ function accept(
   log.accept(requestLine(state, request), noted, { isAtOnce });
 }
 
-/** A fleet's order that is not possible now changes nothing; the report that follows says why. */
+/**
+ * Applies an order. A fleet's order that is not possible now changes nothing; the report that
+ * follows says why.
+ */
 function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   const { rolloutId } = state.rollout ?? unreadRollout(state);
   if (order.rolloutId !== undefined && order.rolloutId !== rolloutId) return;
@@ -331,7 +334,7 @@ function checkAgain(state: ClusterState): void {
   if (state.problem?.untilMs !== null || !rules.keepsFailedPreflight()) state.problem = null;
 }
 
-/** Begun, or about to begin. Excludes a member that another migration owns. */
+/** Whether it has begun or is about to, unless another migration owns it. */
 function isUnderWay(member: Member): boolean {
   return member.stage === 'moving' || (isBeginning(member) && member.foreign === null);
 }

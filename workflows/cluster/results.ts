@@ -10,8 +10,8 @@ import { memberNamed, membersAt, rollBack, rolloutOf, type ClusterState } from '
 const mostRescues = 2;
 
 /**
- * Called when all members' states from an earlier run are known. Members that it rolled back are
- * retried.
+ * Ends the search for earlier migrations. Called when all members' states from an earlier run are
+ * known. Members that it rolled back are retried.
  */
 export function allFound(state: ClusterState): void {
   state.found = 'yes';
@@ -27,7 +27,10 @@ export function allFound(state: ClusterState): void {
   rollBack(state, null, state.rollback, isDelayed ? rollbackPauses : pauses);
 }
 
-/** @param awaitsEnd whether a member whose record has ended is waited for; see requests.ts */
+/**
+ * Applies a member's report.
+ * @param awaitsEnd whether a member whose record has ended is waited for; see requests.ts
+ */
 export function receiveReport(
   state: ClusterState,
   report: MemberReport,
@@ -64,7 +67,10 @@ export function receiveReport(
   state.news += 1;
 }
 
-/** Runs before the report itself, which does not show a rollback that was cancelled at once. */
+/**
+ * Notes that a member's rollback was cancelled. Runs before the report itself, which does not show
+ * a rollback that was cancelled at once.
+ */
 export function receiveCancel(
   state: ClusterState,
   report: MemberReport,
@@ -78,7 +84,9 @@ export function receiveCancel(
   if (goesOn && member.isOrderedBack === true) stopRollback(state, member);
 }
 
-/** Runs before the report of a migration that its agent has rolled back (AVAIL-6). */
+/**
+ * Notes a rescue. Runs before the report of a migration that its agent has rolled back (AVAIL-6).
+ */
 export function receiveRescue(state: ClusterState, report: MemberReport): void {
   const member = memberNamed(state, report.member);
   const { rescues = 0 } = state;
@@ -88,7 +96,7 @@ export function receiveRescue(state: ClusterState, report: MemberReport): void {
   member.back = { by: 'quorumshift', reason: report.reason ?? '', next: 'again', sentMs: null };
 }
 
-/** Runs after the report itself. */
+/** Keeps the last step that a member has reported. Runs after the report itself. */
 export function receiveMark(state: ClusterState, report: MemberReport, { lastSeen }: Marked): void {
   const member = memberNamed(state, report.member);
   if (member?.migrationId !== report.migrationId || member.report?.seq !== report.seq) return;
@@ -111,8 +119,9 @@ function notePhase(state: ClusterState, member: Member, report: MemberReport): v
 }
 
 /**
- * An operator has cancelled the member's rollback, which the rollout had ordered. No other member
- * rolls back either, whatever the policy says of failures, until an operator has decided.
+ * Stops the rollout's rollback. An operator has cancelled the member's rollback, which the rollout
+ * had ordered. No other member rolls back either, whatever the policy says of failures, until an
+ * operator has decided.
  */
 function stopRollback(state: ClusterState, member: Member): void {
   member.turn = 'cancelled';
@@ -126,7 +135,10 @@ function stopRollback(state: ClusterState, member: Member): void {
   }
 }
 
-/** Members whose storage has been moved for good have their program replaced next. */
+/**
+ * Begins the second step of a staged rollout. Members whose storage has been moved for good have
+ * their program replaced next.
+ */
 export function beginSecondStep(state: ClusterState): void {
   const done = membersAt(state, 'finalized').filter(({ step }) => step === 'storage');
   for (const member of done) Object.assign(member, new Member(member.spec, 'binary'));

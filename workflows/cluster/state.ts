@@ -311,7 +311,7 @@ export function goingBack(state: ClusterState): Member[] {
     .toSorted((a, b) => (b.movedAs ?? Infinity) - (a.movedAs ?? Infinity));
 }
 
-/** No member begins unless it has passed the preflight. */
+/** Whether every pending member has passed the preflight. */
 export function isChecked(state: ClusterState): boolean {
   return state.isChecked || membersAt(state, 'pending').length === 0;
 }
@@ -387,13 +387,19 @@ export function rollBack(
   }
 }
 
-/** A member that is rolling back by itself does not do so for the requester, or for that reason. */
+/**
+ * Attributes a rollback. A member that is rolling back by itself does not do so for the requester,
+ * or for that reason.
+ */
 function ownRollback(state: ClusterState, member: Member, back: Rollback): Rollback {
   const reason = member.back === null && isGoingBack(member) ? member.report?.reason : null;
   return reason && rules.keepsOwnRollback(state) ? { ...back, by: 'quorumshift', reason } : back;
 }
 
-/** A member that never began, or has nothing left on its machine, counts as rolled back at once. */
+/**
+ * Marks a member for its rollback. A member that never began, or has nothing left on its machine,
+ * counts as rolled back at once.
+ */
 function rollBackMember(member: Member, back: Rollback): void {
   const { migrationId, report } = member;
   const hasNothing = report?.phase === null && !isOpen(member) && member.isRecorded === undefined;

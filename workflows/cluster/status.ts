@@ -107,7 +107,10 @@ function refusalOf({
   return { finalizeRefusal: { reason, remedy, code, atMs } };
 }
 
-/** @param isIdle the workflow's loop waits, and its orders have arrived */
+/**
+ * Summarizes what the rollout waits for.
+ * @param isIdle the workflow's loop waits, and its orders have arrived
+ */
 export function clusterStanding(state: ClusterState, isIdle: boolean): ClusterStanding {
   const kind = isIdle && state.log.lines.length === 0 ? (state.waiting?.kind ?? null) : null;
   return {
@@ -133,7 +136,8 @@ export function clusterEffect({ members }: ClusterState): WithEffect {
 }
 
 /**
- * A store that accepts no lines blocks everything that follows, except requests that only pause.
+ * Says why the rollout waits. A store that accepts no lines blocks everything that follows, except
+ * requests that only pause.
  */
 export function waitingOf(state: ClusterState): RolloutWaiting | null {
   const { log } = state;
@@ -148,7 +152,7 @@ export function waitingOf(state: ClusterState): RolloutWaiting | null {
   return { ...waiting, reason, remedy: `${waiting.remedy}; ${store.remedy}` };
 }
 
-/** A rollback is also the answer "no" to an approval that comes before the first stop. */
+/** Whether a rollback can answer "no" to an approval that comes before the first stop. */
 export function mayDecline(state: ClusterState): boolean {
   return state.approvedBy === null && membersAt(state, 'pending').length > 0;
 }

@@ -128,7 +128,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
 
   ask: ({ state, rollouts }, { clusters }) => rollouts.ask(named(state, clusters)),
 
-  /** Resumed, or started where no workflow runs. */
+  /** Resumes the clusters, or starts those whose workflows do not run. */
   async retry({ state, rollouts }, { clusters }) {
     const retryOne = async (member: FleetCluster) => {
       Object.assign(member, { retry: false, standing: 'under-way' });
@@ -181,7 +181,10 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
   },
 };
 
-/** It keeps the slot that it is given now, whatever it has reported before it learns of that. */
+/**
+ * Names the cluster's slot. It keeps the slot that it is given now, whatever it has reported before
+ * it learns of that.
+ */
 function nameSlot(member: FleetCluster): void {
   if (rules.namesSlot()) member.namedSlotMs = Date.now();
 }
@@ -195,7 +198,7 @@ function named(state: FleetState, names: readonly string[]): FleetCluster[] {
   return names.flatMap((name) => clusterNamed(state, name) ?? []);
 }
 
-/** Clusters from this position on that have neither begun nor ended. */
+/** Reads the clusters from this position on that have neither begun nor ended. */
 async function readPage(
   state: FleetState,
   from: number,

@@ -82,8 +82,9 @@ export type PackedCluster =
   | (Omit<FleetCluster, 'report'> & Partial<Pick<FleetCluster, 'report'>>);
 
 /**
- * Those that move or have failed keep their reports. If they were queried again instead, a few
- * hundred failed clusters would fill each new run with their answers.
+ * Packs a cluster for the next run. Those that move or have failed keep their reports. If they were
+ * queried again instead, a few hundred failed clusters would fill each new run with their answers.
+
  * @param letters the maximum length of each reason in a report
  */
 export function pack(member: FleetCluster, letters: number): PackedCluster {
@@ -108,6 +109,7 @@ function shortened({ waiting, reason, ...rest }: ClusterReport, letters: number)
 }
 
 /**
+ * Restores a packed cluster.
  * @param takesReports if false, behaves like a release that kept no reports, and asked for them
  *   again
  */
@@ -139,7 +141,9 @@ export const silenceMs = 10 * 60_000;
 /** A report that was on its way when a slot was given is assumed to arrive within this. */
 const crossingMs = 15_000;
 
-/** It says that the cluster is halted, and was sent before the cluster learned of its slot. */
+/**
+ * Whether it says that the cluster is halted, and was sent before the cluster learned of its slot.
+ */
 function hasCrossed(
   { standing, slotMs, namedSlotMs }: FleetCluster,
   report: SentClusterReport,
@@ -203,13 +207,17 @@ const stages = {
 } as const;
 
 /**
- * Paused by anyone, including an earlier run of the fleet rollout, or because a member is paused.
+ * Whether it was paused by anyone, including an earlier run of the fleet rollout, or because a
+ * member is paused.
  */
 export function isPaused({ report }: FleetCluster): boolean {
   return report?.paused === true || report?.waiting?.kind === 'paused';
 }
 
-/** Its rollout has reported that the store lacks the pinned configuration. It knows no member. */
+/**
+ * Whether its rollout has reported that the store lacks the pinned configuration. It knows no
+ * member.
+ */
 export function isUnread({ standing, report }: FleetCluster): boolean {
   return standing === 'under-way' && report?.total === 0 && report.waiting !== null;
 }

@@ -177,7 +177,7 @@ export function serveFleet(state: FleetState, log: FleetLog): void {
   });
 }
 
-/** Only the store has the names of all clusters. */
+/** Refuses an unknown cluster. Only the store has the names of all clusters. */
 async function requireListed(state: FleetState, name: string): Promise<void> {
   const { snapshot } = state.request;
   for (let from: number | null = 0; from !== null;) {
@@ -203,7 +203,7 @@ function isWaveWaiting(state: FleetState): boolean {
   return state.approvedWaves <= waveNumber(state);
 }
 
-/** Cancelling the workflow is an emergency stop. Nothing is undone, and an operator decides. */
+/** Treats a cancellation as an emergency stop. Nothing is undone, and an operator decides. */
 export function cancelFleet(state: FleetState): void {
   const stopped = { by: 'cancel', reason: 'the workflow was cancelled' };
   hold(state, () => (state.stopped = stopped));
@@ -243,7 +243,7 @@ function resume(state: FleetState, isThorough: boolean): void {
   }
 }
 
-/** This rollout is not migrating any of its members now. */
+/** Whether this rollout is not migrating any of its members now. */
 function isStill({ standing }: FleetCluster): boolean {
   return ['failed', 'foreign', 'between-steps'].includes(standing);
 }

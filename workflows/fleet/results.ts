@@ -6,7 +6,7 @@ import { takeReport, type FleetCluster } from './clusters.ts';
 import { rules } from './rules.ts';
 import { clusterNamed, deadlineMsOf, noteEnded, notify, type FleetState } from './state.ts';
 
-/** It is over for this rollout, once its result is recorded. */
+/** Ends the cluster for this rollout, and queues its result for the store. */
 export function endCluster(
   state: FleetState,
   member: FleetCluster,
@@ -27,7 +27,7 @@ export function countEnded(state: FleetState, outcome: ClusterResult['outcome'])
   else ended.skipped += 1;
 }
 
-/** It is halted until an operator has decided. */
+/** Halts the cluster until an operator has decided, and notifies. */
 export function failCluster(state: FleetState, member: FleetCluster, reason: string): void {
   const counts = !member.rollingBack;
   Object.assign(member, { standing: 'failed', counts, retry: false, reason });
@@ -35,15 +35,15 @@ export function failCluster(state: FleetState, member: FleetCluster, reason: str
   state.news += 1;
 }
 
-/** It is started again once its slots are free. */
+/** Marks the cluster to be started again once its slots are free. */
 export function startAgain(state: FleetState, member: FleetCluster): void {
   Object.assign(member, { standing: 'failed', retry: true, absent: true });
   state.news += 1;
 }
 
 /**
- * Its workflow is gone without a last report. The first time it is started again, and continues
- * from its machines' records. After that, an operator is asked.
+ * Notes that its workflow is gone without a last report. The first time it is started again, and
+ * continues from its machines' records. After that, an operator is asked.
  */
 export function loseCluster(state: FleetState, member: FleetCluster, reason: string): void {
   if (member.standing === 'ended' || member.absent) return;
@@ -78,7 +78,7 @@ export function isUnfollowed(state: FleetState, report: SentClusterReport): bool
   return state.isOpened && state.adoptFrom === null;
 }
 
-/** An outcome that nobody requested is a failure. */
+/** Applies a cluster's outcome. An outcome that nobody requested is a failure. */
 function receiveEnd(
   state: FleetState,
   member: FleetCluster,

@@ -59,7 +59,7 @@ export function fleetStatus(state: FleetState, nowMs: number): FleetStatus {
   };
 }
 
-/** Clusters that need an operator come first. */
+/** Ranks a cluster for the status. Clusters that need an operator come first. */
 function rank({ standing, hasRefused, report }: FleetCluster): number {
   if (hasRefused || report?.departed) return 0;
   return ['failed', 'foreign', 'under-way', 'between-steps', 'ended'].indexOf(standing) >>> 0;
@@ -109,7 +109,7 @@ function waveState(state: FleetState, number: number, counts: Tally): WaveStatus
   return counts.pending > 0 ? 'running' : 'soaking';
 }
 
-/** Null while anything is progressing by itself. */
+/** Says why the fleet waits. Null while anything is progressing by itself. */
 export function waitingOf(state: FleetState, nowMs: number): RolloutWaiting | null {
   if (state.outcome !== null) return null;
   const reason = reasonOf(state, nowMs);
@@ -147,7 +147,7 @@ function reasonOf(state: FleetState, nowMs: number): Reason | null {
   return ofSoak(state);
 }
 
-/** Null while any cluster is rolling back, or is about to. */
+/** Says why a rollback waits. Null while any cluster is rolling back, or is about to. */
 function ofRollback(state: FleetState): Reason | null {
   if (!rules.reportsStuckRollback(state)) return null;
   const { clusters } = state;

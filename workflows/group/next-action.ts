@@ -80,8 +80,8 @@ function isAnswered(
 }
 
 /**
- * An operator takes responsibility for a standalone migration. `isHeld`: an earlier run has granted
- * it.
+ * Whether the request may have the lock. An operator takes responsibility for a standalone
+ * migration. `isHeld`: an earlier run has granted it.
  */
 function mayHold(
   { holders, sureAtMs }: GroupState,
@@ -93,7 +93,7 @@ function mayHold(
   return nowMs >= sureAtMs && others.every(({ isRejoining }) => isRejoining && passesRejoining);
 }
 
-/** If one migration sends two requests, the newer counts. */
+/** Queues a request for the lock. If one migration sends two requests, the newer counts. */
 export function takeRequest(state: GroupState, request: LeaseRequest): void {
   const { holder, requestId } = request;
   if (state.holders.some((one) => isOf(one, { holder, requestId }))) return;
@@ -103,7 +103,10 @@ export function takeRequest(state: GroupState, request: LeaseRequest): void {
   checkAtOnce(state);
 }
 
-/** The member takes the place of its migration at once, so that nobody gets in between. */
+/**
+ * Keeps the lock for a member that has yet to rejoin. The member takes the place of its migration
+ * at once, so that nobody gets in between.
+ */
 export function takeRejoining(state: GroupState, request: LeaseRequest, nowMs: number): void {
   const isOther = ({ holder }: LeaseRequest) => holder !== request.holder;
   state.holders = [...state.holders.filter(isOther), { ...request, sinceMs: nowMs }];
@@ -123,7 +126,10 @@ export function takeRelease(
   checkAtOnce(state);
 }
 
-/** Such a holder loses the lock once its workflow has ended, whatever its machine says. */
+/**
+ * Notes that a holder has left the group. Such a holder loses the lock once its workflow has ended,
+ * whatever its machine says.
+ */
 export function takeDeparture(state: GroupState, holder: string): void {
   const { departed = [] } = state;
   state.departed = state.holders
@@ -144,7 +150,7 @@ function checkAtOnce(state: GroupState): void {
   state.news += 1;
 }
 
-/** @param nowMs it is held since then, unless it was before */
+/** Grants the lock. @param nowMs it is held since then, unless it was before */
 export function grant(state: GroupState, request: LeaseRequest, nowMs: number): void {
   const before = state.holders.find(({ holder }) => holder === request.holder);
   const granted = { ...request, sinceMs: before?.sinceMs ?? nowMs };

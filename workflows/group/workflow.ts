@@ -117,7 +117,7 @@ async function checkHolders(state: GroupState): Promise<void> {
   state.check = { atMs: nowMs + afterMs, afterMs };
 }
 
-/** Null once the member serves in its group again. */
+/** Why a rejoining member keeps the lock. Null once the member serves in its group again. */
 async function whyRejoining({ host, agentId, replica, sinceMs }: Holder): Promise<string | null> {
   if (Date.now() >= sinceMs + longestRejoinMs) return null;
   const why = await agentCalls(host)
@@ -129,7 +129,10 @@ async function whyRejoining({ host, agentId, replica, sinceMs }: Holder): Promis
   return why && `${replicaText(replica)} was restarted and does not serve yet: ${why}`;
 }
 
-/** Null when its workflow is gone and nothing is at risk on its machine. */
+/**
+ * Why a holder keeps the lock. Null when its workflow is gone and nothing is at risk on its
+ * machine.
+ */
 async function whyHeld(state: GroupState, holder: Holder): Promise<string | null> {
   const name = replicaText(holder.replica);
   if (await answer(state, holder, { granted: true, reason: '' }))

@@ -96,7 +96,10 @@ function isOfReversion({ reversion }: ReplicaState, { code }: Failure): boolean 
   return reversion !== undefined || (code === 'record.reverted' && rules.waitsIfReverted());
 }
 
-/** The phase alone does not tell, because the record stays in that of a cancelled comparison. */
+/**
+ * Whether the action is a comparison in the soak. The phase alone does not tell, because the record
+ * stays in that of a cancelled comparison.
+ */
 function isComparison(state: ReplicaState, action: ReplicaAction): boolean {
   if (phaseOf(state) !== 'soak-validate') return false;
   return (
@@ -108,7 +111,9 @@ function isRefusedOrder(error: unknown): boolean {
   return hasFailedWith(error, ['order.refused']) && rules.dropsRefusedOrder();
 }
 
-/** The machine has refused the request. An operator can now send it again, or resume without it. */
+/**
+ * Drops a request that the machine has refused. An operator can repeat it, or resume without it.
+ */
 function dropRequest(state: ReplicaState, action: ReplicaAction, failure: Failure): void {
   if (action.do === 'change-direction') state[action.to] = null;
   else if (action.do === 'accept') delete state.acceptance;
@@ -117,7 +122,7 @@ function dropRequest(state: ReplicaState, action: ReplicaAction, failure: Failur
   delete state.suspended;
 }
 
-/** The other direction was requested while the step ran: its failure needs no operator. */
+/** Whether the other direction was requested while the step ran: its failure needs no operator. */
 function isTurning(state: ReplicaState, action: ReplicaAction): boolean {
   const isRequested = action.do === 'step' && requestedDirection(state) !== null;
   const isSuspended = state.hasTurned === true && isSoaking(state);
@@ -243,7 +248,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     afterStep(state, answer, Date.now());
   },
 
-  /** A request that makes bulk work pointless cancels it. */
+  /** Runs one step on the machine. A request that makes bulk work pointless cancels it. */
   async step({ state, calls }, { phase }) {
     // From here on no rollback is accepted: the machine will refuse it, too.
     if (phase === 'finalize' && state.view !== null) state.view = { ...state.view, phase };
@@ -341,7 +346,7 @@ function decidedBy(
   return {};
 }
 
-/** After a failure, the current record decides what may be done. */
+/** Reads the record after a failure, because it decides what may be done. */
 async function readAgain(
   { state, calls }: ReplicaRun,
   before: ReplicaState['view'],

@@ -62,7 +62,10 @@ export async function readNode(
   return sight;
 }
 
-/** An agent of an earlier release shows its adapter only by an answer. */
+/**
+ * Converts a member's answer for the stop rules. An agent of an earlier release shows its adapter
+ * only by an answer.
+ */
 export function sightOf(answer: MemberAnswer): OwnSight {
   return { ...answer, hasAdapter: answer.hasAdapter ?? answer.raft !== null };
 }

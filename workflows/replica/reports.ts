@@ -36,7 +36,7 @@ export function reportToRollout(state: ReplicaState, outbox: Outbox): () => bool
   return () => isSent() && isAnswered();
 }
 
-/** Only the fields that a rollout decides by or shows, not every step. */
+/** Selects only the fields that a rollout decides by or shows, not every step. */
 function whatMatters(state: ReplicaState): readonly unknown[] {
   const { rollout, waiting, view, outcome, hasFailed } = state;
   const { coordinator, asked, cancelledMs } = rollout;
@@ -52,7 +52,7 @@ function whatMatters(state: ReplicaState): readonly unknown[] {
   ];
 }
 
-/** The only change is that a wait is over. */
+/** Whether the only change is that a wait is over. */
 function isPassing(state: ReplicaState, sent: string | null): boolean {
   if (sent === null || state.waiting !== null) return false;
   const [urgentThen, stoodThen] = JSON.parse(sent) as readonly unknown[];

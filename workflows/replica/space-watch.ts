@@ -78,7 +78,10 @@ export function takeSpaceOfStep(state: ReplicaState, result: StepResult): void {
     takeSpace(state, { space: { low: reason === null ? null : { reason, mayTrim } } });
 }
 
-/** Null unless the disk is low. A trim that has failed is offered again only by a resume. */
+/**
+ * Describes the shortage of space. Null unless the disk is low. A trim that has failed is offered
+ * again only by a resume.
+ */
 export function lowSpaceOf(state: ReplicaState): LowSpace | null {
   const { low = null, failedTrim } = state.space ?? {};
   if (low === null || !isOnTarget(state)) return null;

@@ -309,7 +309,7 @@ export function phaseOf({ view }: ReplicaState): Phase | null {
   return view?.phase ?? null;
 }
 
-/** Also while both instances are compared during the soak. */
+/** Whether the replica soaks, also while both instances are compared during the soak. */
 export function isSoaking(state: ReplicaState): boolean {
   const phase = phaseOf(state);
   return phase === 'soak' || phase === 'soak-validate';
@@ -373,7 +373,10 @@ export function isApproved(state: ReplicaState, nowMs: number): boolean {
   return nowMs < Math.min(approval.untilMs, approval.checkedUntilMs ?? never);
 }
 
-/** The override is for an operator's finalize, and never for that of a policy (OPS-10). */
+/**
+ * Whether a finalize with `unhealthy-node` was requested. The override is for an operator's
+ * finalize, and never for that of a policy (OPS-10).
+ */
 export function isNodeExcused({ soak, complete }: ReplicaState): boolean {
   return soak.mayBeUnhealthy === true && complete !== null;
 }

@@ -98,7 +98,7 @@ async function isTriggered(schedule: string): Promise<boolean> {
   return triggered.includes(workflowInfo().workflowId);
 }
 
-/** Null while another rollout of the fleet runs. */
+/** Starts the fleet's rollout. Null while another rollout of the fleet runs. */
 async function start(
   request: ScheduledFleetRequest,
   rolloutId: string,

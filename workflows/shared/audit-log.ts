@@ -150,7 +150,10 @@ export async function untilStored<Answer>(
   }
 }
 
-/** Null if the run is abandoned first. Call it once for each run, because its condition stays. */
+/**
+ * Waits for the work. Null if the run is abandoned first. Call it once for each run, because its
+ * condition stays.
+ */
 export function unlessAbandoned<Result>(
   state: { readonly abandon?: Decision | null },
   work: Promise<Result>,

@@ -266,7 +266,10 @@ async function clusterOf(program: Program, api: ServerApi): Promise<FoundCluster
   };
 }
 
-/** A server that has left forgets the others, and they do not look for it. */
+/**
+ * Whether the server would find its group again after leaving it. A server that has left forgets
+ * the others, and they do not look for it.
+ */
 async function rejoins(
   program: Program,
   api: ServerApi,

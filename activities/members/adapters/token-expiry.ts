@@ -35,8 +35,9 @@ const roleTokens = new Map<string, 'periodic' | 'capped' | 'fixed'>();
 const renewedFiles = new Set<string | undefined>();
 
 /**
- * In milliseconds since 1970. Null if it does not expire, if this process keeps it from expiring,
- * or if the server has no ACLs.
+ * Looks up when the token expires, in milliseconds since 1970. Null if it does not expire, if this
+ * process keeps it from expiring, or if the server has no ACLs.
+
  * @throws Error if the server does not tell
  */
 export async function lookUpExpiryMs(access: ServerAccess): Promise<number | null> {
@@ -53,7 +54,10 @@ export function tokenExpiryMs(access: ServerAccess): Promise<number | null> {
   return lookUpExpiryMs(access).catch(() => null);
 }
 
-/** Consul refuses a token with 403. Nomad's status depends on its version. */
+/**
+ * Whether the error says that the server has no ACLs. Consul refuses a token with 403. Nomad's
+ * status depends on its version.
+ */
 function hasNoAcls({ kind }: ServerAccess, error: unknown): boolean {
   if (!(error instanceof StatusError)) return false;
   return kind === 'consul' ? error.status === 401 : error.message.includes('ACL support disabled');

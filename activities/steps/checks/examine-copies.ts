@@ -102,7 +102,10 @@ function judgeSource(
 
 const differs = 'The source differs from the proof, although no node has written to it';
 
-/** A node may change a target in ways that its outline does not show, such as auxiliary data. */
+/**
+ * Judges the target for a rollback. A node may change a target in ways that its outline does not
+ * show, such as auxiliary data.
+ */
 function judgeTarget({ digest, outline }: Digested, wanted: Expectation): Judgement {
   if (wanted.digest === null) return 'The target was never validated';
   const lost = wanted.expected && regression(outline, wanted.expected);

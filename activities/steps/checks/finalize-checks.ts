@@ -113,7 +113,10 @@ async function requireGoodTarget(
   return doubt?.found ?? (await stampDoubt(inspection, 'target')) ?? pastDamage(inspection);
 }
 
-/** The adapter answers first, because a probe may wait minutes for a node that is down. */
+/**
+ * Why the node does not serve; null if it does. The adapter answers first, because a probe may wait
+ * minutes for a node that is down.
+ */
 async function whyNotServing(
   { context, migration }: Inspection,
   signal: AbortSignal,
@@ -191,7 +194,7 @@ async function requireTarget(inspection: Inspection): Promise<void> {
   throw needsChoice({ replica, found: [doubt, ...more], choices: ['target-behind'] });
 }
 
-/** A live replica has another remedy, because its mirror has received every write. */
+/** Builds the error for a lost live target, whose mirror has every write; null in other modes. */
 function lossOfLive({ mode, input, target }: MigrationState, actual: string): Error | null {
   const details = { replica: replicaText(input.replica), instance: target.uris.log, actual };
   return mode === 'live' ? fail('replica.storage-lost', details) : null;

@@ -77,7 +77,10 @@ function slowMirrorOf(status: ReplicaStatus | null): Warning | null {
   return { warning, remedy: slowMirrorRemedy(replica, { wasPrimary, isByHand: false }) };
 }
 
-/** Null if the storage host does not answer, which the steps report themselves. */
+/**
+ * Asks for the replica's status. Null if the storage host does not answer, which the steps report
+ * themselves.
+ */
 function statusOf(context: AgentContext, { input }: MigrationState): Promise<ReplicaStatus | null> {
   return hostStatus(context, input.replica).catch(() => null);
 }

@@ -80,8 +80,8 @@ export const finalizeLive: StepBody = async (step) => {
 };
 
 /**
- * Before a rollback writes at the source's paths. If the operator confirms, whatever is mounted
- * there becomes the source's disk.
+ * Checks the source's disk before a rollback writes at the source's paths. If the operator
+ * confirms, whatever is mounted there becomes the source's disk.
  */
 export async function requireSourceDisk(step: Step): Promise<void> {
   if (await isGivenUp(step, 'source')) await markSide(step, 'source');

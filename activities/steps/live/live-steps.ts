@@ -140,8 +140,8 @@ async function cutOverTo(step: Step, to: BindingRecord['primary']): Promise<Step
 }
 
 /**
- * The storage host reads the primary before it reports one of these. If it refuses the whole
- * replica for such a reason, it also refuses to drop the mirror.
+ * Whether the error is the mirror's fault. The storage host reads the primary before it reports one
+ * of these. If it refuses the whole replica for such a reason, it also refuses to drop the mirror.
  */
 function isMirrorFault(error: unknown): boolean {
   const codes = ['state.different', 'data.corrupt', 'snapshot.file-missing', 'io.failed'] as const;
@@ -163,7 +163,10 @@ function proofAge({ guard }: Step): number | null {
   return guard.migration.input.policy.proofMaxAgeSeconds;
 }
 
-/** @param readWithinSeconds as in the admin protocol; null uses the storage host's setting */
+/**
+ * Has the storage host compare both sides.
+ * @param readWithinSeconds as in the admin protocol; null uses the storage host's setting
+ */
 function prove(step: Step, readWithinSeconds: number | null): Promise<Proof> {
   // A storage host before 0.9.0 does not take another cut by itself.
   return withFreshCuts(step.guard.record.primary.uris.log, () =>

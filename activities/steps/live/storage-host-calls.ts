@@ -15,8 +15,9 @@ import { underControl } from '../../step-runner/bulk-work.ts';
 import type { Step } from '../../step-runner/step.ts';
 
 /**
- * Live is the default if a storage host has ever served the replica: its `lock` file shows that. So
- * a storage host that is briefly down does not turn the migration into a stopped one.
+ * Chooses the migration's mode. Live is the default if a storage host has ever served the replica:
+ * its `lock` file shows that. So a storage host that is briefly down does not turn the migration
+ * into a stopped one.
  */
 export async function modeOf(context: AgentContext, input: MigrationInput): Promise<MigrationMode> {
   if (input.mode !== null) return input.mode;
@@ -110,7 +111,9 @@ export function askHost<Result>(
   );
 }
 
-/** For copies and comparisons by the storage host, which reads the control file itself. */
+/**
+ * Requests a copy or a comparison, with progress. The storage host reads the control file itself.
+ */
 export function askForBulk<Result>(
   step: Step,
   work: (

@@ -25,7 +25,9 @@ export const guardText: Buffer = Buffer.from(
 );
 
 /**
- * Also carries the source's own guards. Durable when resolved, and repeatable.
+ * Puts guards against the source's family into the target. Also carries the source's own guards.
+ * Durable when resolved, and repeatable.
+
  * @param sides both parked
  */
 export async function leaveGuards(
@@ -64,7 +66,10 @@ export async function guardsIn(files: FileLayer, directory: string): Promise<str
   return guards;
 }
 
-/** The guard of a `wal` instance is a symbolic link that leads nowhere. */
+/**
+ * Lists the dead links in a directory. The guard of a `wal` instance is a symbolic link that leads
+ * nowhere.
+ */
 async function deadLinksIn(files: FileLayer, directory: string): Promise<string[]> {
   if ((await files.stat(directory))?.kind !== 'directory') return [];
   const links: string[] = [];
@@ -76,7 +81,10 @@ async function deadLinksIn(files: FileLayer, directory: string): Promise<string[
   return links;
 }
 
-/** Empty for a family that only Quorumshift opens, which never creates lost storage (CUT-14). */
+/**
+ * The names that a node creates when it starts empty. Empty for a family that only Quorumshift
+ * opens, which never creates lost storage (CUT-14).
+ */
 function namesThatNodeCreates(families: FamilyRegistry, uris: InstanceUris): string[] {
   const paths = innerPaths(families, uris);
   if (enclosingDirectory(families, uris) !== null) return paths.map((path) => basename(path));

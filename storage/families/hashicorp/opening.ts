@@ -90,7 +90,7 @@ export class RaftOpening {
     await this.#makeEmpty();
   }
 
-  /** An empty store in place of whatever an interrupted beginning has left. */
+  /** Creates an empty store in place of whatever an interrupted beginning has left. */
   async #makeEmpty(): Promise<void> {
     const { files, format, uri } = this.#place;
     for (const name of await files.list(uri.directory)) {

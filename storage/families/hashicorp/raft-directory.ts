@@ -53,7 +53,7 @@ export class RaftDirectory {
     this.hazards = [...store.hazards, ...this.#lostSnapshots()];
   }
 
-  /** The caller holds the locks. Changes nothing. */
+  /** Opens the directory. The caller holds the locks. Changes nothing. */
   static async open(place: RaftPlace, mode: StoreMode): Promise<RaftDirectory> {
     const { files, format, uri, skipsStrayFiles = false } = place;
     const { directory, instance } = uri;
@@ -98,8 +98,9 @@ export class RaftDirectory {
   }
 
   /**
-   * The library names a snapshot only when it is complete, so the node has acknowledged the index
-   * in that name. Vault's own store writes no `meta.json`.
+   * Finds the snapshots that have a name but cannot be read. The library names a snapshot only when
+   * it is complete, so the node has acknowledged the index in that name. Vault's own store writes
+   * no `meta.json`.
    */
   #lostSnapshots(): string[] {
     if (this.#place.uri.hasExternalSnapshots) return [];

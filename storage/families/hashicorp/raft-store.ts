@@ -24,9 +24,9 @@ export interface RaftStore {
   read(from: bigint, to: bigint, options: Required<ReadOptions>): AsyncIterable<EntryBatch>;
   /** Removes all entries outside `range`. If it is empty, the next entry will be its `first`. */
   keep(range: LogRange): Promise<void>;
-  /** The caller may reuse the batch's bytes when this resolves. */
+  /** Appends a batch. The caller may reuse the batch's bytes when this resolves. */
   append(batch: EntryBatch): Promise<void>;
-  /** Also commits what has been set in {@link stable}. */
+  /** Commits the changes, including what has been set in {@link stable}. */
   commit(): Promise<void>;
   close(): Promise<void>;
 }
@@ -66,7 +66,7 @@ export interface StoreFormat {
   /** The name in the directory that belongs to this format, and the one of the other format. */
   readonly ownName: string;
   readonly rivalName: string;
-  /** An empty store. Only the names in `directory` itself are not yet durable. */
+  /** Creates an empty store. Only the names in `directory` itself are not yet durable. */
   create(files: FileLayer, directory: string): Promise<void>;
   /** Explains why a directory without {@link lockedFile} is damaged; null if it is just empty. */
   lostIndex?(files: FileLayer, directory: string): Promise<string | null>;

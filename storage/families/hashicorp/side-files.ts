@@ -99,7 +99,7 @@ async function readSideFile(files: FileLayer, path: string): Promise<Buffer | st
   }
 }
 
-/** A symbolic link that leads nowhere. */
+/** Whether it is a symbolic link that leads nowhere. */
 async function isGuard(files: FileLayer, path: string): Promise<boolean> {
   return files.realPath(path).then(
     () => false,

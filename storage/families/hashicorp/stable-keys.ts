@@ -100,7 +100,7 @@ function requireSameSnapshots({ instance, hasExternalSnapshots }: RaftUri, meta:
   throw fail('uri.snapshots-differ', { instance, has, lacks });
 }
 
-/** Null if a term is not a number that a state can have. */
+/** Reads the term and the vote. Null if a term is not a number that a state can have. */
 function termAndVote(auxiliary: RaftMeta['auxiliary']): Omit<RaftMeta, 'auxiliary'> | null {
   const [current, voted] = [rawVoteKeys.currentTerm, rawVoteKeys.lastVoteTerm].map((key) => {
     const value = auxiliary.get(key);
@@ -113,7 +113,10 @@ function termAndVote(auxiliary: RaftMeta['auxiliary']): Omit<RaftMeta, 'auxiliar
   return { term, votedFor: voted === term ? normaliseVote(candidate) : null };
 }
 
-/** A key that is not text, or that looks like a reserved name, is written in hexadecimal. */
+/**
+ * Writes a key as text. A key that is not text, or that looks like a reserved name, is written in
+ * hexadecimal.
+ */
 function keyText(key: Buffer): string {
   const text = key.toString('utf8');
   const isReserved =
@@ -121,7 +124,7 @@ function keyText(key: Buffer): string {
   return isUtf8(key) && !isReserved ? text : hexPrefix + key.toString('hex');
 }
 
-/** From stored to canonical, or back. */
+/** Converts the byte order from stored to canonical, or back. */
 function inOtherOrder({ format, uri }: MetaPlace, key: string, value: Buffer): Buffer {
   if (!format.isLittleEndian || value.length !== 8) return value;
   const isNumber = uri.isNumber.get(key);

@@ -67,7 +67,10 @@ export const localLimits: FamilyLimits = {
   path: localPathProblem,
 };
 
-/** @param options.maxSegmentBytes braft's `raft_max_segment_size` */
+/**
+ * Creates the family of braft's own files.
+ * @param options.maxSegmentBytes braft's `raft_max_segment_size`
+ */
 export function createLocalFamily(options: { readonly maxSegmentBytes: number }): Family {
   return {
     name: familyName,
@@ -144,7 +147,10 @@ async function withdrawMeta(uris: InstanceUris, { files }: OpenContext): Promise
   }
 }
 
-/** braft uses this form while metadata moves from one store to the other. */
+/**
+ * Explains why `local-mixed` is refused. braft uses this form while metadata moves from one store
+ * to the other.
+ */
 function mixedProblem(places: LocalPlaces): string | null {
   return places.meta.kind === 'mixed' ? `${mixedScheme} is read-only` : null;
 }
@@ -220,8 +226,9 @@ async function holding<Held>(
 }
 
 /**
- * braft takes no locks, but it keeps every segment open for writing. An instance that it writes
- * therefore counts as locked.
+ * Refuses an instance that another process writes. braft takes no locks, but it keeps every segment
+ * open for writing. An instance that it writes therefore counts as locked.
+
  * @throws `instance.locked`
  */
 async function refuseWriter(
@@ -241,7 +248,9 @@ async function refuseWriter(
   throw fail('instance.locked', { action, instance, holder: `${writer}, which writes ${path}` });
 }
 
-/** `log_meta` is what makes a log directory an instance, for braft too. */
+/**
+ * Creates an empty instance. `log_meta` is what makes a log directory an instance, for braft too.
+ */
 async function createEmpty({ files, uris, places }: OpenLocalOptions): Promise<void> {
   await requireEmpty(files, { uris, places, action: 'create' });
   const { minIndex } = localLimits;

@@ -92,7 +92,7 @@ class BoltdbStore implements RaftStore {
     return this;
   }
 
-  /** Undefined if the log is empty. */
+  /** Finds the first index after the log's last gap. Undefined if the log is empty. */
   async #firstAfterGaps(bucket: Bucket): Promise<bigint | undefined> {
     const { gapsUpTo } = this.#options;
     let [first, last]: (bigint | undefined)[] = [];
@@ -140,7 +140,7 @@ class BoltdbStore implements RaftStore {
     }
   }
 
-  /** The builder is empty whenever a batch is yielded. */
+  /** Reads entries in batches. The builder is empty whenever a batch is yielded. */
   async *#batches(bucket: Bucket, builder: BatchBuilder, to: bigint): AsyncGenerator<EntryBatch> {
     const from = builder.nextIndex;
     const fields = new LogFields();

@@ -69,7 +69,10 @@ class PreparedDirectory implements FoundSnapshot {
   }
 }
 
-/** Durably, so that a directory that is half removed is never found as a prepared snapshot. */
+/**
+ * Removes the tag durably, so that a directory that is half removed is never found as a prepared
+ * snapshot.
+ */
 async function removeTag(files: FileLayer, path: string): Promise<void> {
   if ((await files.stat(join(path, tagName))) === null) return;
   await files.removeFile(join(path, tagName));
@@ -168,7 +171,7 @@ export class FileSnapshots implements SnapshotStorage {
     return this.#found;
   }
 
-  /** Durable when resolved. */
+  /** Publishes the snapshot. Durable when resolved. */
   publish(prepared: PreparedSnapshot): Promise<void> {
     assert(prepared instanceof PreparedDirectory, 'a snapshot is published where it was prepared');
     const { files, directory } = this.#options;

@@ -37,7 +37,7 @@ export const metaName = 'meta.json';
 const pieceBytes = 1024 * 1024;
 const maxMetaBytes = 1024 * 1024;
 
-/** Null if its `meta.json` is missing or unreadable. */
+/** Reads a stored snapshot's description. Null if its `meta.json` is missing or unreadable. */
 export async function readStored(files: FileLayer, path: string): Promise<StoredSnapshot | null> {
   const json = await readWhole(files, join(path, metaName), maxMetaBytes);
   return json && parseMetaJson(json);
@@ -60,7 +60,10 @@ export async function requireState(
   throw fail('data.corrupt', { file, offset: 0, reason });
 }
 
-/** The reader holds the file open, so the snapshot may be removed meanwhile. */
+/**
+ * Opens a snapshot's state file. The reader holds the file open, so the snapshot may be removed
+ * meanwhile.
+ */
 export async function openState(
   files: FileLayer,
   { path, stored, instance }: { path: string; stored: StoredSnapshot; instance: string },
@@ -89,7 +92,10 @@ export async function openState(
   };
 }
 
-/** The library would fall back to an older snapshot, which the log may no longer reach. */
+/**
+ * Yields the file's pieces, and fails on a wrong checksum. The library would fall back to an older
+ * snapshot, which the log may no longer reach.
+ */
 async function* checkedPieces(
   handle: FileHandle,
   { file, stored }: { file: string; stored: StoredSnapshot },

@@ -8,7 +8,10 @@ import { metaName, stateName, tagName } from './state-file.ts';
 
 const snapshotNames = [metaName, stateName, tagName];
 
-/** An empty file does not count, because the library creates one to test its permissions. */
+/**
+ * Lists the files among the snapshots that no copy carries. An empty file does not count, because
+ * the library creates one to test its permissions.
+ */
 export async function straysAmongSnapshots(
   files: FileLayer,
   directory: string,
@@ -31,7 +34,10 @@ export async function isForeignDirectory(files: FileLayer, path: string): Promis
   return names.length > 0 && !names.some((name) => snapshotNames.includes(name));
 }
 
-/** An unfinished snapshot may hold anything, and so may Vault's, which has no `meta.json`. */
+/**
+ * Lists the unknown files in one snapshot. An unfinished snapshot may hold anything, and so may
+ * Vault's, which has no `meta.json`.
+ */
 async function unknownPaths(files: FileLayer, path: string): Promise<string[]> {
   const stat = await files.stat(path);
   if (stat === null) return [];

@@ -9,7 +9,9 @@ import type { TrimmableFiles, TrimmedDirectory, TrimmedFile } from '../../../tri
 import { trimFiles } from './trim-files.ts';
 
 /**
+ * Frees the unused pages of a server's BoltDB files.
  * @param directory a Raft directory, or the data directory of Consul, Nomad or Vault
+
  * @throws `instance.fenced`, `instance.locked`, `data.corrupt`, `trim.failed`, `usage.invalid`
  */
 export async function trimDirectory(

@@ -79,7 +79,10 @@ async function hold(
   throw refusal(path, 'it was replaced while it was opened');
 }
 
-/** A mistake would damage the only copy, so the database is first read as it will be afterwards. */
+/**
+ * Finds the ranges that can be freed. A mistake would damage the only copy, so the database is
+ * first read as it will be afterwards.
+ */
 async function provenHoles({ path, handle }: HeldFile, pace: Pace): Promise<PageSurvey> {
   await handle.sync();
   const survey = await surveyPages(await BoltFile.of(handle, path), pace);

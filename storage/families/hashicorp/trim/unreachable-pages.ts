@@ -96,7 +96,10 @@ async function keepNewer(file: BoltFile, kept: Buffer, pace: Pace): Promise<void
   await requireFree(file, kept, freelist);
 }
 
-/** The stored freelist is bbolt's own opinion, and must agree with the walk. */
+/**
+ * Checks that the unreachable pages are free. The stored freelist is bbolt's own opinion, and must
+ * agree with the walk.
+ */
 async function requireFree(file: BoltFile, kept: Buffer, { page, pages }: Extent): Promise<void> {
   const { pageSize } = file.meta;
   const bytes = await readAt(file.handle, Buffer.alloc(pages * pageSize), page * pageSize);
@@ -116,7 +119,10 @@ async function requireFree(file: BoltFile, kept: Buffer, { page, pages }: Extent
   if (lost >= 0) throw toleratedFlaw(file.pages.path, `page ${lost} is neither in use nor free`);
 }
 
-/** An unfinished commit may have overwritten any page that only this transaction has. */
+/**
+ * Keeps the pages of the older transaction. An unfinished commit may have overwritten any page that
+ * only this transaction has.
+ */
 async function keepOlder({ pages }: BoltFile, kept: Buffer, meta: BoltMeta): Promise<void> {
   const waiting = [meta.root];
   for (let page = waiting.pop(); page !== undefined; page = waiting.pop()) {

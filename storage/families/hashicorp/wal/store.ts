@@ -37,7 +37,10 @@ const metaNames = [metaName, `${metaName}.tmp`];
 const guardName = 'raft.db';
 const guardTarget = 'this-node-must-be-set-to-wal/raft.db';
 
-/** @param segmentBytes the size at which a segment is sealed; the library's default if absent */
+/**
+ * Returns the store format of raft-wal.
+ * @param segmentBytes the size at which a segment is sealed; the library's default if absent
+ */
 export function walFormat(segmentBytes = 64 * 1024 * 1024): StoreFormat {
   return {
     name: 'wal',
