@@ -5,6 +5,8 @@
 import { patched } from '@temporalio/workflow';
 
 export const rules = {
+  /** Before 0.6.0, the lock was released before the node had rejoined. */
   awaitsRejoining: (): boolean => patched('rejoining-members'),
+  /** Before 0.9.0, the lost machine of a given-up member held the lock for ever. */
   releasesDeparted: (): boolean => patched('departed-holder'),
 };

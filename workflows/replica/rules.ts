@@ -6,40 +6,65 @@ import { patched } from '@temporalio/workflow';
 
 /** Part of the stored state. True in a history from before the rules of availability. */
 export class ReplayedRules {
+  /** The second set, of 0.6.0, is off. */
   hasOldRules = false;
 }
 
 const second = (state: ReplayedRules): boolean => !state.hasOldRules;
 
 export const rules = {
+  /** Before 0.6.0, a migration did not check its group itself before a stop. */
   checksBeforeStop: second,
+  /** Before 0.6.0, a preflight stayed valid however long the stop waited. */
   repeatsPreflight: second,
+  /** Before 0.6.0, the lock was released before the node had rejoined. */
   awaitsRejoining: second,
+  /** Before 0.6.0, only a refused fence led to a restart of the node. */
   restartsAfterRefusal: second,
+  /** Before 0.6.0, a rollback that had not begun could not be withdrawn. */
   withdrawsRollback: second,
+  /** Before 0.6.0, a repair by hand counted as a failed probe or step. */
   yieldsToRepair: second,
+  /** Before 0.6.0, a decision was logged before the machine had taken it. */
   auditsOutcome: second,
+  /** Before 0.6.0, a wait for the lock or an unsealing was not notified. */
   notifiesOfGroupWait: second,
 
+  /** Before 0.6.0, a plan did not check the group. */
   plansGroup: (): boolean => patched('plan-checks-group'),
+  /** Before 0.5.0, a request that the machine had refused stayed pending. */
   dropsRefusedOrder: (): boolean => patched('signed-orders'),
+  /** Before 0.2.0, a failed step delayed a rollback that was requested during it. */
   turnsAfterFailure: (): boolean => patched('turn-after-failure'),
+  /** Before 0.4.0, a cancelled rollback was not reported to the rollout. */
   reportsCancel: (): boolean => patched('cancel-is-reported'),
+  /** Before 0.5.0, a member whose rollout was gone sent no notifications. */
   notifiesAsOrphan: (): boolean => patched('orphan-notices'),
+  /** Before 0.2.0, a permission to cut over outlived the check of the group. */
   expiresPermission: (): boolean => patched('permission-lapses'),
+  /** Before 0.5.0, a single migration wrote no audit lines. */
   writesAuditLog: (): boolean => patched('replica-audit'),
+  /** Before 0.5.0, the search attribute did not show a pause during a step. */
   listsPause: (): boolean => patched('pause-is-listed'),
+  /** Before 0.8.0, free space was not watched in the soak. */
   watchesSpace: (): boolean => patched('space-watch'),
+  /** Before 0.6.0 (0764423), a setting that was reverted in the soak was not shown. */
   reportsSetting: (): boolean => patched('reverted-setting'),
+  /** Before 0.6.0 (0764423), any failure in `soak-validate` counted as the comparison's. */
   waitsAfterComparison: (): boolean => patched('refusal-after-comparison'),
+  /** Before 0.8.0, a reverted machine was not told from other failures. */
   waitsIfReverted: (): boolean => patched('reverted-machine'),
+  /** Before 0.8.0, an automatic finalize that was refused waited for an operator. */
   soaksOnIfUnhealthy: (): boolean => patched('unhealthy-finalize'),
+  /** Before 0.8.0, no rollback was offered if the record was unread after finalize. */
   offersRollbackUnread: (): boolean => patched('unread-finalize'),
+  /** Before 0.6.0 (0764423), a resume also retried a failure that came after it. */
   keepsLaterFailure: (): boolean => patched('later-failure-is-kept'),
+  /** Before 0.9.0, a probe without an answer caused no report. */
   reportsUnansweredProbe: (): boolean => patched('unanswered-probe'),
 };
 
-/** Call this before a decision, because a replay may have ended since the last one. */
+/** Sets the stored fields. Call it before each decision, because a replay may have ended. */
 export function chooseRules(state: ReplayedRules): void {
   state.hasOldRules = !patched('availability');
 }

@@ -5,7 +5,10 @@
 import { patched } from '@temporalio/workflow';
 
 export const rules = {
+  /** Before 0.5.0, a run that Temporal started late still began. */
   missesLateRuns: (): boolean => patched('late-runs-are-missed'),
+  /** Before 0.5.0, late runs were not counted. */
   countsLateRuns: (): boolean => patched('late-runs-are-counted'),
+  /** Before 0.9.0, lateness and the deadline did not count the wait for a worker. */
   countsFromDueTime: (): boolean => patched('counts-from-due-time'),
 };

@@ -6,10 +6,15 @@
  * A rule without an argument writes a marker into the history when it is first asked, so its id and
  * the place of the call must stay. A rule that takes the state is pure: it reads a stored field,
  * which the workflow's loop sets before each decision.
+ *
+ * Each rule's comment gives its release, and what happens without it. Two releases report 0.6.0,
+ * and the later one is named with its commit.
  */
 import { patched } from '@temporalio/workflow';
 
 export const rules = {
+  /** Before 0.5.0, signed orders were ignored. */
   carriesSignedOrders: (): boolean => patched('signed-orders'),
+  /** Before 0.5.0, a missing pinned configuration appeared as any store failure. */
   reportsMissingConfiguration: (): boolean => patched('missing-configuration'),
 };
