@@ -3,7 +3,7 @@ import { statfs } from 'node:fs/promises';
 
 import { messageOf } from '../../core/errors.ts';
 import {
-  allowing,
+  addOverrides,
   isAllowed,
   overrideText,
   strictTerms,
@@ -44,7 +44,7 @@ export async function checkSpace(
   const { files, families } = context;
   const parents = () =>
     Promise.all(ownPaths(families, input.target).map((path) => existingParent(files, path)));
-  const terms = allowing({ site }, input.policy.allow);
+  const terms = addOverrides({ site }, input.policy.allow);
   const reserveBytes = reserveOf(context, input);
   const disk = await unlessFailing(() => targetDisk(context, input));
   if (vaultDbBytes !== undefined && needsBudget(disk, bytes, reserveBytes)) {

@@ -1,5 +1,5 @@
 /** Preflight: asks a server with a built-in adapter whether it can take what is planned for it. */
-import { allowing, strictTerms } from '../../core/migration/overrides.ts';
+import { addOverrides, strictTerms } from '../../core/migration/overrides.ts';
 import {
   isAtLeast,
   programs,
@@ -65,7 +65,7 @@ export async function checkServer(
     );
   await judge(
     groupChecks({ config }, input, manner),
-    allowing({ site }, input.policy.allow),
+    addOverrides({ site }, input.policy.allow),
     check,
   );
   if (rollout === undefined) return;

@@ -1,7 +1,7 @@
 /** Runs the checks of a node's site, and applies the operator's overrides to them (SITE-1). */
 import { messageOf } from '../../core/errors.ts';
 import {
-  allowing,
+  addOverrides,
   isAllowed,
   overrideText,
   type SiteTerms,
@@ -40,7 +40,7 @@ export async function checkSite(
       await check('unit readable', claim, async () => unanswered(claim, error));
     });
   if (!site) return null;
-  const terms = allowing(asked, input.policy.allow);
+  const terms = addOverrides(asked, input.policy.allow);
   const [from, to] = [input.source, input.target].map((one) => context.families.familyOf(one).name);
   const change = input.mode === 'binary' ? 'program' : from === to ? 'nothing' : 'setting';
   const kept = from === 'wal' && to === 'wal' ? [settingCheck(site)] : [];

@@ -5,7 +5,7 @@
 import { fail, hasCode, messageOf } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import {
-  allowing,
+  addOverrides,
   isAllowed,
   warningTerms,
   type SiteTerms,
@@ -37,8 +37,8 @@ export async function requireStoppable(
   { input }: MigrationState,
   request: WithSiteTerms,
 ): Promise<void> {
-  if (allowing(request).warnsOnly) return;
-  refuse('stop', input, await objections(context, { input, site: allowing(request) }));
+  if (addOverrides(request).warnsOnly) return;
+  refuse('stop', input, await objections(context, { input, site: addOverrides(request) }));
 }
 
 /** Runs before finalize begins. @throws `site.refused` */
@@ -70,7 +70,7 @@ export async function revertedSetting(
 
 /** The record tells which release began the migration, also to a workflow that has replaced one. */
 function termsAfterStop(migration: MigrationState, request: WithSiteTerms): SiteTerms {
-  const { allow } = allowing(request, migration.input.policy.allow);
+  const { allow } = addOverrides(request, migration.input.policy.allow);
   const isStrict = resultsOf(migration, 'stop').some(({ info }) => info.siteChecked);
   return isStrict ? { allow } : warningTerms;
 }
@@ -83,7 +83,7 @@ async function objections(
   const { findings, check } = gatherFindings();
   const site = await checkSite(context, asked, check);
   if (site?.isRunning !== true) return [];
-  const terms = allowing(asked, asked.input.policy.allow);
+  const terms = addOverrides(asked, asked.input.policy.allow);
   await judge(groupChecks(context, asked.input, site.stopManner), terms, check);
   return findings.filter(({ override }) => override !== undefined);
 }
@@ -121,7 +121,7 @@ export function notingDependents(stop: StepBody): StepBody {
     const side = phase === 'stop' ? 'source' : 'target';
     const site = await siteOf(context, input, side);
     if (site === null) return stop(step);
-    const isStrict = phase === 'stop' && !allowing(request).warnsOnly;
+    const isStrict = phase === 'stop' && !addOverrides(request).warnsOnly;
     const found =
       isStrict || !site.isRunning ? [] : await objections(context, { input, uris: input[side] });
     const warnings = found.map(({ measured }) => measured);

@@ -6,7 +6,7 @@ import { stat } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import {
-  allowing,
+  addOverrides,
   isAllowed,
   overrideText,
   strictTerms,
@@ -62,7 +62,7 @@ export async function checkSourceRoom(
   const remedy = 'grow the disk, or delete files that are not the node’s storage';
   return check('room to leave', 'enough for markers, fences and the node’s writes', async () => {
     if (!mayFit) throw new Obstacle(text, remedy);
-    if (isAllowed(allowing({ site }, move.input.policy.allow), 'low-space'))
+    if (isAllowed(addOverrides({ site }, move.input.policy.allow), 'low-space'))
       return { warning: text, remedy };
     throw new Obstacle(text, `${remedy}, ${overrideText('low-space')}`);
   });

@@ -4,7 +4,7 @@
  * between the proof and the admission, which compares the files' times (CUT-17).
  */
 import { messageOf } from '../../core/errors.ts';
-import { allowing, isAllowed, type WithSiteTerms } from '../../core/migration/overrides.ts';
+import { addOverrides, isAllowed, type WithSiteTerms } from '../../core/migration/overrides.ts';
 import { trimTime, type TrimTime } from '../../core/migration/space-budget.ts';
 import type { StepFacts } from '../../core/migration/step-facts.ts';
 import { bytesText } from '../../core/text/amount-text.ts';
@@ -23,7 +23,7 @@ import { parkedBoltFiles, targetDisk } from './source-files.ts';
 export const trimEvent = 'trim-source';
 
 export function isTrimAllowed({ input }: MigrationState, request: WithSiteTerms): boolean {
-  return isAllowed(allowing(request, input.policy.allow), 'trim-source');
+  return isAllowed(addOverrides(request, input.policy.allow), 'trim-source');
 }
 
 export function trimNote({ claim }: MigrationState, trimmed: readonly TrimmedFile[]): AuditNote {

@@ -27,7 +27,7 @@ import type { Step, StepBody } from '../step-runner/step.ts';
 import {
   databaseOf,
   isUnfenced,
-  provenOf,
+  findValidationFacts,
   requireCurrentVaultDb,
   vaultDbDoubt,
   versionOf,
@@ -178,7 +178,7 @@ export function thenNameVaultDb(body: StepBody): StepBody {
     // A supervisor may have started the server already, which changes the new file.
     const isNew =
       (await holdsData(context.files, names.retired)) ||
-      provenOf(guard.migration).newVaultDb === (await versionOf(context.files, names.path));
+      findValidationFacts(guard.migration).newVaultDb === (await versionOf(context.files, names.path));
     const facts = { vaultDb: isNew ? 'new' : 'old' } satisfies StepFacts['admit'];
     return { ...ending, info: { ...ending.info, ...facts } };
   };
@@ -188,7 +188,7 @@ export function thenNameVaultDb(body: StepBody): StepBody {
 async function requireUndamaged(step: Step, { path, parked, staged }: VaultDbNames): Promise<void> {
   const { context, guard } = step;
   const { files } = context;
-  if (provenOf(guard.migration).newVaultDb === (await versionOf(files, staged))) return;
+  if (findValidationFacts(guard.migration).newVaultDb === (await versionOf(files, staged))) return;
   if (!(await holdsData(files, parked)) || (await transactionOf(step, staged)) === 0n) return;
   try {
     await paced(step, { bytesTotal: 0 }, (pace) =>
@@ -205,7 +205,7 @@ async function requireUndamaged(step: Step, { path, parked, staged }: VaultDbNam
 async function choose(step: Step, names: VaultDbNames): Promise<'old' | 'new'> {
   const { guard, phase } = step;
   const { files } = step.context;
-  const proven = provenOf(guard.migration);
+  const proven = findValidationFacts(guard.migration);
   if (proven.newVaultDb !== (await versionOf(files, names.staged))) return 'old';
   if (proven.oldVaultDb === (await versionOf(files, names.parked))) {
     return phase === 'admit' ? 'new' : 'old';

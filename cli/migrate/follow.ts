@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { ClusterClient, ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
 import { isOverloaded } from '../../client/temporal/overload.ts';
 import { hasCode, messageOf } from '../../core/errors.ts';
-import { allowing, type Override } from '../../core/migration/overrides.ts';
+import { addOverrides, type Override } from '../../core/migration/overrides.ts';
 import type { Job } from '../../remote/contract.ts';
 import type { Machines } from '../../remote/machines.ts';
 import type { Servers, ServerWatch } from '../../remote/server-watch.ts';
@@ -93,7 +93,7 @@ export async function follow(run: Followed, given: Wish): Promise<Ending> {
 
 /** A rollout that is not running gets them with its start. */
 async function passOverrides({ client, job }: Followed): Promise<void> {
-  const { allow } = allowing(job);
+  const { allow } = addOverrides(job);
   if (allow.length === 0) return;
   await client.allow(job.rollout.cluster, allow).catch((error: unknown) => {
     if (!hasCode(error, 'rollout.not-found') && !hasCode(error, 'rollout.illegal-action'))
@@ -165,7 +165,7 @@ async function request({ client, job, display, allowed }: Followed, move: Move):
   const mayFinalize = move.do === 'finalize' || move.do === 'resume';
   if (mayFinalize && allowed?.has('unhealthy-node'))
     await client.allow(cluster, ['unhealthy-node']);
-  if (move.do === 'start') await client.start(rolloutOfJob(job), { site: allowing(job) });
+  if (move.do === 'start') await client.start(rolloutOfJob(job), { site: addOverrides(job) });
   else if (move.do === 'finalize') await client.finalize(cluster);
   else if (move.do === 'rollback') {
     const reason = 'requested with quorumshift migrate';

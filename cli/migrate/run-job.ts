@@ -6,7 +6,7 @@ import { ClusterClient } from '../../client/temporal/cluster-client.ts';
 import { MigrationClient } from '../../client/temporal/migration-client.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { messageOf } from '../../core/errors.ts';
-import { allowing, strictTerms } from '../../core/migration/overrides.ts';
+import { addOverrides, strictTerms } from '../../core/migration/overrides.ts';
 import type { Job, MemberRecord } from '../../remote/contract.ts';
 import type { Machines } from '../../remote/machines.ts';
 import { ServerWatch } from '../../remote/server-watch.ts';
@@ -93,7 +93,7 @@ async function proposedJob({ options, machines, display }: Command, draft: Draft
     operator: identity(),
     runId: newRunId(),
     isRollingBack: false,
-    site: allowing({ site: strictTerms }, options.allow),
+    site: addOverrides({ site: strictTerms }, options.allow),
   };
 }
 
@@ -114,7 +114,7 @@ async function continuedJob({ options, machines, display }: Command, found: Job)
     runId: isKnown ? found.runId : newRunId(),
     operator: identity(),
     isRollingBack: options.rollback ?? wasRollingBack,
-    site: allowing(found, options.allow),
+    site: addOverrides(found, options.allow),
   };
   await machines.each((link) => link.keepJob(job));
   if (!isKnown && hasRun(options, found.runId)) await retireRun(runDirectory(options, found.runId));
@@ -132,7 +132,7 @@ async function confirm(running: Running, draft: Draft): Promise<boolean> {
     clusterPlanText({ ...plan, members }, rollout.policy.replica.bytesPerSecond, 'migrate'),
   );
   if (await acceptsTrim(plan, options)) {
-    job.site = allowing(job, ['trim-source']);
+    job.site = addOverrides(job, ['trim-source']);
     return confirm(running, draft);
   }
   await showValidators(running);

@@ -173,12 +173,12 @@ export function judgeCluster(
     );
     problems.set(key, text);
   }
-  // A migration excuses its stopped member only while it continues.
-  const isExcused = ({ member, kind }: Refusal): boolean =>
+  // A stopped member is expected only while its migration continues.
+  const isExpected = ({ member, kind }: Refusal): boolean =>
     member === null
       ? isMigrating && (kind !== 'not-as-declared' || survey.inTransition.length > 0)
       : survey.inTransition.includes(member) && (failed === null || kind === 'at-risk');
-  const ill = withoutGuesses(refusals.filter((one) => !isExcused(one)));
+  const ill = withoutGuesses(refusals.filter((one) => !isExpected(one)));
   const refused = withoutGuesses(isMigrating ? [] : plans.flatMap((plan) => plan.refusals));
   for (const { member, kind, reason } of [...refused, ...ill]) add(member, kind, reason);
   for (const { check, measured, remedy } of ofMachines)

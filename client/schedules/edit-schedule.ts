@@ -110,7 +110,7 @@ async function pinAgain(
   const { schedule } = present;
   const kept = (): Basis => trustedBasis(schedule, basis);
   const { fleet = kept().fleet, selection = kept().selection } = change;
-  const policy = allowing(change.policy ?? kept().policy, change.allow);
+  const policy = addOverrides(change.policy ?? kept().policy, change.allow);
   const isFromFile = terms.inventory !== undefined;
   if (basis?.isFromFile && !isFromFile && change.followInventory === undefined)
     throw refusal(schedule, 'it was pinned from a file, so give --inventory or --follow-inventory');
@@ -142,7 +142,7 @@ async function pinAgain(
   return { source: { selection, isFromFile }, pinned: await pin(editor, fleet, rollouts) };
 }
 
-function allowing(policy: RolloutPolicy, more: RolloutPolicy['allow'] = []): RolloutPolicy {
+function addOverrides(policy: RolloutPolicy, more: RolloutPolicy['allow'] = []): RolloutPolicy {
   if (more.length === 0) return policy;
   return { ...policy, allow: [...new Set([...(policy.allow ?? []), ...more])] };
 }

@@ -56,8 +56,8 @@ export const strictTerms: SiteTerms = { allow: [], budgetsSpace: true };
 
 export const warningTerms: SiteTerms = { allow: [], warnsOnly: true };
 
-/** The terms to keep, which have no override for a single use. */
-export function allowing(
+/** Adds overrides to the terms that are kept. Those for a single use are dropped. */
+export function addOverrides(
   { site = warningTerms }: WithSiteTerms,
   more: readonly Override[] = [],
 ): SiteTerms {
@@ -66,8 +66,8 @@ export function allowing(
 }
 
 /** The terms of one request, with that override if it was given. */
-export function allowingOnce(kept: WithSiteTerms, name: Override, isGiven: boolean): SiteTerms {
-  const terms = allowing(kept);
+export function addOverrideOnce(kept: WithSiteTerms, name: Override, isGiven: boolean): SiteTerms {
+  const terms = addOverrides(kept);
   return isGiven ? { ...terms, allow: [...terms.allow, name] } : terms;
 }
 
@@ -83,3 +83,9 @@ export function isAllowed({ allow, warnsOnly }: SiteTerms, name: Override): bool
 export function overrideText(name: Override): string {
   return `or accept it with "--allow ${name}"`;
 }
+
+/** The name in earlier releases. @public */
+export const allowing: typeof addOverrides = (...given) => addOverrides(...given);
+
+/** The name in earlier releases. @public */
+export const allowingOnce: typeof addOverrideOnce = (...given) => addOverrideOnce(...given);

@@ -199,12 +199,12 @@ function configurationText({ members }: RaftView): string {
 
 /**
  * Checks that the group's Raft configuration names exactly the declared members.
- * @param excused a member that may be missing from it
+ * @param exempt a member that may be missing from it
  */
 function ofConfiguration(
   leader: SeenMember,
   { members, undeclared }: GroupHealth,
-  excused: string | null,
+  exempt: string | null,
 ): Refusal[] {
   const configured = new Set(leader.raft?.members.map(({ raftId }) => raftId));
   const declared = new Set(members.map(({ raftId }) => raftId));
@@ -213,7 +213,7 @@ function ofConfiguration(
       .filter((raftId) => !declared.has(raftId) && undeclared === undefined)
       .map((raftId) => `the group has a member ${raftId} that is not in the inventory`),
     ...members
-      .filter(({ member, raftId }) => !configured.has(raftId) && member !== excused)
+      .filter(({ member, raftId }) => !configured.has(raftId) && member !== exempt)
       .map(({ member, raftId }) => `${member} (${raftId}) is not a member of the group`),
   ].map((reason) => ({ kind: 'not-as-declared', member: null, reason }));
 }

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { allowing } from '../../core/migration/overrides.ts';
+import { addOverrides } from '../../core/migration/overrides.ts';
 import { neededBytes, shortage } from '../../core/migration/space-budget.ts';
 import { nextAction } from '../../workflows/cluster/next-action.ts';
 import { clusterRequests } from '../../workflows/cluster/requests.ts';
@@ -45,7 +45,7 @@ test('a low disk is notified and watched, and trimmed once for each request [SPA
   expect(spaceEvent(state)?.text).toMatch(/--allow trim-source.*finalize kv\/n1/);
   expect(next()).toMatchObject({ do: 'wait', untilMs: nowMs + 10_000 });
   expect(next(nowMs + 10_000).do).toBe('watch-space');
-  state.site = allowing(state, ['trim-source']);
+  state.site = addOverrides(state, ['trim-source']);
   expect(next().do).toBe('watch-space');
   state.space.failedTrim = { reason: 'a link', resumes: 0 };
   expect([next().do, spaceEvent(state)?.text]).toEqual(['wait', expect.stringContaining('a link')]);

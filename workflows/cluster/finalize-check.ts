@@ -6,7 +6,7 @@ import { ActivityFailure, ApplicationFailure, condition } from '@temporalio/work
 
 import { errorRegistry, remedyFor } from '../../core/error-registry.ts';
 import { contractVersion } from '../../core/ids.ts';
-import { allowingOnce } from '../../core/migration/overrides.ts';
+import { addOverrideOnce } from '../../core/migration/overrides.ts';
 import { withNames } from '../../core/text/advice.ts';
 import { waitFor } from '../shared/actions.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
@@ -38,8 +38,8 @@ export async function checkBeforeFinalize(state: ClusterState): Promise<boolean>
       isOpen(one) && (one.wasReverted === true || (one.report !== null && isSoaking(one.report))),
   );
   const isAutomatic = due.some(({ final }) => final?.isAutomatic);
-  const isExcused = mayBeUnhealthy && !isAutomatic && by !== state.fleet.coordinator;
-  const asked = [...due, ...failed].map((one) => obstacleOf(state, one, isExcused));
+  const skipsHealthCheck = mayBeUnhealthy && !isAutomatic && by !== state.fleet.coordinator;
+  const asked = [...due, ...failed].map((one) => obstacleOf(state, one, skipsHealthCheck));
   const obstacles = await promptly(asked);
   // The remedy for an unhealthy node would mislead if another member is damaged.
   const first = obstacles.find(({ code }) => code !== 'finalize.node-unhealthy') ?? obstacles[0];
@@ -50,7 +50,7 @@ export async function checkBeforeFinalize(state: ClusterState): Promise<boolean>
     due.some(({ stage }) => stage === 'failed');
   delete state.finalizeRefusal;
   if (first === undefined && !isOutdated) {
-    for (const member of isExcused ? due : [])
+    for (const member of skipsHealthCheck ? due : [])
       sendOrder(state, member, { order: 'allow', by, allow: ['unhealthy-node'] });
     return dueMembers(state).every((one) => due.includes(one));
   }
@@ -110,7 +110,7 @@ function dueMembers(state: ClusterState): Member[] {
 async function obstacleOf(
   state: ClusterState,
   member: Member,
-  isExcused: boolean,
+  skipsHealthCheck: boolean,
 ): Promise<Obstacle[]> {
   const { spec, migrationId, lastSeen, step } = member;
   // A program upgrade gives no copy up.
@@ -122,7 +122,7 @@ async function obstacleOf(
       replica: { cluster: rolloutOf(state).cluster, member: spec.member },
       migrationId,
       lastSeen,
-      site: allowingOnce({ site: siteTermsOf(state) }, 'unhealthy-node', isExcused),
+      site: addOverrideOnce({ site: siteTermsOf(state) }, 'unhealthy-node', skipsHealthCheck),
     });
     return [];
   } catch (error) {

@@ -2,7 +2,7 @@
 import type { Finding, PreflightAnswer, PreflightScope } from '../../activities/contract.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { belowThreshold, isLeftAlone } from '../../core/migration/compaction.ts';
-import { allowing } from '../../core/migration/overrides.ts';
+import { addOverrides } from '../../core/migration/overrides.ts';
 import { isWarning } from '../../core/migration/warnings.ts';
 import { orderOf, refusalsOf, type Refusal, type SeenMember } from '../../core/raft/quorum.ts';
 import { stopVerdict } from '../../core/raft/stop-verdict.ts';
@@ -136,7 +136,7 @@ export async function planMember(
     const transfers = rollout.policy.smallGroup !== true || rollout.members.length > 2;
     const ofRollout = {
       ...scope,
-      site: allowing(scope, rollout.policy.allow),
+      site: addOverrides(scope, rollout.policy.allow),
       ...(transfers && { rollout: { stopLeader: rollout.policy.stopLeader === true } }),
     };
     const request = { ...ofRollout, contractVersion, agentId, replica: input.replica, input };

@@ -2,7 +2,7 @@
  * Before anything changes, contacts every member, reads its state and runs every check (ROLL-2).
  */
 import { isMovedAlready } from '../../core/migration/already-migrated.ts';
-import { allowing } from '../../core/migration/overrides.ts';
+import { addOverrides } from '../../core/migration/overrides.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { isUntouched } from './blocked.ts';
 import type { GroupCheck } from './check-group.ts';
@@ -77,7 +77,7 @@ function checkLater(state: ClusterState, waiting: Reason): void {
 
 async function planOf(state: ClusterState, member: Member) {
   const { spec, step, attempt } = member;
-  const scope = { ...signedOf(state), site: allowing(state) };
+  const scope = { ...signedOf(state), site: addOverrides(state) };
   const plan = await planMember(rolloutOf(state), spec.member, { step, attempt, scope });
   const { findings, size, problem, isAway, skipped = null } = plan;
   member.size = size;

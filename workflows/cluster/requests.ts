@@ -1,7 +1,7 @@
 /** The requests that operators and the rollout's fleet may send to it. */
 import { setHandler } from '@temporalio/workflow';
 
-import { allowing, isStanding } from '../../core/migration/overrides.ts';
+import { addOverrides, isStanding } from '../../core/migration/overrides.ts';
 import {
   clusterOrderSignal,
   clusterStatusQuery,
@@ -113,7 +113,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
           stage === 'failed' || final !== null || wasReverted === true;
         sendToAll(state, isAsking, { order: 'allow', by, allow: once });
       }
-      state.site = allowing(state, allow);
+      state.site = addOverrides(state, allow);
       // A member that soaks gets no other order that would carry it.
       if (allow.includes('trim-source'))
         sendToAll(state, () => true, { order: 'allow', allow: ['trim-source'], by });
@@ -301,7 +301,7 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   const { rolloutId } = state.rollout ?? unreadRollout(state);
   if (order.rolloutId !== undefined && order.rolloutId !== rolloutId) return;
   takeSigned(state, order);
-  state.site = allowing(state, order.site?.allow);
+  state.site = addOverrides(state, order.site?.allow);
   if (order.slotMs !== undefined) state.fleet.slotMs = order.slotMs;
   state.fleet.asked += 1;
   state.news += 1;

@@ -3,7 +3,7 @@
  * plain JSON, so that a run that continues as new can hand over all of it.
  */
 import { isSpared } from '../../core/migration/compaction.ts';
-import { allowing, type SiteTerms } from '../../core/migration/overrides.ts';
+import { addOverrides, type SiteTerms } from '../../core/migration/overrides.ts';
 import type { GroupHealth, Refusal } from '../../core/raft/quorum.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
 import type { ClusterRollout, RolloutMember } from '../../schemas/cluster-rollout.ts';
@@ -176,7 +176,7 @@ export class ClusterState extends ReplayedRules {
 
   constructor(request: MigrateClusterRequest, nowMs: number) {
     super();
-    this.site = allowing(request);
+    this.site = addOverrides(request);
     const { rollout, coordinator, paused = false, bytesPerSecond = null } = request;
     this.request = request;
     this.startedMs = nowMs;
@@ -257,7 +257,7 @@ export function rolloutOf({ rollout }: Pick<ClusterState, 'rollout'>): ClusterRo
 }
 
 export function siteTermsOf(state: ClusterState): SiteTerms {
-  return allowing(state, rolloutOf(state).policy.allow);
+  return addOverrides(state, rolloutOf(state).policy.allow);
 }
 
 /** What a cluster of a fleet knows of its rollout before it has read the pinned configuration. */

@@ -2,7 +2,7 @@
 import { setHandler } from '@temporalio/workflow';
 
 import type { FleetPage } from '../../activities/messages/store.ts';
-import { allowing, isStanding } from '../../core/migration/overrides.ts';
+import { addOverrides, isStanding } from '../../core/migration/overrides.ts';
 import { clusterReportSignal, fleetStatusQuery } from '../messages.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
 import {
@@ -64,7 +64,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
       refuseIn(state, `allow ${once} in`, 'that must be given to one cluster or member', 'a fleet');
     },
     apply: (state, { allow }) => {
-      state.site = allowing(state, allow);
+      state.site = addOverrides(state, allow);
     },
   },
   throttle: {

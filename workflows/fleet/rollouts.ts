@@ -4,7 +4,7 @@ import { startChild, uuid4, workflowInfo } from '@temporalio/workflow';
 import type { RunAnswer } from '../../activities/contract.ts';
 import { messageOf } from '../../core/errors.ts';
 import { clusterWorkflowId, fleetWorkflowId } from '../../core/ids.ts';
-import { allowing } from '../../core/migration/overrides.ts';
+import { addOverrides } from '../../core/migration/overrides.ts';
 import type { Signed } from '../../core/signed-orders.ts';
 import type { migrateCluster } from '../cluster/workflow.ts';
 import {
@@ -61,7 +61,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
             bytesPerSecond,
             deadlineAtMs: deadlineMs === Infinity ? null : deadlineMs,
             searchAttributes,
-            site: allowing(state),
+            site: addOverrides(state),
             ...signedOf(state),
           },
         ],
@@ -170,7 +170,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     }
     const by = workflowInfo().workflowId;
     const { rolloutId } = state.request;
-    const site = allowing(state);
+    const site = addOverrides(state);
     const sent = {
       ...order,
       operationId: uuid4(),

@@ -5,7 +5,7 @@
 import type { ClusterResult, FleetCluster as Listed, Notice } from '../../activities/contract.ts';
 import type { Effect } from '../../core/migration/compaction.ts';
 import { isBudgetSpent, planWaves, type PlannedWave } from '../../core/migration/fleet-plan.ts';
-import { allowing, type SiteTerms } from '../../core/migration/overrides.ts';
+import { addOverrides, type SiteTerms } from '../../core/migration/overrides.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
 import type {
   Allowance,
@@ -144,7 +144,7 @@ export class FleetState extends ReplayedRules {
 
   constructor(request: MigrateFleetRequest, nowMs: number) {
     super();
-    this.site = allowing(request);
+    this.site = addOverrides(request);
     const { approval, waves } = request.policy;
     this.request = request;
     this.startedMs = nowMs;

@@ -2,7 +2,7 @@
 import { CancellationScope, condition, isCancellation, workflowInfo } from '@temporalio/workflow';
 
 import { replicaText } from '../../core/ids.ts';
-import { allowing, allowingOnce, hasOverride } from '../../core/migration/overrides.ts';
+import { addOverrides, addOverrideOnce, hasOverride } from '../../core/migration/overrides.ts';
 import { phases, type StepPhase } from '../../core/phases.ts';
 import { carryOut, type ActionTable } from '../shared/actions.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
@@ -15,7 +15,7 @@ import {
 } from '../shared/failures.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
-import { unlessExcused } from './excused-probe.ts';
+import { probeUnlessSkipped } from './excused-probe.ts';
 import { findGroups, releaseLocks, requestLock, type LockRun } from './group-locks.ts';
 import { nextAction, type ReplicaAction, type ReplicaActions } from './next-action.ts';
 import { checkStop, readNode } from './node-checks.ts';
@@ -34,9 +34,9 @@ import {
 import { afterOlderRecord, afterReversion, isOlder, isReverted, showFound } from './reversion.ts';
 import { rules } from './rules.ts';
 import { afterOtherComputer, afterRollCall, askAgents } from './second-agent.ts';
-import { takeSpace, takeSpaceOfStep, watchSpace } from './space-watch.ts';
+import { noteFreeSpace, noteFreeSpaceOfStep, watchSpace } from './space-watch.ts';
 import {
-  isNodeExcused,
+  skipsHealthCheck,
   isSoaking,
   phaseOf,
   requestedDirection,
@@ -169,7 +169,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     const answer = await calls.measure.preflight({
       ...addresseeOf(state),
       input,
-      site: allowing(state),
+      site: addOverrides(state),
     });
     state.findings = answer.findings;
     requirePassed(replicaText(input.replica), answer.findings);
@@ -216,7 +216,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       claim: `${workflowInfo().runId}/${run.claims}`,
       expectedLease: machine.found?.lease ?? 0,
       ...(state.reversion
-        ? { site: allowingOnce({}, 'reverted-machine', true) }
+        ? { site: addOverrideOnce({}, 'reverted-machine', true) }
         : { lastSeen: state.lastSeen }),
       ...(state.node.roster && machine.mode === 'stopped' && { isApproved: true }),
       ...signedOf(state),
@@ -262,9 +262,9 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       ...nextStepRequest(state),
       ...decidedBy(state, phase),
       ...signed,
-      ...(['stop', 'copy', 'probe'].includes(phase) && { site: allowing(state) }),
+      ...(['stop', 'copy', 'probe'].includes(phase) && { site: addOverrides(state) }),
       ...(phase === 'finalize' && {
-        site: allowingOnce(state, 'unhealthy-node', isNodeExcused(state)),
+        site: addOverrideOnce(state, 'unhealthy-node', skipsHealthCheck(state)),
       }),
       ...absent,
       ...(state.resumedIn === phase &&
@@ -288,7 +288,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     try {
       const answer = await running;
       afterStep(state, answer, Date.now());
-      takeSpaceOfStep(state, answer.result);
+      noteFreeSpaceOfStep(state, answer.result);
     } finally {
       hasEnded = true;
       noteEnd(state, { phase, outcome: null }, Date.now());
@@ -302,13 +302,13 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     soak.probedMs = Date.now();
     const request = { ...addresseeOf(state), migrationId, lease: view?.lease ?? 0 };
     try {
-      const site = allowing(state);
-      const { failure, isRepair, setting, lastSeen, ...disk } = await unlessExcused(state, () =>
+      const site = addOverrides(state);
+      const { failure, isRepair, setting, lastSeen, ...disk } = await probeUnlessSkipped(state, () =>
         calls.probe.checkSoak({ ...request, site }),
       );
       delete soak.isUnanswered;
       state.lastSeen ??= lastSeen;
-      takeSpace(state, disk);
+      noteFreeSpace(state, disk);
       soak.setting = setting && rules.reportsSetting() ? setting : undefined;
       if (isRepair && rules.yieldsToRepair(state)) afterRepairFound(state, failure ?? '');
       else afterProbe(state, failure);
@@ -325,7 +325,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       soak.problem = reason;
       if (kind === 'agent-away' && rules.reportsUnansweredProbe()) soak.isUnanswered = true;
       // A probe cannot even begin if the state directory is on the disk that has filled.
-      if (hasRunOutOfSpace(error) && !state.space) takeSpace(state, { space: { low: null } });
+      if (hasRunOutOfSpace(error) && !state.space) noteFreeSpace(state, { space: { low: null } });
     }
   },
 };

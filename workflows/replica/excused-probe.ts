@@ -1,10 +1,10 @@
 /** Without a quorum a probe takes minutes, and a finalize with `unhealthy-node` needs no answer. */
 import { CancellationScope, condition } from '@temporalio/workflow';
 
-import { isNodeExcused, type ReplicaState } from './state.ts';
+import { skipsHealthCheck, type ReplicaState } from './state.ts';
 
 /** Cancels the probe if such a finalize is requested meanwhile. */
-export function unlessExcused<Answer>(
+export function probeUnlessSkipped<Answer>(
   state: ReplicaState,
   probe: () => Promise<Answer>,
 ): Promise<Answer> {
@@ -14,6 +14,9 @@ export function unlessExcused<Answer>(
   // The call's own promise, because a further turn could change the order in which runs replay.
   let answer!: Promise<Answer>;
   void scope.run(() => (answer = probe())).then(end, end);
-  void condition(() => isOver || isNodeExcused(state)).then(() => isOver || scope.cancel(), end);
+  void condition(() => isOver || skipsHealthCheck(state)).then(() => isOver || scope.cancel(), end);
   return answer;
 }
+
+/** The name in earlier releases. @public */
+export const unlessExcused: typeof probeUnlessSkipped = (...given) => probeUnlessSkipped(...given);

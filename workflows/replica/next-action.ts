@@ -30,7 +30,7 @@ import { rules } from './rules.ts';
 import {
   isApproved,
   isAtRisk,
-  isNodeExcused,
+  skipsHealthCheck,
   isSoaking,
   modeOf,
   phaseOf,
@@ -244,7 +244,7 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
     const reason = 'the workflow was cancelled after the cutover: nothing was undone';
     return waitFor({ kind: 'cancelled', reason, remedy: 'finalize or roll back' });
   }
-  const sealed = isNodeExcused(state) ? null : untilUnsealed(state, nowMs);
+  const sealed = skipsHealthCheck(state) ? null : untilUnsealed(state, nowMs);
   const finalize = sealed ?? { do: 'step', phase: 'finalize' };
   if (state.complete !== null) return finalize;
   if (nowMs >= sealCheckMs(state)) return { do: 'read-node' };

@@ -1,6 +1,6 @@
 /** Asks about a migration's node and its group, for the decisions of stop-rules.ts. */
 import type { Finding, MemberAnswer, MemberRequest } from '../../activities/contract.ts';
-import { allowing, isAllowed } from '../../core/migration/overrides.ts';
+import { addOverrides, isAllowed } from '../../core/migration/overrides.ts';
 import {
   groupSize,
   refusalsText,
@@ -37,7 +37,7 @@ export async function checkStop(
       : { ...own, voters: node.voters };
   const { member } = input.replica;
   const question = { member, staysUp, isUnderWay: false, isRollback, isLocked: true };
-  const mayBeShrunken = isAllowed(allowing(state, input.policy.allow), 'shrunken-group');
+  const mayBeShrunken = isAllowed(addOverrides(state, input.policy.allow), 'shrunken-group');
   const verdict = stopVerdict(seen, { ...question, mayBeShrunken });
   node.verdict = { ...verdict, ...(!stops && { refusals: [] }), atMs: Date.now() };
   const others = state.findings.filter(({ check }) => check !== checkName);

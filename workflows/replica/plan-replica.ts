@@ -2,7 +2,7 @@
 import type { Finding, PreflightScope } from '../../activities/contract.ts';
 import { contractVersion } from '../../core/ids.ts';
 import type { Space } from '../../core/migration/compaction.ts';
-import { allowing, isAllowed } from '../../core/migration/overrides.ts';
+import { addOverrides, isAllowed } from '../../core/migration/overrides.ts';
 import { firstPhase, stepsFrom, type MigrationMode, type Phase } from '../../core/phases.ts';
 import { stopVerdict } from '../../core/raft/stop-verdict.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
@@ -49,7 +49,7 @@ export async function planReplica(
       if (found.every(({ ok }) => ok)) throw error;
     });
     const question = { ...replica, staysUp: mode === 'live', isUnderWay: false, isRollback: false };
-    const mayBeShrunken = isAllowed(allowing(scope, input.policy.allow), 'shrunken-group');
+    const mayBeShrunken = isAllowed(addOverrides(scope, input.policy.allow), 'shrunken-group');
     if (sight?.hasAdapter)
       findings.push(groupFinding(stopVerdict(sight, { ...question, mayBeShrunken })));
   }

@@ -4,7 +4,7 @@ import { setHandler } from '@temporalio/workflow';
 import type { ProofName } from '../../activities/contract.ts';
 import { replicaText } from '../../core/ids.ts';
 import type { Loss } from '../../core/migration/losses.ts';
-import { allowing } from '../../core/migration/overrides.ts';
+import { addOverrides } from '../../core/migration/overrides.ts';
 import { isBeforeCutover } from '../../core/phases.ts';
 import {
   coordinateSignal,
@@ -91,7 +91,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
     apply: (state, { allow, by }) => {
       if (allow.includes('reverted-machine')) continueReverted(state, by);
       if (allow.includes('unhealthy-node') && isSoaking(state)) state.soak.mayBeUnhealthy = true;
-      state.site = allowing(state, allow);
+      state.site = addOverrides(state, allow);
     },
   },
   throttle: {
@@ -223,7 +223,7 @@ function obey(state: ReplicaState, order: MemberOrder): void {
   const { migrationId } = state.input;
   if ((order.migrationId ?? migrationId) !== migrationId || !isNew(state, order)) return;
   takeSigned(state, order);
-  state.site = allowing(state, order.site?.allow);
+  state.site = addOverrides(state, order.site?.allow);
   state.rollout.asked += 1;
   if (order.roster !== undefined) state.node.roster = order.roster;
   // Before it owns the replica it is not known what is possible.

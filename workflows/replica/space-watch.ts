@@ -5,7 +5,7 @@
  */
 import type { Finding, SpaceAnswer } from '../../activities/contract.ts';
 import { replicaText } from '../../core/ids.ts';
-import { allowing, isAllowed } from '../../core/migration/overrides.ts';
+import { addOverrides, isAllowed } from '../../core/migration/overrides.ts';
 import { lowSpaceRemedy, type LowSpace } from '../../core/migration/space-budget.ts';
 import { factsOf } from '../../core/migration/step-facts.ts';
 import type { StepResult } from '../../schemas/binding-record.ts';
@@ -54,28 +54,28 @@ export async function watchSpace({
       migrationId: input.migrationId,
       lease: view?.lease ?? 0,
       trims,
-      ...(trims && { site: allowing(state), ...signedOf(state) }),
+      ...(trims && { site: addOverrides(state), ...signedOf(state) }),
     })
     .catch((error: unknown) => {
       if (hasFailedWith(error, ['record.reverted'])) throw error;
       // The probes and the steps deal with a machine that does not answer.
       return { space: { low: state.space?.low ?? null }, trimFailure: failureOf(error).reason };
     });
-  takeSpace(state, answer);
+  noteFreeSpace(state, answer);
   if (trims && state.space?.low?.mayTrim === true)
     state.space.failedTrim = { reason: answer.trimFailure ?? 'it had no effect', resumes };
 }
 
-export function takeSpace(state: ReplicaState, { space, writes }: SpaceAnswer): void {
+export function noteFreeSpace(state: ReplicaState, { space, writes }: SpaceAnswer): void {
   state.soak.writes = writes;
   if (space === undefined || !rules.watchesSpace()) delete state.space;
   else state.space = { ...state.space, ...space, checkedMs: Date.now() };
 }
 
-export function takeSpaceOfStep(state: ReplicaState, result: StepResult): void {
+export function noteFreeSpaceOfStep(state: ReplicaState, result: StepResult): void {
   const { lowSpace: reason, mayTrim = false } = factsOf(result, 'probe') ?? {};
   if (reason !== undefined)
-    takeSpace(state, { space: { low: reason === null ? null : { reason, mayTrim } } });
+    noteFreeSpace(state, { space: { low: reason === null ? null : { reason, mayTrim } } });
 }
 
 /**
@@ -119,6 +119,12 @@ function isOnTarget(state: ReplicaState): boolean {
 }
 
 function wantsTrim(state: ReplicaState): boolean {
-  const isPermitted = isAllowed(allowing(state, state.input.policy.allow), 'trim-source');
+  const isPermitted = isAllowed(addOverrides(state, state.input.policy.allow), 'trim-source');
   return isPermitted && !state.paused && lowSpaceOf(state)?.mayTrim === true;
 }
+
+/** The name in earlier releases. @public */
+export const takeSpace: typeof noteFreeSpace = (...given) => noteFreeSpace(...given);
+
+/** The name in earlier releases. @public */
+export const takeSpaceOfStep: typeof noteFreeSpaceOfStep = (...given) => noteFreeSpaceOfStep(...given);

@@ -5,7 +5,7 @@
  */
 import type { BindingView, Finding, Marked, ProofName } from '../../activities/contract.ts';
 import type { Loss } from '../../core/migration/losses.ts';
-import { allowing, type SiteTerms } from '../../core/migration/overrides.ts';
+import { addOverrides, type SiteTerms } from '../../core/migration/overrides.ts';
 import type { TightSpace } from '../../core/migration/space-budget.ts';
 import {
   forwardStart,
@@ -129,7 +129,7 @@ export class ReplicaState extends ReplayedRules {
    */
   constructor(request: MigrateReplicaRequest, nowMs: number) {
     super();
-    this.site = allowing(request);
+    this.site = addOverrides(request);
     const { input, inputDigest, coordinator = null, rollback = null } = request;
     this.input = input;
     this.inputDigest = inputDigest;
@@ -377,6 +377,9 @@ export function isApproved(state: ReplicaState, nowMs: number): boolean {
  * Whether a finalize with `unhealthy-node` was requested. The override is for an operator's
  * finalize, and never for that of a policy (OPS-10).
  */
-export function isNodeExcused({ soak, complete }: ReplicaState): boolean {
+export function skipsHealthCheck({ soak, complete }: ReplicaState): boolean {
   return soak.mayBeUnhealthy === true && complete !== null;
 }
+
+/** The name in earlier releases. @public */
+export const isNodeExcused: typeof skipsHealthCheck = (...given) => skipsHealthCheck(...given);

@@ -86,9 +86,9 @@ async function requireGoodTarget(
 ): Promise<string | null> {
   const { context, migration } = inspection;
   const { signal } = question;
-  const isExcused = hasOverride(question, 'unhealthy-node');
-  const failure = isExcused ? null : await whyNotServing(inspection, signal);
-  const serves = !isExcused && failure === null;
+  const skipsHealthCheck = hasOverride(question, 'unhealthy-node');
+  const failure = skipsHealthCheck ? null : await whyNotServing(inspection, signal);
+  const serves = !skipsHealthCheck && failure === null;
   // The storage host reads the primary of a live replica itself.
   const doubt =
     migration.mode === 'live'

@@ -23,7 +23,7 @@ export async function versionOf(files: FileLayer, path: string): Promise<string>
   return found === null ? 'missing' : `${found.bytes} bytes at ${found.modifiedNs ?? 0}`;
 }
 
-export function provenOf(migration: MigrationState): StepFacts['validate'] {
+export function findValidationFacts(migration: MigrationState): StepFacts['validate'] {
   return resultsOf(migration, 'validate')[0]?.info ?? {};
 }
 
@@ -72,7 +72,7 @@ export async function vaultDbDoubt(
   const isReplaced = resultsOf(migration, 'admit').some(({ info }) => info.vaultDb === 'new');
   if (path === undefined || !isReplaced) return null;
   const database = databaseOf(context, migration);
-  const { oldVaultDb = '', vaultDbTransaction } = provenOf(migration);
+  const { oldVaultDb = '', vaultDbTransaction } = findValidationFacts(migration);
   try {
     await database.requireWhole({ files, path });
     // A lower number proves nothing, because Vault installs a snapshot as a new file.
@@ -85,3 +85,6 @@ export async function vaultDbDoubt(
     throw error;
   }
 }
+
+/** The name in earlier releases. @public */
+export const provenOf: typeof findValidationFacts = (...given) => findValidationFacts(...given);

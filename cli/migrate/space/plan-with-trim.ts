@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
 import type { ClusterClient } from '../../../client/temporal/cluster-client.ts';
-import { allowing } from '../../../core/migration/overrides.ts';
+import { addOverrides } from '../../../core/migration/overrides.ts';
 import type { Job } from '../../../remote/contract.ts';
 import type { ClusterPlan } from '../../../workflows/cluster/plan-cluster.ts';
 import { isRefused } from '../../text/cluster-text.ts';
@@ -19,7 +19,7 @@ export async function planJob(
   recoversUntilMs = 0,
 ): Promise<ClusterPlan> {
   for (; ; await delay(retryMs)) {
-    const plan = await client.plan(rolloutOfJob(job), { site: allowing(job) });
+    const plan = await client.plan(rolloutOfJob(job), { site: addOverrides(job) });
     if (plan.refusals.length === 0 || Date.now() > recoversUntilMs) return plan;
   }
 }

@@ -2,7 +2,7 @@ import { link, statfs, truncate } from 'node:fs/promises';
 
 import { describe, expect, it } from 'vitest';
 
-import { allowing, strictTerms, warningTerms } from '../../../core/migration/overrides.ts';
+import { addOverrides, strictTerms, warningTerms } from '../../../core/migration/overrides.ts';
 import type { Phase } from '../../../core/phases.ts';
 import { batchOf } from '../../../storage/entry-batch.ts';
 import { nodeFileLayer as disk } from '../../../storage/files/node-file-layer.ts';
@@ -103,13 +103,13 @@ async function bloatedVault(freeMib: number, { format = 'tmpfs', later = ['0', '
 }
 
 describe.runIf(mayMount())('free pages on a nearly full disk', () => {
-  const mayTrim = allowing({ site: strictTerms }, ['trim-source']);
+  const mayTrim = addOverrides({ site: strictTerms }, ['trim-source']);
 
   it('are room that the node would lose until finalize [SPACE-4]', async () => {
     const vault = await bloatedVault(40);
     expect(await vault.verdict()).toMatchObject({ ok: false, override: 'trim-source' });
     expect((await vault.verdict(mayTrim))?.measured).toContain('is trimmed');
-    const lowSpace = allowing({ site: strictTerms }, ['low-space']);
+    const lowSpace = addOverrides({ site: strictTerms }, ['low-space']);
     for (const site of [warningTerms, { allow: [] }, lowSpace])
       expect(await vault.verdict(site)).toMatchObject({ ok: true, remedy: 'free some space' });
     await leaveFreeOn(`${vault.root}/data`, 70);
