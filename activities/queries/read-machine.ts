@@ -90,7 +90,7 @@ async function hostedReplica(
 }
 
 /**
- * Checks that only its owner may use the path. Null if the path does not exist, which means that no
+ * Checks that only its owner can write there. Null if the path does not exist, which means that no
  * storage host serves the machine.
  */
 async function ownerOnly(check: string, path: string): Promise<Finding | null> {

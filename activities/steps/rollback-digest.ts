@@ -51,7 +51,10 @@ export const rollbackDigest: StepBody = async (step) => {
   };
 };
 
-/** A restored disk can put the target back at its paths, whatever the record says. */
+/**
+ * Whether the target was written beyond the source. A restored disk can put it back at its paths,
+ * whatever the record says.
+ */
 function hasOvertaken(target: Examined, source: Examined): boolean {
   if (target.outline === null || source.outline === null) return false;
   const isWritten = target.fit === 'ahead' || target.isUnadmitted === true;

@@ -178,7 +178,8 @@ export function thenNameVaultDb(body: StepBody): StepBody {
     // A supervisor may have started the server already, which changes the new file.
     const isNew =
       (await holdsData(context.files, names.retired)) ||
-      findValidationFacts(guard.migration).newVaultDb === (await versionOf(context.files, names.path));
+      findValidationFacts(guard.migration).newVaultDb ===
+        (await versionOf(context.files, names.path));
     const facts = { vaultDb: isNew ? 'new' : 'old' } satisfies StepFacts['admit'];
     return { ...ending, info: { ...ending.info, ...facts } };
   };

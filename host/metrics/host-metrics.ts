@@ -110,7 +110,7 @@ function placeText(place: MetricsPlace): string {
   return 'port' in place ? `${place.address ?? '127.0.0.1'}:${place.port}` : place.socket;
 }
 
-/** Creates a gauge or a counter. Both register themselves with the registry in their options. */
+/** Creates a gauge, which registers itself with the registry in its options. */
 function gauge<Label extends string>(options: GaugeConfiguration<Label>): Gauge<Label> {
   return new Gauge(options);
 }

@@ -303,8 +303,9 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     const request = { ...addresseeOf(state), migrationId, lease: view?.lease ?? 0 };
     try {
       const site = addOverrides(state);
-      const { failure, isRepair, setting, lastSeen, ...disk } = await probeUnlessSkipped(state, () =>
-        calls.probe.checkSoak({ ...request, site }),
+      const { failure, isRepair, setting, lastSeen, ...disk } = await probeUnlessSkipped(
+        state,
+        () => calls.probe.checkSoak({ ...request, site }),
       );
       delete soak.isUnanswered;
       state.lastSeen ??= lastSeen;

@@ -127,4 +127,5 @@ function wantsTrim(state: ReplicaState): boolean {
 export const takeSpace: typeof noteFreeSpace = (...given) => noteFreeSpace(...given);
 
 /** The name in earlier releases. @public */
-export const takeSpaceOfStep: typeof noteFreeSpaceOfStep = (...given) => noteFreeSpaceOfStep(...given);
+export const takeSpaceOfStep: typeof noteFreeSpaceOfStep = (...given) =>
+  noteFreeSpaceOfStep(...given);

@@ -267,7 +267,7 @@ async function clusterOf(program: Program, api: ServerApi): Promise<FoundCluster
 }
 
 /**
- * Whether the server would find its group again after leaving it. A server that has left forgets
+ * Checks that the server would find its group again after a stop. A server that has left forgets
  * the others, and they do not look for it.
  */
 async function rejoins(

@@ -1,10 +1,12 @@
-import { mkdir } from 'node:fs/promises';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { cp, mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { describe, expect, test } from 'vitest';
 
 import { instanceUris } from '../../../cli/options/instance-options.ts';
 import { findingText } from '../../../cli/text/plan-text.ts';
+import { mayFormat, mountImage } from '../../setup/full-disk.ts';
 import { mayMount } from '../../setup/may-mount.ts';
 import { families, mountNew, planMachine } from './plan-machine.ts';
 
@@ -18,6 +20,26 @@ test.runIf(mayMount()).each([
   const findings = await plan({ target: `sqlite://${data}/new/second` });
   expect(findings.filter(({ ok }) => !ok).map(({ check }) => check)).toEqual(checks);
 });
+
+test.runIf(mayFormat('ext4')).each(['root', 'nobody'])(
+  'a full source disk of %s is refused, and freeing the named amount is enough [SPACE-8]',
+  async (owner) => {
+    const { data, plan } = await planMachine();
+    const disk = join(data, 'old');
+    mountImage(disk, 'ext4');
+    await cp(`${data}/first`, `${disk}/kv`, { recursive: true });
+    execFileSync('chown', ['-R', owner, disk]);
+    // It fails once it has taken every block, including those that are reserved for root.
+    spawnSync('fallocate', ['--length=400M', `${disk}/filler`]);
+    const source = families.expand(`local://${disk}/kv`);
+    const findings = await plan({ source });
+    expect(findings).toMatchObject([{ check: 'room to leave', ok: false }]);
+    const [, mib] = /free at least (\d+) MiB/.exec(findings[0]?.measured ?? '') ?? [];
+    execFileSync('truncate', [`--size=-${mib}M`, `${disk}/filler`]);
+    execFileSync('sync', ['--file-system', disk]);
+    expect(await plan({ source })).toEqual([]);
+  },
+);
 
 test('stop and start hooks without repoint pass with a warning that the plan prints', async () => {
   const { plan } = await planMachine();

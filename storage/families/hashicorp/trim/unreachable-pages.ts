@@ -97,7 +97,7 @@ async function keepNewer(file: BoltFile, kept: Buffer, pace: Pace): Promise<void
 }
 
 /**
- * Checks that the unreachable pages are free. The stored freelist is bbolt's own opinion, and must
+ * Compares the walk with the stored freelist. The stored freelist is bbolt's own opinion, and must
  * agree with the walk.
  */
 async function requireFree(file: BoltFile, kept: Buffer, { page, pages }: Extent): Promise<void> {
