@@ -21,8 +21,8 @@ export const controlPrograms = () => ({
 });
 
 /** The first code block of the guide that has this text. */
-export async function guideBlock(text: string): Promise<string> {
-  const parts = (await readFile('docs/operate/production.md', 'utf8')).split(/^```.*$/m);
+export async function guideBlock(text: string, guide = 'production'): Promise<string> {
+  const parts = (await readFile(`docs/operate/${guide}.md`, 'utf8')).split(/^ *```.*$/m);
   const block = parts.find((part, i) => i % 2 === 1 && part.includes(text));
   if (block === undefined) throw new Error(`the guide has no ${text}`);
   return block
