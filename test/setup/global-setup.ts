@@ -15,6 +15,7 @@ import { ReadyProcesses } from '../e2e/support/ready-processes.ts';
 import { makeHungTests, type HungTests } from './run/hung-tests.ts';
 import { lightenProcesses } from './process-environment.ts';
 import { provideToolchains } from './provide-toolchains.ts';
+import { storeResult } from './run/run-results.ts';
 import { serveSlots } from './run/slots.ts';
 import { startTestServer } from './test-server.ts';
 import { makeMemoryDirectory } from './memory-directory.ts';
@@ -45,8 +46,6 @@ let slots: Server | undefined;
 let hung: HungTests | undefined;
 let memory: string | undefined;
 let looking: NodeJS.Timeout | undefined;
-/** Tests whose process hung or died. Said again at the end, which is all that some logs keep. */
-const lost: string[] = [];
 
 export async function setup(project: TestProject): Promise<void> {
   // A Temporal server would ask its makers for news.
@@ -66,7 +65,6 @@ export async function setup(project: TestProject): Promise<void> {
 
 export async function teardown(): Promise<void> {
   clearInterval(looking);
-  for (const test of lost) console.error(test);
   await hung?.close();
   slots?.close();
   starter?.close();
@@ -80,7 +78,7 @@ export async function teardown(): Promise<void> {
 async function watchForHungTests(): Promise<string> {
   const tests = await makeHungTests((test) => {
     console.error(test);
-    lost.push(test);
+    storeResult({ file: '', failure: test });
   });
   hung = tests;
   looking = setInterval(() => tests.end(blockedMs), lookMs);

@@ -1,13 +1,13 @@
 /**
  * Prints each failure at once, because a run that is cut off never reaches its summary. It also
- * stores all results for `npm test`, in the file that QUORUMSHIFT_TEST_RESULTS names.
+ * stores all results for `npm test`.
  */
 import { readFileSync } from 'node:fs';
 
 import type { Reporter, TestCase, TestModule, Vitest } from 'vitest/node';
 
 import { sourceOf } from '../suites.ts';
-import { appendResult, type Result } from './run-results.ts';
+import { storeResult } from './run-results.ts';
 import { skipReason } from './skip-reasons.ts';
 
 export class RunReport implements Reporter {
@@ -46,7 +46,7 @@ export class RunReport implements Reporter {
     });
     // A cancelled run, as with `--bail`, skips the remaining tests of each running file.
     const hasPassed = module.ok() && !this.#failed.has(file) && !this.#isCancelled;
-    store({
+    storeResult({
       file,
       hasPassed,
       outcomes,
@@ -69,13 +69,8 @@ export class RunReport implements Reporter {
     const failure = `${file} > ${subject}: ${reasons.join('; ')}`;
     console.log(`failed: ${failure}`);
     this.#failed.add(file);
-    store({ file, failure });
+    storeResult({ file, failure });
   }
-}
-
-function store(result: Result): void {
-  const path = process.env['QUORUMSHIFT_TEST_RESULTS'];
-  if (path !== undefined) appendResult(path, result);
 }
 
 function skippedOf({ children, moduleId }: TestModule): string | null {

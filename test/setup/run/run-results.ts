@@ -25,6 +25,12 @@ export interface FileEnd {
 
 export type Result = Failure | FileEnd;
 
+/** Adds to the results of this run, if `npm test` has named a file for them. */
+export function storeResult(result: Result): void {
+  const path = process.env['QUORUMSHIFT_TEST_RESULTS'];
+  if (path !== undefined) appendResult(path, result);
+}
+
 export function appendResult(path: string, result: Result): void {
   // The newline comes first, so that a line which a power loss has cut spoils no later one.
   appendFileSync(path, `\n${JSON.stringify(result)}`);

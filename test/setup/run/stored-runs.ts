@@ -1,4 +1,4 @@
-/** Where `--all` stores its results: in the cache, by commit and seed, so that any clone has them. */
+/** Where `--all` stores its results: in the cache, by commit and seed, for every clone. */
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, readdirSync, statSync } from 'node:fs';
 import { basename, join } from 'node:path';
