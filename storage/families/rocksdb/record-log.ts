@@ -27,6 +27,8 @@ const blockBytes = 32 * 1024;
 const headerBytes = 7;
 const recycledHeaderBytes = 11;
 const typeAt = 6;
+/** A recovery writes an empty batch to a new log, and may fail before it retires a torn log. */
+const emptyBatchBytes = 12;
 
 const whole = 1;
 const first = 2;
@@ -57,7 +59,7 @@ interface LogRecord {
 }
 
 export interface WalkedLog {
-  /** Whether it has an intact record. */
+  /** Whether it has an intact record, other than an empty batch. */
   readonly hasRecords: boolean;
   /** The offset of its torn tail; null if it is intact. */
   readonly tornAt: number | null;
@@ -184,7 +186,7 @@ class LogWalk {
     this.#open = { at: this.#open?.at ?? position, head: Buffer.concat([head, more]) };
     if (type === first || type === middle) return;
     this.#seen(this.#open.head);
-    this.#hasRecords = true;
+    this.#hasRecords ||= type !== whole || payload.length !== emptyBatchBytes;
     this.#open = null;
   }
 }

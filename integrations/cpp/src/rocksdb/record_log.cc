@@ -19,6 +19,8 @@ namespace {
 constexpr size_t kBlockBytes = 32 << 10, kHeaderBytes = 7, kTypeAt = 6;
 // The longest header that RocksDB leaves room for at the end of a block.
 constexpr size_t kTrailerBytes = 11;
+// A recovery writes an empty batch to a new log before it retires a torn one, and may fail between.
+constexpr size_t kEmptyBatchBytes = 12;
 constexpr size_t kNowhere = std::string::npos;
 
 enum RecordType { kWhole = 1, kFirst = 2, kLast = 4, kTimestamps = 10, kPreviousLog = 130 };
@@ -60,6 +62,7 @@ class LogWalk {
     return status;
   }
 
+  // Whether it has an intact record, other than an empty batch.
   bool has_records = false;
   size_t torn_at = kNowhere;
   // Where the last write begins, if it has failed and was repeated.
@@ -100,7 +103,7 @@ class LogWalk {
     if (kind != kWhole && kind != kLast) return Status();
     if (first_log_ != nullptr) read_log_number(edit_, first_log_);
     edit_.clear();
-    has_records = true;
+    if (kind != kWhole || size(at) != kHeaderBytes + kEmptyBatchBytes) has_records = true;
     open_at_ = kNowhere;
     return Status();
   }
