@@ -36,6 +36,7 @@ export async function measureBraftGroups({
       [64, latency],
       [1, (sides) => snapshots(sides, quick ? [2_000] : [2_000, 20_000])],
       [64, truncation],
+      [64, restartWithLogs],
       [quick ? 50 : 500, idleGroups],
     ];
   const figures: Figure[] = [];
@@ -96,6 +97,22 @@ async function snapshots(sides: Sides, later: readonly number[]): Promise<Figure
   return figures;
 }
 
+async function residentMib(side: Side): Promise<number> {
+  const status = await readFile(`/proc/${side.process.pid}/status`, 'utf8');
+  return Number(/VmRSS:\s*(\d+)/.exec(status)?.[1]) / 1024;
+}
+
+async function restartWithLogs(sides: Sides, groups: number): Promise<Figure[]> {
+  for (const side of sides) {
+    await side.process.ask('commit 100 65536');
+    await side.process.kill();
+    side.process = side.launch();
+    await side.process.ask(`start ${groups}`);
+  }
+  const row: Row = { name: 'after a restart with 400 MiB: memory, MiB', unit: 'count', goal: 150 };
+  return [await compare(sides, row, residentMib)];
+}
+
 async function truncation(sides: Sides): Promise<Figure[]> {
   for (const side of sides) {
     await side.process.ask('commit 100 65536');
@@ -105,14 +122,7 @@ async function truncation(sides: Sides): Promise<Figure[]> {
   await setTimeout(5000);
   const name = '5 s after truncating 400 MiB';
   return [
-    await compare(
-      sides,
-      { name: `${name}: memory, MiB`, unit: 'count', goal: 150 },
-      async (side) => {
-        const status = await readFile(`/proc/${side.process.pid}/status`, 'utf8');
-        return Number(/VmRSS:\s*(\d+)/.exec(status)?.[1]) / 1024;
-      },
-    ),
+    await compare(sides, { name: `${name}: memory, MiB`, unit: 'count', goal: 150 }, residentMib),
     await compare(
       sides,
       { name: `${name}: disk, MiB`, unit: 'count', goal: 64 },

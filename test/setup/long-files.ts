@@ -154,6 +154,7 @@ export const gateAndAll: readonly string[] = [
   'host/replicas/refused-state.test.ts',
   'host/replicas/registered-replicas.test.ts',
   'host/storage-host.test.ts',
+  'integrations/cpp/bad-disks.test.ts',
   'integrations/cpp/example.test.ts',
   'integrations/cpp/hand-back.test.ts',
   'integrations/cpp/host-away.test.ts',

@@ -226,6 +226,7 @@ const std::map<std::string, Command>& commands() {
       {"remove-node", open_node},
       {"close-node", close_node},
       {"fail-sync", fail_sync},
+      {"hang-syncs", hang_syncs},
       {"database", run_database_command},
       {"append-to-node", append_to_node},
       {"node", [](const Words& w) { return "ok " + node_of(w[1])->state(); }},
@@ -272,6 +273,7 @@ const std::map<std::string, Command>& commands() {
 }  // namespace
 
 void close_stores() {
+  hang_syncs({});
   std::lock_guard<std::mutex> lock(mutex);
   for (const auto& store : stores) store.second->close();
   for (const auto& node : nodes) node.second->close();

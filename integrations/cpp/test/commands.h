@@ -18,5 +18,7 @@ std::string run_database_command(const Words& words);
 void close_stores();
 // Words: which of the next syncs, from 1; "exit" or "error".
 std::string fail_sync(const Words& words);
+// Makes syncs wait, and prints each path that does. Words: a pattern of paths, or none to end it.
+std::string hang_syncs(const Words& words);
 
 #endif  // COMMANDS_H_

@@ -12,6 +12,8 @@ using quorumshift::Status;
 namespace {
 
 std::shared_ptr<RocksDbStore> store;
+// Stores that stay open while the commands go to another one.
+std::vector<std::shared_ptr<RocksDbStore>> idle;
 
 // As in test/integrations/cpp/rocksdb-turns.ts.
 std::string payload_of(int64_t index, int64_t term, size_t size) {
@@ -67,10 +69,15 @@ std::string write_foreign(const std::string& path, const std::string& settings) 
 std::string run_database_command(const Words& words) {
   const std::string &command = words[1], second = words.size() > 3 ? words[3] : "";
   if (command == "open") return RocksDbStore::open({words[2], second}, &store).text();
+  if (command == "create") return RocksDbStore::create(words[2]).text();
   if (command == "write-foreign") return write_foreign(words[2], second);
   if (command == "append") return append(words).text();
   if (command == "dump") return dump();
   if (command == "flush") return store->flush().text();
+  if (command == "set-aside") {
+    idle.push_back(std::move(store));
+    return "ok";
+  }
   if (command == "close") {
     store = nullptr;
     return "ok";

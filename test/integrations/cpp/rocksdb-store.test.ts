@@ -269,6 +269,24 @@ describe.skipIf(missing('cpp'))(
       expect(await readByCpp(driver, path)).toBe('2 1:');
     });
 
+    test('idle stores keep none of the entries that they have read in memory', async () => {
+      const [path, driver] = [await converted(), await StoreDriver.start()];
+      for (const words of [`open ${path}`, 'append 1 96 1 65536', 'flush', 'dump', 'close'])
+        await driver.ok('database', words);
+      const mibAfter = async (stores: number): Promise<number> => {
+        for (let left = stores; left > 0; left -= 1) {
+          const copy = await freshPath();
+          await cp(path, copy, { recursive: true });
+          for (const words of [`open ${copy}`, 'dump', 'set-aside'])
+            await driver.ok('database', words);
+        }
+        const status = await readFile(`/proc/${driver.pid}/status`, 'utf8');
+        return Number(/RssAnon:\s*(\d+)/.exec(status)?.[1]) / 1024;
+      };
+      const before = await mibAfter(4);
+      expect((await mibAfter(32)) - before).toBeLessThan(32);
+    });
+
     test('both sides refuse a database that has lost its write-ahead log [FAM-11]', async () => {
       const [path, writer] = [await converted(), await StoreDriver.start()];
       for (const words of [`open ${path}`, 'append 1 50 1 8', 'flush', 'append 51 100 1 8'])

@@ -1,18 +1,24 @@
 #include "background.h"
 
+#include <map>
 #include <thread>
 
 namespace quorumshift {
 
-// Never deleted, because their threads may outlive main().
-Background& Background::flushes() {
-  static Background* const one = new Background;
-  return *one;
+Background& Background::flushes(dev_t disk) {
+  return of(disk, Kind::kFlushes);
 }
 
-Background& Background::compactions() {
-  static Background* const one = new Background;
-  return *one;
+Background& Background::compactions(dev_t disk) {
+  return of(disk, Kind::kCompactions);
+}
+
+Background& Background::of(dev_t disk, Kind kind) {
+  static std::mutex mutex;
+  // Never deleted, because their threads may outlive main().
+  static auto* const queues = new std::map<std::pair<dev_t, Kind>, Background>;
+  const std::lock_guard<std::mutex> lock(mutex);
+  return (*queues)[{disk, kind}];
 }
 
 void Background::post(const void* owner, std::function<void()> job) {

@@ -1,6 +1,9 @@
-// Runs jobs for all databases of a process, one at a time, on a thread that exists only meanwhile.
+// Runs jobs for the databases of one file system, one at a time, on a thread that exists only
+// meanwhile. A disk that hangs therefore delays no job of another one.
 #ifndef QUORUMSHIFT_SRC_ROCKSDB_BACKGROUND_H_
 #define QUORUMSHIFT_SRC_ROCKSDB_BACKGROUND_H_
+
+#include <sys/types.h>
 
 #include <condition_variable>
 #include <functional>
@@ -12,9 +15,9 @@ namespace quorumshift {
 
 class Background {
  public:
-  // There are two, so that no compaction delays a flush.
-  static Background& flushes();
-  static Background& compactions();
+  // Return the queues of a file system. There are two, so that no compaction delays a flush.
+  static Background& flushes(dev_t disk);
+  static Background& compactions(dev_t disk);
 
   // Replaces the owner's job if that has not begun.
   void post(const void* owner, std::function<void()> job);
@@ -23,6 +26,8 @@ class Background {
 
  private:
   using Job = std::pair<const void*, std::function<void()>>;
+  enum class Kind { kFlushes, kCompactions };
+  static Background& of(dev_t disk, Kind kind);
   void run();
 
   std::mutex mutex_;

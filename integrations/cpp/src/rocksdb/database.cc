@@ -1,5 +1,6 @@
 #include "database.h"
 
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
@@ -9,6 +10,7 @@
 #include "background.h"
 #include "errors.h"
 #include "files.h"
+#include "pool_watch.h"
 #include "record_log.h"
 #include "write_buffers.h"
 
@@ -18,16 +20,17 @@ namespace {
 // - Later table formats, XXH3 and other codecs are unreadable for RocksDB 6.17.
 // - Naming Snappy makes a RocksDB without it fail at once, and not at the first compressed table.
 // - Preallocation would take 13 MiB for each idle group.
-// - The store caches the entries that it has read, so that groups need no block caches.
+// - HEADER_LEVEL keeps the file LOG empty. RocksDB 7.8 with assertions, which is Debian's, aborts
+//   the process at the next line after one that it could not write.
 // - A log is read in order, so ten open tables are enough. That is the least that RocksDB accepts.
 const char kOptions[] =
     "compression=kSnappyCompression;allow_fallocate=false;arena_block_size=65536;"
     "max_open_files=20;table_cache_numshardbits=0;"
     "max_file_opening_threads=1;level_compaction_dynamic_level_bytes=false;"
     "wal_recovery_mode=kPointInTimeRecovery;max_manifest_file_size=8388608;"
-    "info_log_level=WARN_LEVEL;keep_log_file_num=2;stats_dump_period_sec=0;"
+    "info_log_level=HEADER_LEVEL;keep_log_file_num=2;stats_dump_period_sec=0;"
     "stats_persist_period_sec=0;block_based_table_factory="
-    "{format_version=4;checksum=kCRC32c;block_size=65536;no_block_cache=true}";
+    "{format_version=4;checksum=kCRC32c;block_size=65536}";
 
 // As in storage/families/rocksdb/reclaim-space.ts.
 constexpr uint64_t kMinReclaimedBytes = 1 << 20, kMaxRewriteFactor = 4;
@@ -35,7 +38,7 @@ constexpr uint64_t kMinReclaimedBytes = 1 << 20, kMaxRewriteFactor = 4;
 // reads down. A flush ends both.
 constexpr uint64_t kMinFlushedBytes = 512 << 10;
 constexpr int kMaxUnflushedRemovals = 64;
-// On a full disk, a RocksDB with assertions aborts the process while it opens.
+// An opening that fails on a full disk leaves files behind, and a start repeats it every second.
 constexpr uint64_t kMinFreeBytes = 64 << 10;
 
 // A database needs about ten, and must not take the last ones from the groups that already run.
@@ -47,6 +50,15 @@ bool is_full(const std::string& path) {
   struct statvfs disk;
   if (statvfs(path.c_str(), &disk) != 0 || disk.f_blocks == 0) return false;
   return disk.f_frsize * (geteuid() == 0 ? disk.f_bfree : disk.f_bavail) < kMinFreeBytes;
+}
+
+// Removes the block cache of 8 MiB, because the store caches entries itself. In an options string,
+// no_block_cache would leave the default cache in use.
+void disable_block_cache(rocksdb_options_t* options) {
+  const Owned<rocksdb_block_based_table_options_t> tables(rocksdb_block_based_options_create(),
+                                                          rocksdb_block_based_options_destroy);
+  rocksdb_block_based_options_set_no_block_cache(tables.get(), 1);
+  rocksdb_options_set_block_based_table_factory(options, tables.get());
 }
 
 Owned<rocksdb_readoptions_t> read_options() {
@@ -81,8 +93,12 @@ Status Database::create() {
 Status Database::open_for(Access access) {
   if (is_full(path_)) return io_failed("open", path_, ENOSPC);
   if (!has_descriptors(kSpareDescriptors)) return io_failed("open", path_, EMFILE);
+  struct stat about;
+  if (stat(path_.c_str(), &about) != 0) return io_failed("open", path_, errno);
+  disk_ = about.st_dev;
   const Owned<rocksdb_options_t> defaults(rocksdb_options_create(), rocksdb_options_destroy),
       options(rocksdb_options_create(), rocksdb_options_destroy);
+  disable_block_cache(defaults.get());
   rocksdb_options_set_write_buffer_size(defaults.get(), kWriteBufferBytes);
   rocksdb_options_set_create_if_missing(defaults.get(), access == Access::kCreate);
   rocksdb_options_set_error_if_exists(defaults.get(), access == Access::kCreate);
@@ -93,6 +109,7 @@ Status Database::open_for(Access access) {
                   ? rocksdb_open_for_read_only(options.get(), path_.c_str(), 0, &error)
                   : rocksdb_open(options.get(), path_.c_str(), &error));
   }
+  if (is_open() && access != Access::kRead) PoolWatch::of_process().add(db_.get());
   rocksdb_writeoptions_set_sync(synced_.get(), 1);
   return status_of("open", error);
 }
@@ -102,8 +119,9 @@ void Database::close() {
   rocksdb_cancel_all_background_work(db_.get(), 1);
   // Each of these three gives work to the next.
   WriteBuffers::of_process().forget(this);
-  Background::flushes().withdraw(this);
-  Background::compactions().withdraw(this);
+  Background::flushes(disk_).withdraw(this);
+  Background::compactions(disk_).withdraw(this);
+  PoolWatch::of_process().remove(db_.get());
   db_.reset();
 }
 
@@ -112,8 +130,11 @@ Status Database::status_of(const char* action, char* error) const {
   const std::string text = error;
   rocksdb_free(error);
   if (text.rfind("Corruption", 0) == 0) return damaged(path_, text);
-  return failed("io.failed", std::string("Cannot ") + action + " " + path_ + ": " + text,
-                "Check the disk and its permissions, and that RocksDB was built with Snappy.");
+  const char* const remedy =
+      text.find("No space left") != std::string::npos
+          ? "Free space on that disk, and restart the node."
+          : "Check the disk and its permissions, and that RocksDB was built with Snappy.";
+  return failed("io.failed", std::string("Cannot ") + action + " " + path_ + ": " + text, remedy);
 }
 
 Status Database::get(const std::string& key, std::string* value) const {
@@ -183,7 +204,7 @@ uint64_t Database::table_bytes(const KeyRange& keys) const {
 }
 
 void Database::flush_soon() {
-  Background::flushes().post(this, [this] {
+  Background::flushes(disk_).post(this, [this] {
     // After a failure, the write-ahead log still has the data.
     if (flush().ok()) compact_if_worthwhile();
   });
@@ -209,7 +230,7 @@ void Database::compact_if_worthwhile() {
   if (removed_.end.empty()) return;
   const uint64_t worthwhile = std::max(kMinReclaimedBytes, table_bytes(kept_) / kMaxRewriteFactor);
   if (table_bytes(removed_) < worthwhile) return;
-  Background::compactions().post(this, [this, keys = std::exchange(removed_, {})] {
+  Background::compactions(disk_).post(this, [this, keys = std::exchange(removed_, {})] {
     rocksdb_compact_range(db_.get(), keys.start.data(), keys.start.size(), keys.end.data(),
                           keys.end.size());
   });

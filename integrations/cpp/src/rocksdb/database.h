@@ -4,6 +4,7 @@
 #define QUORUMSHIFT_SRC_ROCKSDB_DATABASE_H_
 
 #include <rocksdb/c.h>
+#include <sys/types.h>
 
 #include <functional>
 #include <memory>
@@ -71,6 +72,7 @@ class Database {
   void compact_if_worthwhile();
 
   const std::string path_;
+  dev_t disk_ = 0;
   Owned<rocksdb_t> db_{nullptr, rocksdb_close};
   Owned<rocksdb_writeoptions_t> synced_{rocksdb_writeoptions_create(),
                                         rocksdb_writeoptions_destroy};

@@ -140,6 +140,8 @@ class OpenedStore final : public RocksDbStore {
       if (cache_.size() > kCachedBlocks) cache_.pop_back();
     }
     *entry = block->at(index);
+    // Readers move forward, so an idle group keeps no block.
+    if (index == block->last()) evict(block);
     return Status();
   }
 
@@ -384,6 +386,11 @@ class OpenedStore final : public RocksDbStore {
       if (block->holds(index)) return block;
     }
     return nullptr;
+  }
+
+  void evict(const Block& block) {
+    const Lock lock(mutex_);
+    cache_.erase(std::remove(cache_.begin(), cache_.end(), block), cache_.end());
   }
 
   RangeRecord range() const {
