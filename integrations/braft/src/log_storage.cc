@@ -47,7 +47,7 @@ braft::LogStorage* LogStorage::new_instance(const std::string& uri) const {
 }
 
 butil::Status LogStorage::gc_instance(const std::string& uri) const {
-  return remove_replica(uri);
+  return remove_replica(uri, StoragePart::kLog);
 }
 
 }  // namespace quorumshift

@@ -76,7 +76,7 @@ braft::RaftMetaStorage* MetaStorage::new_instance(const std::string& uri) const 
 
 butil::Status MetaStorage::gc_instance(const std::string& uri,
                                        const braft::VersionedGroupId& group) const {
-  const butil::Status removed = remove_replica(uri);
+  const butil::Status removed = remove_replica(uri, StoragePart::kMeta);
   ReplicaUri parsed;
   std::string problem;
   if (!removed.ok() || !parse_replica_uri(uri, &parsed, &problem) || parsed.merged.empty()) {

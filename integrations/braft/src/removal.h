@@ -7,10 +7,13 @@
 
 namespace quorumshift {
 
-/// What braft::gc_raft_data asks for, once for each storage of a node that has ended: the first
-/// call deletes the whole replica, and the others have nothing left to do.
+/// The storages of a node, in the order in which braft::gc_raft_data deletes them.
+enum class StoragePart { kLog, kMeta, kSnapshot };
+
+/// Deletes the whole replica of a node that has ended. braft::gc_raft_data calls it for each part.
+/// If one call times out, those for the later parts fail at once, so that the limit applies once.
 /// @param uri without "quorumshift://"
-butil::Status remove_replica(const std::string& uri);
+butil::Status remove_replica(const std::string& uri, StoragePart part);
 
 }  // namespace quorumshift
 

@@ -205,7 +205,7 @@ braft::SnapshotStorage* SnapshotStorage::new_instance(const std::string& uri) co
 }
 
 butil::Status SnapshotStorage::gc_instance(const std::string& uri) const {
-  return remove_replica(uri);
+  return remove_replica(uri, StoragePart::kSnapshot);
 }
 
 }  // namespace quorumshift

@@ -1,5 +1,7 @@
 #include "host_client.h"
 
+#include <poll.h>
+
 #include <cerrno>
 #include <cstring>
 #include <map>
@@ -50,13 +52,30 @@ Answer HostClient::streamed(const std::string& method, const google::protobuf::M
 Answer HostClient::run(GrpcCall call, const WaitLimit& limit) {
   Connection connection = take();
   if (connection == nullptr) connection = Http2Connection::connect(socket_);
+  if (connection == nullptr && errno == EAGAIN) {
+    // The storage host runs, but accepts no connections.
+    return Answer{Outcome::kInterrupted, timed_out(socket_, Status()).status};
+  }
   if (connection == nullptr) return unreachable(socket_, std::strerror(errno));
+  const bool is_describe = call.path == "Describe";
   call.path = kServicePath + call.path;
   const Http2Connection::Ended ended = connection->run(&call, limit);
   const bool is_whole =
       ended == Http2Connection::Ended::kAnswered || ended == Http2Connection::Ended::kStopped;
   if (is_whole) keep(std::move(connection));
+  if (is_describe && ended == Http2Connection::Ended::kTimeout) {
+    const std::lock_guard<std::mutex> lock(mutex_);
+    unanswered_ = std::move(connection);
+  }
   return answer_of(call, ended, socket_);
+}
+
+bool HostClient::hangs() {
+  const std::lock_guard<std::mutex> lock(mutex_);
+  if (unanswered_ == nullptr) return false;
+  pollfd socket = unanswered_->awaited();
+  if (poll(&socket, 1, 0) != 0) unanswered_ = nullptr;
+  return unanswered_ != nullptr;
 }
 
 HostClient::Connection HostClient::take() {

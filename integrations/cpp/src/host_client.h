@@ -35,6 +35,9 @@ class HostClient {
                   const WaitLimit& limit);
   // Any call; its path is the method's name.
   Answer run(GrpcCall call, const WaitLimit& limit);
+  // Whether a Describe has timed out, and the storage host has neither answered it nor exited
+  // since.
+  bool hangs();
 
  private:
   using Connection = std::unique_ptr<Http2Connection>;
@@ -45,6 +48,8 @@ class HostClient {
   const std::string socket_;
   std::mutex mutex_;
   std::vector<Connection> idle_;
+  // The connection of that Describe. It is only polled, because its call no longer exists.
+  Connection unanswered_;
 };
 
 }  // namespace quorumshift

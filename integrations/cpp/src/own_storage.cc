@@ -27,6 +27,7 @@ namespace {
 using By = Holder::By;
 
 // How long a start waits for a host that does not answer, while the process has the replica.
+// Further replicas of the process do not wait again until it has answered.
 constexpr std::chrono::milliseconds kHostPatience{2000};
 
 const char kStorageLost[] = "replica.storage-lost";
@@ -133,8 +134,9 @@ class OwnStorage::Impl {
       const bool was_ours = holder().by == By::kProcess;
       const WaitLimit patience =
           was_ours || lacks_descriptors() ? session_.limit(kHostPatience) : limit;
+      const bool skips_host = was_ours && session_.client().hangs();
       // Keep may give it back to the process: not to a second one.
-      Answer asked = session_.meet(patience);
+      Answer asked = skips_host ? timed_out(options_.socket, Status()) : session_.meet(patience);
       if (asked.ok()) asked = ask(patience, &is_with_host);
       if (is_with_host || is_unimplemented(asked.status)) return Status();
       if (asked.outcome == Outcome::kRefused) return asked.status;
@@ -167,7 +169,7 @@ class OwnStorage::Impl {
       const Status status = open();
       if (status.ok()) return status;
       bool is_with_host = false;
-      if (ask(session_.limit(kHostPatience), &is_with_host).ok()) {
+      if (!session_.client().hangs() && ask(session_.limit(kHostPatience), &is_with_host).ok()) {
         locks_.release();
         return status;
       }

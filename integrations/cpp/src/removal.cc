@@ -21,7 +21,13 @@ Status remove_by(const Options& options, const std::string& reason, const Attemp
   request.set_client(client_name(options));
   request.set_reason(reason);
   protocol::DeleteResponse response;
-  const auto call = [&] { return session.client().unary("Delete", request, &response, limit); };
+  const auto call = [&] {
+    // A frozen storage host would carry out the request later, after its failure was reported.
+    protocol::DescribeResponse host;
+    const Answer met =
+        session.client().unary("Describe", protocol::DescribeRequest(), &host, limit);
+    return met.ok() ? session.client().unary("Delete", request, &response, limit) : met;
+  };
   const Status status = session.ask([&] { return attempt(call); }, limit).status;
   if (is_unimplemented(status)) {
     return failed("client.host-version", "The storage host is too old to delete a replica",
@@ -37,8 +43,10 @@ Status Store::remove(const Options& options, const std::string& reason) {
 }
 
 Status OwnStorage::remove(const Options& options, const Means& means, const std::string& reason) {
-  if (options.registration == nullptr) return Store::remove(options, reason);
-  return remove_by(options, reason, [&](const std::function<Answer()>& call) {
+  Options limited = options;
+  if (means.retry_for.count() > 0) limited.open_timeout = means.retry_for;
+  if (options.registration == nullptr) return Store::remove(limited, reason);
+  return remove_by(limited, reason, [&](const std::function<Answer()>& call) {
     const Answer answer = call();
     const ReplicaDirectory directory(options, means.state_dir);
     const bool is_away = answer.status.is("host.unreachable");

@@ -7,7 +7,8 @@
 
 namespace quorumshift {
 
-// Not open, with errno, when nobody listens there.
+// Connects without waiting. After a failure the result is not open, and errno is EAGAIN if the
+// listener's queue is full.
 FileDescriptor connect_to(const std::string& socket_path);
 
 }  // namespace quorumshift

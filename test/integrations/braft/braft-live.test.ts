@@ -163,6 +163,39 @@ describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
     },
   );
 
+  test.skipIf(process.getuid?.() !== 0)(
+    'a disk that fills under writes on rocksdb fails only its own group [FAM-13]',
+    async () => {
+      const braft = await BraftCluster.create(programs, { groups: ['kv', 'other'] });
+      cluster = braft;
+      const disk = join(braft.directory('n1'), 'storage/kv');
+      await prepareMachine(braft.directory('n1'));
+      await mkdir(disk, { recursive: true });
+      execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=256k', 'tmpfs', disk]);
+      try {
+        // With n3 down, every commit needs n1.
+        const flags = ['--socket={dir}/host.sock&create=rocksdb'];
+        braft.startNode('n1', 'host', flags);
+        braft.startNode('n2', 'plain', ['--election_timeout_ms=600000']);
+        await braft.until('kv takes writes', () => braft.put('n1', 'kv'));
+        const { blocks, bfree, bsize } = await statfs(disk);
+        execFileSync('mount', ['-o', `remount,size=${(blocks - bfree) * bsize}`, disk]);
+        while ((await braft.status('n1')).get('state') !== 'ERROR') await braft.put('n1', 'kv');
+        await braft.until('the other group takes writes', () => braft.put('n1', 'other'));
+
+        execFileSync('mount', ['-o', 'remount,size=64m', disk]);
+        await Promise.all([braft.end('n1 node', 'SIGTERM'), braft.end('n2 node', 'SIGTERM')]);
+        braft.startNode('n1', 'host', flags);
+        braft.startNode('n2', 'plain');
+        await braft.until('kv takes writes again', async () =>
+          braft.put(await braft.leader(), 'kv'),
+        );
+      } finally {
+        execFileSync('umount', ['--lazy', disk]);
+      }
+    },
+  );
+
   test.for(['rocksdb', 'local'])(
     'groups are created on %s, lose their caches and are deleted, and no storage host ever runs [CUT-21] [CUT-22]',
     async (family) => {
@@ -191,9 +224,11 @@ describe.skipIf(missing('braft'))('a braft cluster on the storage host', () => {
       expect(await readdir(data, { recursive: true })).toEqual(['g0', 'g1', 'g2']);
       // A reboot removes the link beside the socket.
       await rm(join(cluster.data, 'host.sock.state'));
-      expect(
-        await run(`${known}&state=${cluster.data}/state&create=${family}`).ask('start 3'),
-      ).toBe(0);
+      const third = run(`${known}&state=${cluster.data}/state&create=${family}&retry_seconds=1`);
+      expect(await third.ask('start 3')).toBe(0);
+      // Only a storage host may delete a replica whose storage is missing.
+      await rename(data, `${data}.unmounted`);
+      await expect(third.ask('delete')).rejects.toThrow('did not respond in time');
     },
   );
 

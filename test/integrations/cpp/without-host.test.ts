@@ -3,7 +3,7 @@ import { existsSync } from 'node:fs';
 import { mkdir, readdir, readFile, rename, rm, stat, truncate, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
-import { beforeAll, describe, expect, test } from 'vitest';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
 import { writeStamp } from '../../../storage/binding/record/generation-stamp.ts';
 import { readJournal } from '../../../storage/binding/record/journal.ts';
@@ -216,6 +216,41 @@ describe.skipIf(missing('cpp'))(
         admin.delete({ ...n1, replica: 'kv/n2', reason: 'a test' }),
       );
       expect(await next.ok(open('n2'))).toBe('process 0');
+    });
+
+    test('waits once for a frozen storage host, and a deletion ends at its limit [CUT-22]', async () => {
+      const { place, data, open, remove } = await loneMachine();
+      const node = await StoreDriver.start();
+      const members = ['n1', 'n2', 'n3', 'n4', 'n5'];
+      for (const member of members) {
+        for (const command of [open(member), `append-to-node ${member} 1`, `close-node ${member}`])
+          await node.ok(command);
+      }
+      const host = await started(place);
+      host.child.kill('SIGSTOP');
+      onTestFinished(() => void host.child.kill('SIGCONT'));
+      // Each wait leaves a connection in the listener's queue.
+      const sockets = async (): Promise<number> =>
+        (await readFile('/proc/net/unix', 'utf8')).split(`${place.socket}\n`).length;
+      const before = await sockets();
+      for (const member of members.slice(1)) expect(await node.ok(open(member))).toBe('process 1');
+      // The second one watches for a handover.
+      expect((await sockets()) - before).toBeOneOf([1, 2]);
+      const limited = `${remove()} rocksdb`;
+      // That many attempts fill the queue.
+      for (let left = 520; left > 0; left -= 1)
+        expect(await node.ask(limited)).toMatch('client.timeout: ');
+
+      host.child.kill('SIGCONT');
+      await node.ok('close-node n2');
+      await node.ok(remove('n2'));
+      await rename(`${data}/n1`, `${data}/renamed`);
+      // Only the storage host reports this code, so the process asks it again.
+      await expect.poll(() => node.ask(open()), patience).toMatch('replica.storage-lost: ');
+      await host.end('SIGKILL');
+      expect(await node.ask(limited)).toMatch(/^client.timeout: .*is missing or empty/);
+      await rename(`${data}/renamed`, `${data}/n1`);
+      expect(await node.ok(open())).toBe('process 1');
     });
 
     test.for(['rocksdb', 'local'])(

@@ -39,7 +39,7 @@ namespace quorumshift {
 ///   `local`, `rocksdb`, or a URI of one of them. It has no effect on a node that has state.
 /// - `state`: the storage host's state directory, if that is not `/var/lib/quorumshift`.
 /// - `retry_seconds`: how long a start retries its own storage and the storage host, if it can use
-///   neither. The default is 30, and 0 is for ever.
+///   neither, and how long braft::gc_raft_data waits. The default is 30, and 0 is for ever.
 /// - `storage=host`: the host has the replica always, and every write goes through it. So it is
 ///   without `data`, too.
 ///
