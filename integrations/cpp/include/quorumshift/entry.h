@@ -8,7 +8,7 @@
 
 namespace quorumshift {
 
-/// The numbers are those of braft's ENTRY_TYPE_*.
+/// The kind of a log entry. The numbers are those of braft's ENTRY_TYPE_*.
 enum class EntryType : uint8_t { kNoOp = 1, kData = 2, kConfiguration = 3 };
 
 /// One entry of the log, as it is read.
@@ -24,8 +24,8 @@ struct Entry {
   std::shared_ptr<const void> owner;
 };
 
-/// Called for each entry, in order, on the thread that reads and without a lock: it may call the
-/// store. False ends the reading.
+/// Receives each entry in order, and returns false to stop reading. It runs on the reading thread
+/// without a lock, so it may call the store.
 using EntryVisitor = std::function<bool(const Entry&)>;
 
 }  // namespace quorumshift

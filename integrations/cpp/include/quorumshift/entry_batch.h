@@ -11,7 +11,7 @@
 
 namespace quorumshift {
 
-/// Entries that follow one another, on their way to the log. It may be of any size: the store
+/// Consecutive entries to append to the log. A batch may have any size, because the store
 /// splits it into as many requests as the host's limits need.
 ///
 ///     EntryBatch batch(store->last_index() + 1);
@@ -21,7 +21,7 @@ namespace quorumshift {
 /// A batch is used by one thread at a time.
 class EntryBatch {
  public:
-  /// @param first_index of the first entry that is added
+  /// Creates an empty batch whose first entry will have this index.
   explicit EntryBatch(int64_t first_index);
 
   /// Adds the next entry, and returns where its payload goes: the caller writes exactly `size`
@@ -32,7 +32,7 @@ class EntryBatch {
   void add(int64_t term, EntryType type, const std::string& payload);
 
   int64_t first_index() const { return first_; }
-  /// One before the first index while the batch is empty.
+  /// Returns the index of the last entry, or first_index() - 1 if the batch is empty.
   int64_t last_index() const { return next_ - 1; }
   bool empty() const { return next_ == first_; }
 

@@ -15,14 +15,15 @@ enum class LogLevel { kInfo, kWarning, kError };
 /// Called on the thread whose call it concerns: it must be thread-safe, and not call the store.
 using Logger = std::function<void(LogLevel, const std::string& line)>;
 
-/// Where the storage of a replica lies, for a host whose configuration does not name the replica.
-/// It must be below the host's "roots". A migration may move the storage, and the registration stays
-/// valid. The host refuses a location that the replica never had, unless its directory was moved
-/// there (docs/operate/storage-host.md, "Moved, lost and wiped storage").
+/// The location of a replica's storage, for a storage host whose configuration does not list the
+/// replica. It must be below the storage host's "roots", and stays valid when a migration moves the
+/// storage. The storage host refuses a location that the replica never had, unless its directory
+/// was moved there (docs/operate/storage-host.md, "Moved, lost and wiped storage").
 struct Registration {
   /// Storage URIs with absolute paths. `log` alone stands for all three: local:///data/n1.
   std::string log, meta, snapshot;
-  /// Where several groups share a place (braft's merged metadata): <group>_<idx>.
+  /// Identifies the group in storage that several groups share, such as braft's merged metadata.
+  /// Its form is <group>_<idx>.
   std::string group_id;
   /// Makes an empty instance where there is none.
   bool create = false;
@@ -35,18 +36,18 @@ struct Options {
   /// The replica's names in the host's configuration. Required.
   std::string cluster;
   std::string member;
-  /// Sent whenever the session opens. Null: the host's configuration names the replica. A host of
-  /// an earlier release ignores it.
+  /// Registers the replica whenever the session opens. Leave it null if the storage host's
+  /// configuration lists the replica. A storage host of an earlier release ignores it.
   std::shared_ptr<const Registration> registration;
 
-  /// Says in the host's log and status who opened the replica. Default: the program's name and pid.
+  /// Names this process in the storage host's log and status. Default: the program's name and pid.
   std::string client;
-  /// Default: lines on stderr.
+  /// Receives the client's log lines. By default they go to stderr.
   Logger logger;
 
-  /// Opening waits while another process has the replica open that has set this too, and goes on
-  /// as soon as that process has ended. Otherwise opening ends the other one's session
-  /// (session.fenced). It needs a host of this release, whose state directory the process can read.
+  /// Makes opening wait while another process that also set this option has the replica open.
+  /// Without it, opening ends the other session (session.fenced). It needs a storage host of this
+  /// release, whose state directory the process can read.
   bool exclusive = false;
 
   /// How long opening waits for a host that does not answer. 0: for ever.
@@ -60,9 +61,10 @@ struct Options {
   /// host, also while it is away. What this process has appended or read last is there.
   size_t recent_bytes = 32 << 20;
 
-  /// A snapshot is everything under its directory, and Snapshot::files has only the names that the
-  /// Raft library lists, which may be directories or missing on disk. Otherwise a snapshot is only
-  /// those files, and the storage host refuses what would lose others (snapshot.client-too-old).
+  /// Stores everything under a snapshot's directory. Snapshot::files then has only the names that
+  /// the Raft library lists, which may be directories or missing on disk. Without it, only those
+  /// files are stored, and the storage host refuses a call that would lose others
+  /// (snapshot.client-too-old).
   bool whole_tree = false;
 };
 

@@ -14,14 +14,15 @@
 
 namespace quorumshift {
 
-/// What a storage held when its process closed it. The host must find the same there.
+/// Describes a storage at the time its process closed it. The storage host must find the same
+/// state.
 struct LeftStorage {
-  /// As Store::first_index and Store::last_index.
+  /// The log's inclusive range, as in Store::first_index and Store::last_index.
   int64_t first_index = 1;
   int64_t last_index = 0;
   /// The terms of the log's entries, each by the index at which it begins.
   std::map<int64_t, int64_t> terms;
-  /// What was saved beside the log; 0: none.
+  /// The term that was saved with the vote, or 0 if none was.
   int64_t saved_term = 0;
 
   /// The term of an entry of the log; 0 for any other index.
@@ -31,7 +32,7 @@ struct LeftStorage {
                         const std::function<int64_t(int64_t)>& term_of);
 };
 
-/// Where the files of such a URI are: "/data/n1/log" of "local:///data/n1/log".
+/// Returns the path of a storage URI, such as "/data/n1/log" for "local:///data/n1/log".
 std::string path_of(const std::string& uri);
 
 /// The storage of one replica, which this process opens itself as long as nothing moves it. For a
@@ -60,7 +61,8 @@ class OwnStorage {
     /// Whether it takes its storage back while it runs. begin() then always returns an object, and
     /// the process calls use_host() unless that is_locked().
     bool takes_back = false;
-    /// How long a start retries storage that the process owns and cannot open. 0: for ever.
+    /// How long a start retries storage that the process owns and cannot open, and how long
+    /// remove() waits. 0 sets no limit.
     std::chrono::milliseconds retry_for{0};
     /// The storage of a new replica, which the process then creates without the storage host:
     /// "local", "rocksdb" (at the log's path with ".rocksdb" appended), or a URI of one of the two.
@@ -71,18 +73,21 @@ class OwnStorage {
     std::string state_dir = {};
   };
 
-  /// Learns who has the replica, and waits for the host if it must answer that. `own` is then
-  /// locked, and the process opens the storage at places(); or `own` is null, and the host has it.
-  /// @param options with a registration
+  /// Finds out who owns the replica, and waits for the storage host if only that can tell. If the
+  /// process owns it, `own` is locked, and the process opens the storage at places(). Otherwise
+  /// `own` is null, or unlocked with Means::takes_back.
+  /// @param options must have a registration
   static Status begin(const Options& options, const Means& means, std::unique_ptr<OwnStorage>* own);
 
-  /// As Store::remove, but needs no storage host for a replica that the process owns outside a
-  /// migration. Waits while the replica is open. Repeat a deletion that was interrupted.
+  /// Deletes the replica with all its data. The storage host may be down if the process owns the
+  /// replica outside a migration. The call waits while the replica is open or the storage host
+  /// hangs, and fails with kTimeout after Means::retry_for. Repeat a deletion that was interrupted.
   static Status remove(const Options& options, const Means& means, const std::string& reason);
 
   /// Releases the locks: the storage must be closed.
   ~OwnStorage();
 
+  /// Returns the current location of the storage. It is valid while is_locked().
   const Registration& places() const;
 
   /// Calls `open` until that succeeds, the storage host answers, or Means::retry_for is over, and
@@ -99,18 +104,19 @@ class OwnStorage {
   /// it does with the storage, closes it, and calls give(). Returns once the host has the replica,
   /// and after close().
   void watch(const std::function<void()>& asked);
-  /// Within `asked`, where the process cannot give the replica now: `asked` is called again after a
-  /// while, as long as the host waits for it. The host shows the reason to its operators.
+  /// Delays a handover, and has the storage host show the reason to operators. Call it within
+  /// `asked`, which is then called again later if the storage host still waits.
   void postpone(const std::string& reason);
 
   /// Gives the replica, whose storage is closed, to the host. Ok: `store` has it from now on.
   /// Otherwise, if is_locked(), the process has it as before, and opens it again; if not, the node
   /// cannot go on: every call of `store` fails. Waits while it cannot be known who has it.
   Status give(const LeftStorage& left, std::shared_ptr<Store>* store);
+  /// Returns whether this process owns the storage and holds its locks.
   bool is_locked() const;
 
-  /// If the storage host owns the replica or the process cannot open it: releases the locks and
-  /// begins a session, as Store::open does.
+  /// Releases the locks and begins a session, as Store::open does. Call it if the storage host owns
+  /// the replica, or if the process cannot open the storage.
   /// @param left null at a start. Otherwise `store` is set even after a failure, as by give()
   Status use_host(std::shared_ptr<Store>* store, const LeftStorage* left = nullptr);
   /// Blocks until the storage host offers the replica. The process then finishes its calls of the

@@ -34,10 +34,12 @@ class RocksDbStore {
     const LeftStorage* known = nullptr;
   };
 
-  /// For OwnStorage::Means. Empty if the library was built without RocksDB.
+  /// Lists the database formats that this build can open, for OwnStorage::Means. The list is empty
+  /// if the library was built without RocksDB.
   static std::vector<std::string> formats();
-  /// Fails with data.corrupt if acknowledged data is damaged, with format.newer, or with
-  /// client.needs-host if the storage host has not converted the database.
+  /// Opens an existing instance. Fails with data.corrupt if acknowledged data is damaged, with
+  /// format.newer, with io.failed on a full disk, or with client.needs-host if the storage host has
+  /// not converted the database.
   static Status open(const Options& options, std::shared_ptr<RocksDbStore>* store);
   /// Creates an empty instance, and fails if one exists. A crash may leave a part of it, so a node
   /// uses OwnStorage::Means::create, which also records that the replica has state.
@@ -47,29 +49,30 @@ class RocksDbStore {
   static void set_write_buffer_budget(uint64_t bytes);
 
   virtual ~RocksDbStore() = default;
-  /// Waits for calls in progress. Later ones fail with kClosed.
+  /// Closes the database once the calls in progress have ended. Later calls fail with kClosed.
   virtual void close() = 0;
-  /// Why it accepts no more changes; ok while it does.
+  /// Returns the error after which the store accepts no more changes, or ok.
   virtual Status failure() const = 0;
   /// Empties the write-ahead log while writes continue, so that the next opening is quick.
   virtual Status flush() = 0;
+  /// Returns the directory in which the program keeps its snapshots.
   virtual std::string snapshots() const = 0;
 
   virtual int64_t first_index() const = 0;
   virtual int64_t last_index() const = 0;
-  /// 0 outside of the log.
+  /// Returns the term of an entry, or 0 if the log does not hold it.
   virtual int64_t term(int64_t index) const = 0;
   virtual Status entry(int64_t index, Entry* entry) = 0;
-  /// Reads the whole log.
+  /// Visits all entries of type kConfiguration. It reads the whole log to find them.
   virtual Status read_configurations(const EntryVisitor& visit) = 0;
 
-  /// The batch must begin at last_index() + 1.
+  /// Appends the batch durably. It must begin at last_index() + 1.
   virtual Status append(EntryBatch batch) = 0;
   virtual Status truncate_prefix(int64_t first_kept) = 0;
   virtual Status truncate_suffix(int64_t last_kept) = 0;
   virtual Status reset(int64_t next_index) = 0;
 
-  /// Term and vote. Auxiliary values are preserved, but not returned.
+  /// Returns the term and vote. Auxiliary values are preserved, but not returned.
   virtual Store::Metadata metadata() const = 0;
   virtual Status save_vote(int64_t term, const std::string& voted_for) = 0;
 

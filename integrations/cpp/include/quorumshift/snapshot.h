@@ -15,16 +15,17 @@ struct SnapshotMetadata {
   /// The configuration at that entry; `old_peers` only in the midst of a change.
   std::vector<std::string> peers;
   std::vector<std::string> old_peers;
-  /// Whatever the library needs back besides, by name.
+  /// Additional named values that the Raft library stores with the snapshot.
   std::map<std::string, std::string> auxiliary;
 };
 
 struct SnapshotFile {
-  /// Relative to the snapshot's directory, "/"-separated, without "..". With "/" at its end it is a
-  /// directory. With Options::whole_tree it is the name that the library lists, unchanged.
+  /// The file's path, relative to the snapshot's directory, "/"-separated and without "..". A
+  /// trailing "/" marks a directory. With Options::whole_tree it is the name that the library
+  /// lists, unchanged.
   std::string path;
-  /// Whatever the library keeps about the file (braft: a serialised LocalFileMeta). It comes back
-  /// as it was given; empty is the same as absent.
+  /// The Raft library's data about the file, such as braft's serialized LocalFileMeta. It is
+  /// returned unchanged, and an empty value is the same as none.
   std::string user_metadata;
 };
 

@@ -5,19 +5,20 @@
 
 namespace quorumshift {
 
-/// What came of a call: success, or why not, and what to do about it.
+/// The result of a call: success, or an error with its cause and remedy.
 struct Status {
-  /// Stable, for programs: a code of docs/reference/errors.md, or one of those below. Empty: success.
+  /// Identifies the error with a stable code from docs/reference/errors.md or from the list below.
+  /// It is empty on success.
   std::string code;
-  /// What was to be done, what was required and what is, in one line.
+  /// Describes the failed action and its cause in one line.
   std::string message;
-  /// What the operator does next.
+  /// Tells the operator what to do next.
   std::string remedy;
 
   bool ok() const { return code.empty(); }
   /// Whether it has this code.
   bool is(const char* of) const { return code == of; }
-  /// "code: message (remedy)", for a log. "ok" for success.
+  /// Formats the status for a log, as "code: message (remedy)" or "ok".
   std::string text() const;
 };
 
@@ -28,7 +29,7 @@ extern const char kFenced[];
 extern const char kClosed[];
 /// The host has not answered within the time that the options allow. The outcome is unknown.
 extern const char kTimeout[];
-/// Entries that the log does not hold.
+/// The log does not hold the requested entries.
 extern const char kOutOfRange[];
 /// The host holds no snapshot.
 extern const char kNoSnapshot[];

@@ -39,9 +39,9 @@ class Store {
  public:
   /// Begins a session, and fences every earlier one. Waits while the host does not answer.
   static Status open(const Options& options, std::shared_ptr<Store>* store);
-  /// The store of this socket, cluster and member that the process has open already, or a new one.
-  /// For libraries that open log, metadata and snapshots one by one. It is closed when nobody holds
-  /// it any more. A store that has failed for good, or was closed, is not shared again.
+  /// Returns the process's open store for this socket, cluster and member, or opens one. Use it in
+  /// libraries that open log, metadata and snapshots separately. The store closes when its last
+  /// holder releases it. A store that has failed permanently, or was closed, is not shared again.
   static Status share(const Options& options, std::shared_ptr<Store>* store);
 
   /// Deletes the replica with all its data from its host, which notes the reason in its audit log.
@@ -49,36 +49,36 @@ class Store {
   /// close its stores first. Waits like open().
   static Status remove(const Options& options, const std::string& reason);
 
-  /// Closes it.
+  /// Closes the store.
   ~Store();
 
   /// Ends the session: calls that wait, and all later ones, fail with kClosed. Whether a change
   /// that was under way is durable is then unknown.
   void close();
-  /// Ok while the store works. Otherwise why it never will again (kFenced, kClosed, data.corrupt
-  /// when the host has lost what it acknowledged): the node cannot go on, and should end. From
-  /// memory.
+  /// Returns the error that has ended the store, or ok while it works. After kFenced, kClosed or
+  /// data.corrupt (the storage host has lost acknowledged data), the node should exit. From memory.
   Status failure() const;
 
   // ---- log ----
 
-  /// The log holds first_index()..last_index() inclusive; when it is empty, last_index() is
-  /// first_index() - 1. Both are of what is acknowledged. From memory.
+  /// Return the inclusive range of the acknowledged entries. If the log is empty, last_index() is
+  /// first_index() - 1. From memory.
   int64_t first_index() const;
   int64_t last_index() const;
   /// The term of an entry of the log, or of the last one in the latest snapshot; 0 for any other
   /// index. From memory.
   int64_t term(int64_t index) const;
 
-  /// One entry; kOutOfRange when the log does not hold it. Those after it are read in advance.
+  /// Reads one entry, and prefetches the following ones. Fails with kOutOfRange if the log does not
+  /// hold it.
   Status entry(int64_t index, Entry* entry);
-  /// Whether entry() would need no storage host for this entry, and if so, the entry. From memory.
+  /// Reads one entry from the cache, and returns false if it is not there. From memory.
   bool cached_entry(int64_t index, Entry* entry) const;
-  /// Entries first..last inclusive. Ok also when the visitor ended it. Never more than a few MiB of
-  /// them are in memory. Waits, and goes on where it was, while the host is away.
+  /// Visits the entries first..last inclusive, with at most a few MiB in memory. It also returns ok
+  /// if the visitor stops it. While the storage host is down, it waits and then continues.
   Status read(int64_t first, int64_t last, const EntryVisitor& visit);
-  /// The entries of type kConfiguration alone, from the whole log. A host of an earlier release
-  /// sends all entries for it.
+  /// Visits all entries of type kConfiguration. A storage host of an earlier release sends the
+  /// whole log for this.
   Status read_configurations(const EntryVisitor& visit);
 
   /// Appends entries that follow the end of the log, or the latest snapshot when the log ends below
@@ -89,9 +89,10 @@ class Store {
   /// between a truncation and the append. It must be within first_index()..last_index() + 1.
   Status replace_suffix(EntryBatch batch);
 
-  /// Drops entries below. Beyond the end it empties the log, which then begins there.
+  /// Drops the entries before `first_kept`. An index beyond the end empties the log, which then
+  /// begins there.
   Status truncate_prefix(int64_t first_kept);
-  /// Drops entries above.
+  /// Drops the entries after `last_kept`.
   Status truncate_suffix(int64_t last_kept);
   /// Empties the log. The next entry has this index.
   Status reset(int64_t next_index);
@@ -100,11 +101,11 @@ class Store {
 
   struct Metadata {
     int64_t term = 0;
-    /// Empty: no vote.
+    /// The candidate that got the vote in this term, or empty if none did.
     std::string voted_for;
     std::map<std::string, std::string> auxiliary;
   };
-  /// What is acknowledged. From memory.
+  /// Returns the acknowledged term, vote and auxiliary values. From memory.
   Metadata metadata() const;
   /// Saves term and vote as one. A term never falls, and a vote never changes within its term:
   /// such a change is refused. `voted_for` is empty for no vote. It never fails because of the
@@ -116,7 +117,7 @@ class Store {
 
   // ---- snapshots ----
 
-  /// Whether the host holds a snapshot, and its metadata. From memory.
+  /// Gets the metadata of the latest snapshot, and returns false if there is none. From memory.
   bool latest_snapshot(SnapshotMetadata* metadata) const;
   /// Gives the host a snapshot whose files lie below the directory. They are sent in pieces. Ok: it
   /// is durable and has replaced the one before; otherwise nothing of it is there. One with a lower
