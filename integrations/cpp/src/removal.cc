@@ -44,7 +44,10 @@ Status Store::remove(const Options& options, const std::string& reason) {
 
 Status OwnStorage::remove(const Options& options, const Means& means, const std::string& reason) {
   Options limited = options;
-  if (means.retry_for.count() > 0) limited.open_timeout = means.retry_for;
+  // The shorter limit holds, and zero means none.
+  const bool is_shorter =
+      options.open_timeout.count() == 0 || means.retry_for < options.open_timeout;
+  if (means.retry_for.count() > 0 && is_shorter) limited.open_timeout = means.retry_for;
   if (options.registration == nullptr) return Store::remove(limited, reason);
   return remove_by(limited, reason, [&](const std::function<Answer()>& call) {
     const Answer answer = call();

@@ -25,28 +25,41 @@ void PoolWatch::add(rocksdb_t* db) {
 }
 
 void PoolWatch::remove(rocksdb_t* db) {
-  const std::lock_guard<std::mutex> lock(mutex_);
+  std::unique_lock<std::mutex> lock(mutex_);
+  answered_.wait(lock, [&] { return asked_ != db; });
   last_seen_.erase(db);
 }
 
 void PoolWatch::run() {
   for (;;) {
     std::this_thread::sleep_for(kLookEvery);
-    const std::lock_guard<std::mutex> lock(mutex_);
+    std::unique_lock<std::mutex> lock(mutex_);
     has_thread_ = !last_seen_.empty();
     if (!has_thread_) return;
-    replace_stuck_threads();
+    replace_stuck_threads(lock);
   }
 }
 
-void PoolWatch::replace_stuck_threads() {
+PoolWatch::Jobs PoolWatch::read_jobs(rocksdb_t* db, std::unique_lock<std::mutex>& lock) {
+  asked_ = db;
+  lock.unlock();
+  // These take the database's mutex. RocksDB releases it while it writes or syncs a file, but not
+  // while it lists its directory.
+  Jobs jobs;
+  rocksdb_property_int(db, "rocksdb.num-running-flushes", &jobs.flushes);
+  rocksdb_property_int(db, "rocksdb.num-running-compactions", &jobs.compactions);
+  rocksdb_property_int(db, "rocksdb.current-super-version-number", &jobs.version);
+  lock.lock();
+  asked_ = nullptr;
+  answered_.notify_all();
+  return jobs;
+}
+
+void PoolWatch::replace_stuck_threads(std::unique_lock<std::mutex>& lock) {
   int flushes = 0, compactions = 0;
+  // The iterator stays valid, because remove() waits for the database that is being asked.
   for (auto& seen : last_seen_) {
-    // These take the database's mutex, which RocksDB releases while it writes or syncs a file.
-    Jobs now;
-    rocksdb_property_int(seen.first, "rocksdb.num-running-flushes", &now.flushes);
-    rocksdb_property_int(seen.first, "rocksdb.num-running-compactions", &now.compactions);
-    rocksdb_property_int(seen.first, "rocksdb.current-super-version-number", &now.version);
+    const Jobs now = read_jobs(seen.first, lock);
     const Jobs before = std::exchange(seen.second, now);
     if (now.version != before.version) continue;
     if (before.flushes > 0) flushes += static_cast<int>(now.flushes);

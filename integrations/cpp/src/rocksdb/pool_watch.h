@@ -6,6 +6,7 @@
 
 #include <rocksdb/c.h>
 
+#include <condition_variable>
 #include <cstdint>
 #include <map>
 #include <mutex>
@@ -28,10 +29,14 @@ class PoolWatch {
   };
 
   void run();
-  void replace_stuck_threads();
+  void replace_stuck_threads(std::unique_lock<std::mutex>& lock);
+  // Asks the database without the lock, so that its disk cannot delay add() or remove() of another.
+  Jobs read_jobs(rocksdb_t* db, std::unique_lock<std::mutex>& lock);
 
   std::mutex mutex_;
   std::map<rocksdb_t*, Jobs> last_seen_;
+  rocksdb_t* asked_ = nullptr;
+  std::condition_variable answered_;
   bool has_thread_ = false;
 };
 
