@@ -52,11 +52,7 @@ export async function checkSourceRoom(
   { site = strictTerms, ...move }: Move & WithSiteTerms,
   check: Check,
 ): Promise<boolean> {
-  const shortage = await unlessFailing(async () => {
-    // The check of the target's free space covers a disk that both share.
-    const isShared = (await targetDisk(context, move.input))?.hasSource === true;
-    return isShared ? null : sourceShortage(context, move);
-  });
+  const shortage = await unlessFailing(() => sourceShortage(context, move));
   if (shortage === null) return true;
   const { text, mayFit } = shortage;
   const remedy = 'grow the disk, or delete files that are not the node’s storage';
@@ -68,20 +64,22 @@ export async function checkSourceRoom(
   });
 }
 
-/** Describes the disk of the source or the state directory that lacks most; null if none does. */
+/**
+ * Describes the disk of the source or the state directory that lacks room most urgently. Returns
+ * null if none does, or if the target is on the source's disk, which the target's checks cover.
+ */
 export async function sourceShortage(context: AgentContext, move: Move): Promise<Shortage | null> {
-  let worst: Shortage | null = null;
-  let mostBytes = 0;
+  if ((await targetDisk(context, move.input))?.hasSource === true) return null;
+  const shortages: (Shortage & { readonly lacking: number })[] = [];
   for (const [path, needed] of await neededBytes(context, move)) {
     const room = await roomAt(context, path);
-    if (needed - room <= mostBytes) continue;
-    mostBytes = needed - room;
-    worst = {
-      text: `the disk of ${path} has ${bytesText(Math.max(0, room))} free, so free at least ${Math.ceil(mostBytes / mib)} MiB there`,
-      mayFit: room >= leastBytes,
-    };
+    const lacking = needed - room;
+    if (lacking <= 0) continue;
+    const text = `the disk of ${path} has ${bytesText(Math.max(0, room))} free, so free at least ${Math.ceil(lacking / mib)} MiB there`;
+    shortages.push({ text, mayFit: room >= leastBytes, lacking });
   }
-  return worst;
+  shortages.sort((a, b) => b.lacking - a.lacking);
+  return shortages.find(({ mayFit }) => !mayFit) ?? shortages[0] ?? null;
 }
 
 /** What the directory's owner can write. It is negative if freed blocks first refill a reserve. */

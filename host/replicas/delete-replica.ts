@@ -79,9 +79,7 @@ export function deleteReplica(
     if (deletion.wasRequested !== true) requireUnused(record);
     const copies = instancesOf(record);
     const missing = await Promise.all(copies.map(({ uris }) => missingStorage(where, uris)));
-    const kept = missing.flatMap((why) =>
-      why === null ? [] : `${why}, so nothing was deleted there`,
-    );
+    const kept = missing.flatMap((why) => (why === null ? [] : absenceText(why)));
     await journal(store, record, { ...deletion, kept });
     await removeRegistration({ ...host, ...where }, store.replica);
     for (const [n, copy] of copies.entries()) {
@@ -115,12 +113,17 @@ export function forgetReplica(
       const but =
         ref.parkedTag === null ? ', and a node that is configured with it would start on it' : '';
       const stays = `${instanceText(uris)} was kept${but}`;
-      kept.push(missing === null ? stays : `${missing}, so nothing was deleted there`);
+      kept.push(missing === null ? stays : absenceText(missing));
     }
     await journal(store, record, { ...deletion, kept });
     await removeRegistration({ ...host, ...where }, store.replica);
     return kept;
   });
+}
+
+/** Describes a copy that was not found. Its disk may only be unmounted. */
+function absenceText(why: string): string {
+  return `${why}, so nothing was deleted there. If that copy comes back, delete it before a node can start on it`;
 }
 
 /** Runs `remove` under the replica's lock. Then removes the stamps and the record. */
