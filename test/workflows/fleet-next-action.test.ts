@@ -375,3 +375,15 @@ test('a fleet names the cluster that has refused to finalize [CUT-19]', () => {
     reason: 'finalize was refused for c1',
   });
 });
+
+test('a canary that is deleted in its soak is replaced by one cluster, not by a wave [ROLL-7]', () => {
+  const after = (more: Partial<SentClusterReport>) => {
+    const policy = { waves: [{ clusters: 1 }, { clusters: '100%' }], finalize: 'manual' };
+    const state = fleet(policy, (one) => begin(one, 'soaking'));
+    const waiting = { kind: 'finalize', reason: 'it has soaked', remedy: '', sinceMs: 0 } as const;
+    receiveReport(state, report(0, { stage: 'soaking', waiting, moved: 3, ...more }), nowMs);
+    return nextAction(state, nowMs);
+  };
+  expect(after({})).toMatchObject(chosen(1, 2, 3));
+  expect(after({ isDeleted: true })).toMatchObject(chosen(1));
+});

@@ -60,7 +60,8 @@ export function receiveReport(state: FleetState, report: SentClusterReport, nowM
   if (!takeReport(member, report, nowMs)) return;
   state.news += 1;
   const hasSoaked = member.standing === 'soaked' || report.outcome === 'finalized';
-  if (hasSoaked && report.moved > 0) state.hasSoaked = true;
+  if (member.isDeleted) state.hasSeenDeletion = true;
+  else if (hasSoaked && report.moved > 0) state.hasSoaked = true;
   if (report.outcome !== null) receiveEnd(state, member, report, nowMs);
   else if (member.standing === 'failed' && !hadFailed) {
     const reason = report.reason ?? report.waiting?.reason ?? 'a member failed';

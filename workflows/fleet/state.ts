@@ -107,6 +107,8 @@ export class FleetState extends ReplayedRules {
   hasPartlyMoved?: boolean;
   /** A cluster has migrated members, and they have soaked. */
   hasSoaked?: boolean;
+  /** A cluster was deleted during its rollout, so its soak has shown nothing. */
+  hasSeenDeletion?: boolean;
   /** The wave whose need of an approval was notified last. */
   askedWave?: number;
   /** The end of the soak was notified, and no cluster has moved or failed since. */
@@ -263,11 +265,10 @@ export function failuresOf(state: FleetState): number {
   return failed.filter(({ standing }) => standing !== 'between-steps').length;
 }
 
-/** A skipped cluster has tested nothing, so the next one takes the canary's place (ROLL-7). */
-export function lacksCanary({ request, ended, hasSoaked }: FleetState): boolean {
-  return (
-    request.policy.skipBlockedAfterSeconds !== undefined && ended.skipped > 0 && hasSoaked !== true
-  );
+/** Whether the next cluster must replace a canary that was skipped or deleted (ROLL-7). */
+export function lacksCanary({ request, ended, hasSoaked, hasSeenDeletion }: FleetState): boolean {
+  const wasSkipped = request.policy.skipBlockedAfterSeconds !== undefined && ended.skipped > 0;
+  return (wasSkipped || hasSeenDeletion === true) && hasSoaked !== true;
 }
 
 export function hasSpentBudget(state: FleetState): boolean {

@@ -179,7 +179,8 @@ function ofNextWave(state: FleetState, nowMs: number): Reason | null | undefined
       return { kind: 'soak', reason, remedy: 'wait, or finalize' };
     }
     if (lacksCanary(state) && soaking > 0 && moving === 0) {
-      const reason = 'a cluster was skipped, so the others wait until one has soaked';
+      const fate = state.hasSeenDeletion === true ? 'deleted' : 'skipped';
+      const reason = `a cluster was ${fate}, so the others wait until one has soaked`;
       return { kind: 'soak', reason, remedy: 'wait' };
     }
     // The next ones begin in a moment.
