@@ -123,7 +123,8 @@ export const migrationErrors = {
   'request.refused': {
     ...needsOperator,
     message: '{reason}. {remedy}',
-    remedy: 'The machine has changed nothing. The status shows the refusal until you act.',
+    remedy:
+      'The status shows the refusal, and the phase in which the migration waits, until you act.',
   },
   'member.serves-again': {
     ...refused,
