@@ -174,12 +174,9 @@ function stageOf({ stage, clusters }: ReportedFleet, pending: number): string {
   return areFinal && pending === 0 ? stage : 'running';
 }
 
-/**
- * Tells whether a cluster makes no progress: it has failed, cannot begin, or waits for its second
- * step or for another rollout.
- */
-function isStill({ stage, waiting, isBlocked }: OpenCluster): boolean {
-  if (isBlocked === true && stage !== 'ended') return true;
+/** Whether it has failed, cannot begin, was deleted, or waits for a slot or another rollout. */
+function isStill({ stage, waiting, isBlocked, departed, total }: OpenCluster): boolean {
+  if ((isBlocked === true || departed?.length === total) && stage !== 'ended') return true;
   return stage === 'failed' || ['failed', 'slot', 'held'].includes(waiting?.kind ?? '');
 }
 

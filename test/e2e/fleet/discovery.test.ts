@@ -1,4 +1,5 @@
 /** `--discover` on one machine that enforces signed orders. Its groups have one voter each. */
+import { execFileSync } from 'node:child_process';
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
@@ -17,6 +18,9 @@ import { makeHostPlace } from '../../host/support/host-process.ts';
 import { called, codeOf } from '../../host/support/host-session.ts';
 import { Operator, started } from '../../host/support/hosts-of-a-test.ts';
 import { families, OwnStorageProcess } from '../../host/support/own-storage-process.ts';
+import { leaveFree } from '../../setup/full-disk.ts';
+import { isLong } from '../../setup/long.ts';
+import { mayMount } from '../../setup/may-mount.ts';
 import { startTestServer } from '../../setup/test-server.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
@@ -124,6 +128,7 @@ async function deleteInSoak(
   await eventually('the status names the deletion', async () =>
     (await cli(0, 'fleet', 'status', 'f')).stdout.includes(`quorumshift fleet skip f ${cluster}`),
   );
+  expect((await cli(0, 'fleet', 'status', 'f')).stdout).toMatch(/you may .*skip/);
   await cli(0, 'fleet', 'skip', 'f', cluster);
   await eventually('the fleet ends', async () =>
     /"outcome": ?"partly"/.test((await cli(0, 'fleet', 'status', 'f', '--output', 'json')).stdout),
@@ -219,5 +224,33 @@ test.skipIf(missing('temporal'))(
     const keys = path('keys/trusted-keys');
     await writeFile(keys, (await readFile(keys, 'utf8')).replace(/^machine /m, 'revoked '));
     expect((await fleet(7, 'start')).stderr).toContain('revoked or not enrolled');
+  },
+);
+
+test.skipIf(missing('temporal') || !isLong || !mayMount())(
+  'a live replica leaves a full disk once the named amount is free, at its start and at finalize [SPACE-8]',
+  { timeout: timeLimits.journey },
+  async () => {
+    const { path, cli, register } = await startMachine();
+    const disk = path('data/kv');
+    await mkdir(disk);
+    execFileSync('mount', ['-t', 'tmpfs', '-o', 'size=32m', 'quorumshift-test', disk]);
+    onTestFinished(() => void execFileSync('umount', ['--lazy', disk]));
+    await register('kv', 'local');
+    const uris = ['--source', `local://${disk}`, '--target', `local://${path('data/new')}`];
+    const start = ['start', 'kv/n1', '--host', 'm1', ...uris, '--delete-source', '--wait'];
+    await leaveFree(disk, 0);
+    expect((await cli(8, ...start, '--allow', 'low-space')).stdout).toContain(
+      'free at least 10 MiB',
+    );
+    await leaveFree(disk, 10);
+    await cli(0, ...start);
+
+    await leaveFree(disk, 0);
+    expect((await cli(8, 'finalize', 'kv/n1', '--yes')).stderr).toContain('free at least 10 MiB');
+    await leaveFree(disk, 10);
+    await cli(0, 'resume', 'kv/n1');
+    await cli(0, 'status', 'kv/n1', '--until', 'finalized');
+    expect((await readdir(disk)).join()).not.toContain('retired');
   },
 );
