@@ -23,7 +23,7 @@ import {
   whyKept,
   whyUnopenable,
 } from './handover.ts';
-import { by, withProcess, type Ownership } from './ownership.ts';
+import { withProcess, type Ownership } from './ownership.ts';
 
 /** Who owns a replica when its process starts and, if not the process, why. */
 export type Kept =

@@ -95,16 +95,6 @@ const rows: readonly Row[] = [
     null,
   ],
   [
-    'a skipped cluster of a later wave does not end this one',
-    { waves: [{ clusters: 1 }, { clusters: 2 }, { clusters: '100%' }], finalize: 'manual' },
-    (one) => {
-      begin(one, 'soaked');
-      for (const position of [8, 9]) passPosition(one, position);
-    },
-    { do: 'begin' },
-    null,
-  ],
-  [
     'its line in the audit log comes first [I18]',
     {},
     (one) => (one.announcedWaves = 0),
@@ -304,6 +294,16 @@ describe('a rollout of a fleet', () => {
     const action = nextAction(state, nowMs);
     expect(action).toEqual(expect.objectContaining(expected));
     if (action.do === 'wait') expect(waitingOf(state, nowMs)?.kind ?? null).toBe(kind);
+  });
+
+  test('a wave that is about to begin asks for no finalize because a later cluster was skipped', () => {
+    const waves = [{ clusters: 1 }, { clusters: 2 }, { clusters: '100%' }];
+    const state = fleet({ waves, finalize: 'manual' }, (one) => begin(one, 'soaked'));
+    passPosition(state, 9);
+    expect(nextAction(state, nowMs)).toEqual(chosen(1));
+    expect(waitingOf(state, nowMs)).toBeNull();
+    state.countsLaterSkips = true;
+    expect(waitingOf(state, nowMs)?.kind).toBe('finalize');
   });
 
   const forSlot = { kind: 'slot', reason: '', remedy: '', sinceMs: 0 } as const;

@@ -1,5 +1,5 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { cp, mkdir } from 'node:fs/promises';
+import { cp, mkdir, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { describe, expect, test } from 'vitest';
@@ -35,7 +35,7 @@ test.runIf(mayFormat('ext4')).each(['root', 'nobody'])(
     const findings = await plan({ source });
     expect(findings).toMatchObject([{ check: 'room to leave', ok: false }]);
     const [, mib] = /free at least (\d+) MiB/.exec(findings[0]?.measured ?? '') ?? [];
-    execFileSync('truncate', [`--size=-${mib}M`, `${disk}/filler`]);
+    await truncate(`${disk}/filler`, (await stat(`${disk}/filler`)).size - Number(mib) * 2 ** 20);
     execFileSync('sync', ['--file-system', disk]);
     expect(await plan({ source })).toEqual([]);
   },
