@@ -56,3 +56,6 @@ function spreadable(files: FileLayer): object {
   const bound = (name: string) => (Reflect.get(files, name) as () => unknown).bind(files);
   return Object.fromEntries(names.map((name) => [name, bound(name)]));
 }
+
+/** Stands for that of `storage/os/run-command.ts`. @public */
+export const runTool: unknown = promisify(execFile);

@@ -14,7 +14,11 @@ const replacements: readonly { from: RegExp; imported: RegExp; by: string }[] = 
     by: 'grpc',
   },
   { from: /^storage-host/, imported: /^node:(net|fs\/promises)$|client-listener/, by: 'sockets' },
-  { from: /\/(reopen|restart)-check/, imported: /^node:child_process$/, by: 'host-children' },
+  {
+    from: /\/(reopen|restart)-check/,
+    imported: /^node:child_process$|\/run-command\.js$/,
+    by: 'host-children',
+  },
   { from: /\/replaced-files/, imported: /^node:fs$/, by: 'host-process' },
   { from: /\/external-snapshots/, imported: /\/open-files\.js$/, by: 'host-process' },
   { from: /\/host-activity/, imported: /^node:perf_hooks$/, by: 'host-process' },
