@@ -1,4 +1,5 @@
 /** The moments between the calls of an undisturbed migration: each can be gone back to. */
+import { assert } from '../../../core/errors.ts';
 import type { FileLayer } from '../../../storage/files/file-layer.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import type { StateDump } from '../../../storage/testing/state-dump.ts';
@@ -49,6 +50,10 @@ export async function everyMoment(
     const next = new MachineDriver(machineContext(files), scenario, driver.memory);
     await next.perform(call);
     memory = next.memory;
+  }
+  const ended = (await recordStoreOf(files).read())?.lastEnded;
+  if (scenario.input.policy.deleteSource && ended?.result === 'finalized') {
+    assert(ended.last.info['source'] === 'deleted', 'the scenario reaches its deletion');
   }
   return { scenario, moments, stateBefore, sourceBytes, namesAtEnd: await namesOf(files) };
 }

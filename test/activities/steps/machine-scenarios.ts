@@ -26,9 +26,10 @@ const history: readonly ModelMutation[] = [
 const written: ModelMutation = { ...appendOf(9n, 2, 3n), meta: { term: 3n } };
 
 /**
- * What lies in every directory of the first source, and braft ignores: it tells A from all others.
+ * A file in every directory of the first source, which tells A from all others. Its name is a
+ * reserved one, because any other file would keep finalize from deleting the source (CUT-23).
  */
-export const originName = 'origin';
+export const originName = 'quorumshift-origin';
 
 export const uriA = families.expand('local:///data/a');
 export const uriB = families.expand('local:///data/b');
