@@ -38,6 +38,10 @@ export class Operator {
   stopNode: () => void = () => {};
   /** Undoes {@link stopNode}, and does nothing to a node that something else has stopped. */
   restartNode: () => Promise<void> = async () => {};
+  /** Runs `quorumshift adopt` on the machine, if the scenario has that command. */
+  adopt: (() => Promise<unknown>) | null = null;
+  /** An adoption ends the migration as abandoned. */
+  hasAdopted = false;
   onContinue: () => unknown = () => {};
   readonly #server: Server;
   readonly #world: World;
@@ -126,10 +130,22 @@ export class Operator {
       return this.request('rollback');
     // What is left takes repairs by hand, or a new member.
     if (await this.#model.hasSoundCopy()) {
+      if (this.adopt !== null && !this.hasAdopted && reason.includes('quorumshift adopt')) {
+        return this.#adoptStorage(this.adopt);
+      }
       return this.#world.violate('the remedy does not help', `${reason}; ${remedy}`);
     }
     this.hasGivenUp = true;
     return this.request('abandon');
+  }
+
+  async #adoptStorage(adopt: () => Promise<unknown>): Promise<void> {
+    this.#world.note('operator', 'adopts the storage');
+    await adopt().catch((error: unknown) =>
+      this.#world.violate('an offered adoption is refused', messageOf(error)),
+    );
+    this.hasAdopted = true;
+    this.#resumes.clear();
   }
 
   #show({ kind, reason }: Waiting): void {

@@ -9,7 +9,10 @@ import { contractVersion } from '../../../core/ids.ts';
 import type { Side } from '../../../core/migration/losses.ts';
 import { isPhase } from '../../../core/phases.ts';
 import { migrationInputSchema } from '../../../schemas/migration.ts';
+import { adoptStorage } from '../../../storage/binding/migration/adoption.ts';
+import { RecordStore } from '../../../storage/binding/record/record-store.ts';
 import { host, Machine, type MachineObserver } from '../machine/machine.ts';
+import { ProcessFiles } from '../machine/process-files.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
 import { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
@@ -79,6 +82,11 @@ class ReplicaSimulation implements MachineObserver {
     operator.restartNode = async () => {
       if (isStoppedByHand) await machine.supervise();
       isStoppedByHand = false;
+    };
+    operator.adopt = () => {
+      const site = { files: new ProcessFiles(machine.disks), stateDir: '/state' };
+      const store = new RecordStore({ ...site, replica: input.replica, now: () => new Date() });
+      return adoptStorage(store, { ...site, families, by: 'operator', reason: 'repaired' });
     };
     operator.onContinue = () => (model.isReverted = false);
     operator.stopNode = () => {
@@ -159,7 +167,11 @@ class ReplicaSimulation implements MachineObserver {
     world.reached.add(`outcome ${outcome}`);
     const sides = { node: this.#machine.node, directories: this.#directories };
     if (status !== undefined) checkOutcome(world, sides, status);
-    this.#isOver = outcome === 'finalized' || outcome === 'rolled-back' || operator.hasGivenUp;
+    this.#isOver =
+      outcome === 'finalized' ||
+      outcome === 'rolled-back' ||
+      operator.hasGivenUp ||
+      (outcome === 'abandoned' && operator.hasAdopted);
     if (this.#isOver || !this.#faults.isCalm) return;
     this.#failedRuns += closing.as === 'failed' ? 1 : 0;
     this.#isOver = this.#failedRuns > restarts;
