@@ -156,7 +156,10 @@ function whileOpen(status: ReportedCluster, report: ClusterReport) {
     choiceCommand(report.migrations) ??
     (answer && `quorumshift cluster ${answer} ${rollout.cluster}`);
   const shown = { headline: openHeadline(stage, waiting), waiting };
-  return { ...(down.length === 0 ? shown : shownDown(shown, down)), actions, next };
+  const hasFailed = report.migrations.some(
+    (one) => down.includes(one.replica.member) && one.status?.waiting?.kind === 'failed',
+  );
+  return { ...(down.length === 0 ? shown : shownDown(shown, down, hasFailed)), actions, next };
 }
 
 /** The rollout says these once for all members. */

@@ -149,13 +149,17 @@ export function whileDown<Said extends { readonly reason: string }>(
   return { ...waiting, reason: `the node is down${which}: ${waiting.reason}` };
 }
 
-/** The headline and the wait of an open run, whose node is stopped. */
+/**
+ * Says in the headline and the wait of an open run that its node is stopped.
+ * @param hasFailed a stopped member needs an operator, even if its rollout works on another
+ */
 export function shownDown(
   { headline, waiting }: Pick<RunView, 'headline' | 'waiting'>,
   members?: readonly string[],
+  hasFailed = false,
 ): Pick<RunView, 'headline' | 'waiting'> {
   // A rollout that waits for its member is at work.
-  if (waiting === null || waiting.kind === 'member') return { headline, waiting };
+  if (waiting === null || (waiting.kind === 'member' && !hasFailed)) return { headline, waiting };
   const text = `The node is down: ${headline.text.toLowerCase()}`;
   return { headline: { ...headline, text }, waiting: whileDown(waiting, members) };
 }
