@@ -10,9 +10,10 @@ import { join, resolve } from 'node:path';
 import { promisify } from 'node:util';
 
 import { productCache } from '../../../worker/dev/product-cache.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 
 /** On a machine that is busy, with nothing in the cache. */
-export const buildMs = 300_000;
+export const buildMs = timeLimits.journey;
 
 /** What the programs are built from, besides integrations/cpp. */
 const others = ['host/proto/storage_host.proto', 'test/integrations/cpp/build-programs.sh'];

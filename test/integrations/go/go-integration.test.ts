@@ -6,11 +6,12 @@ import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 
 import { isExhaustive } from '../../setup/sampling.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { go } from './go-module.ts';
 
 /** The first build with the race detector compiles gRPC: minutes, beside other test files. */
-const firstBuildMs = 600_000;
+const firstBuildMs = timeLimits.journey;
 
 const packages = 'quorumshift.dev/integrations/go/...';
 
