@@ -123,7 +123,7 @@ export function forgetReplica(
 
 /** Describes a copy that was not found. Its disk may only be unmounted. */
 function absenceText(why: string): string {
-  return `${why}, so nothing was deleted there. If that copy comes back, delete it before a node can start on it`;
+  return `${why}, so nothing was deleted there. If that copy comes back, move it away before a node can start on it`;
 }
 
 /** Runs `remove` under the replica's lock. Then removes the stamps and the record. */
