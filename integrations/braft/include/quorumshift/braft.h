@@ -40,20 +40,21 @@ namespace quorumshift {
 /// - `state`: the storage host's state directory, if that is not `/var/lib/quorumshift`.
 /// - `retry_seconds`: how long a start retries its own storage and the storage host, if it can use
 ///   neither, and how long braft::gc_raft_data waits. The default is 30, and 0 is for ever.
-/// - `storage=host`: the host has the replica always, and every write goes through it. So it is
-///   without `data`, too.
+/// - `storage=host`: the storage host always owns the replica, and every write goes through it. The
+///   same applies to a URI without `data` or `log`.
 ///
-/// While the host has the replica and is away, the node waits for it. A node whose replica another
-/// process has opened there goes into braft's ERROR state at its next write.
+/// If the storage host owns the replica and is down, the node waits for it. If another process
+/// opens the replica on the storage host, the node goes into braft's ERROR state at its next write.
 void register_braft_storage();
 
-/// Puts the plug-in in front of the three URIs that the options have, wherever they point. They
-/// must be `local://`, and the metadata may also be `local-merged://` or `local-mixed://`.
+/// Rewrites the log, metadata and snapshot URIs in `options`, so that the node uses the plug-in
+/// with its storage at the same locations. The URIs must be `local://`, and that of the metadata
+/// may also be `local-merged://` or `local-mixed://`.
 ///
 ///     quorumshift::wrap_braft_storage("quorumshift://counter/n1", &node_options);
 ///
-/// The URI may have every parameter except `data` and those three. This function also calls
-/// register_braft_storage. braft::Node::init reports any problem with the URIs.
+/// `uri` may have every parameter except `data`, `log`, `meta` and `snapshot`. This function also
+/// calls register_braft_storage. braft::Node::init reports any problem with the URIs.
 void wrap_braft_storage(const std::string& uri, braft::NodeOptions* options);
 
 }  // namespace quorumshift

@@ -24,9 +24,10 @@ class EntryBatch {
   /// Creates an empty batch whose first entry will have this index.
   explicit EntryBatch(int64_t first_index);
 
-  /// Adds the next entry, and returns where its payload goes: the caller writes exactly `size`
-  /// bytes there before it calls the batch again. For payloads that do not lie in one piece
-  /// (butil::IOBuf::copy_to). A payload has less than 4 GiB; the host's limit is lower.
+  /// Adds the next entry, and returns the buffer for its payload. The caller must write exactly
+  /// `size` bytes there before it calls the batch again. Use it for payloads that are not
+  /// contiguous (butil::IOBuf::copy_to). A payload must be smaller than 4 GiB, and the storage
+  /// host's limit is lower.
   char* add(int64_t term, EntryType type, size_t size);
   /// Adds the next entry with a copy of this payload.
   void add(int64_t term, EntryType type, const std::string& payload);

@@ -11,8 +11,9 @@ namespace quorumshift {
 
 enum class LogLevel { kInfo, kWarning, kError };
 
-/// Gets a line when a session opens, breaks, waits (at once, then every 10 s) or ends for good.
-/// Called on the thread whose call it concerns: it must be thread-safe, and not call the store.
+/// Receives a log line when a session opens, breaks, waits (at once, then every 10 s) or ends
+/// permanently. It runs on the thread whose call the line concerns, so it must be thread-safe and
+/// must not call the store.
 using Logger = std::function<void(LogLevel, const std::string& line)>;
 
 /// The location of a replica's storage, for a storage host whose configuration does not list the
@@ -20,12 +21,13 @@ using Logger = std::function<void(LogLevel, const std::string& line)>;
 /// storage. The storage host refuses a location that the replica never had, unless its directory
 /// was moved there (docs/operate/storage-host.md, "Moved, lost and wiped storage").
 struct Registration {
-  /// Storage URIs with absolute paths. `log` alone stands for all three: local:///data/n1.
+  /// The URIs of the three storages, with absolute paths, such as local:///data/n1. If only `log`
+  /// is set, it names the location of all three.
   std::string log, meta, snapshot;
   /// Identifies the group in storage that several groups share, such as braft's merged metadata.
   /// Its form is <group>_<idx>.
   std::string group_id;
-  /// Makes an empty instance where there is none.
+  /// Creates an empty instance if the location has none.
   bool create = false;
 };
 
@@ -33,7 +35,7 @@ struct Registration {
 struct Options {
   /// The path of the host's unix socket: at most 107 bytes. Required.
   std::string socket;
-  /// The replica's names in the host's configuration. Required.
+  /// The cluster and member that identify the replica on the storage host. Both are required.
   std::string cluster;
   std::string member;
   /// Registers the replica whenever the session opens. Leave it null if the storage host's
@@ -50,15 +52,17 @@ struct Options {
   /// release, whose state directory the process can read.
   bool exclusive = false;
 
-  /// How long opening waits for a host that does not answer. 0: for ever.
+  /// How long opening waits for a storage host that does not answer. 0 sets no limit.
   std::chrono::milliseconds open_timeout{0};
-  /// How long a change of the log waits for a host that is away or hangs, before it fails with
-  /// kTimeout, so that another node can lead. Longer than a restart of the host, or each costs an
-  /// election. 0: for ever. Term and vote always wait: a Raft node must not go on without them.
+  /// How long a change of the log waits for a storage host that is down or hangs. The change then
+  /// fails with kTimeout, so that another node can lead. Choose a time longer than a restart of the
+  /// storage host, or each restart causes an election. 0 sets no limit. Saving the term and vote
+  /// never times out, because a Raft node must not continue without them.
   std::chrono::milliseconds append_timeout{0};
 
-  /// How much of the end of the log stays in memory, so that followers are served without the
-  /// host, also while it is away. What this process has appended or read last is there.
+  /// How many bytes of the end of the log stay in memory, so that followers are served without the
+  /// storage host, even while it is down. The cache holds the entries that this process has most
+  /// recently appended or read.
   size_t recent_bytes = 32 << 20;
 
   /// Stores everything under a snapshot's directory. Snapshot::files then has only the names that

@@ -25,8 +25,8 @@ class RocksDbStore {
   struct Options {
     /// The path of the instance's URI.
     std::string directory;
-    /// Precedes every key. No prefix in a database may begin with another one. The storage host
-    /// reads only the empty prefix.
+    /// The prefix of every key that the store writes. No prefix in a database may begin with
+    /// another one. The storage host reads only the empty prefix.
     std::string key_prefix;
     /// Whether the caller has locked the directory, as OwnStorage does. Otherwise the store does.
     bool is_locked = false;

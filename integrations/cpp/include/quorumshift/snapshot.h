@@ -12,7 +12,8 @@ struct SnapshotMetadata {
   /// The last entry that the snapshot contains.
   int64_t last_included_index = 0;
   int64_t last_included_term = 0;
-  /// The configuration at that entry; `old_peers` only in the midst of a change.
+  /// The group's configuration at that entry. `old_peers` is set only during a configuration
+  /// change.
   std::vector<std::string> peers;
   std::vector<std::string> old_peers;
   /// Additional named values that the Raft library stores with the snapshot.

@@ -16,7 +16,7 @@ struct Status {
   std::string remedy;
 
   bool ok() const { return code.empty(); }
-  /// Whether it has this code.
+  /// Returns whether the status has the given error code.
   bool is(const char* of) const { return code == of; }
   /// Formats the status for a log, as "code: message (remedy)" or "ok".
   std::string text() const;

@@ -44,9 +44,10 @@ class Store {
   /// holder releases it. A store that has failed permanently, or was closed, is not shared again.
   static Status share(const Options& options, std::shared_ptr<Store>* store);
 
-  /// Deletes the replica with all its data from its host, which notes the reason in its audit log.
-  /// Ok also when the host has no such replica. Refused while it has a session (replica.in-use):
-  /// close its stores first. Waits like open().
+  /// Deletes the replica with all its data from its storage host, which notes the reason in its
+  /// audit log. It also returns ok if the storage host has no such replica. It fails with
+  /// replica.in-use while the replica has a session, so close its stores first. It waits like
+  /// open().
   static Status remove(const Options& options, const std::string& reason);
 
   /// Closes the store.
@@ -65,8 +66,8 @@ class Store {
   /// first_index() - 1. From memory.
   int64_t first_index() const;
   int64_t last_index() const;
-  /// The term of an entry of the log, or of the last one in the latest snapshot; 0 for any other
-  /// index. From memory.
+  /// Returns the term of an entry of the log, or of the last entry in the latest snapshot. For any
+  /// other index it returns 0. From memory.
   int64_t term(int64_t index) const;
 
   /// Reads one entry, and prefetches the following ones. Fails with kOutOfRange if the log does not
@@ -82,11 +83,12 @@ class Store {
   Status read_configurations(const EntryVisitor& visit);
 
   /// Appends entries that follow the end of the log, or the latest snapshot when the log ends below
-  /// it. Ok: all are durable. Otherwise a prefix of them is: up to last_index(). After kTimeout and
-  /// io.failed more may be.
+  /// it. On success, all entries are durable. After a failure, those up to last_index() are
+  /// durable, and after kTimeout or io.failed later ones may be too.
   Status append(EntryBatch batch);
-  /// Replaces the entry at the batch's first index, and all after it, in one step: nothing is lost
-  /// between a truncation and the append. It must be within first_index()..last_index() + 1.
+  /// Replaces the entry at the batch's first index, and all after it, in one step, so that nothing
+  /// is lost between a truncation and the append. The batch's first index must be within
+  /// first_index()..last_index() + 1.
   Status replace_suffix(EntryBatch batch);
 
   /// Drops the entries before `first_kept`. An index beyond the end empties the log, which then
@@ -107,11 +109,12 @@ class Store {
   };
   /// Returns the acknowledged term, vote and auxiliary values. From memory.
   Metadata metadata() const;
-  /// Saves term and vote as one. A term never falls, and a vote never changes within its term:
-  /// such a change is refused. `voted_for` is empty for no vote. It never fails because of the
-  /// host's absence or its disk: it waits.
+  /// Saves the term and vote atomically. `voted_for` is empty for no vote. A change that lowers the
+  /// term, or alters the vote within its term, is refused. If the storage host is down or its disk
+  /// fails, the call waits instead of failing.
   Status save_vote(int64_t term, const std::string& voted_for);
-  /// Sets and removes auxiliary values, opaque to the host, as one. Waits like save_vote.
+  /// Atomically sets and removes auxiliary values, which the storage host does not interpret. It
+  /// waits like save_vote().
   Status save_auxiliary(const std::map<std::string, std::string>& set,
                         const std::vector<std::string>& remove = {});
 
@@ -119,14 +122,15 @@ class Store {
 
   /// Gets the metadata of the latest snapshot, and returns false if there is none. From memory.
   bool latest_snapshot(SnapshotMetadata* metadata) const;
-  /// Gives the host a snapshot whose files lie below the directory. They are sent in pieces. Ok: it
-  /// is durable and has replaced the one before; otherwise nothing of it is there. One with a lower
-  /// last index than the present one is refused (snapshot.older). When the host goes away it is
-  /// sent again from its beginning. The log is as before: truncate it afterwards.
+  /// Sends the storage host a snapshot whose files are stored under `directory`, in pieces. On
+  /// success, the snapshot is durable and has replaced the previous one. Otherwise no part of it is
+  /// stored. A snapshot with a lower last index than the current one is refused (snapshot.older).
+  /// If the storage host goes down, the transfer starts again from the beginning. The call does not
+  /// change the log, so truncate it afterwards.
   Status write_snapshot(const Snapshot& snapshot, const std::string& directory);
-  /// Writes the files of the latest snapshot below the directory, which must exist and be empty,
-  /// and makes them durable. When the host goes away it begins again. After a failure, files of it
-  /// are left. kNoSnapshot when there is none.
+  /// Writes the files of the latest snapshot under `directory`, which must exist and be empty, and
+  /// makes them durable. If the storage host goes down, the transfer starts again. A failed call
+  /// may leave some files behind. It fails with kNoSnapshot if there is no snapshot.
   Status read_snapshot(const std::string& directory, Snapshot* snapshot);
 
  private:
