@@ -1,6 +1,7 @@
 // Package raftstore keeps the durable state of a [github.com/hashicorp/raft] node in a Quorumshift
-// storage host: a [raft.LogStore], a [raft.StableStore] and a [raft.SnapshotStore] over one session.
-// The host can then move the state to another storage backend while the node runs.
+// storage host. It provides a [raft.LogStore], a [raft.StableStore] and a [raft.SnapshotStore] over
+// one session. The storage host can then move the state to another storage backend while the node
+// runs.
 //
 //	store, err := raftstore.Open(ctx, raftstore.Options{
 //		Socket: "/run/quorumshift/host.sock", Cluster: "kv", Member: "n1",
@@ -11,25 +12,28 @@
 //	…
 //	node, err := raft.NewRaft(config, fsm, logs, store, store.Snapshots(), transport)
 //
-// Use it under [raft.NewLogCache]: a leader reads each entry again for its followers.
+// Wrap the store in [raft.NewLogCache], because a leader reads each entry again for its followers.
 //
 // # Durability
 //
-// A call that returned nil is durable. Appends given together ([Store.Append], or more than one
-// goroutine) travel in a pipeline and are made durable in groups; they are answered in order.
+// A write is durable once its call has returned nil. Concurrent appends, from [Store.Append] or
+// from several goroutines, are pipelined and made durable in groups. They are acknowledged in
+// order.
 //
-// # When the host is away
+// # When the storage host is down
 //
-// The library panics when it cannot save its term. So a call waits while the host restarts, and
-// whatever was not acknowledged is sent again; the host applies it once. [Store.Close] ends the
-// wait. [Options.AppendTimeout] ends that of appends, so that another node can lead.
+// Calls wait while the storage host restarts, because hashicorp/raft panics when it cannot save its
+// term. The store then sends all unacknowledged writes again, and the storage host applies each of
+// them once. [Store.Close] ends the wait. [Options.AppendTimeout] limits the wait of appends, so
+// that another node can lead.
 //
-// A call that returns an error was refused, and trying again would not help; or the disk failed
-// during an append or a deletion, and the leader steps down; or the session has ended.
+// Apart from that timeout, a call returns an error in three cases: it was refused, and trying again
+// would not help; the disk failed during an append or a deletion, and the leader steps down; or the
+// session has ended.
 //
 // # One owner
 //
-// Opening a replica fences every earlier session of it. A fenced store fails with [ErrFenced] for
-// ever and is not opened again. Otherwise two processes that both believe they are the replica would
-// take it from each other again and again.
+// Opening a replica fences every earlier session of it. A fenced store fails permanently with
+// [ErrFenced] and does not reopen its session. Otherwise two processes that both believe they are
+// the replica would take it from each other again and again.
 package raftstore

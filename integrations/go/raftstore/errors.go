@@ -12,10 +12,12 @@ import (
 )
 
 var (
-	// ErrKeyNotFound is what a stable key that was never set answers. The library compares its text.
+	// ErrKeyNotFound is returned for a stable key that was never set. hashicorp/raft recognizes it by
+	// its text.
 	ErrKeyNotFound = errors.New("not found")
 
-	// ErrClosed ends calls that wait when the store is closed, and every call after that.
+	// ErrClosed is returned by calls that are waiting when the store is closed, and by every later
+	// call.
 	ErrClosed = errors.New("raftstore: the store is closed")
 
 	// ErrTimeout fails appends and deletions that the host has not answered within
@@ -26,13 +28,15 @@ var (
 	ErrFenced = errors.New("another process has opened the replica since: find it, and stop one of the two")
 )
 
-// Error is a refusal: by the host, with a code of docs/reference/errors.md, or by the store itself before
-// anything was sent. The message names what was required and what is; the remedy is in its end.
+// Error describes a call that was refused, either by the storage host, with a code from
+// docs/reference/errors.md, or by the store itself before anything was sent. The message states
+// what was required and what was found, and ends with the remedy if there is one.
 type Error struct {
-	// Code is stable: "log.gap", "session.unknown-replica". Empty when the host gave none.
+	// Code identifies the error with a stable name, such as "log.gap" or "session.unknown-replica". It
+	// is empty if the error has no code.
 	Code    string
 	Message string
-	// Cause is a sentinel, or the gRPC status.
+	// Cause is the underlying error, if any: a sentinel such as [io.EOF], or the gRPC status.
 	Cause error
 }
 

@@ -11,10 +11,12 @@ import (
 // chunkBytes bounds one message of an append: the host commits chunks that wait together anyway.
 const chunkBytes = 1 << 20
 
-// IsMonotonic says that the log has no gaps: the library then empties it after InstallSnapshot.
+// IsMonotonic reports that the log cannot have gaps, so that hashicorp/raft empties it after
+// InstallSnapshot.
 func (s *Store) IsMonotonic() bool { return true }
 
-// FirstIndex is the first durable entry's index; 0 for an empty log. No I/O.
+// FirstIndex returns the index of the first durable entry, or 0 if the log is empty. It does no
+// I/O.
 func (s *Store) FirstIndex() (uint64, error) {
 	at, _, err := s.session.queue.bounds()
 	if err != nil || at.empty() {
@@ -23,7 +25,7 @@ func (s *Store) FirstIndex() (uint64, error) {
 	return at.first, nil
 }
 
-// LastIndex is the last durable entry's index; 0 for an empty log. No I/O.
+// LastIndex returns the index of the last durable entry, or 0 if the log is empty. It does no I/O.
 func (s *Store) LastIndex() (uint64, error) {
 	at, _, err := s.session.queue.bounds()
 	if err != nil || at.empty() {
@@ -77,21 +79,23 @@ func (s *Store) getLog(index uint64, log *raft.Log) error {
 	return decodeAt(run, index, log)
 }
 
-// StoreLog is [Store.StoreLogs] of one entry.
+// StoreLog appends one entry, as [Store.StoreLogs] does.
 func (s *Store) StoreLog(log *raft.Log) error {
 	return s.StoreLogs([]*raft.Log{log})
 }
 
-// StoreLogs appends entries that follow one another and the log; nil means durable. At an index
-// that the log holds already it replaces that entry and all after it. After a crash a prefix of
-// them may be there.
+// StoreLogs appends consecutive entries to the log, and returns nil once they are durable. If the
+// log already holds the first index, they replace that entry and all after it. After a crash during
+// the call, the log may hold only a prefix of them.
 func (s *Store) StoreLogs(logs []*raft.Log) error {
 	return s.Append(logs).Error()
 }
 
-// Append is [Store.StoreLogs] without waiting: what is given next may follow at once, in a pipeline.
-// When it fails, so does every change of the log that was given after it and before its answer. It
-// waits only while the host's window is full. The entries may be changed once it has returned.
+// Append appends entries like [Store.StoreLogs], but returns a future instead of waiting until they
+// are durable, so that further writes can be pipelined. If the append fails, so does every change
+// of the log that was submitted after it and before its result. Append blocks only while the
+// storage host's window of unacknowledged bytes is full. The caller may modify the entries once it
+// has returned.
 func (s *Store) Append(logs []*raft.Log) raft.Future {
 	if err := checkRun(logs, s.session.maxWriteBytes()); err != nil {
 		return answered{err}

@@ -22,7 +22,8 @@ type Options struct {
 	// Zero means no limit. Choose more than a restart of the storage host takes, or each restart
 	// causes an election.
 	AppendTimeout time.Duration
-	// Client says in the host's log and status who opened it. Default: the program's name and pid.
+	// Client names this process in the storage host's log and status. The default is the program's
+	// name and pid.
 	Client string
 	// Logger gets a line for each session that opens or breaks. Default: hclog.Default().
 	Logger hclog.Logger

@@ -96,8 +96,9 @@ func (s *sink) Write(bytes []byte) (int, error) {
 	return len(bytes), nil
 }
 
-// Close publishes the snapshot: whole and durable when it returns nil, and otherwise not there. When
-// the host went away while it published, Close waits for it and looks.
+// Close publishes the snapshot. If it returns nil, the snapshot is complete and durable, and
+// otherwise it is not stored. If the storage host goes down while it publishes, Close waits for it
+// and checks whether the snapshot was published.
 func (s *sink) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,7 +136,7 @@ func (s *sink) settle(err error) error {
 	return failed
 }
 
-// Cancel leaves nothing of the snapshot; it does nothing after Close.
+// Cancel discards the snapshot. It does nothing after Close.
 func (s *sink) Cancel() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -31,15 +31,15 @@ const (
 	auxConfigurationIndex = "ConfigurationIndex"
 )
 
-// Snapshots gives the replica's snapshots. The host keeps the latest; one that is being read stays
-// until its reader is closed.
+// Snapshots returns the replica's snapshot store. The storage host keeps only the latest snapshot,
+// but an older one that is being read stays until its reader is closed.
 func (s *Store) Snapshots() raft.SnapshotStore { return snapshots{s} }
 
 type snapshots struct{ store *Store }
 
-// Create begins a snapshot, which nobody sees before its sink is closed. One is written at a time: a
-// later Create ends an earlier sink, whose calls then fail. Peers, which servers of before 2016 read,
-// is not kept.
+// Create begins a snapshot, which becomes visible when its sink is closed. Only one snapshot is
+// written at a time, so a later Create ends an earlier sink, whose calls then fail. The field
+// Peers, which only servers from before 2016 read, is not stored.
 func (s snapshots) Create(
 	version raft.SnapshotVersion,
 	index, term uint64,
@@ -73,8 +73,9 @@ func (s snapshots) List() ([]*raft.SnapshotMeta, error) {
 	return []*raft.SnapshotMeta{reader.meta}, reader.Close()
 }
 
-// Open reads the snapshot of this ID; an error once a later one has replaced it. A reader that has
-// opened it keeps it, unless the host restarts, or ends a reader that takes nothing, after that.
+// Open opens the snapshot with this ID, and fails if a later one has replaced it. An open reader
+// can still read a snapshot that is replaced afterwards, unless the storage host then restarts, or
+// ends the reader because it has stopped reading.
 func (s snapshots) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
 	reader, err := openLatest(s.store)
 	if err != nil {

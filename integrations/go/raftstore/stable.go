@@ -30,9 +30,10 @@ func stableValues(state *hostpb.ReplicaState) map[string][]byte {
 	return values
 }
 
-// Set saves a value; nil means durable. The library's own CurrentTerm, LastVoteTerm and LastVoteCand
-// are kept under their names, and the host derives term and vote from them: they never go back. One
-// that is older than what is stored is answered with nil, and not stored.
+// Set saves a value, and returns nil once it is durable. The keys that hashicorp/raft uses itself
+// (CurrentTerm, LastVoteTerm and LastVoteCand) are stored under their names, and the storage host
+// derives the term and vote from them. Term and vote never go back, so Set returns nil for a value
+// that is older than the stored one, without storing it.
 func (s *Store) Set(key, value []byte) error {
 	text := keyText(key)
 	kept := append([]byte{}, value...)
@@ -51,7 +52,8 @@ func (s *Store) Set(key, value []byte) error {
 	return save()
 }
 
-// Get gives a saved value, which may be empty; [ErrKeyNotFound] itself when there is none. No I/O.
+// Get returns a saved value, which may be empty. If the key was never set, it returns
+// [ErrKeyNotFound], unwrapped. It does no I/O.
 func (s *Store) Get(key []byte) ([]byte, error) {
 	queue := s.session.queue
 	queue.mu.Lock()
@@ -66,12 +68,13 @@ func (s *Store) Get(key []byte) ([]byte, error) {
 	return append([]byte{}, value...), nil
 }
 
-// SetUint64 is [Store.Set] of eight bytes, big-endian.
+// SetUint64 saves a number as eight big-endian bytes, with [Store.Set].
 func (s *Store) SetUint64(key []byte, value uint64) error {
 	return s.Set(key, binary.BigEndian.AppendUint64(nil, value))
 }
 
-// GetUint64 gives what [Store.SetUint64] saved; 0 and [ErrKeyNotFound] itself when there is none.
+// GetUint64 returns the number that [Store.SetUint64] saved. If the key was never set, it returns 0
+// and [ErrKeyNotFound], unwrapped.
 func (s *Store) GetUint64(key []byte) (uint64, error) {
 	value, err := s.Get(key)
 	if err != nil {

@@ -40,8 +40,8 @@ var (
 	_ raft.MonotonicLogStore = (*Store)(nil)
 )
 
-// Open begins a session of the replica, and fences every earlier one. It waits for a host that does
-// not answer yet; ctx bounds that wait, and nothing after it.
+// Open begins a session of the replica, and fences every earlier one. It waits for a storage host
+// that does not answer yet. The context limits only that wait, and has no effect on the open store.
 func Open(ctx context.Context, options Options) (*Store, error) {
 	options, err := options.withDefaults()
 	if err != nil {
@@ -78,8 +78,8 @@ func Open(ctx context.Context, options Options) (*Store, error) {
 	return s, nil
 }
 
-// Done is closed when the store has failed for good, or is closed: the node cannot go on then, and
-// should end. [Store.Err] says why.
+// Done returns a channel that is closed when the store has failed permanently or was closed. The
+// node cannot continue then, and should exit. [Store.Err] reports the reason.
 func (s *Store) Done() <-chan struct{} { return s.ended }
 
 // Err reports why the store has stopped working: [ErrFenced], a refusal, or [ErrClosed]. It returns
