@@ -37,7 +37,7 @@ export interface MigrationRequest {
   readonly standalone?: { readonly by?: string; readonly note: string } | null;
   /** The agent's persisted id. If null, the first agent that responds is used. */
   readonly agentId?: string | null;
-  /** Defaults to the client's identity. */
+  /** Who requests the migration. Defaults to the client's identity. */
   readonly requestedBy?: string;
   readonly contractVersion?: number;
 }

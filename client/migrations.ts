@@ -58,7 +58,10 @@ export interface Migrations {
    * @throws `agent.unreachable`, `control.unreachable`
    */
   plan(request: MigrationRequest): Promise<PlanAnswer>;
-  /** Says that no agent serves the machine, and which machines have one; null if one does. */
+  /**
+   * Checks whether an agent serves the machine. If none does, it returns a message that says so and
+   * names machines that have one. It returns null if one does, or if that is unknown.
+   */
   missingAgent?(host: string): Promise<string | null>;
   /** Reports the state of the replica's latest migration. @throws `migration.not-found` */
   status(replica: ReplicaName): Promise<MigrationReport>;

@@ -23,7 +23,10 @@ export interface RolloutMemberRequest {
   readonly host: string;
   /** The member's current storage: `local:///data/a`, or the three URIs. */
   readonly source: string | InstanceUris;
-  /** Defaults to the policy's target. If null, the storage stays where it is (shape `binary`). */
+  /**
+   * The storage to migrate the member to. Defaults to the policy's target. If null, the storage
+   * stays where it is (shape `binary`).
+   */
   readonly target?: string | InstanceUris | null;
   /** The member's id in the group's Raft configuration. Defaults to the member's name. */
   readonly raftId?: string;
@@ -43,7 +46,7 @@ export interface ClusterRolloutRequest {
    * generated.
    */
   readonly rolloutId?: string;
-  /** Defaults to the client's identity. */
+  /** Who requests the rollout. Defaults to the client's identity. */
   readonly requestedBy?: string;
   readonly contractVersion?: number;
 }
@@ -117,6 +120,6 @@ export interface FleetStart {
   readonly hosts?: readonly string[];
   /** The clusters of the pinned configuration, in its order. A client with a key signs them. */
   readonly rollouts?: readonly ClusterRollout[];
-  /** Defaults to the client's identity. */
+  /** Who requests the rollout. Defaults to the client's identity. */
   readonly requestedBy?: string;
 }

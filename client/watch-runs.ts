@@ -4,7 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import type { RunState } from './temporal/workflow-calls.ts';
 
 export interface WatchOptions {
-  /** Defaults to one second. */
+  /** The time between two reports. Defaults to one second. */
   readonly intervalMs?: number;
   /** Ends the watch. On abort, the report in progress is the last one. */
   readonly signal?: AbortSignal;

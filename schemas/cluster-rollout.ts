@@ -19,8 +19,8 @@ export const rolloutMemberSchema = z.strictObject({
 export const clusterRolloutSchema = z.strictObject({
   contractVersion: z.number().int(),
   /**
-   * The ids of the members' migrations consist of this id, a stage and a counter. It may take 20 of
-   * their 32 characters.
+   * The rollout's id. The ids of the members' migrations consist of this id, a stage and a counter,
+   * so it may take only 20 of their 32 characters.
    */
   rolloutId: rolloutIdSchema,
   cluster: nameSchema,

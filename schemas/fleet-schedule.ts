@@ -39,7 +39,10 @@ export const fleetScheduleSchema = z.strictObject({
   /** Begins paused, until it is resumed. */
   paused: z.boolean().default(false),
   note: z.string().max(1000).default(''),
-  /** A client that changes the stored inventory pins and signs the selection again. */
+  /**
+   * Makes the schedule follow the stored inventory. A client that changes that inventory then pins
+   * and signs the schedule's selection again.
+   */
   followInventory: z.boolean().exactOptional(),
   requestedBy: z.string().min(1),
   /** The signed order that each run carries (core/signed-orders.ts). */

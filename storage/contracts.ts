@@ -34,7 +34,7 @@ export interface MetaUpdate {
 export interface SnapshotMeta {
   readonly lastIncludedIndex: bigint;
   readonly lastIncludedTerm: bigint;
-  /** Texts exactly as stored. */
+  /** The peers of the snapshot's Raft configuration, as texts exactly as they are stored. */
   readonly peers: readonly string[];
   readonly oldPeers: readonly string[];
   readonly auxiliary: Auxiliary;
@@ -186,8 +186,9 @@ export interface ReadOptions {
    */
   readonly passing?: boolean;
   /**
-   * Payloads may be left unchecked if the batch has their `statedCrc32c`: the reader compares them
-   * with the same bytes, which are checked elsewhere. Everything else is checked.
+   * Lets the instance skip the check of payloads in a batch that has their `statedCrc32c`. The
+   * reader then compares them with the same bytes, which are checked elsewhere. Everything else is
+   * still checked.
    */
   readonly statesPayloads?: boolean;
   /** The reader computes a digest, so batches may include their `leafHashes`. */
@@ -224,9 +225,10 @@ export interface Instance {
    */
   read(from: bigint, to: bigint, options?: ReadOptions): AsyncIterable<EntryBatch>;
   /**
-   * A faster way to compare than {@link read}, from the first index on. It ends early, before data
-   * that differs, is damaged, or needs a closer look: the caller reads the rest. Null, or absent,
-   * if there is no faster way for these two instances.
+   * Compares the log with that of `other`, from the first index on and faster than {@link read},
+   * and yields the runs that are equal. It ends early, before data that differs, is damaged, or
+   * needs a closer look, and the caller reads the rest. Null, or absent, if there is no faster way
+   * for these two instances.
    */
   equalRuns?(other: Instance): AsyncIterable<EqualRun> | null;
   /**
@@ -265,7 +267,8 @@ export interface Instance {
 export interface StagingInstance {
   readonly uris: InstanceUris;
   /**
-   * What the last checkpoint said; null at the start. Everything after it is gone after a crash.
+   * The progress that the last checkpoint recorded, or null at the start. A crash discards
+   * everything after that checkpoint.
    */
   readonly progress: StagingProgress | null;
   /** Whether {@link append} would compute `payloadCrc32c` itself if a batch lacks it. */
@@ -304,7 +307,7 @@ export type SideFiles = ReadonlyMap<string, Buffer>;
 /** A file in an instance's directories that no copy would carry. */
 export interface StrayFile {
   readonly path: string;
-  /** Completes a sentence that begins with the path. */
+  /** Why no copy would carry the file, worded to complete a sentence that begins with the path. */
   readonly reason: string;
 }
 
@@ -438,9 +441,12 @@ export interface Family {
    * only a file in place of the directory is known to do that (CUT-7).
    */
   readonly guardNames?: readonly string[];
-  /** The three URIs of the short form. */
+  /** Expands a short URI, such as `local:///data/a`, into the instance's three URIs. */
   expand(uri: string): InstanceUris;
-  /** Directories of the instance; empty for a family without any. No I/O, except for `..`. */
+  /**
+   * Lists the instance's directories, or none for a family without any. It does no I/O, except to
+   * resolve `..` in a path.
+   */
   places(uris: InstanceUris): readonly InstancePlace[];
   /** The same instance with every unshared directory moved by `move`. */
   relocate(uris: InstanceUris, move: (path: string) => string): InstanceUris;
@@ -477,8 +483,9 @@ export interface Family {
     context: OpenContext & Required<Pick<OpenContext, 'checked'>>,
   ): Promise<void>;
   /**
-   * What a new opening would find, though the instance is open, since a program that takes no locks
-   * may have written it. Changes nothing. Absent, or null, if no such program exists.
+   * Reads the state that a new opening would find, even while the instance is open, because a
+   * program that takes no locks may have written it. Changes nothing. Absent, or null, if no such
+   * program exists.
    */
   stateOnDisk?(uris: InstanceUris, context: OpenContext): Promise<StateOnDisk | null>;
   /**
@@ -531,17 +538,21 @@ export interface Family {
   readonly externalDatabase?: ExternalDatabase;
   readonly inProcess?: InProcessFormat;
   /**
-   * At least the bytes that the instance would take if it were written anew. Takes no lock, and
-   * may fail if the files change meanwhile. Absent if its files hold little unused space.
+   * Returns an upper bound on the bytes that the instance would take if it were rewritten. Takes no
+   * lock, and may fail if the files change meanwhile. Absent if its files hold little unused space.
    * @param targetFamily the name of the family that writes it; this one if absent
    */
   compactedBytes?(uris: InstanceUris, context: OpenContext, targetFamily?: string): Promise<number>;
   /**
-   * Likewise, the bytes that writing it anew would free for good. That leaves out what the program
-   * soon takes again, such as an older snapshot. If absent, all freed bytes count.
+   * Estimates the bytes that a rewrite would free permanently, under the same conditions as {@link
+   * compactedBytes}. That excludes what the program soon takes again, such as the space of an older
+   * snapshot. If absent, all freed bytes count.
    */
   unusedBytes?(uris: InstanceUris, context: OpenContext): Promise<number>;
-  /** The part of {@link unusedBytes} that is room inside pages, which later writes leave again. */
+  /**
+   * Estimates the part of {@link unusedBytes} that is unused space inside pages, which later writes
+   * create again.
+   */
   refilledBytes?(uris: InstanceUris, context: OpenContext): Promise<number>;
   /** Frees unused space. Absent if its files cannot give up unused space in place. */
   readonly trimming?: Trimming;

@@ -94,7 +94,10 @@ export function canonicalBytes(batch: EntryBatch): Buffer {
   return batch.bytes.subarray(offsetAt(batch, 0), offsetAt(batch, batch.count));
 }
 
-/** The position after the entries from `start` on that total at most `bytes`. */
+/**
+ * Returns the end position (exclusive) of the longest run of entries that begins at `start` and has
+ * at most `bytes` bytes.
+ */
 export function endWithin(batch: EntryBatch, start: number, bytes: number): number {
   const limit = offsetAt(batch, start) + bytes;
   let end = start;

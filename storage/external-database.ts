@@ -10,32 +10,48 @@ export interface DatabaseFile {
 export type Pace = (bytes: number) => Promise<void>;
 
 export interface DatabaseDigest {
-  /** It depends on the contents alone, and not on their pages. */
+  /**
+   * The digest of the database's contents. It does not depend on how they are laid out in pages.
+   */
   readonly digest: string;
   readonly buckets: number;
   readonly keys: number;
 }
 
 export interface DatabaseSpace {
-  /** At least the size after a rewrite. */
+  /** An upper bound on the file's size after a rewrite. */
   readonly liveBytes: number;
   /** The room inside pages that a rewrite frees, and that ordinary writes soon take again. */
   readonly refilledBytes: number;
 }
 
-/** None takes a lock. Each throws `data.corrupt` for a file that is damaged or missing. */
+/**
+ * Measures, digests and rewrites a database that a program keeps outside the instance. No method
+ * takes a lock. Each throws `data.corrupt` for a file that is damaged or missing.
+ */
 export interface ExternalDatabase {
-  /** At least the size after a rewrite. The program may be writing to the file. */
+  /** Returns an upper bound on the size after a rewrite. The program may be writing to the file. */
   liveBytes(file: DatabaseFile): Promise<number>;
-  /** Used instead of {@link liveBytes} if present. */
+  /**
+   * Measures the live and the refilled bytes. If present, it is used instead of {@link liveBytes}.
+   */
   measure?(file: DatabaseFile): Promise<DatabaseSpace>;
   /** A quick estimate of the bytes that a rewrite reads, which serves only to show progress. */
   sampledBytes?(file: DatabaseFile): Promise<number>;
-  /** Checks only its header and its length. The program may be writing to the file. */
+  /**
+   * Checks that the file is complete, by its header and its length only. The program may be writing
+   * to the file.
+   */
   requireWhole(file: DatabaseFile): Promise<void>;
-  /** Rises with each write of the program, and with a rewrite. */
+  /**
+   * Returns the id of the last transaction, which rises with each write of the program, and with a
+   * rewrite.
+   */
   lastTransaction(file: DatabaseFile): Promise<bigint>;
   digest(file: DatabaseFile, pace: Pace): Promise<DatabaseDigest>;
-  /** @param target an empty file, whose contents are durable when this resolves */
+  /**
+   * Writes a compacted copy of the database into `target`.
+   * @param target an empty file, whose contents are durable when this resolves
+   */
   rewrite(file: DatabaseFile, pace: Pace, target: FileHandle): Promise<void>;
 }

@@ -37,12 +37,14 @@ const defaultRead: Required<ReadOptions> = {
 export interface StoreEngine {
   /** Executes the plan; resolves when all of it is durable. One call at a time. */
   commit(plan: MutationPlan): Promise<void>;
-  /** Entries `from..to`, within the retained range. May run beside a commit. */
+  /**
+   * Reads the entries `from..to`, which are within the retained range. It may run during a commit.
+   */
   read(from: bigint, to: bigint, options: Required<ReadOptions>): AsyncIterable<EntryBatch>;
   readonly snapshots: SnapshotStorage;
-  /** As in {@link Instance}. */
+  /** Implements {@link Instance.equalRuns}, the faster comparison with another instance. */
   equalRuns?(other: Instance): AsyncIterable<EqualRun> | null;
-  /** As in {@link Instance}. It runs between two commits. */
+  /** Implements {@link Instance.noteSideFiles}. It runs between two commits. */
   noteSideFiles?(found: SideFiles): void;
   close(): Promise<void>;
 }

@@ -32,13 +32,23 @@ export interface MutationPlan {
   readonly snapshot?: PreparedSnapshot;
   /** New first index of an emptied log; excludes `firstKept` and `lastKept`. */
   readonly resetTo?: bigint;
-  /** Drops entries below; in `(first, last + 1]`, or above for an empty log at a new position. */
+  /**
+   * Drops the entries below this index. It is in `(first, last + 1]`, or above that range if the
+   * log becomes empty at a new position.
+   */
   readonly firstKept?: bigint;
-  /** Drops entries above; in `[first - 1, last)`. */
+  /** Drops the entries above this index, which is in `[first - 1, last)`. */
   readonly lastKept?: bigint;
-  /** Term, vote and vote keys, where entries follow and they changed; else absent. */
+  /**
+   * The metadata to store before the entries: the new term, vote and vote keys, with the other
+   * auxiliary values unchanged. Present only if the plan appends entries and changes the term or
+   * vote.
+   */
   readonly earlyMeta?: RaftMeta;
-  /** Contiguous, starting at the end of the log as it then is. */
+  /**
+   * The batches to append. They are contiguous, and start at the end of the log as the parts above
+   * leave it.
+   */
   readonly append: readonly EntryBatch[];
   readonly meta?: RaftMeta;
   /** The original update, for an engine that passes it on to other instances. */

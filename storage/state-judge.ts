@@ -59,7 +59,7 @@ export class StateJudge {
     this.#problems.push(...problems);
   }
 
-  /** The next entries; those that it has seen already are skipped. */
+  /** Checks the next entries of the log, and skips those that it has already seen. */
   entries(batch: EntryBatch): void {
     // Most entries have the previous entry's term. A bigint for each would cost more than all the
     // rest.
@@ -85,7 +85,7 @@ export class StateJudge {
     if (isSnapshots && snapshotIndex <= lastIndex) this.#termAtSnapshot = term;
   }
 
-  /** After the last entry. */
+  /** Checks the snapshot and the stored term against the log. Call it after the last entry. */
   end(snapshot: SnapshotMeta | null): void {
     const { term } = this.#cut;
     const inLog = this.#termAtSnapshot;
@@ -103,7 +103,10 @@ export class StateJudge {
     }
   }
 
-  /** @throws `state.unsound` with everything that was found */
+  /**
+   * Refuses the state if any problem was found.
+   * @throws `state.unsound` with everything that was found
+   */
   require(action: string, instance: string): void {
     if (this.#problems.length === 0) return;
     throw fail('state.unsound', { action, instance, problems: this.#problems.join('; ') });

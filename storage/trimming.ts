@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import type { Pace } from './external-database.ts';
 import type { FileLayer } from './files/file-layer.ts';
 
-/** The sizes count allocated blocks. */
+/** The result of trimming one file. The sizes count allocated blocks. */
 export interface TrimmedFile {
   readonly path: string;
   readonly bytesBefore: number;
@@ -17,7 +17,10 @@ export interface TrimOptions {
   readonly pace?: Pace;
   /** Runs when all files are locked and checked. If it throws, none is changed. */
   readonly confirm?: () => Promise<void>;
-  /** No server writes into these files, so it loses nothing if root's reserve takes the blocks. */
+  /**
+   * Marks the files as old copies. No server writes into them, so a server loses nothing if root's
+   * reserve takes the freed blocks.
+   */
   readonly areOldCopies?: boolean;
 }
 
@@ -63,7 +66,10 @@ export interface Trimming {
    * @throws `instance.fenced`
    */
   filesIn(files: FileLayer, directory: string): Promise<TrimmableFiles>;
-  /** Trims those files. @throws as both functions above, and `usage.invalid` if there are none */
+  /**
+   * Trims the files that {@link filesIn} lists for the directory.
+   * @throws as {@link filesIn} and {@link trimFiles}, and `usage.invalid` if there are no files
+   */
   trimDirectory(files: FileLayer, directory: string): Promise<TrimmedDirectory>;
 }
 

@@ -59,7 +59,7 @@ export interface Allowance {
 
 /** The response to every update. Its effect appears in the status. */
 export interface Accepted {
-  /** False when this operation id had been seen before. */
+  /** Whether the request is new. False if this operation id had been seen before. */
   readonly fresh: boolean;
   /** The workflow is paused, so the request has no effect until it is resumed. */
   readonly paused?: boolean;
@@ -245,7 +245,10 @@ export const clusterStatusQuery = defineQuery<ClusterStatus>('clusterStatus');
 
 /** What a program needs to steer a rollout. Unlike a status, it never shows an outdated wait. */
 export interface ClusterStanding {
-  /** Null while it acts, and until every request and order has taken effect. */
+  /**
+   * What the rollout waits for. Null while it acts, and until every request and order has taken
+   * effect.
+   */
   readonly waitsFor: NonNullable<ClusterStatus['waiting']>['kind'] | 'step-downs' | null;
   /** A rollback of all members has been decided. */
   readonly isRollingBack: boolean;
@@ -255,7 +258,7 @@ export interface ClusterStanding {
   readonly refusedMs?: number;
   /** The members that have failed or were rolled back. */
   readonly undecided: readonly Pick<MemberStatus, 'member' | 'migrationId'>[];
-  /** Those of them that a resume will try again, as soon as they report their rollback. */
+  /** The undecided members that a resume will try again, as soon as they report their rollback. */
   readonly retried?: readonly string[];
 }
 

@@ -16,7 +16,7 @@ export interface MachineAnswer extends PingAnswer {
   readonly schemes?: readonly string[];
   /** Checks of the agent's setup on the machine: permissions, roots, hooks. */
   readonly findings: readonly Finding[];
-  /** Absent if the machine has no keys. */
+  /** The machine's public keys. Absent if it has none. */
   readonly signing?: MachineSigning;
 }
 
@@ -50,7 +50,7 @@ export interface HostedReplica {
   readonly uris?: InstanceUris;
   readonly phase: Phase | null;
   readonly migrationId: string | null;
-  /** Of the open migration, if it was requested. */
+  /** The input of the open migration. Present only if the request set `withInputs`. */
   readonly input?: MigrationInput;
   /** Why its record cannot be read. */
   readonly problem: string | null;
@@ -76,9 +76,9 @@ export type DiscoveredReplica =
     };
 
 export interface ReplicaPage {
-  /** Present if it was requested. `replicas` is then empty. */
+  /** The storage host's replicas, if the request set `discover`. `replicas` is then empty. */
   readonly discovered?: readonly DiscoveredReplica[];
-  /** Of a page with `discovered`, if the machine has a key. */
+  /** The machine's signature of a page with `discovered`. Absent if the machine has no key. */
   readonly signature?: string;
   readonly replicas: readonly HostedReplica[];
   /** Where the next page begins; null at the end. */
@@ -102,12 +102,12 @@ export interface ProofFile {
   readonly bytes: number;
   /** The digest that identifies a proof; null for a report or a damaged file. */
   readonly digest: string | null;
-  /** ISO 8601, UTC; null if `digest` is null. */
+  /** When the proof was made, in ISO 8601, UTC. Null if `digest` is null. */
   readonly createdAt: string | null;
 }
 
 export interface ProofPage {
-  /** Newest first, by the migration number in the file names. */
+  /** The page's files, newest first by the migration number in their names. */
   readonly files: readonly ProofFile[];
   /** Where the next page begins; null at the end. */
   readonly next: string | null;
@@ -135,7 +135,7 @@ export interface ListJournalRequest {
 }
 
 export interface JournalPage {
-  /** The newest first. */
+  /** The page's lines, newest first. */
   readonly lines: readonly JournalSummary[];
   /** Where the next page begins; null at the end. */
   readonly next: number | null;

@@ -40,7 +40,10 @@ export interface Finding extends CheckCodes {
   readonly ok: boolean;
   readonly measured: string;
   readonly limit: string;
-  /** Empty when ok. */
+  /**
+   * What the operator should do about a failure or a warning. Empty if the check has passed without
+   * a warning.
+   */
   readonly remedy: string;
   /** The error code, if the check failed with one. Absent in older histories. */
   readonly code?: string;
@@ -108,7 +111,7 @@ export interface BindingView {
   readonly migrationId: string | null;
   readonly phase: Phase | null;
   readonly direction: Direction;
-  /** Absent in older histories. */
+  /** How the replica is migrated. Absent in older histories. */
   readonly mode?: MigrationMode;
   /** Highest step number that has begun. */
   readonly step: number;
@@ -118,7 +121,10 @@ export interface BindingView {
   readonly rollingBack: boolean;
   /** Why it is rolling back, according to the record. Absent from earlier releases. */
   readonly rollbackReason?: string;
-  /** Present while a migration in place owns the replica. Its URIs may not tell the sides apart. */
+  /**
+   * Says which side the replica is on during a migration in place, whose URIs may not tell the
+   * sides apart. Present only while such a migration owns the replica.
+   */
   readonly inPlace?: { readonly isOnTarget: boolean };
   /** The migration that ended last; absent in older histories. */
   readonly lastEnded?: string | null;

@@ -54,7 +54,7 @@ export class HttpClusterClient implements Clusters {
     return (await this.#api.answered(asked)) as ClusterReportSeen;
   }
 
-  /** Reports whenever the server sees a change, regardless of `intervalMs`. */
+  /** Yields the rollout's state whenever the server sees a change. It ignores `intervalMs`. */
   watch(cluster: string, { signal }: WatchOptions = {}): AsyncGenerator<ClusterReportSeen> {
     return this.#api.events(`/v1/clusters/${cluster}/events`, signal);
   }

@@ -42,7 +42,7 @@ export class HttpControlPlane implements ControlPlane {
     return (await this.presentInventory()).inventory;
   }
 
-  /** Each cluster as it was last checked. Those with problems come first. */
+  /** Returns each cluster's health as it was last checked. Clusters with problems come first. */
   async fleetHealth(): Promise<components['schemas']['ClusterHealth'][]> {
     return (await this.#api.answered(this.#api.calls.GET('/v1/cluster-health'))).clusters;
   }

@@ -21,7 +21,7 @@ export class HttpFleetClient implements Fleets {
     return (await this.#api.answered(asked)) as FleetReport;
   }
 
-  /** Reports whenever the server sees a change, regardless of `intervalMs`. */
+  /** Yields the rollout's state whenever the server sees a change. It ignores `intervalMs`. */
   watch(fleet: string, { signal }: WatchOptions = {}): AsyncGenerator<FleetReport> {
     return this.#api.events(`/v1/fleets/${fleet}/events`, signal);
   }

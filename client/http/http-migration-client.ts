@@ -45,7 +45,7 @@ export class HttpMigrationClient implements Migrations {
     return this.#api.answered(calls.GET('/v1/migrations/{cluster}/{member}', { params }));
   }
 
-  /** Reports whenever the server sees a change, regardless of `intervalMs`. */
+  /** Yields the migration's state whenever the server sees a change. It ignores `intervalMs`. */
   watch(replica: ReplicaName, { signal }: WatchOptions = {}): AsyncGenerator<MigrationReport> {
     return this.#api.events(`/v1/migrations/${replicaText(replica)}/events`, signal);
   }

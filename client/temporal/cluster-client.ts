@@ -375,7 +375,9 @@ export class ClusterClient {
     return this.#update(cluster, 'abandon', { options, extra: { reason } });
   }
 
-  /** Rollouts that Temporal knows, running ones first; visibility lags by a moment. */
+  /**
+   * Lists the cluster rollouts that Temporal knows, running ones first. The list lags by a moment.
+   */
   async list(options: { readonly limit: number }): Promise<ClusterListing[]> {
     return allOf(options.limit, (request) => this.page(request));
   }

@@ -204,7 +204,9 @@ export class FleetClient {
     return this.#update(fleet, 'abandon', options, { reason });
   }
 
-  /** Rollouts of fleets that Temporal knows, running ones first; visibility lags by a moment. */
+  /**
+   * Lists the fleet rollouts that Temporal knows, running ones first. The list lags by a moment.
+   */
   async list(options: { readonly limit: number }): Promise<FleetListing[]> {
     return allOf(options.limit, (request) => this.page(request));
   }
@@ -216,7 +218,8 @@ export class FleetClient {
   }
 
   /**
-   * The field with which each run of a schedule may migrate these clusters; empty without a key.
+   * Signs the order that lets each run of a schedule migrate these clusters, and returns it as the
+   * schedule's `signed` field. The result is empty if the client has no key.
    * @throws `key.unusable`
    */
   signSchedule(fleet: string, rollouts: readonly ClusterRollout[]): Promise<Signed> {

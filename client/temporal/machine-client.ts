@@ -128,8 +128,8 @@ export class MachineClient {
   }
 
   /**
-   * The machines for which several agents answer. Temporal's list of pollers also has agents that
-   * are gone, so it only selects the machines whose agents are queried.
+   * Finds the machines for which several agents answer. Temporal's list of pollers also has agents
+   * that are gone, so that list only selects the machines whose agents are queried.
    */
   async duplicateAgents(hosts: readonly string[]): Promise<DuplicateAgents[]> {
     const distinct = [...new Set(hosts)];

@@ -191,7 +191,10 @@ export class MigrationClient implements Migrations {
     }
   }
 
-  /** Says that no agent serves the machine, and which machines have one; null if one does. */
+  /**
+   * Checks whether an agent serves the machine. If none does, it returns a message that says so and
+   * names machines that have one. It returns null if one does, or if that is unknown.
+   */
   missingAgent(host: string): Promise<string | null> {
     // This only adds to a message, so it must not turn a start into a failure.
     return missingAgent(this.#client, host, this.#knownHosts).catch(() => null);
@@ -307,8 +310,8 @@ export class MigrationClient implements Migrations {
   }
 
   /**
-   * Finalizes: moves the source aside. No rollback is possible afterwards. @throws
-   * `migration.illegal-action`
+   * Finalizes: moves the source aside. No rollback is possible afterwards.
+   * @throws `migration.illegal-action`
    */
   finalize(replica: ReplicaName, options?: OperationOptions): Promise<Accepted> {
     return this.#update(replica, 'complete', options, { decides: { kind: 'finalize' } });
@@ -324,7 +327,7 @@ export class MigrationClient implements Migrations {
     return this.#update(replica, 'abandon', options, { reason });
   }
 
-  /** Migrations that Temporal knows, running ones first; visibility lags by a moment. */
+  /** Lists the migrations that Temporal knows, running ones first. The list lags by a moment. */
   async list(options: { readonly limit: number }): Promise<MigrationListing[]> {
     return allOf(options.limit, (request) => this.page(request));
   }

@@ -75,7 +75,7 @@ export interface ScheduleReport {
    * over or paused.
    */
   readonly next: readonly string[];
-  /** The newest first. */
+  /** The most recent runs, newest first. */
   readonly recent: readonly ScheduledRun[];
   readonly running: number;
   /** Runs that could not begin in time, because Temporal or the control worker was down. */
@@ -90,7 +90,10 @@ export interface ScheduleReport {
   readonly notes?: readonly string[];
   /** The target and the policy of its runs. The API of an earlier release omits this. */
   readonly goal?: ReturnType<typeof plannedGoal>;
-  /** Changes with its settings, its pause and its pinned configuration. */
+  /**
+   * Identifies this version of the schedule. It changes with the schedule's settings, its pause and
+   * its pinned configuration.
+   */
   readonly revision?: string;
   readonly followInventory?: boolean;
   /**
@@ -116,7 +119,7 @@ export interface FleetScheduleRequest extends Omit<
   z.input<typeof fleetScheduleSchema>,
   'requestedBy'
 > {
-  /** Defaults to the client's identity. */
+  /** Who requests the schedule. Defaults to the client's identity. */
   readonly requestedBy?: string;
 }
 
@@ -137,7 +140,10 @@ export class ScheduleClient {
    */
   async create(
     request: FleetScheduleRequest,
-    /** The rollout id in the pinned configuration, without which that cannot be stored again. */
+    /**
+     * `pinnedId` is the rollout id in the pinned configuration. The schedule keeps it, because that
+     * configuration cannot be stored again without it.
+     */
     { pinnedId }: { readonly pinnedId?: string } = {},
   ): Promise<void> {
     const given = this.#scheduleOf(request);
@@ -276,7 +282,7 @@ export class ScheduleClient {
     }
   }
 
-  /** Lists by name. Describes each schedule, which takes the server a moment. */
+  /** Lists schedules, sorted by name. It describes each one, which takes the server a moment. */
   async list(options: { readonly limit: number }): Promise<ScheduleReport[]> {
     const names: string[] = [];
     for await (const { scheduleId: id } of this.#client.schedule.list()) {
@@ -352,7 +358,10 @@ export class ScheduleClient {
     }
   }
 
-  /** Rollouts that the schedule has started continue. @throws `schedule.not-found` */
+  /**
+   * Deletes a schedule. Rollouts that it has started continue.
+   * @throws `schedule.not-found`
+   */
   async delete(schedule: string): Promise<void> {
     await this.#found(schedule, (handle) => handle.delete());
   }

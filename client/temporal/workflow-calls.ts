@@ -53,7 +53,7 @@ export interface ClientOptions {
   readonly identity?: string;
   /** Machines that a message may suggest in place of a mistyped one. */
   readonly knownHosts?: () => Promise<readonly string[]>;
-  /** Starts and decisions are signed with the key in this directory (docs/operate/security.md). */
+  /** The directory of the key that signs starts and decisions (docs/operate/security.md). */
   readonly keyDir?: string | undefined;
 }
 

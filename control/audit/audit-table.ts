@@ -27,7 +27,10 @@ export interface AuditFilter {
   readonly action?: string;
   /** Matches this subject and those below it: `cluster/kv`; `replica/kv` includes its members. */
   readonly subject?: string;
-  /** ISO 8601. The start of the range is inclusive, and its end is exclusive. */
+  /**
+   * `since` and `until` limit the time of the lines, in ISO 8601. The start of the range is
+   * inclusive, and its end is exclusive.
+   */
   readonly since?: string;
   readonly until?: string;
 }

@@ -22,11 +22,14 @@ import { MachinePlaces } from './overlapping-paths.ts';
 export interface DeclaredMember {
   readonly member: string;
   readonly host: string;
-  /** If null, any agent that responds under the machine's name is accepted. */
+  /**
+   * The id that the machine's agent must have. If null, any agent that responds under the machine's
+   * name is accepted.
+   */
   readonly agentId: string | null;
   readonly raftId: string;
   readonly source: InstanceUris;
-  /** Members on one machine that share a process stop together. */
+  /** Names the member's process. Members on one machine that share a process stop together. */
   readonly process: string | null;
 }
 

@@ -11,8 +11,8 @@
 export interface AnsweringAgent {
   readonly agentId: string;
   /**
-   * Differs on a clone and after a reboot, but not after a restart
-   * (worker/agent/agent-identity.ts).
+   * Identifies the running machine. It differs on a clone and after a reboot, but not after a
+   * restart of the agent (worker/agent/agent-identity.ts).
    */
   readonly computer?: string;
   /** Helps an operator find the process: its pid and IP address. */

@@ -5,7 +5,10 @@ import { isMovedAlready } from './already-migrated.ts';
 export interface Space {
   readonly usedBytes: number;
   readonly reclaimableBytes: number;
-  /** The part of it that ordinary writes soon take again, which is no reason for a stop. */
+  /**
+   * The part of `reclaimableBytes` that ordinary writes soon take again, and that therefore does
+   * not justify stopping the member.
+   */
   readonly refilledBytes?: number;
 }
 
@@ -41,7 +44,10 @@ export function thresholdText(threshold: number | string): string {
   return typeof threshold === 'number' ? bytesText(threshold) : threshold;
 }
 
-/** Each is absent until it is known. A run that takes a migration over knows only its own steps. */
+/**
+ * The downtime that a migration has caused, and the space that it has freed. Each field is absent
+ * until it is known. A run that takes a migration over knows only its own steps.
+ */
 export interface Effect {
   readonly downtimeMs?: number;
   readonly freedBytes?: number;
@@ -50,7 +56,7 @@ export interface Effect {
 }
 
 export interface WithEffect {
-  /** Absent if nothing is known. */
+  /** The downtime and the freed space. Absent if nothing is known. */
   readonly effect?: Effect;
 }
 

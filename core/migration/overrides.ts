@@ -38,15 +38,21 @@ export function isExplicit(name: Override): boolean {
 }
 
 export interface SiteTerms {
-  /** Besides those of the policy. */
+  /** The overrides that apply in addition to those of the policy. */
   readonly allow: readonly Override[];
   /** An earlier release began the migration, so no check of the site refuses. */
   readonly warnsOnly?: true;
-  /** Absent if a release without the space budget began it, so the budget only warns (SPACE-4). */
+  /**
+   * Enforces the space budget. Absent if a release without that budget began the migration, in
+   * which case the budget only warns (SPACE-4).
+   */
   readonly budgetsSpace?: true;
 }
 
-/** A message or state. Earlier releases and recoveries have no terms, and then checks only warn. */
+/**
+ * A message or state that carries the terms for the checks of a site. Earlier releases and
+ * recoveries have no terms, and then checks only warn.
+ */
 export interface WithSiteTerms {
   readonly site?: SiteTerms;
 }

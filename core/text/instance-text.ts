@@ -2,6 +2,8 @@
  * Formats an instance as the short URI that commands accept, so that people can type it again.
  * Records hold an instance's three URIs, which `local` keeps below one directory.
  */
+
+/** The URIs of an instance. */
 export interface Places {
   readonly log: string;
   readonly meta: string;

@@ -305,7 +305,7 @@ const fleetStatusSchema = z
     ),
     counts: z.object({
       total: count,
-      /** Includes clusters that were skipped before they began. */
+      /** The number of clusters that have begun, including those that were skipped before that. */
       begun: count,
       moving: count,
       soaking: count,

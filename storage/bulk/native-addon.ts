@@ -29,9 +29,9 @@ export interface NativeRun {
    * if requested, the hashes of the digest's complete leaves among the entries.
    */
   readonly numbers: Uint32Array;
-  /** 0 if any entry has another type of checksum. */
+  /** The number of CRC-32C values in `numbers`. 0 if any entry has another type of checksum. */
   readonly crcCount: number;
-  /** Whether they were compared with the payloads. */
+  /** Whether the CRC-32C values were compared with the payloads. */
   readonly checked: boolean;
   /** As in EntryBatch. */
   readonly oneTerm: boolean;

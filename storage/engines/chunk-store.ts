@@ -35,7 +35,10 @@ export interface StoreWrite {
   readonly records: ReadonlyMap<string, Uint8Array | null>;
   /** Whether it, and every write before it, must be durable when the promise resolves. */
   readonly durable: boolean;
-  /** For a store with `lastChunk`: the number of a durable append, to be kept in its chunks. */
+  /**
+   * The number of a durable append, which the store keeps in the append's chunks. It applies only
+   * to a store with `lastChunk`.
+   */
   readonly number?: number;
 }
 

@@ -27,13 +27,22 @@ export interface SnapshotsPlace {
 }
 
 export interface ProcessLayout {
-  /** The highest version of the family. It is numbered too. */
+  /**
+   * The format version of a database in this layout, which is the family's highest. Its chunks are
+   * numbered, as in a database of the family's `numberedVersion`.
+   */
   readonly version: string;
-  /** Step 1. @throws if the library cannot hold the snapshot */
+  /**
+   * Writes the library's description of the snapshot into its tree (step 1 of the conversion).
+   * @throws if the library cannot hold the snapshot
+   */
   describe(place: SnapshotsPlace, record: SnapshotRecord): Promise<void>;
-  /** Step 3, unless it is done. */
+  /** Renames the snapshot's tree to the library's name for it, unless that is done (step 3). */
   move(place: SnapshotsPlace, record: SnapshotRecord): Promise<void>;
-  /** @param how.moving the snapshot's record, before step 4 */
+  /**
+   * Opens the snapshots that are stored in the library's layout.
+   * @param how.moving the snapshot's record while a conversion has not yet removed it (step 4)
+   */
   open(
     place: SnapshotsPlace,
     how: { readonly readOnly: boolean; readonly moving: SnapshotRecord | null },

@@ -36,7 +36,7 @@ export type Comparison =
   | { readonly equal: false; readonly report: EquivalenceReport };
 
 export interface JudgedOptions extends TransferOptions {
-  /** Sees the log of `a` as it passes. */
+  /** Receives the log of `a` as it is read, to decide whether a node could start on that state. */
   readonly judge?: StateJudge;
 }
 
@@ -50,7 +50,8 @@ export interface CompareOptions extends JudgedOptions {
 }
 
 /**
- * Reads all of both instances, at once. Progress and rate count the bytes of both.
+ * Compares two instances by reading all of both concurrently. The progress and the rate limit count
+ * the bytes of both.
  * @throws `image.source-changed`, `data.corrupt`, `snapshot.file-missing`; the signal's reason
  */
 export async function compareInstances(
@@ -103,7 +104,7 @@ export async function compareInstances(
 }
 
 /**
- * Reads all of the instance and all of the image, the image once.
+ * Compares an instance with an image by reading all of both. The image is read only once.
  * @throws `image.corrupt`, `image.unsupported-version`, `image.source-changed`, `data.corrupt`,
  *   `snapshot.file-missing`; the signal's reason
  */

@@ -47,7 +47,7 @@ export interface ByteRange {
 export interface DiskSpace {
   /** What an unprivileged process can still write. */
   readonly freeBytes: number;
-  /** The same with the blocks that are reserved for root. */
+  /** The free bytes including the blocks that are reserved for root. */
   readonly unusedBytes: number;
   /**
    * The blocks that are reserved for root. Present if freed blocks may go to root instead of the
@@ -118,7 +118,7 @@ export interface PathAccess {
 /** One octal digit of permissions for each `user:<id>` and `group:<id>`. */
 export type NamedRights = Readonly<Record<string, number>>;
 
-/** Values in base64, by name. */
+/** Extended attributes by name, with their values in base64. */
 export type Attributes = Readonly<Record<string, string>>;
 
 export interface AccessLoss {
@@ -145,11 +145,11 @@ export interface FileLayer {
   stat(path: string): Promise<FileStat | null>;
   /** Creates one directory. Its parent must exist, and nothing may be at the path (EEXIST). */
   makeDirectory(path: string): Promise<void>;
-  /** A symbolic link to `target`. Absent where there are none. */
+  /** Creates a symbolic link to `target`. Absent if the file layer has no symbolic links. */
   readonly makeLink?: (path: string, target: string) => Promise<void>;
   /** Gives a file a second name. Absent where there are no hard links. */
   readonly hardLink?: (from: string, to: string) => Promise<void>;
-  /** Makes a file that takes this much space, and has no meaning. Absent if there is no disk. */
+  /** Creates a filler file that takes this much space on the disk. Absent if there is no disk. */
   readonly allocate?: (path: string, bytes: number) => Promise<void>;
   /** Measures the space of the file system that holds the path. Absent if there is no disk. */
   readonly diskSpace?: (path: string) => Promise<DiskSpace>;

@@ -24,10 +24,11 @@ export interface ImageSink {
 }
 
 /**
- * An image file. It is written under a temporary name beside `path`, fsynced and renamed; a crash
- * leaves no file at `path`, and the next export to it removes what was left.
- * @param options.isPublic other users may read it; without, only this process's user
- * @throws `instance.not-empty` when something is at `path`, then and at the end
+ * Creates a sink that writes an image file. The file is written under a temporary name beside
+ * `path`, fsynced and renamed. A crash leaves no file at `path`, and the next export to it removes
+ * what was left.
+ * @param options.isPublic lets other users read the file; by default only this process's user can
+ * @throws `instance.not-empty` when something is at `path`, now or when the sink finishes
  */
 export async function fileSink(
   files: FileLayer,
@@ -136,7 +137,10 @@ class FileSink implements ImageSink {
   }
 }
 
-/** A stream such as stdout; `write` waits until the stream has taken the bytes. Does not end it. */
+/**
+ * Creates a sink that writes to a stream such as stdout. `write` waits until the stream has taken
+ * the bytes. The sink does not end the stream.
+ */
 export function streamSink(stream: Writable): ImageSink {
   return {
     write: (bytes) =>

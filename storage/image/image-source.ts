@@ -11,7 +11,10 @@ export interface ImageBytes {
   close(): Promise<void>;
 }
 
-/** An image file; the first read opens it, and fails with `instance.missing` without one. */
+/**
+ * Reads an image from a file. The first read opens the file, and fails with `instance.missing` if
+ * there is none.
+ */
 export function fileBytes(files: FileLayer, path: string): ImageBytes {
   let opened: Promise<FileHandle> | null = null;
   let position = 0;
@@ -47,7 +50,7 @@ async function openImage(files: FileLayer, path: string): Promise<FileHandle> {
   return files.open(path, 'read');
 }
 
-/** The pieces of a stream such as stdin. */
+/** Reads an image from the pieces of a stream such as stdin. */
 export function streamBytes(pieces: AsyncIterable<Uint8Array>): ImageBytes {
   const iterator = pieces[Symbol.asyncIterator]();
   let rest: Uint8Array = new Uint8Array();

@@ -4,7 +4,7 @@
  */
 import { setImmediate } from 'node:timers/promises';
 
-/** Mutable: its owner changes the rate while the work runs. */
+/** Throttles a transfer. Its owner may change the rate while the work runs. */
 export interface RateLimit {
   /** Bytes per second; null: no limit, 0: paused. */
   bytesPerSecond: number | null;

@@ -32,10 +32,10 @@ export interface TransferProgress {
 }
 
 export interface TransferOptions {
-  /** Called after each batch; cheap work only. */
+  /** Receives the progress after each batch. It should do only cheap work. */
   readonly onProgress?: (progress: TransferProgress) => void;
   readonly signal?: AbortSignal;
-  /** May be changed by its owner meanwhile. */
+  /** Throttles the transfer. The caller may change the rate while the transfer runs. */
   readonly rateLimit?: RateLimit;
   /** Called repeatedly, so that bulk work yields in a process that others wait for. */
   readonly giveWay?: GiveWay;

@@ -18,7 +18,7 @@ import {
 
 export interface ConformanceEnv {
   readonly family: Family;
-  /** Addresses where nothing is yet; new ones at each call. */
+  /** Returns the URIs of an empty location, and a different one at each call. */
   readonly uris: () => InstanceUris;
   readonly context: OpenContext;
   /**
@@ -29,8 +29,8 @@ export interface ConformanceEnv {
 }
 
 /**
- * One situation. `run` rejects with an AssertionError when the family does not do as the contract
- * says.
+ * One test of the conformance suite. `run` rejects with an AssertionError when the family does not
+ * do as the contract says.
  */
 export interface ConformanceCase {
   readonly name: string;

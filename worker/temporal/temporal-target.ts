@@ -12,7 +12,10 @@ export interface TemporalTarget {
   readonly namespace: string;
 }
 
-/** The configured server; `overrides` come from the command line. */
+/**
+ * Returns the address and namespace of the Temporal server, from Temporal's environment variables
+ * and profiles. `overrides`, such as options of the command line, take precedence.
+ */
 export function temporalTarget(overrides: Partial<TemporalTarget> = {}): TemporalTarget {
   const { connectionOptions, namespace } = connectConfig();
   return {

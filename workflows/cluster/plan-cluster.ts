@@ -18,7 +18,9 @@ export interface MemberPlan {
   readonly member: string;
   readonly host: string;
   readonly findings: readonly Finding[];
-  /** Null if its agent did not respond; `problem` gives the reason. */
+  /**
+   * The size of the member's state. Null if its agent did not respond; `problem` gives the reason.
+   */
   readonly size: MemberSize | null;
   readonly problem: string | null;
   /** Why it is not worth a compaction. */
@@ -30,7 +32,10 @@ export interface ClusterPlan {
   /** The reasons against starting with the first member now. */
   readonly refusals: readonly Refusal[];
   readonly members: readonly MemberPlan[];
-  /** They do not keep the rollout from starting. Absent from workers of earlier releases. */
+  /**
+   * Warnings about members, which do not keep the rollout from starting. Absent from workers of
+   * earlier releases.
+   */
   readonly warnings?: readonly { readonly member: string; readonly reason: string }[];
 }
 

@@ -16,7 +16,7 @@ export interface PlanAnswer {
   readonly entries: string;
   readonly bytes: number;
   readonly mode: MigrationMode;
-  /** Only for a compaction. */
+  /** The estimate of the used and the reclaimable space. Present only for a compaction. */
   readonly space?: Space;
   /** The steps of a start, in order. */
   readonly steps: readonly Phase[];

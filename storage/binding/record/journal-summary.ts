@@ -4,7 +4,7 @@ import type { JournalLine } from './journal.ts';
 
 export interface JournalSummary {
   readonly seq: number;
-  /** ISO 8601, UTC. */
+  /** When the line was written, in ISO 8601, UTC. */
   readonly at: string;
   readonly event: string;
   readonly by: string;

@@ -27,8 +27,9 @@ import type { LeafRun } from './leaf-run.ts';
 export const nodeIndexes = 4096n;
 
 /**
- * Version 1 leaves out a snapshot's unlisted files, and knew no absent ones. Version 2 covers both.
- * A state that has neither has the same digest in both versions.
+ * The version of the rule by which a state is digested. Version 1 leaves out a snapshot's unlisted
+ * files, and knew no absent ones. Version 2 covers both. A state that has neither has the same
+ * digest in both versions.
  */
 export type DigestVersion = 1 | 2;
 export const digestVersion = 2;

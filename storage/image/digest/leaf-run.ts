@@ -29,7 +29,10 @@ export class LeafRun {
     return this.#firstIndex + BigInt(this.#bytes / hashBytes) * leafIndexes;
   }
 
-  /** Adds leaves from `index` on, their hashes back to back: the next ones, or the first. */
+  /**
+   * Adds the concatenated hashes of the leaves from `index` on. Unless the run is empty, `index`
+   * must be its `nextIndex`.
+   */
   add(index: bigint, hashes: Buffer): void {
     if (this.#bytes === 0) this.#firstIndex = index;
     assert(index === this.nextIndex && index % leafIndexes === 0n, 'leaves follow each other');
@@ -45,13 +48,15 @@ export class LeafRun {
     this.#bytes = needed;
   }
 
-  /** Hashes of the leaves in `[from, to)`, back to back; both are where a leaf begins, or ends. */
+  /**
+   * Returns the concatenated hashes of the leaves in `[from, to)`. Both must be leaf boundaries.
+   */
   hashes(from: bigint, to: bigint): Buffer {
     const at = (index: bigint) => Number((index - this.#firstIndex) / leafIndexes) * hashBytes;
     return this.#hashes.subarray(at(from), at(to));
   }
 
-  /** The same leaves; what is added to this run later is not among them. */
+  /** Returns a run of the current leaves, which excludes those that are added to this run later. */
   asNow(): LeafRun {
     return this.within(this.#firstIndex, this.nextIndex);
   }
