@@ -12,8 +12,8 @@ import (
 )
 
 var (
-	// ErrKeyNotFound is returned for a stable key that was never set. hashicorp/raft recognizes it by
-	// its text.
+	// ErrKeyNotFound is returned for a stable key that was never set. hashicorp/raft recognizes it
+	// by its text.
 	ErrKeyNotFound = errors.New("not found")
 
 	// ErrClosed is returned by calls that are waiting when the store is closed, and by every later
@@ -32,8 +32,8 @@ var (
 // docs/reference/errors.md, or by the store itself before anything was sent. The message states
 // what was required and what was found, and ends with the remedy if there is one.
 type Error struct {
-	// Code identifies the error with a stable name, such as "log.gap" or "session.unknown-replica". It
-	// is empty if the error has no code.
+	// Code identifies the error with a stable name, such as "log.gap" or "session.unknown-replica".
+	// It is empty if the error has no code.
 	Code    string
 	Message string
 	// Cause is the underlying error, if any: a sentinel such as [io.EOF], or the gRPC status.
