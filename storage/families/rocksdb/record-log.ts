@@ -63,7 +63,7 @@ export interface WalkedLog {
   readonly hasRecords: boolean;
   /** The offset of its torn tail; null if it is intact. */
   readonly tornAt: number | null;
-  /** Where its last write begins, if that has failed and was repeated; otherwise null. */
+  /** Where its last write begins, if that was repeated or ends in zeros; otherwise null. */
   readonly failedAt: number | null;
 }
 
@@ -128,6 +128,8 @@ class LogWalk {
   #open: { readonly at: number; head: Buffer } | null = null;
   #hasRecords = false;
   #tornAt: number | null = null;
+  /** Where the last write begins, if a power loss has left zeros in place of its end. */
+  #unfinishedAt: number | null = null;
   /** The one intact record after the torn one that is still to be compared with it. */
   repeated: RepeatedWrite | null = null;
 
@@ -140,7 +142,8 @@ class LogWalk {
 
   result(): WalkedLog {
     const tornAt = this.#tornAt ?? this.#open?.at ?? null;
-    return { hasRecords: this.#hasRecords, tornAt, failedAt: this.repeated?.tornAt ?? null };
+    const failedAt = this.repeated?.tornAt ?? this.#unfinishedAt;
+    return { hasRecords: this.#hasRecords, tornAt, failedAt };
   }
 
   block(block: Buffer, position: number): void {
@@ -154,6 +157,8 @@ class LogWalk {
       }
       if (isZero(block, at)) break;
       if (hasFlippedBit(block, at, this.#logNumber)) throw damagedLog(this.#path, position + at);
+      if (this.#tornAt === null && endsFileInZeros(block, at))
+        this.#unfinishedAt = this.#open?.at ?? position + at;
       this.#tornAt ??= position + at;
       // Its length may be the damaged part, so the next record can begin anywhere.
       at += 1;
@@ -222,6 +227,15 @@ export function checksumAt(block: Buffer, at: number): number {
 /** To the end of the block: less than a header, or what was never written. */
 function isZero(block: Buffer, at: number): boolean {
   return block.subarray(at).every((byte) => byte === 0);
+}
+
+/**
+ * Whether the damaged record at this offset is the file's last, and ends in zeros. If more zeros
+ * followed it, they could have replaced acknowledged records.
+ */
+function endsFileInZeros(block: Buffer, at: number): boolean {
+  const end = at + headerBytes + block.readUInt16LE(at + 4);
+  return end === block.length && end < blockBytes && block.at(-1) === 0;
 }
 
 /** Whether a record with one wrong bit begins here. */

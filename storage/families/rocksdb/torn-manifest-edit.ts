@@ -1,8 +1,12 @@
 /**
- * A MANIFEST that ends with an edit that a full disk cut short. RocksDB writes the edit again after
- * that part when it closes the file, and later cannot read it. It has not acted on the edit
- * (`ProcessManifestWrites` in db/version_set.cc), so every file that the edits before it name is
- * still there. Without that tail, the database is intact.
+ * Removes a torn last edit from a MANIFEST. RocksDB ignores an edit that is merely too short, but
+ * refuses the database in two other cases:
+ *
+ * - A full disk cut the edit short, and RocksDB wrote it again after that part.
+ * - A power loss kept the file's new size, but left zeros in place of the edit's end.
+ *
+ * RocksDB has not acted on such an edit (`ProcessManifestWrites` in db/version_set.cc), so every
+ * file that the edits before it name is still there. Without that tail, the database is intact.
  */
 import { copyFile, mkdtemp, rm, symlink, truncate } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -20,7 +24,7 @@ export interface DatabaseFiles {
 }
 
 /**
- * The database without such an edit. A writer cuts it off, durably. A reader changes nothing: it
+ * Returns the database's files without such an edit. A writer cuts it off, durably. A reader changes nothing: it
  * gets links to the files in a temporary directory, beside a shorter copy of the MANIFEST.
  * @throws `data.corrupt` for a MANIFEST that is damaged
  */

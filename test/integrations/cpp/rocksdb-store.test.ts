@@ -13,6 +13,7 @@ import { entryAt, type LogEntry } from '../../../storage/entry-batch.ts';
 import { digestInstance } from '../../../storage/equivalence/state-digest.ts';
 import { openRocksDbStore } from '../../../storage/families/rocksdb/engine.ts';
 import { rocksdbFamily as family } from '../../../storage/families/rocksdb/family.ts';
+import { namedManifest } from '../../../storage/families/rocksdb/lost-manifest.ts';
 import { nodeFileLayer as files } from '../../../storage/files/node-file-layer.ts';
 import { seededRandom } from '../../../storage/testing/seeded-random.ts';
 import { applyToInstance, applyToModel, emptyModel } from '../../../storage/testing/state-model.ts';
@@ -53,8 +54,8 @@ async function converted(): Promise<string> {
 }
 
 /** The state, or the code of the refusal. */
-function readByFamily(path: string): Promise<string> {
-  return opened(path, 'read-only', async (instance) => {
+function readByFamily(path: string, mode: OpenMode = 'read-only'): Promise<string> {
+  return opened(path, mode, async (instance) => {
     const state = instance.state();
     const entries: LogEntry[] = [];
     for await (const batch of instance.read(state.firstIndex, state.lastIndex)) {
@@ -174,6 +175,29 @@ describe.skipIf(missing('cpp'))(
         const flipped = Buffer.from(bytes);
         flipped.writeUInt8(bytes.readUInt8(at) ^ (1 << random.below(8)), at);
         await expectOf(flipped, 'data.corrupt');
+      }
+    });
+
+    test('both sides drop a last MANIFEST edit that ends in zeros, but refuse more zeros [FAM-11]', async () => {
+      const [path, driver] = [await converted(), await StoreDriver.start()];
+      for (const words of [`open ${path}`, 'append 1 50 1 8', 'flush', 'append 51 9 1 8', 'close'])
+        await driver.ok('database', words);
+      const manifest = join('db', (await namedManifest(join(path, 'db'))) ?? '');
+      const [bytes, whole] = [await readFile(join(path, manifest)), await readByFamily(path)];
+      // The first edit serves as one that was being written when the power failed.
+      const torn = Buffer.from(bytes.subarray(0, 7 + bytes.readUInt16LE(4))).fill(0, 20);
+      const readers = [
+        readByFamily,
+        (copy: string) => readByCpp(driver, copy),
+        (copy: string) => readByFamily(copy, 'read-write'),
+      ];
+      for (const read of readers) {
+        const copy = await freshPath();
+        await cp(path, copy, { recursive: true });
+        await writeFile(join(copy, manifest), Buffer.concat([bytes, torn, Buffer.alloc(40)]));
+        expect(await read(copy)).toBe('data.corrupt');
+        await writeFile(join(copy, manifest), Buffer.concat([bytes, torn]));
+        expect([await read(copy), await readByFamily(copy)]).toEqual([whole, whole]);
       }
     });
 

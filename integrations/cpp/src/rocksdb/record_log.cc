@@ -67,6 +67,8 @@ class LogWalk {
   size_t torn_at = kNowhere;
   // Where the last write begins, if it has failed and was repeated.
   size_t failed_at = kNowhere;
+  // Where the last write begins, if a power loss has left zeros in place of its end.
+  size_t unfinished_at = kNowhere;
 
  private:
   Status block(size_t at) {
@@ -81,6 +83,7 @@ class LogWalk {
       }
       if (std::all_of(&bytes_[at], &bytes_[end_], [](char byte) { return byte == 0; })) break;
       if (has_flipped_bit(at)) return damaged_at(path_, at);
+      if (torn_at == kNowhere && ends_file_in_zeros(at)) unfinished_at = std::min(open_at_, at);
       tear(at);
       // Its length may be the damaged part, so the next record can begin anywhere.
       for (++at; end_ - at >= kHeaderBytes && !is_record(at);) ++at;
@@ -140,6 +143,12 @@ class LogWalk {
     const bool is_known =
         (type(at) >= kWhole && type(at) <= kTimestamps) || type(at) == kPreviousLog;
     return is_known && at + size(at) <= end_ && checksum(at) == stated_checksum(at);
+  }
+
+  // Whether the damaged record at this offset is the file's last, and ends in zeros. If more zeros
+  // followed it, they could have replaced acknowledged records.
+  bool ends_file_in_zeros(size_t at) const {
+    return at + size(at) == bytes_.size() && bytes_.back() == 0;
   }
 
   bool has_flipped_bit(size_t at) {
@@ -205,8 +214,9 @@ Status require_intact_logs(const std::string& database) {
   LogWalk manifest(path, &first_log);
   status = manifest.run();
   if (status.ok()) status = walk_logs(database, first_log);
-  if (!status.ok() || manifest.failed_at == kNowhere) return status;
-  const bool is_cut = truncate(path.c_str(), static_cast<off_t>(manifest.failed_at)) == 0;
+  const size_t cut_at = std::min(manifest.failed_at, manifest.unfinished_at);
+  if (!status.ok() || cut_at == kNowhere) return status;
+  const bool is_cut = truncate(path.c_str(), static_cast<off_t>(cut_at)) == 0;
   return is_cut ? make_durable(path) : io_failed("truncate", path, errno);
 }
 

@@ -10,7 +10,7 @@
 
 namespace quorumshift {
 
-// Also cuts off a last edit of the MANIFEST that a full disk has torn.
+// Also cuts off a last edit of the MANIFEST that a full disk or a power loss has torn.
 Status require_intact_logs(const std::string& database);
 
 // After a failed write, whose part must be durable before RocksDB repeats it further on.
