@@ -208,10 +208,13 @@ async function stillTaken(staging: StagingInstance): Promise<string> {
   }
 }
 
-let sources = 0;
+const filledSources = new Set<number>();
 
+/** Opens the seed's source. Imports share it, because a process never frees a memory instance. */
 async function importSource(seed: number): Promise<Instance> {
-  const uris = memoryFamily.expand(`memory://source-${++sources}`);
+  const uris = memoryFamily.expand(`memory://source-${seed}`);
+  if (filledSources.has(seed)) return memoryFamily.open(uris, 'read-only', context);
+  filledSources.add(seed);
   const instance = await memoryFamily.open(uris, 'create', context);
   const { entries, meta, snapshot, firstIndex } = importedModel(seed);
   await applyToInstance(instance, {
