@@ -121,8 +121,8 @@ export const rolloutPolicySchema = z
      */
     smallGroup: z.boolean().exactOptional(),
     /**
-     * Continues the single migrations of an earlier release as a rollout. Only for `migrate`:
-     * 6acfd42 began single migrations, whose cutovers need no permission.
+     * Continues the single migrations of an earlier release as a rollout. Only `migrate` sets
+     * it, for a run that began with single migrations, whose cutovers need no permission.
      */
     continuesSingles: z.boolean().exactOptional(),
     /** A cluster that is unhealthy, unreachable or refused for this long is left untouched. */

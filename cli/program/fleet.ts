@@ -72,7 +72,8 @@ export function addCommands(program: Command): void {
     'store a pinned configuration again that the store has lost',
     files,
   );
-  addControlStoreOptions(addSelection(addRolloutInput(pinning))).action(
+  addRolloutInput(pinning, 'required, because this command does not use the API');
+  addControlStoreOptions(addSelection(pinning)).action(
     onDemand(() => import('../commands/fleet-pin.ts'))(({ pin }) => pin),
   );
   addFleetHealth(fleet);

@@ -33,7 +33,7 @@ export function addCommands(program: Command): void {
       'confirm that the other voters are healthy and that none is being migrated',
     )
     .option('--note <why>', 'why --standalone is safe; recorded in the journal')
-    .option('--yes', 'make the changes; otherwise they are only shown')
+    .option('--yes', 'make the changes without asking; required if there is no terminal')
     .addOption(outputOption())
     .addHelpText('after', '\nExample:\n  quorumshift recover kv/n1 --config agent.json')
     .action(run(({ recover }) => recover));

@@ -46,12 +46,13 @@ export function keyDirOption(description: string): Option {
   return new Option('--key-dir <dir>', description).env('QUORUMSHIFT_KEY_DIR');
 }
 
-export function addRolloutInput(command: Command): Command {
+/** @param without explains what happens if `--inventory` is not given */
+export function addRolloutInput(
+  command: Command,
+  without = 'by default the stored one, with --api or --control-config',
+): Command {
   return command
-    .option(
-      '--inventory <file>',
-      'file of clusters, members and machines; by default the stored one, with --api or --control-config',
-    )
+    .option('--inventory <file>', `file of clusters, members and machines; ${without}`)
     .requiredOption('--policy <file>', 'file of targets, waves and safety settings')
     .addOption(allowOption());
 }
