@@ -20,8 +20,7 @@ export const afterCutoverErrors = {
     ...advising(
       'Nothing was deleted, and the target shows no damage. Repair the node and finalize again, or ',
       {
-        installed:
-          'run "quorumshift finalize <replica> --allow unhealthy-node". For a rollout, that is "quorumshift cluster finalize <cluster> --allow unhealthy-node".',
+        installed: 'run "quorumshift finalize <replica> --allow unhealthy-node".',
         migrate: 'finalize with "--allow unhealthy-node".',
       },
     ),

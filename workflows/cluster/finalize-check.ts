@@ -98,9 +98,12 @@ async function promptly(asked: readonly Promise<Obstacle[]>[]): Promise<Obstacle
  */
 function repairOf({ kind, code }: Obstacle): string {
   if (kind === 'agent-away') return 'Start that agent, and finalize again.';
-  return code === undefined
-    ? 'See the agent’s log, and finalize again.'
-    : remedyFor(errorRegistry[code], 'installed', 'beforeFinalize');
+  if (code === undefined) return 'See the agent’s log, and finalize again.';
+  const remedy = remedyFor(errorRegistry[code], 'installed', 'beforeFinalize');
+  // Only here, because `cluster finalize` does not retry a member whose own finalize has failed.
+  return code === 'finalize.node-unhealthy'
+    ? `${remedy} For a rollout, that is "quorumshift cluster finalize <cluster> --allow unhealthy-node".`
+    : remedy;
 }
 
 function dueMembers(state: ClusterState): Member[] {
