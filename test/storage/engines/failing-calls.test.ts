@@ -146,12 +146,13 @@ async function eachFault(
     scheme: string;
     workload: 'life' | 'import';
     places: { perCode: number; syncs: number };
+    part?: { index: number; of: number };
   },
   check: (run: TracedRun & { fault: EngineFault; told: readonly string[] }) => Promise<void>,
 ): Promise<void> {
-  const { scheme, workload } = options;
+  const { scheme, workload, places, part = { index: 0, of: 1 } } = options;
   const undisturbed = await processes.runOne({ scheme, workload, seed });
-  const faults = faultsOf(undisturbed, options.places);
+  const faults = faultsOf(undisturbed, places).filter((_, i) => i % part.of === part.index);
   let happened = 0;
   for await (const { fault, ...run } of runsOf({ scheme, workload }, faults)) {
     const told = toldIn(run.records);
@@ -176,24 +177,30 @@ describe.skipIf(missing('cc')).each(['rocksdb', 'sqlite'])('a failing call under
     });
   });
 
-  test('in an import: what is not published does not open; staged again, in the same process too, it ends equivalent [LOG-8] [I11] [BOOT-4]', async () => {
-    const model = importedModel(seed);
-    const options = { scheme, workload: 'import', places: { perCode: 2, syncs: 4 } } as const;
-    await eachFault(options, async (run) => {
-      const failure = failureIn(run.told, 'failed');
-      if (failure !== null) expectTold(failure);
-      if (run.fault.kind === 'sync') {
-        ok(!run.told.includes('import failed and takes more'), 'a sync has failed');
-      }
-      await eachRemainder(scheme, run, async (uri) => {
-        const found = await openedAt(uri);
-        if (typeof found === 'object') return expectOneOf(found, [model]);
-        deepStrictEqual(unfinished.includes(found), true, `it is refused by ${found}`);
-        ok(!run.told.includes('published'), 'what was published is gone');
-        ok(run.fault.always || uri !== run.uri, 'it must have gone on in its process');
-        await resumeImport(uri);
-        expectOneOf(await openedAt(uri), [model]);
+  // SQLite's import has 1,600 possible faults, which would not fit into the time of one test.
+  const parts = long && scheme === 'sqlite' ? [0, 1, 2, 3, 4] : [0];
+
+  test.each(parts)(
+    'in an import (part %i): what is not published does not open; staged again, in the same process too, it ends equivalent [LOG-8] [I11] [BOOT-4]',
+    async (index) => {
+      const model = importedModel(seed);
+      const options = { scheme, workload: 'import', places: { perCode: 2, syncs: 4 } } as const;
+      await eachFault({ ...options, part: { index, of: parts.length } }, async (run) => {
+        const failure = failureIn(run.told, 'failed');
+        if (failure !== null) expectTold(failure);
+        if (run.fault.kind === 'sync') {
+          ok(!run.told.includes('import failed and takes more'), 'a sync has failed');
+        }
+        await eachRemainder(scheme, run, async (uri) => {
+          const found = await openedAt(uri);
+          if (typeof found === 'object') return expectOneOf(found, [model]);
+          deepStrictEqual(unfinished.includes(found), true, `it is refused by ${found}`);
+          ok(!run.told.includes('published'), 'what was published is gone');
+          ok(run.fault.always || uri !== run.uri, 'it must have gone on in its process');
+          await resumeImport(uri);
+          expectOneOf(await openedAt(uri), [model]);
+        });
       });
-    });
-  });
+    },
+  );
 });

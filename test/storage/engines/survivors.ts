@@ -57,12 +57,21 @@ export function nameOlderManifest(uri: string): void {
   writeFileSync(join(dirname(older), 'CURRENT'), `${basename(older)}\n`);
 }
 
+/** Hashing a model's 9 MiB again for each fault would take a sixth of the time. */
+const modelDumps = new WeakMap<StateModel, StateDump>();
+
+function dumpOnce(model: StateModel): StateDump {
+  const dump = modelDumps.get(model) ?? dumpModel(model);
+  modelDumps.set(model, dump);
+  return dump;
+}
+
 /** The state must be one of these, from the first to the last bit. */
 export function expectOneOf(
   found: StateDump | ErrorCode,
   allowed: readonly (StateModel | undefined)[],
 ): void {
-  const dumps = allowed.flatMap((model) => (model === undefined ? [] : [dumpModel(model)]));
+  const dumps = allowed.flatMap((model) => (model === undefined ? [] : [dumpOnce(model)]));
   const same = dumps.find((dump) => isSame(found, dump));
   if (same === undefined) deepStrictEqual(found, dumps[0]);
 }
