@@ -148,6 +148,8 @@ class Life {
         }
       } catch (error) {
         this.done.push(String(error).slice(0, 90));
+        // The simulated disk never yields to the event loop, on which the end of a fault depends.
+        await setImmediate();
       }
     }
   }
@@ -250,4 +252,10 @@ test('a log that its own client has emptied is not taken for the work of another
   const life = new Life(568_179);
   await life.run();
   expect(life.done.join()).not.toContain('another process has written');
+});
+
+test('a replica whose watermark cannot be written for a while continues afterwards', async () => {
+  const life = new Life(611_739);
+  await life.run();
+  expect(life.done.join()).toContain('watermark.tmp');
 });
