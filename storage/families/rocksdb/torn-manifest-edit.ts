@@ -24,8 +24,9 @@ export interface DatabaseFiles {
 }
 
 /**
- * Returns the database's files without such an edit. A writer cuts it off, durably. A reader changes nothing: it
- * gets links to the files in a temporary directory, beside a shorter copy of the MANIFEST.
+ * Returns the database's files without such an edit. A writer cuts it off, durably. A reader
+ * changes nothing: it gets links to the files in a temporary directory, beside a shorter copy of
+ * the MANIFEST.
  * @throws `data.corrupt` for a MANIFEST that is damaged
  */
 export async function withoutFailedEdit(
