@@ -151,7 +151,7 @@ async function life(seed: number): Promise<number> {
   writing.catch(() => {});
   await writer.wrote(20 + random.below(60));
   await served.mirror.begin(families.expand('local:///data/b'));
-  await served.mirror.bootstrap();
+  await untilTaken(writer, () => served.mirror.bootstrap());
   for (let cutover = 1; cutover <= cutovers; cutover += 1) {
     await untilTaken(writer, async () => {
       await served.mirror.prove();
@@ -182,4 +182,8 @@ describe('a live migration while a client writes without a pause', () => {
     },
     timeoutMs,
   );
+});
+
+test('a copy that was overtaken ten times succeeds when it is repeated [DUAL-3]', async () => {
+  expect(await life(612_504)).toBeGreaterThan(20);
 });
