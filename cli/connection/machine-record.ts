@@ -63,8 +63,11 @@ export interface MachineLook {
   readonly served: ReplicaStatus | null;
 }
 
-/** How long to wait for a busy storage host. */
-const hostAnswersWithinMs = 1_000;
+/**
+ * How long to wait for a busy storage host, including the time to load gRPC. After that, the status
+ * advises a restart, which interrupts every replica. A storage host that is down fails at once.
+ */
+const hostAnswersWithinMs = 5_000;
 
 /** Where to look. */
 export interface MachinePlaces {

@@ -24,6 +24,9 @@ test('status --local says who has a replica, also when the host that has it is g
   await raft.close();
   await raft.take();
   await mirrored;
+  // A storage host that is busy for a moment needs no restart.
+  host.child.kill('SIGSTOP');
+  setTimeout(() => host.child.kill('SIGCONT'), 2_500);
   expect(await status()).toContain(
     'the storage host owns it; its process writes through the storage host',
   );
