@@ -1,9 +1,10 @@
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { statfs, writeFile } from 'node:fs/promises';
 
 import { onTestFinished } from 'vitest';
 
+import { isErrno } from '../../storage/files/durable-files.ts';
 import { mayMount } from './may-mount.ts';
 
 /** Whether {@link mountImage} works for this file system. */
@@ -25,7 +26,15 @@ export function mountImage(path: string, format: string, options = 'defaults'): 
 
 /** Fills a small file system that the test has mounted there, but for this many MiB. */
 export async function leaveFree(mountPoint: string, mib: number): Promise<void> {
-  await writeFile(`${mountPoint}/filler`, '');
+  const filler = `${mountPoint}/filler`;
+  await writeFile(filler, '');
   const { bavail, bsize } = await statfs(mountPoint);
-  execFileSync('fallocate', [`--length=${bavail * bsize - mib * 2 ** 20}`, `${mountPoint}/filler`]);
+  const bytes = bavail * bsize - mib * 2 ** 20;
+  if (spawnSync('fallocate', [`--length=${bytes}`, filler]).status === 0) return;
+  // A running writer has taken some of that space since. Unlike fallocate, a write takes the rest.
+  try {
+    writeFileSync(filler, Buffer.alloc(bytes));
+  } catch (error) {
+    if (!isErrno(error, 'ENOSPC')) throw error;
+  }
 }
