@@ -116,21 +116,24 @@ class Writer {
   }
 }
 
-/** Asks again while the writing overtakes the cut; a writer that never rests must calm down. */
-async function untilTaken(writer: Writer, ask: () => Promise<void>): Promise<void> {
+/**
+ * Asks again while the writing overtakes the cut; a writer that never rests must calm down.
+ * @returns the number of tries
+ */
+async function untilTaken(writer: Writer, ask: () => Promise<void>): Promise<number> {
   for (let tries = 1; ; tries += 1) {
     writer.isCalm = tries > restlessTries;
     try {
       await ask();
       writer.isCalm = false;
-      return;
+      return tries;
     } catch (error) {
       if (!hasCode(error, 'mirror.overtaken') && !hasCode(error, 'proof.stale')) throw error;
     }
   }
 }
 
-async function life(seed: number): Promise<number> {
+async function life(seed: number): Promise<{ writes: number; copies: number }> {
   const random = seededRandom(seed);
   const files = slowFiles(new CrashFileLayer(seed), random, { reads: true });
   const served = await ServedReplica.start({
@@ -151,7 +154,7 @@ async function life(seed: number): Promise<number> {
   writing.catch(() => {});
   await writer.wrote(20 + random.below(60));
   await served.mirror.begin(families.expand('local:///data/b'));
-  await untilTaken(writer, () => served.mirror.bootstrap());
+  const copies = await untilTaken(writer, () => served.mirror.bootstrap());
   for (let cutover = 1; cutover <= cutovers; cutover += 1) {
     await untilTaken(writer, async () => {
       await served.mirror.prove();
@@ -165,7 +168,7 @@ async function life(seed: number): Promise<number> {
   expect(await dumpState(primary)).toEqual(dumpModel(writer.model));
   expect(mirror && (await digestInstance(mirror)).root).toBe((await digestInstance(primary)).root);
   await served.close();
-  return writer.writes;
+  return { writes: writer.writes, copies };
 }
 
 describe('a live migration while a client writes without a pause', () => {
@@ -174,7 +177,7 @@ describe('a live migration while a client writes without a pause', () => {
     async () => {
       for (let seed = firstSeed; seed < firstSeed + lives; seed += 1) {
         try {
-          expect(await life(seed)).toBeGreaterThan(20);
+          expect((await life(seed)).writes).toBeGreaterThan(20);
         } catch (cause) {
           throw new Error(`seed ${seed}: ${String(cause)}`, { cause });
         }
@@ -185,5 +188,5 @@ describe('a live migration while a client writes without a pause', () => {
 });
 
 test('a copy that was overtaken ten times succeeds when it is repeated [DUAL-3]', async () => {
-  expect(await life(612_504)).toBeGreaterThan(20);
+  expect((await life(612_504)).copies).toBeGreaterThan(1);
 });
