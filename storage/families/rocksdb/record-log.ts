@@ -93,6 +93,18 @@ export async function walkLog(
   }
 }
 
+/** Returns what is left of the payload of the torn record at this offset. */
+export async function tornPayload(path: string, tornAt: number): Promise<Buffer> {
+  const file = await nodeFileLayer.open(path, 'read');
+  try {
+    const bytes = await readBlock(file, tornAt);
+    if (bytes.length < headerBytes) return Buffer.of();
+    return bytes.subarray(headerBytes, headerBytes + bytes.readUInt16LE(4));
+  } finally {
+    await file.close();
+  }
+}
+
 /** Whether the intact bytes are those at `tornAt`, as far as these reach. */
 async function isWrittenAgain(file: FileHandle, repeated: RepeatedWrite): Promise<boolean> {
   const { tornAt, at, bytes } = repeated;

@@ -7,8 +7,8 @@
  *
  * RocksDB has not acted on such an edit (`ProcessManifestWrites` in db/version_set.cc), so every
  * file that the edits before it name is still there. Without that tail, the database is intact.
- * Later damage that zeroes the end of an acknowledged edit looks the same, and is a limit of
- * FAM-11.
+ * Later damage to an acknowledged edit looks the same, so the caller first checks that those files
+ * are there (table-metadata.ts, write-ahead-log.ts).
  */
 import { copyFile, mkdtemp, rm, symlink, truncate } from 'node:fs/promises';
 import { tmpdir } from 'node:os';

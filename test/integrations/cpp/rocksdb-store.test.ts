@@ -78,6 +78,18 @@ async function filesOf(path: string, ending: string): Promise<string[]> {
   return names.toSorted().map((name) => join(path, 'db', name));
 }
 
+/** Cuts a short MANIFEST after the last edit that names a new write-ahead log. */
+function upToLastFlush(manifest: Buffer): Buffer {
+  const [headerBytes, logNumberTag] = [7, 2];
+  let end = 0;
+  for (let at = 0; at < manifest.length;) {
+    const next = at + headerBytes + manifest.readUInt16LE(at + 4);
+    if (manifest[at + headerBytes] === logNumberTag) end = next;
+    at = next;
+  }
+  return manifest.subarray(0, end);
+}
+
 describe.skipIf(missing('cpp'))(
   'the C++ store on RocksDB [FAM-13]',
   { timeout: timeLimits.journey },
@@ -198,6 +210,34 @@ describe.skipIf(missing('cpp'))(
         expect(await read(copy)).toBe('data.corrupt');
         await writeFile(join(copy, manifest), Buffer.concat([bytes, torn]));
         expect([await read(copy), await readByFamily(copy)]).toEqual([whole, whole]);
+      }
+    });
+
+    test('both sides refuse a lost table and a torn edit that RocksDB has acted on, and delete nothing [FAM-11]', async () => {
+      const [path, driver] = [await converted(), await StoreDriver.start()];
+      for (const words of [`open ${path}`, 'append 1 50 1 8', 'flush', 'close'])
+        await driver.ok('database', words);
+      const manifest = join('db', (await namedManifest(join(path, 'db'))) ?? '');
+      const bytes = upToLastFlush(await readFile(join(path, manifest)));
+      const zeroed = Buffer.from(bytes).fill(0, bytes.length - 9);
+      const damages = [
+        (copy: string) => writeFile(join(copy, manifest), zeroed),
+        (copy: string) => writeFile(join(copy, manifest), bytes.subarray(0, -9)),
+        async (copy: string) => rm((await filesOf(copy, '.sst')).at(-1) ?? ''),
+      ];
+      for (const damage of damages) {
+        const copy = await freshPath();
+        await cp(path, copy, { recursive: true });
+        await damage(copy);
+        const kept = async () => [
+          await filesOf(copy, '.sst'),
+          await readFile(join(copy, manifest)),
+        ];
+        const before = await kept();
+        expect(await readByFamily(copy)).toBe('data.corrupt');
+        expect(await readByFamily(copy, 'read-write')).toBe('data.corrupt');
+        expect(await readByCpp(driver, copy)).toBe('data.corrupt');
+        expect(await kept()).toEqual(before);
       }
     });
 

@@ -33,18 +33,20 @@ Status damaged_at(const std::string& path, size_t offset) {
 // Sets the first write-ahead log that counts, if this edit of the MANIFEST names one.
 void read_log_number(const std::string& edit, uint64_t* number) {
   size_t at = 0;
-  const auto varint = [&] {
+  // A number counts as 0 if its end is missing or zeroed.
+  const auto varint = [&]() -> uint64_t {
     uint64_t value = 0;
     for (int shift = 0; at < edit.size() && shift < 64; shift += 7) {
-      value |= static_cast<uint64_t>(edit[at] & 0x7f) << shift;
-      if ((edit[at++] & 0x80) == 0) break;
+      const char byte = edit[at++];
+      value |= static_cast<uint64_t>(byte & 0x7f) << shift;
+      if ((byte & 0x80) == 0) return byte == 0 ? 0 : value;
     }
-    return value;
+    return 0;
   };
   while (at < edit.size()) {
     const uint64_t tag = varint(), value = varint();
     if (tag == kLogNumber) *number = value;
-    if (tag != kDatabaseId && tag != kComparator) return;
+    if ((tag != kDatabaseId && tag != kComparator) || value > edit.size()) return;
     at += value;
   }
 }
@@ -60,6 +62,14 @@ class LogWalk {
     for (size_t at = 0; status.ok() && at < bytes_.size(); at += kBlockBytes) status = block(at);
     tear(open_at_);
     return status;
+  }
+
+  // The first log according to a torn last edit; 0 without one, or if too little of it is left.
+  uint64_t torn_first_log() const {
+    uint64_t number = 0;
+    if (torn_at != kNowhere && torn_at + kHeaderBytes <= bytes_.size())
+      read_log_number(bytes_.substr(torn_at + kHeaderBytes, size(torn_at) - kHeaderBytes), &number);
+    return number;
   }
 
   // Whether it has an intact record, other than an empty batch.
@@ -188,11 +198,16 @@ Status list_logs(const std::string& database, std::map<uint64_t, std::string>* l
   return error == 0 ? Status() : io_failed("list", database, error);
 }
 
-Status walk_logs(const std::string& database, uint64_t first_log) {
+Status walk_logs(const std::string& database, uint64_t first_log, uint64_t torn_first_log) {
   std::map<uint64_t, std::string> logs;
   Status status = list_logs(database, &logs), torn;
   if (status.ok() && first_log > 0 && logs.empty()) {
     return damaged(database, "its write-ahead log (*.log) is missing");
+  }
+  // RocksDB deletes a log only after the edit that replaces it with a table is durable.
+  if (status.ok() && torn_first_log > first_log &&
+      logs.lower_bound(first_log) == logs.lower_bound(torn_first_log)) {
+    return damaged(database, "the last edit of its MANIFEST is damaged, and had been acknowledged");
   }
   for (auto log = logs.lower_bound(first_log); status.ok() && log != logs.end(); ++log) {
     LogWalk walk(log->second, nullptr);
@@ -213,7 +228,7 @@ Status require_intact_logs(const std::string& database) {
   uint64_t first_log = 0;
   LogWalk manifest(path, &first_log);
   status = manifest.run();
-  if (status.ok()) status = walk_logs(database, first_log);
+  if (status.ok()) status = walk_logs(database, first_log, manifest.torn_first_log());
   const size_t cut_at = std::min(manifest.failed_at, manifest.unfinished_at);
   if (!status.ok() || cut_at == kNowhere) return status;
   const bool is_cut = truncate(path.c_str(), static_cast<off_t>(cut_at)) == 0;

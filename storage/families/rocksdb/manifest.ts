@@ -1,0 +1,118 @@
+/** Reads which tables and write-ahead logs a database needs from its MANIFEST. */
+import { join } from 'node:path';
+
+import { nodeFileLayer as files } from '../../files/node-file-layer.ts';
+import { namedManifest } from './lost-manifest.ts';
+import { tornPayload, walkLog } from './record-log.ts';
+
+export interface Manifest {
+  /** The numbers of the live tables. */
+  readonly tables: ReadonlySet<number>;
+  /** The first write-ahead log that counts. Earlier ones are in tables. */
+  readonly firstLog: number;
+  /** The first log according to a torn last edit; 0 without one, or if too little of it is left. */
+  readonly tornFirstLog: number;
+  /** Whether a writer has added an edit since, or has begun another MANIFEST. */
+  readonly hasChanged: () => Promise<boolean>;
+}
+
+/** An edit has about 100 bytes for each table. The rest of a longer one is not read. */
+const maxEditBytes = 16 << 20;
+
+/** The tags of an edit's fields (db/version_edit.h). */
+const Tag = { LOG_NUMBER: 2, DELETED_TABLE: 6, NEW_TABLE_2: 100, NEW_TABLE_4: 103 } as const;
+/** The next file, last sequence, previous log, oldest log to keep, and last column family. */
+const numberTags = new Set([3, 4, 9, 10, 203]);
+const comparatorTag = 1;
+/** A tag with this bit is followed by a string that may be ignored. */
+const optionalBit = 1 << 13;
+/** Ends the named properties of a `NEW_TABLE_4`. */
+const endOfProperties = 1;
+
+/**
+ * Returns null if CURRENT names no MANIFEST that exists, which RocksDB reports itself.
+ * @throws `data.corrupt` for damage that no crash leaves
+ */
+export async function readManifest(directory: string): Promise<Manifest | null> {
+  const name = await namedManifest(directory);
+  if (name === null || !(await files.list(directory)).includes(name)) return null;
+  const path = join(directory, name);
+  const size = async () => (await files.stat(path))?.bytes;
+  const [sizeBefore, intact, torn] = [await size(), new Edits(), new Edits()];
+  const { tornAt } = await walkLog(path, (edit) => intact.apply(edit), maxEditBytes);
+  if (tornAt !== null) torn.apply(await tornPayload(path, tornAt));
+  return {
+    tables: intact.tables,
+    firstLog: intact.firstLog,
+    tornFirstLog: torn.firstLog,
+    hasChanged: async () =>
+      (await namedManifest(directory)) !== name || (await size()) !== sizeBefore,
+  };
+}
+
+/** The result of a series of edits. */
+class Edits {
+  readonly tables = new Set<number>();
+  firstLog = 0;
+
+  /** Applies an edit up to its first unknown field. */
+  apply(edit: Buffer): void {
+    const fields = new Fields(edit);
+    while (!fields.isAtEnd()) {
+      const tag = fields.number();
+      if (tag === Tag.LOG_NUMBER) this.firstLog = fields.number();
+      else if (tag === Tag.DELETED_TABLE) this.tables.delete(fields.tableNumber());
+      else if (tag === Tag.NEW_TABLE_2 || tag === Tag.NEW_TABLE_4) this.#addTable(fields, tag);
+      else if (numberTags.has(tag)) fields.number();
+      else if (tag === comparatorTag || (tag & optionalBit) !== 0) fields.skipString();
+      else return;
+    }
+  }
+
+  #addTable(fields: Fields, tag: number): void {
+    const number = fields.tableNumber();
+    if (number > 0) this.tables.add(number);
+    // Its size, its first and last key, and their sequence numbers.
+    fields.number();
+    fields.skipString();
+    fields.skipString();
+    fields.number();
+    fields.number();
+    if (tag !== Tag.NEW_TABLE_4) return;
+    while (!fields.isAtEnd() && fields.number() !== endOfProperties) fields.skipString();
+  }
+}
+
+class Fields {
+  readonly #bytes: Buffer;
+  #at = 0;
+
+  constructor(bytes: Buffer) {
+    this.#bytes = bytes;
+  }
+
+  isAtEnd(): boolean {
+    return this.#at >= this.#bytes.length;
+  }
+
+  /** Reads a varint. It counts as 0 if its end is missing or zeroed. */
+  number(): number {
+    for (let value = 0, factor = 1; ; factor *= 0x80) {
+      const byte = this.#bytes[this.#at++] ?? 0;
+      if (byte === 0) return 0;
+      value += (byte & 0x7f) * factor;
+      if (byte < 0x80) return value;
+    }
+  }
+
+  /** Reads a table's level and number, and returns the number. */
+  tableNumber(): number {
+    this.number();
+    return this.number();
+  }
+
+  skipString(): void {
+    const length = this.number();
+    this.#at += length;
+  }
+}
