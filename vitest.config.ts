@@ -10,6 +10,13 @@ const report = new RunReport();
 // Tests run as compiled by `npm run build`, so that worker threads, spawned processes and the
 // workflow bundle are the files that ship.
 export default defineConfig({
+  // Added here, because `--reporter` replaces the configured reporters.
+  plugins: [
+    {
+      name: 'run-report',
+      configureVitest: ({ vitest }) => void vitest.config.reporters.push(report),
+    },
+  ],
   test: {
     include: ['dist/test/**/*.test.js'],
     globalSetup: ['dist/test/setup/global-setup.js'],
@@ -19,7 +26,7 @@ export default defineConfig({
       'dist/test/setup/seeded-properties.js',
       'dist/test/setup/temporary-directory.js',
     ],
-    reporters: ['default', report],
+    reporters: ['default'],
     onUnhandledError: (error) => report.noteUnhandled(error),
     sequence: { sequencer: LongestFirst, setupFiles: 'list' },
     // As Node loads them by itself: vitest rewrites the test files alone.
