@@ -103,7 +103,7 @@ export class HandoverToHost {
     if (!this.#ownership.isWithProcess(name)) return;
     await this.#requireCarriedSnapshot(name);
     if (!isThere) {
-      await this.#hosted.inTurn(name, () => this.#ownership.take(name));
+      if (!(await this.#takeUnlessOpened(name))) await this.obtain(name, signal);
       return;
     }
     await this.#checkAhead(name);
@@ -121,6 +121,21 @@ export class HandoverToHost {
       });
       throw error;
     }
+  }
+
+  /** Returns false if the process has opened the replica meanwhile, as after a hand-back. */
+  #takeUnlessOpened(name: string): Promise<boolean> {
+    return this.#hosted.inTurn(name, async () => {
+      try {
+        await this.#ownership.take(name);
+        return true;
+      } catch (error) {
+        // A program that takes no locks will not hand over, so that refusal stands.
+        if (hasCode(error, 'instance.locked') && (await this.#ownership.isLocked(name)))
+          return false;
+        throw error;
+      }
+    });
   }
 
   /**

@@ -1,10 +1,16 @@
 import { readFile, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
-import { describe, expect, test } from 'vitest';
+import { credentials } from '@grpc/grpc-js';
+import { describe, expect, onTestFinished, test } from 'vitest';
 
 import { hasCode } from '../../../core/errors.ts';
+import { StorageHostClient } from '../../../host/proto/gen/storage_host.ts';
+import { StorageHost } from '../../../host/storage-host.ts';
+import { hostConfigSchema } from '../../../schemas/host-config.ts';
+import { readConfiguration } from '../../../schemas/parsing/configuration-file.ts';
 import { endMark } from '../../../storage/families/local/log/reserved-space.ts';
+import type { FileLayer } from '../../../storage/files/file-layer.ts';
 import { nodeFileLayer as files } from '../../../storage/files/node-file-layer.ts';
 import { entriesOf } from '../../../storage/testing/conformance-env.ts';
 import { holdOpen } from '../support/hold-open.ts';
@@ -80,6 +86,39 @@ describe('a process that opens its storage itself', () => {
     expect(await raft.start()).toBe('it is on sqlite, which its process cannot open');
     expect((await stateOf(client, 'n1')).lastIndex).toBe(3n);
     await raft.end();
+  });
+
+  test('that opens it just as the storage host takes it is waited for', async () => {
+    const place = await makePlace();
+    const first = await started(place);
+    const raft = OwnStorageProcess.in(place, first.client);
+    await raft.start();
+    await raft.end();
+    await first.end('SIGTERM');
+    let beforeLocks: (() => Promise<unknown>)[] = [];
+    const lock: FileLayer['lock'] = async (path, kind) => {
+      if (path.endsWith('/kv/n1/lock')) await beforeLocks.shift()?.();
+      return files.lock(path, kind);
+    };
+    const config = await readConfiguration(place.config, hostConfigSchema);
+    const host = await StorageHost.start({
+      config,
+      files: { ...files, lock },
+      families,
+      log: () => {},
+    });
+    onTestFinished(async () => void (await host.stop()));
+    // The storage host finds the lock free, fails to take it, finds it held, and looks again.
+    beforeLocks = [
+      async () => {},
+      () => raft.startAlone(),
+      () => raft.append(3n),
+      () => raft.close(),
+    ];
+    await mirror(place);
+    const client = new StorageHostClient(`unix:${place.socket}`, credentials.createInsecure());
+    onTestFinished(() => client.close());
+    expect((await stateOf(client, 'n1')).lastIndex).toBe(3n);
   });
 
   test('that is not there, or goes before it gives it, does not keep a migration waiting', async () => {
