@@ -36,8 +36,8 @@ test.skipIf(missing('temporal') || !isLong)(
 
       const asked = performance.now();
       const diff = await runCli(environment, ['inventory', 'diff', inventory, '-o', 'json']);
+      expect([diff.code, diff.stderr]).toEqual([exitCodes.unreachable, '']);
       expect(performance.now() - asked).toBeLessThan(patienceMs);
-      expect(diff.code).toBe(exitCodes.unreachable);
       const { differences }: { differences: { host: string; kind: string }[] } = JSON.parse(
         diff.stdout,
       );

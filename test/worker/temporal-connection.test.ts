@@ -1,11 +1,16 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 
+import { InterceptingCall, type Interceptor } from '@grpc/grpc-js';
+import { Client, Connection } from '@temporalio/client';
 import { expect, onTestFinished, test, vi } from 'vitest';
 
+import { callRetries } from '../../worker/temporal/call-retries.ts';
 import { connectConfig } from '../../worker/temporal/connect-config.ts';
+import { proxyChannelArgs } from '../../worker/temporal/grpc-proxy.ts';
 import { variableWarnings } from '../../worker/temporal/temporal-variables.ts';
 import { connectClient } from '../../worker/temporal/temporal-connection.ts';
+import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { startTestServer } from '../setup/test-server.ts';
 import { missing } from '../setup/toolchain.ts';
 
@@ -50,6 +55,26 @@ test.skipIf(missing('temporal'))(
     await server.kill();
     expect(await ended).toMatchObject({ cause: { details: 'Channel has been shut down' } });
     await expect(client.workflowService.getSystemInfo({})).rejects.toThrow('has been shut down');
+  },
+);
+
+test.skipIf(missing('temporal'))(
+  'a namespace counts as missing only when the server has said so twice',
+  async () => {
+    const { address } = await sharedTemporal();
+    let calls = 0;
+    const counting: Interceptor = (options, next) => {
+      calls += 1;
+      return new InterceptingCall(next(options));
+    };
+    const [channelArgs, interceptors] = [proxyChannelArgs(address), [...callRetries, counting]];
+    const connection = await Connection.connect({ address, channelArgs, interceptors });
+    onTestFinished(() => connection.close());
+    calls = 0;
+    const client = new Client({ connection, namespace: 'not-there' });
+    const started = client.workflow.start('any', { workflowId: 'w', taskQueue: 'unserved' });
+    await expect(started).rejects.toThrow('Namespace not found');
+    expect(calls).toBe(2);
   },
 );
 

@@ -1,12 +1,19 @@
-/**
- * The SDK retries a failed call from a timer. If the connection was closed in between, gRPC throws
- * there, which would end the process. With these interceptors, only the call fails.
- */
-import { InterceptingCall, Metadata, status, type Interceptor } from '@grpc/grpc-js';
+/** Repeats failed calls to Temporal, as its SDK does, with two corrections. */
+import {
+  InterceptingCall,
+  Metadata,
+  status,
+  type Interceptor,
+  type StatusObject,
+} from '@grpc/grpc-js';
 import { defaultGrpcRetryOptions, makeGrpcRetryInterceptor } from '@temporalio/client';
 
 import { messageOf } from '../../core/errors.ts';
 
+/**
+ * Fails the call if the connection was closed since its last attempt. The SDK retries from a timer,
+ * where gRPC would throw and end the process.
+ */
 const cancelIfClosed: Interceptor = (options, nextCall) => {
   try {
     return new InterceptingCall(nextCall(options));
@@ -15,8 +22,22 @@ const cancelIfClosed: Interceptor = (options, nextCall) => {
   }
 };
 
+/**
+ * A busy server also says that a namespace is not found when its database takes over 3 s to return
+ * it (`getNamespaceByNamePersistence` in its nsregistry/registry.go). So that answer is confirmed.
+ */
+function isUnconfirmed(attempt: number, { code, details }: StatusObject): boolean {
+  return attempt === 1 && code === status.NOT_FOUND && /^Namespace .+ is not found/.test(details);
+}
+
+const sdkRetries = defaultGrpcRetryOptions();
+
 export const callRetries: Interceptor[] = [
-  makeGrpcRetryInterceptor(defaultGrpcRetryOptions()),
+  makeGrpcRetryInterceptor({
+    ...sdkRetries,
+    retryableDecider: (attempt, ended) =>
+      sdkRetries.retryableDecider(attempt, ended) || isUnconfirmed(attempt, ended),
+  }),
   cancelIfClosed,
 ];
 
