@@ -1,6 +1,6 @@
 /**
- * Prints each failure at once, because a run that is cut off never reaches its summary. It also
- * stores all results for `npm test`.
+ * Prints each failure at once and in full, because a run that is cut off never reaches its summary.
+ * It also stores all results for `npm test`.
  */
 import { readFileSync } from 'node:fs';
 
@@ -9,6 +9,11 @@ import type { Reporter, TestCase, TestModule, Vitest } from 'vitest/node';
 import { sourceOf } from '../suites.ts';
 import { storeResult } from './run-results.ts';
 import { skipReason } from './skip-reasons.ts';
+
+interface ReportedError {
+  readonly message?: string;
+  readonly stack?: string;
+}
 
 export class RunReport implements Reporter {
   readonly #failed = new Set<string>();
@@ -64,10 +69,12 @@ export class RunReport implements Reporter {
     console.log('');
   }
 
-  #fail(file: string, subject: string, errors: readonly { readonly message?: string }[]): void {
+  #fail(file: string, subject: string, errors: readonly ReportedError[]): void {
     const reasons = errors.map(({ message }) => message?.split('\n', 1)[0]);
     const failure = `${file} > ${subject}: ${reasons.join('; ')}`;
     console.log(`failed: ${failure}`);
+    for (const { message = '', stack = message } of errors)
+      console.log(stack.replaceAll(/^/gm, '    '));
     this.#failed.add(file);
     storeResult({ file, failure });
   }
