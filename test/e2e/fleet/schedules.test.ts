@@ -210,7 +210,8 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
     'a run that was due while the server was away is missed, and told of',
     long,
     async () => {
-      const at = new Date(Math.ceil(Date.now() / 1000) * 1000 + 5_000).toISOString();
+      // The command refuses a time that has passed, and the kill must come before it too.
+      const at = new Date(Math.ceil(Date.now() / 1000) * 1000 + 30_000).toISOString();
       await create('missed', '--fleet', 'four', '--clusters', 'a', '--at', at);
       await environment.killAll();
       const lateMs = Date.parse(at) + 65_000 - Date.now();
