@@ -26,7 +26,7 @@ function fileWith(content: string | Buffer): string {
 
 /** `K` stands for the API key's name. */
 function temporalEnv(text: string) {
-  const file = fileWith(text.replace(/\bK\b/, 'TEMPORAL_API_KEY'));
+  const file = fileWith(text.replace(/(?<=^|\s)K(?=\s*[=:])/, 'TEMPORAL_API_KEY'));
   const options = { controlConfig: '', output: 'text', address: 'a:1', temporalEnv: file } as const;
   return agentTemporal(options, { host: 'm1', survey: { files: {} } as Survey });
 }
