@@ -96,6 +96,7 @@ if(QUORUMSHIFT_ROCKSDB)
     src/rocksdb/chunks.cc
     src/rocksdb/crc32c.cc
     src/rocksdb/database.cc
+    src/rocksdb/manifest.cc
     src/rocksdb/pool_watch.cc
     src/rocksdb/record_log.cc
     src/rocksdb/records.cc

@@ -90,6 +90,42 @@ function upToLastFlush(manifest: Buffer): Buffer {
   return manifest.subarray(0, end);
 }
 
+async function manifestOf(path: string): Promise<string> {
+  return join(path, 'db', (await namedManifest(join(path, 'db'))) ?? '');
+}
+
+/** Has RocksDB replace all tables with one, in the last edit of its MANIFEST. */
+async function mergeTables(path: string): Promise<void> {
+  const db = new RocksDb(`${path}/db`);
+  await promisify(db.open.bind(db))({});
+  await promisify(db.compactRange.bind(db))(Buffer.of(0), Buffer.of(255));
+  await promisify(db.close.bind(db))();
+  expect(await filesOf(path, '.sst')).toHaveLength(1);
+}
+
+type Damage = (path: string) => Promise<void>;
+
+/** Returns two damages: this MANIFEST with zeros for its end, and without its end. */
+function tearsOf(manifest: Buffer): Damage[] {
+  const kept = manifest.length - 9;
+  return [Buffer.from(manifest).fill(0, kept), manifest.subarray(0, kept)].map(
+    (torn) => async (path) => writeFile(await manifestOf(path), torn),
+  );
+}
+
+/** Expects both stores to refuse a damaged copy, and to keep its tables and its MANIFEST. */
+async function expectRefused(driver: StoreDriver, path: string, damage: Damage): Promise<void> {
+  const copy = await freshPath();
+  await cp(path, copy, { recursive: true });
+  await damage(copy);
+  const kept = async () => [await filesOf(copy, '.sst'), await readFile(await manifestOf(copy))];
+  const before = await kept();
+  expect(await readByFamily(copy)).toBe('data.corrupt');
+  expect(await readByFamily(copy, 'read-write')).toBe('data.corrupt');
+  expect(await readByCpp(driver, copy)).toBe('data.corrupt');
+  expect(await kept()).toEqual(before);
+}
+
 describe.skipIf(missing('cpp'))(
   'the C++ store on RocksDB [FAM-13]',
   { timeout: timeLimits.journey },
@@ -217,28 +253,17 @@ describe.skipIf(missing('cpp'))(
       const [path, driver] = [await converted(), await StoreDriver.start()];
       for (const words of [`open ${path}`, 'append 1 50 1 8', 'flush', 'close'])
         await driver.ok('database', words);
-      const manifest = join('db', (await namedManifest(join(path, 'db'))) ?? '');
-      const bytes = upToLastFlush(await readFile(join(path, manifest)));
-      const zeroed = Buffer.from(bytes).fill(0, bytes.length - 9);
-      const damages = [
-        (copy: string) => writeFile(join(copy, manifest), zeroed),
-        (copy: string) => writeFile(join(copy, manifest), bytes.subarray(0, -9)),
-        async (copy: string) => rm((await filesOf(copy, '.sst')).at(-1) ?? ''),
-      ];
-      for (const damage of damages) {
-        const copy = await freshPath();
-        await cp(path, copy, { recursive: true });
-        await damage(copy);
-        const kept = async () => [
-          await filesOf(copy, '.sst'),
-          await readFile(join(copy, manifest)),
-        ];
-        const before = await kept();
-        expect(await readByFamily(copy)).toBe('data.corrupt');
-        expect(await readByFamily(copy, 'read-write')).toBe('data.corrupt');
-        expect(await readByCpp(driver, copy)).toBe('data.corrupt');
-        expect(await kept()).toEqual(before);
-      }
+      const flushed = upToLastFlush(await readFile(await manifestOf(path)));
+      for (const tear of tearsOf(flushed)) await expectRefused(driver, path, tear);
+      await expectRefused(driver, path, async (copy) =>
+        rm((await filesOf(copy, '.sst')).at(-1) ?? ''),
+      );
+
+      for (const words of [`open ${path}`, 'truncate-suffix 20', 'append 21 9 2 8', 'close'])
+        await driver.ok('database', words);
+      await mergeTables(path);
+      const merged = await readFile(await manifestOf(path));
+      for (const tear of tearsOf(merged)) await expectRefused(driver, path, tear);
     });
 
     test('a compressed write-ahead log and newer tables are refused as a newer format [FAM-11]', async () => {

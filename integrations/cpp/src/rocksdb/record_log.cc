@@ -12,6 +12,7 @@
 #include "crc32c.h"
 #include "errors.h"
 #include "files.h"
+#include "manifest.h"
 
 namespace quorumshift {
 namespace {
@@ -24,38 +25,16 @@ constexpr size_t kEmptyBatchBytes = 12;
 constexpr size_t kNowhere = std::string::npos;
 
 enum RecordType { kWhole = 1, kFirst = 2, kLast = 4, kTimestamps = 10, kPreviousLog = 130 };
-enum EditTag { kComparator = 1, kLogNumber = 2, kDatabaseId = 8193 };
 
 Status damaged_at(const std::string& path, size_t offset) {
   return damaged(path, "the record at " + std::to_string(offset) + " had been acknowledged");
 }
 
-// Sets the first write-ahead log that counts, if this edit of the MANIFEST names one.
-void read_log_number(const std::string& edit, uint64_t* number) {
-  size_t at = 0;
-  // A number counts as 0 if its end is missing or zeroed.
-  const auto varint = [&]() -> uint64_t {
-    uint64_t value = 0;
-    for (int shift = 0; at < edit.size() && shift < 64; shift += 7) {
-      const char byte = edit[at++];
-      value |= static_cast<uint64_t>(byte & 0x7f) << shift;
-      if ((byte & 0x80) == 0) return byte == 0 ? 0 : value;
-    }
-    return 0;
-  };
-  while (at < edit.size()) {
-    const uint64_t tag = varint(), value = varint();
-    if (tag == kLogNumber) *number = value;
-    if ((tag != kDatabaseId && tag != kComparator) || value > edit.size()) return;
-    at += value;
-  }
-}
-
 // A log is about as large as a write buffer, so it is read at once.
 class LogWalk {
  public:
-  // @param first_log null unless it is a MANIFEST
-  LogWalk(std::string path, uint64_t* first_log) : path_(std::move(path)), first_log_(first_log) {}
+  // @param manifest receives the intact edits; null for a write-ahead log
+  LogWalk(std::string path, Manifest* manifest) : path_(std::move(path)), manifest_(manifest) {}
 
   Status run() {
     Status status = read_file(path_, &bytes_);
@@ -66,10 +45,10 @@ class LogWalk {
 
   // The first log according to a torn last edit; 0 without one, or if too little of it is left.
   uint64_t torn_first_log() const {
-    uint64_t number = 0;
+    Manifest torn;
     if (torn_at != kNowhere && torn_at + kHeaderBytes <= bytes_.size())
-      read_log_number(bytes_.substr(torn_at + kHeaderBytes, size(torn_at) - kHeaderBytes), &number);
-    return number;
+      torn.apply(bytes_.substr(torn_at + kHeaderBytes, size(torn_at) - kHeaderBytes));
+    return torn.first_log();
   }
 
   // Whether it has an intact record, other than an empty batch.
@@ -112,9 +91,9 @@ class LogWalk {
     if (torn_at != kNowhere) return begins ? take_repetition(at) : Status();
     if (begins) open_at_ = at;
     if (open_at_ == kNowhere) return damaged_at(path_, at);
-    if (first_log_ != nullptr) edit_.append(bytes_, at + kHeaderBytes, size(at) - kHeaderBytes);
+    if (manifest_ != nullptr) edit_.append(bytes_, at + kHeaderBytes, size(at) - kHeaderBytes);
     if (kind != kWhole && kind != kLast) return Status();
-    if (first_log_ != nullptr) read_log_number(edit_, first_log_);
+    if (manifest_ != nullptr) manifest_->apply(edit_);
     edit_.clear();
     if (kind != kWhole || size(at) != kHeaderBytes + kEmptyBatchBytes) has_records = true;
     open_at_ = kNowhere;
@@ -175,7 +154,7 @@ class LogWalk {
   }
 
   const std::string path_;
-  uint64_t* const first_log_;
+  Manifest* const manifest_;
   std::string bytes_, edit_;
   // Of the current block.
   size_t end_ = 0;
@@ -225,12 +204,15 @@ Status require_intact_logs(const std::string& database) {
   Status status = read_file(database + "/CURRENT", &current);
   if (!status.ok()) return status;
   const std::string path = database + "/" + current.substr(0, current.find('\n'));
-  uint64_t first_log = 0;
-  LogWalk manifest(path, &first_log);
-  status = manifest.run();
-  if (status.ok()) status = walk_logs(database, first_log, manifest.torn_first_log());
-  const size_t cut_at = std::min(manifest.failed_at, manifest.unfinished_at);
+  Manifest manifest;
+  LogWalk walk(path, &manifest);
+  status = walk.run();
+  if (status.ok()) status = walk_logs(database, manifest.first_log(), walk.torn_first_log());
+  const size_t cut_at = std::min(walk.failed_at, walk.unfinished_at);
   if (!status.ok() || cut_at == kNowhere) return status;
+  // RocksDB would refuse a missing table too, but only after the edit is gone.
+  status = manifest.require_tables(database);
+  if (!status.ok()) return status;
   const bool is_cut = truncate(path.c_str(), static_cast<off_t>(cut_at)) == 0;
   return is_cut ? make_durable(path) : io_failed("truncate", path, errno);
 }
