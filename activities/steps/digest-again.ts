@@ -45,7 +45,10 @@ export const digestAgain: StepBody = async (step) => {
   };
 };
 
-/** Never after a wait, a retry or a takeover. */
+/**
+ * Returns whether the validation has only just read the source, which then needs no second read.
+ * That is never the case after a wait, a retry or a takeover.
+ */
 function wasJustRead({ request, attempt, guard, context }: Step): boolean {
   const last = guard.migration.results.at(-1);
   if (!request.followsValidation || attempt.attempt > 1 || last?.step !== request.step - 1)
