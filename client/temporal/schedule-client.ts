@@ -287,10 +287,10 @@ export class ScheduleClient {
     const names: string[] = [];
     for await (const { scheduleId: id } of this.#client.schedule.list()) {
       if (id.startsWith(idPrefix)) names.push(id.slice(idPrefix.length));
-      if (names.length >= options.limit) break;
     }
     const reports: ScheduleReport[] = [];
     for (const name of names.toSorted()) {
+      if (reports.length >= options.limit) break;
       const report = await this.describe(name).catch((error: unknown) => {
         // Deleted meanwhile: the list lags by a moment.
         if (hasCode(error, 'schedule.not-found')) return null;

@@ -134,6 +134,9 @@ describe.skipIf(missing('temporal'))('a fleet is rolled out on a schedule', () =
     });
     const listed = await schedules.list({ limit: 100 });
     expect(listed.map(({ schedule }) => schedule)).not.toContain('foreign');
+    // Temporal lists the newest first, but a limit keeps the first of ours by name.
+    const limited = await schedules.list({ limit: 1 });
+    expect(limited.map(({ schedule }) => schedule)).toEqual([listed[0]?.schedule]);
     await handle.delete();
   });
 
