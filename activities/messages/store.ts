@@ -91,13 +91,16 @@ export interface StoreActivities {
   recordResult(
     request: ClusterResult & { readonly fleet: string; readonly rolloutId: string },
   ): Promise<void>;
-  /** Those of `clusters` whose results this rollout has recorded. */
+  /** Returns the results that this rollout has recorded for any of `clusters`. */
   endedClusters(request: {
     readonly fleet: string;
     readonly rolloutId: string;
     readonly clusters: readonly string[];
   }): Promise<ClusterResult[]>;
-  /** Takes the schedule's id on the server. */
+  /**
+   * Reports whether a schedule exists, and its missed, next and triggered runs. `schedule` is the
+   * schedule's id on the server.
+   */
   describeSchedule(request: { readonly schedule: string }): Promise<ScheduleAnswer>;
   describeRuns(request: { readonly workflowIds: readonly string[] }): Promise<RunAnswer[]>;
 }

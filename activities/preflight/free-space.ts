@@ -71,7 +71,10 @@ export async function checkSpace(
   });
 }
 
-/** @returns a description of the free space on the fullest of the directories' file systems */
+/**
+ * Checks that each directory's file system has `needed` bytes free.
+ * @returns a description of the free space on the fullest of the directories' file systems
+ */
 export async function requireFreeBytes(paths: readonly string[], needed: number): Promise<string> {
   const found = await Promise.all(paths.map((path) => statfs(path)));
   const free = Math.min(...found.map(({ bavail, bsize }) => bavail * bsize));
@@ -79,7 +82,10 @@ export async function requireFreeBytes(paths: readonly string[], needed: number)
   return bytesText(free);
 }
 
-/** As {@link requireFreeBytes}. A file system without a limit, such as btrfs, reports 0 in all. */
+/**
+ * Checks and describes the free inodes, as {@link requireFreeBytes} does for bytes. A file system
+ * without a limit, such as btrfs, reports a total of 0, and passes.
+ */
 export async function requireFreeInodes(paths: readonly string[], needed: number): Promise<string> {
   const found = await Promise.all(paths.map((path) => statfs(path)));
   const free = Math.min(...found.map(({ files, ffree }) => (files === 0 ? Infinity : ffree)));

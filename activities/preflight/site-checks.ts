@@ -26,7 +26,10 @@ interface Asked extends WithSiteTerms {
 
 const settingRemedy = 'put that back, and give it to the tool that manages the configuration';
 
-/** Everything but {@link groupChecks}. @returns the site, if the node has one */
+/**
+ * Runs and records all checks of the node's site except {@link groupChecks}.
+ * @returns the site, if the node has one
+ */
 export async function checkSite(
   context: AgentContext,
   asked: Asked,
@@ -69,7 +72,10 @@ export async function judge(
   }
 }
 
-/** A server that is down or sealed can still be migrated. */
+/**
+ * Turns the error into a warning that `claim` could not be checked, because a server that is down
+ * or sealed can still be migrated. An `Obstacle` is thrown again.
+ */
 export function unanswered(claim: string, error: unknown): Warning {
   if (error instanceof Obstacle) throw error;
   const remedy =
@@ -89,7 +95,7 @@ export function settingCheck(site: Site): SiteCheck {
   return { name: 'setting kept', claim, override: 'reverted-setting', measure };
 }
 
-/** The questions to the server itself (SITE-5). */
+/** Builds the checks that query the server itself (SITE-5). */
 export function groupChecks(
   { config }: Pick<AgentContext, 'config'>,
   input: MigrationInput,

@@ -31,7 +31,10 @@ const startEvent = 'start-dependents';
 /** Far below the limits of a record and of a failure. */
 const shownCharacters = 900;
 
-/** Runs before the first stop begins. @throws `site.refused` */
+/**
+ * Checks that the node's site and group allow a stop. It runs before the first stop begins.
+ * @throws `site.refused`
+ */
 export async function requireStoppable(
   context: AgentContext,
   { input }: MigrationState,
@@ -41,7 +44,10 @@ export async function requireStoppable(
   refuse('stop', input, await objections(context, { input, site: addOverrides(request) }));
 }
 
-/** Runs before finalize begins. @throws `site.refused` */
+/**
+ * Checks that the server's setting has not been reverted. It runs before finalize begins.
+ * @throws `site.refused`
+ */
 export async function requireSettingKept(
   context: AgentContext,
   migration: MigrationState,
@@ -51,7 +57,10 @@ export async function requireSettingKept(
   if (found !== undefined) refuse('finalize', migration.input, [found]);
 }
 
-/** The finding has passed if it does not block finalize. */
+/**
+ * Returns the finding that the server's setting has been reverted, if there is one. The finding has
+ * passed if it does not block finalize.
+ */
 export async function revertedSetting(
   context: AgentContext,
   migration: MigrationState,
@@ -68,14 +77,20 @@ export async function revertedSetting(
   return findings.find(({ override }) => override !== undefined);
 }
 
-/** The record tells which release began the migration, also to a workflow that has replaced one. */
+/**
+ * Returns the terms for site checks after the stop, which only warn unless the stop checked the
+ * site. The record shows which release began the migration, even to a replacement workflow.
+ */
 function termsAfterStop(migration: MigrationState, request: WithSiteTerms): SiteTerms {
   const { allow } = addOverrides(request, migration.input.policy.allow);
   const isStrict = resultsOf(migration, 'stop').some(({ info }) => info.siteChecked);
   return isStrict ? { allow } : warningTerms;
 }
 
-/** None for a node that is down, perhaps by an earlier attempt, which a refusal would leave so. */
+/**
+ * Runs the site and group checks, and returns the findings that name an override. It returns none
+ * for a node that is down, perhaps after an earlier attempt, because a refusal would leave it down.
+ */
 async function objections(
   context: AgentContext,
   asked: Parameters<typeof checkSite>[1],
@@ -103,7 +118,10 @@ function refuse(
   });
 }
 
-/** A site that cannot be read must not keep a node from coming back. */
+/**
+ * Finds the node's site. It returns null if there is none or the lookup fails, because a site that
+ * cannot be read must not keep a node from coming back.
+ */
 async function siteOf(
   context: AgentContext,
   input: MigrationState['input'],
@@ -113,7 +131,10 @@ async function siteOf(
   return (await found?.catch(() => null)) ?? null;
 }
 
-/** For the stop of a node that may serve. */
+/**
+ * Wraps the stop of a node that may be serving, so that its dependent units are first written to
+ * the journal. If the site checks are not strict for this stop, their objections become warnings.
+ */
 export function notingDependents(stop: StepBody): StepBody {
   return async (step) => {
     const { context, guard, request, phase } = step;
@@ -138,8 +159,9 @@ export function notingDependents(stop: StepBody): StepBody {
 }
 
 /**
- * Dependents are started with the node, as by `systemctl restart`, and again after its probe, in
- * case they gave up before it served. Only a migration that goes forward waits for them.
+ * Wraps a step so that it then starts the dependent units that stopped with the node. They are
+ * started with the node, as by `systemctl restart`, and again after its probe, in case they gave up
+ * before it served. Only a migration that goes forward waits for them.
  * @throws `site.dependent-down`
  */
 export function thenDependents(hook: 'start' | 'probe', body: StepBody): StepBody {
@@ -187,7 +209,10 @@ async function stoppedUnits({ store, guard }: Step): Promise<string[]> {
   return [...units];
 }
 
-/** A rollback's `repoint` hook that fails leaves the fence, so it counts only if it is needed. */
+/**
+ * Wraps a rollback's `repoint` step so that a failed hook is only a warning if the node would start
+ * on the source or not at all. A failure leaves the fence, so it counts only if the hook is needed.
+ */
 export function unlessNeedless(repoint: StepBody): StepBody {
   return (step) =>
     repoint(step).catch(async (error: unknown) => {

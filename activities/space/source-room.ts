@@ -82,7 +82,10 @@ export async function sourceShortage(context: AgentContext, move: Move): Promise
   return shortages.find(({ mayFit }) => !mayFit) ?? shortages[0] ?? null;
 }
 
-/** What the directory's owner can write. It is negative if freed blocks first refill a reserve. */
+/**
+ * Returns how many bytes the directory's owner can write. The number is negative if freed blocks
+ * first refill a reserve.
+ */
 async function roomAt({ files }: AgentContext, path: string): Promise<number> {
   if (files.diskSpace === undefined) return Infinity;
   const { freeBytes, unusedBytes, reserve } = await files.diskSpace(path);

@@ -31,7 +31,10 @@ export function trimNote({ claim }: MigrationState, trimmed: readonly TrimmedFil
   return { event: trimEvent, by: claim, details: { reason } };
 }
 
-/** For `copy`. */
+/**
+ * Wraps `copy` so that it records which trim of the source is needed, if trims are allowed. A trim
+ * that is needed before the copy runs first.
+ */
 export function withRoomForCopy(body: StepBody): StepBody {
   return async (step) => {
     const trim = isTrimAllowed(step.guard.migration, step.request) ? await neededTrim(step) : null;
@@ -43,7 +46,10 @@ export function withRoomForCopy(body: StepBody): StepBody {
   };
 }
 
-/** For `start`. A failed trim does not keep the node down, because the soak reports a low disk. */
+/**
+ * Wraps `start` so that it first trims the source, if `copy` postponed the trim until after
+ * admission. A failed trim does not keep the node down, because the soak reports a low disk.
+ */
 export function withRoomForSoak(body: StepBody): StepBody {
   return async (step) => {
     const { migration } = step.guard;
@@ -82,7 +88,7 @@ async function neededTrim({ context, guard: { migration } }: Step): Promise<Trim
   );
 }
 
-/** @returns the freed bytes */
+/** Trims the source's parked Bolt files, and notes that in the journal. @returns the freed bytes */
 async function trimSource({ context, guard, attempt }: Step): Promise<number> {
   const paths = await parkedBoltFiles(context, guard.migration);
   const trimmed = await trimmingOf(context.families).trimFiles(context.files, paths, {

@@ -60,7 +60,7 @@ async function roomOf(context: AgentContext, migration: MigrationState): Promise
   return Math.min(mostRoomBytes, disk.freeBytes + (await trimmableBytes(context, paths)));
 }
 
-/** As {@link checkDisk}, with a request of its own to the storage host. */
+/** Runs {@link checkDisk} with a status request of its own to the storage host. */
 export function spaceOf(
   context: AgentContext,
   migration: MigrationState,

@@ -45,6 +45,7 @@ interface StepCall {
 }
 
 /**
+ * Runs one attempt of a step, and returns its result with a view of the record.
  * @throws `record.superseded` for a late attempt, `agent.*` for a wrong addressee, and whatever the
  *   body throws: the attempt may then be repeated
  */
@@ -134,7 +135,10 @@ async function requireCurrentRecord({
   );
 }
 
-/** An operator's decision is written to the journal before it takes effect (I18). */
+/**
+ * Returns the operator's decision that the request carries; null if it has none. The decision is
+ * written to the journal before it takes effect (I18).
+ */
 function decisionOf(phase: StepPhase, { approved, decidedBy }: StepRequest): StepDecision | null {
   if (decidedBy === undefined) return null;
   return { by: decidedBy, ...(phase === 'swap' && approved) };

@@ -100,13 +100,16 @@ export async function pointFences(step: Step, uris: InstanceUris, tag: string): 
   }
 }
 
-/** @throws `fence.unexpected` */
+/** Checks that a fence is at the path. @throws `fence.unexpected` */
 async function requireFence({ context }: Step, path: string): Promise<void> {
   const found = await lookAt(context.files, path);
   if (found.kind !== 'fence') throw fail('fence.unexpected', { path, actual: describe(found) });
 }
 
-/** @throws `fence.unexpected` if no fence is there, because an instance must never be replaced */
+/**
+ * Rewrites the fence at a path so that it points to the parked name.
+ * @throws `fence.unexpected` if no fence is there, because an instance must never be replaced
+ */
 async function pointFence(
   step: Step,
   place: FencedPath,
@@ -173,7 +176,7 @@ async function unfenceOne(files: FileLayer, place: FencedPath): Promise<void> {
 }
 
 /**
- * For a rollback: moves the source back to its paths. If `wasFenced` is false, the fencing never
+ * Moves the source back to its paths for a rollback. If `wasFenced` is false, the fencing never
  * finished, and a path that was empty may have no fence yet.
  */
 export async function restoreInstance(

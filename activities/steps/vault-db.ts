@@ -111,7 +111,10 @@ export interface ProvenVaultDb {
   readonly facts: StepFacts['validate'];
 }
 
-/** Each part of `validate` reads two copies of about the target's size. */
+/**
+ * Splits the progress of `validate` between `vault.db` and the log, and returns a step for each.
+ * Each part reads two copies of about the target's size.
+ */
 export async function validationParts(step: Step): Promise<{ ofVaultDb: Step; ofLog: Step }> {
   const { migration } = step.guard;
   const names = vaultDbOf(migration);
@@ -155,7 +158,10 @@ export async function proveVaultDb(step: Step): Promise<ProvenVaultDb | null> {
   throw fail('data.corrupt', { file: staged, offset: 0, reason: `it differs from ${parked}` });
 }
 
-/** For `admit` and `unfence`. The log is still fenced, so Vault cannot serve on either file. */
+/**
+ * Wraps `admit` or `unfence` so that it first moves the old or the new `vault.db` to its path. The
+ * log is still fenced, so Vault cannot serve on either file.
+ */
 export const afterUnfencingVaultDb = before(async (step, names) => {
   const { context, guard } = step;
   const { files } = context;
@@ -168,7 +174,9 @@ export const afterUnfencingVaultDb = before(async (step, names) => {
   });
 });
 
-/** For `admit`, whose result says whether the file was compacted. */
+/**
+ * Wraps `admit` so that its result says whether `vault.db` is the compacted file or the old one.
+ */
 export function thenNameVaultDb(body: StepBody): StepBody {
   return async (step) => {
     const { context, guard } = step;
@@ -185,7 +193,10 @@ export function thenNameVaultDb(body: StepBody): StepBody {
   };
 }
 
-/** A complete copy without a proof is not used. It may still be the last readable one. */
+/**
+ * Checks that the old file is undamaged if a complete copy without a proof exists. Such a copy is
+ * not used, but it may still be the last readable one.
+ */
 async function requireUndamaged(step: Step, { path, parked, staged }: VaultDbNames): Promise<void> {
   const { context, guard } = step;
   const { files } = context;
@@ -202,7 +213,10 @@ async function requireUndamaged(step: Step, { path, parked, staged }: VaultDbNam
   }
 }
 
-/** Either file may have changed since the proof, during a wait. */
+/**
+ * Chooses whether the old or the new file takes the path. Either file may have changed since the
+ * proof, during a wait.
+ */
 async function choose(step: Step, names: VaultDbNames): Promise<'old' | 'new'> {
   const { guard, phase } = step;
   const { files } = step.context;
@@ -222,7 +236,10 @@ export const ifVaultDbIsThere = before(({ context, guard }, { path }) =>
     : requireVaultDb(context.files, path),
 );
 
-/** At the end of a migration. The old file is kept only with the log that it belongs to. */
+/**
+ * Deletes the old `vault.db` at the end of a migration, unless the current file is missing or in
+ * doubt. Otherwise the old file is kept only with the log that it belongs to.
+ */
 export async function dropOldVaultDb(step: Step): Promise<void> {
   const { context, guard, phase } = step;
   const names = vaultDbOf(guard.migration);
@@ -245,7 +262,7 @@ function paced<Result>(step: Step, totals: BulkTotals, work: (pace: Pace) => Pro
   });
 }
 
-/** 0 if the file is missing or unreadable. */
+/** Reads the number of the file's last transaction; 0 if the file is missing or unreadable. */
 async function transactionOf(step: Step, path: string): Promise<bigint> {
   const reading = databaseOf(step.context, step.guard.migration).lastTransaction({
     files: step.context.files,

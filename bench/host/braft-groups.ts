@@ -23,7 +23,9 @@ interface Side {
 type Sides = readonly [plain: Side, rocksdb: Side];
 type Row = Pick<Figure, 'name' | 'unit'> & { readonly goal?: number; readonly rounds?: number };
 
-/** Empty without BRAFT_ROOT. */
+/**
+ * Measures braft groups on RocksDB against plain braft. It returns no figures without BRAFT_ROOT.
+ */
 export async function measureBraftGroups({
   work,
   quick,
@@ -60,7 +62,7 @@ export async function measureBraftGroups({
   return figures;
 }
 
-/** The value of RocksDB, or its ratio to that of plain braft. */
+/** Measures both sides, and returns the value of RocksDB, or its ratio to that of plain braft. */
 async function compare(
   sides: Sides,
   { name, unit, goal, rounds = 1 }: Row,
@@ -84,7 +86,10 @@ async function latency(sides: Sides, groups: number): Promise<Figure[]> {
   ];
 }
 
-/** Each figure is the mean of the hundred snapshots up to that one. */
+/**
+ * Measures the CPU time of a snapshot and commit at snapshot 110, and at each count in `later`.
+ * Each figure is the mean of the hundred snapshots up to that one.
+ */
 async function snapshots(sides: Sides, later: readonly number[]): Promise<Figure[]> {
   const figures: Figure[] = [];
   let taken = 0;

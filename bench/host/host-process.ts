@@ -105,7 +105,10 @@ export class HostProcess {
     return called((answer: Answer<DropResponse>) => this.#admin.drop(asked(member), answer));
   }
 
-  /** Raised by each session that is opened, also by a client whose request has failed. */
+  /**
+   * Reads the member's epoch. Each session that is opened raises it, including that of a client
+   * whose request has failed.
+   */
   async epoch(member: string): Promise<bigint> {
     const list = await called((answer: Answer<ListResponse>) => this.#admin.list({}, answer));
     const status = list.replicas.find(({ replica }) => replica === replicaText(member));
@@ -152,7 +155,7 @@ function asked(member: string) {
   return { replica: replicaText(member), caller: { by: 'npm run bench:host', claim: undefined } };
 }
 
-/** What it tells on the way is not looked at. */
+/** Waits for the stream to end, and ignores the progress that it reports. */
 async function drained(progress: AsyncIterable<unknown>): Promise<void> {
   for await (const _ of progress);
 }

@@ -193,7 +193,10 @@ async function withProgressLine<Result>(
   }
 }
 
-/** One row per replica. Replicas that are not served, and alarms, are listed below the table. */
+/**
+ * Formats a table with one row per replica. Replicas that are not served, and alarms, are listed
+ * below the table.
+ */
 function tableOf(replicas: readonly ReplicaStatus[]): string {
   const served = replicas.filter(({ refusal }) => refusal === '');
   const rows = [columns.map(([title]) => title), ...served.map(cellsOf)];

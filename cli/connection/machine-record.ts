@@ -11,7 +11,10 @@ export function storeOf(replica: ReplicaName, stateDir: string): RecordStore {
   return new RecordStore({ files: nodeFileLayer, stateDir, replica, now: () => new Date() });
 }
 
-/** @throws `record.missing`, `record.corrupt` */
+/**
+ * Reads the replica's binding record on this machine.
+ * @throws `record.missing`, `record.corrupt`
+ */
 export async function localRecord(replica: ReplicaName, stateDir: string): Promise<BindingRecord> {
   const store = storeOf(replica, stateDir);
   const record = await store.read();
@@ -23,7 +26,10 @@ export async function localRecord(replica: ReplicaName, stateDir: string): Promi
   });
 }
 
-/** The record names the copies that a migration left aside even after they have been deleted. */
+/**
+ * Returns the record without the copies that no longer exist. The stored record names the copies
+ * that a migration left aside even after they have been deleted.
+ */
 export async function withoutDeletedCopies(record: BindingRecord): Promise<BindingRecord> {
   const { migration, lastEnded } = record;
   const kept = async <Holder extends { leftAside: LeftAside[] }>(holder: Holder | null) => {
@@ -34,7 +40,10 @@ export async function withoutDeletedCopies(record: BindingRecord): Promise<Bindi
   return { ...record, migration: await kept(migration), lastEnded: await kept(lastEnded) };
 }
 
-/** False if that cannot be known, as for a module's family or a directory that is unreadable. */
+/**
+ * Whether a copy that was left aside has been deleted. It returns false if that cannot be known, as
+ * for a module's family or a directory that is unreadable.
+ */
 async function isDeleted({ uris, tag }: LeftAside): Promise<boolean> {
   // Few records name such copies, and the others need no families.
   const [{ defaultFamilies }, { directoryOf, innerPaths }, { parkedName }] = await Promise.all([

@@ -121,7 +121,10 @@ async function changeMachine(
   if (keys.length > 0) changed.add('the trusted keys');
 }
 
-/** Asks through Temporal, as a rollout will. Each question waits for some seconds. */
+/**
+ * Waits for the machine's agent to answer, and undoes the change and throws if it does not. It
+ * queries the agent through Temporal, as a rollout will. Each query waits for some seconds.
+ */
 async function requireAnswer({ control }: Run, { link, host }: Linked<MachinePlan>): Promise<void> {
   const untilMs = performance.now() + agentStartMs;
   for (;;) {
@@ -139,7 +142,10 @@ async function requireAnswer({ control }: Run, { link, host }: Linked<MachinePla
   }
 }
 
-/** The checks of `doctor`. Migrations need no search attributes, so those are only a warning. */
+/**
+ * Runs the checks of `doctor` for the enrolled machines. Migrations need no search attributes, so
+ * those are only a warning.
+ */
 export async function checkEnrolled(
   { control: { client, keyDir } }: Run,
   { after }: Plan,

@@ -127,7 +127,7 @@ function outdatedHooksText(machines: Result['machines']): string[] {
   ];
 }
 
-/** One check for all machines that have the same result. */
+/** Merges the checks of all machines that have the same result into one check. */
 function together(checks: readonly HealthCheck[]): HealthCheck[] {
   return checks.flatMap((one) => {
     const [first, ...more] = checks.filter(
@@ -152,7 +152,7 @@ function onlyIn(cluster: Plan['after'], other: Plan['after']): string[] {
   return names.filter((name) => other?.members.some(({ member }) => member === name) !== true);
 }
 
-/** One paragraph for all machines that have the same lines. */
+/** Formats the machines' lines, with one paragraph for all machines that have the same lines. */
 function byMachines(
   machines: readonly MachinePlan[],
   linesOf: (machine: MachinePlan) => string[],

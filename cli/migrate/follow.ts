@@ -91,7 +91,9 @@ export async function follow(run: Followed, given: Wish): Promise<Ending> {
   }
 }
 
-/** A rollout that is not running gets them with its start. */
+/**
+ * Sends the job's overrides to its rollout. A rollout that is not running gets them with its start.
+ */
 async function passOverrides({ client, job }: Followed): Promise<void> {
   const { allow } = addOverrides(job);
   if (allow.length === 0) return;
@@ -101,7 +103,10 @@ async function passOverrides({ client, job }: Followed): Promise<void> {
   });
 }
 
-/** @returns whether it has sent the override, after which the last look is outdated */
+/**
+ * Sends the `reverted-machine` override if the operator has allowed it and a member waits for it.
+ * @returns whether it has sent the override, after which the last look is outdated
+ */
 async function continueReverted(
   { client, job, allowed }: Followed,
   { report, standing }: Look,
@@ -176,7 +181,10 @@ async function request({ client, job, display, allowed }: Followed, move: Move):
   }
 }
 
-/** Null for "later". */
+/**
+ * Asks the operator how to continue, and returns the new wish; null for "later". It also sends a
+ * `stop-leader` answer to the rollout, and notes a rollback on the machines.
+ */
 async function answerTo(run: Followed, question: Question, wish: Wish): Promise<Wish | null> {
   const { job, client, machines, watch } = run;
   const isBack = wish.decision === 'rollback';
@@ -198,7 +206,10 @@ async function answerTo(run: Followed, question: Question, wish: Wish): Promise<
   return { decision, retry: answer === 'finalize' ? null : attemptsOf(watch.latest) };
 }
 
-/** The answer may take hours, and a server may fail meanwhile. */
+/**
+ * Returns the answer to the question, and keeps reporting progress while it waits. The answer may
+ * take hours, and a server may fail meanwhile.
+ */
 async function whileAsking(run: Followed, question: () => Promise<string>): Promise<string> {
   run.display.end();
   const answer = question();

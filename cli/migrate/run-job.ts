@@ -97,7 +97,11 @@ async function proposedJob({ options, machines, display }: Command, draft: Draft
   };
 }
 
-/** The workflows of 6acfd42 relied on their command, so new ones continue from the records. */
+/**
+ * Updates an open job for this command, stores it on the machines, and returns it. The job gets a
+ * new run unless its run can be resumed here. The workflows of 6acfd42 relied on their command, so
+ * new ones continue from the records.
+ */
 async function continuedJob({ options, machines, display }: Command, found: Job): Promise<Job> {
   const jobs = [...machines.links.values()].map(({ job }) => job);
   const isKnown =
@@ -152,7 +156,11 @@ async function confirm(running: Running, draft: Draft): Promise<boolean> {
   return true;
 }
 
-/** @returns whether the migration has ended, and the agents are removed */
+/**
+ * Follows the rollout until it ends or needs the operator, prints the result, and sets the exit
+ * code.
+ * @returns whether the migration has ended, and the agents are removed
+ */
 async function carryOut(running: Running, isContinued: boolean): Promise<boolean> {
   const { options, machines, display, job, plane } = running;
   const { cluster, rolloutId } = job.rollout;

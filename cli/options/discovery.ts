@@ -26,7 +26,10 @@ export interface DiscoveryOptions extends TemporalOptions, SelectionOptions {
   readonly output: OutputFormat;
 }
 
-/** It has at least one cluster. @throws `discovery.no-answer`, `discovery.incomplete` */
+/**
+ * Builds an inventory from the replicas that these machines report. It has at least one cluster.
+ * @throws `discovery.no-answer`, `discovery.incomplete`
+ */
 export async function discoveredInventory(
   hosts: readonly string[],
   options: DiscoveryOptions,
@@ -108,7 +111,10 @@ export async function discoveredRollouts(
   return rollouts;
 }
 
-/** A rollout that is started again keeps its groups, whose locations have changed since. */
+/**
+ * Reads the clusters that the rollout with this id has pinned; none if it has not begun. A rollout
+ * that is started again keeps its groups, whose locations have changed since.
+ */
 async function pinnedClusters(
   fleet: string,
   hosts: readonly string[],
@@ -143,7 +149,10 @@ function countElsewhere({ cluster, policy, members }: ClusterRollout): number {
   ).length;
 }
 
-/** One line for each reason, because a forgotten machine affects hundreds of groups alike. */
+/**
+ * Formats why the groups are incomplete. It writes one line for each reason, because a forgotten
+ * machine affects hundreds of groups alike.
+ */
 function reasonsText(groups: readonly IncompleteGroup[]): string {
   const names = new Map<string, string[]>();
   for (const { cluster, reason } of groups)
@@ -151,7 +160,10 @@ function reasonsText(groups: readonly IncompleteGroup[]): string {
   return [...names].map(([reason, all]) => `\n  ${all.join(', ')}: ${oneLine(reason)}`).join('');
 }
 
-/** On stderr, so that stdout has only the inventory, the plan or the start. */
+/**
+ * Prints a note as text or JSON. It writes to stderr, so that stdout has only the inventory, the
+ * plan or the start.
+ */
 function report({ output }: DiscoveryOptions, value: object, text: string): void {
   process.stderr.write(`${output === 'text' ? text : toJson(value)}\n`);
 }

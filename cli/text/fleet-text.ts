@@ -56,7 +56,10 @@ export function fleetText(report: FleetTree, options: TextOptions = {}): string 
   ].join('\n');
 }
 
-/** The rate so far, including waits and soaks. It predicts nothing unless clusters are moving. */
+/**
+ * Formats the rate so far, including waits and soaks, and the time left at that rate. It predicts
+ * nothing unless clusters are moving.
+ */
 function paceLines({ counts, headline }: FleetView, startedMs: number): string[] {
   if (counts === null || headline.state !== 'running') return [];
   const done = counts.finalized + counts.soaking;

@@ -133,8 +133,8 @@ export function progressLines({ progress, run }: MigrationReport): string[] {
 }
 
 /**
- * The record on the machine. It is authoritative, because the workflow may not have seen its newest
- * state.
+ * Formats the record on the machine. The record is authoritative, because the workflow may not have
+ * seen its newest state.
  */
 function machineLines(report: MergedReport): string[] {
   const { record } = report.machine;
@@ -158,7 +158,7 @@ function ownedLines(report: MergedReport): string[] {
   return [`${pc.yellow('not finished')} ${said}: ${resume}, there`];
 }
 
-/** The running step, and the last report of its agent. */
+/** Formats the running step, and the last report of its agent. */
 export function attemptLines({ attempt, status, run }: MigrationReport): string[] {
   if (attempt === null || run !== 'running') return [];
   const { heard, awayMs } = attemptView(attempt, Date.now());

@@ -9,7 +9,10 @@ import { WorkflowCalls } from '../temporal/workflow-calls.ts';
 
 const failedWaits: readonly string[] = ['failed', 'stopped', 'held', 'cancelled'];
 
-/** The clusters that Temporal lists with such a run. The list lags, and may be incomplete. */
+/**
+ * Returns the clusters that Temporal lists with a run that cannot continue without an operator. The
+ * list lags, and may be incomplete.
+ */
 export async function listedAsFailed(client: Client): Promise<Set<string>> {
   const { runs, waiting } = await new OverviewReader(client).read();
   const failed = [

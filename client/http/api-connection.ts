@@ -96,7 +96,7 @@ export class ApiConnection {
     return this.done(this.calls.POST(path as typeof anyPath, { params, body }));
   }
 
-  /** The newest `limit` of a list, page by page. @throws as {@link answered} */
+  /** Collects the newest `limit` items of a list, page by page. @throws as {@link answered} */
   async listed<Item>(
     limit: number,
     pageOf: (query: {

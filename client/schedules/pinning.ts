@@ -46,7 +46,10 @@ export function rolloutsFor(
   return clusterRollouts(controlPlaneFamilies, { ...given, name });
 }
 
-/** Signs if the editor has a key. */
+/**
+ * Stores the rollouts as a pinned configuration, and returns the fields that a schedule needs to
+ * run it. It signs the order if the editor has a key.
+ */
 export async function pin(editor: Editor, fleet: string, rollouts: readonly ClusterRollout[]) {
   const { store, keyDir, identity: by } = editor;
   const [first] = rollouts;

@@ -388,7 +388,10 @@ export class ClusterClient {
     return listedPage(this.#client, of, nameOf);
   }
 
-  /** Loads what only a start needs: schemas and storage families. */
+  /**
+   * Builds the rollout from a request. It loads the schemas and storage families on demand, because
+   * only a start or a plan needs them.
+   */
   async #inputOf(request: ClusterRolloutRequest): Promise<ClusterRollout> {
     const { clusterRollout } = await import('../rollout-request.ts');
     return clusterRollout(request, this.#calls.identity);

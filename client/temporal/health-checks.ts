@@ -55,7 +55,10 @@ export class HealthChecks {
   readonly #version: string;
   readonly #keys: readonly TrustedKey[] | null;
 
-  /** `version` is this release's version, with which the agents' versions are compared. */
+  /**
+   * Prepares the checks for a Temporal client. `version` is this release's version, with which the
+   * agents' versions are compared.
+   */
   constructor(options: {
     readonly client: Client;
     readonly version: string;

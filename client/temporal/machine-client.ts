@@ -103,7 +103,10 @@ export class MachineClient {
     );
   }
 
-  /** As {@link machines}, but an agent that polls for work and has not answered gets more time. */
+  /**
+   * Asks each agent about itself, like {@link machines}, but gives more time to an agent that polls
+   * for work and has not answered.
+   */
   async machinesPatiently(hosts: readonly string[]): Promise<Asked<MachineAnswer>[]> {
     const asked = await this.machines(hosts);
     const silent = asked.filter(({ answer }) => answer === null).map(({ host }) => host);

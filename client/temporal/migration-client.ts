@@ -338,7 +338,10 @@ export class MigrationClient implements Migrations {
     return listedPage(this.#client, of, nameOf);
   }
 
-  /** Loads what only a start needs: schemas and storage families. */
+  /**
+   * Builds the migration's input from a request. It loads the schemas and storage families on
+   * demand, because only a start or a plan needs them.
+   */
   async #inputOf(request: MigrationRequest): Promise<MigrationInput> {
     const { migrationInput } = await import('../migration-request.ts');
     return migrationInput(request, this.#calls.identity);

@@ -126,7 +126,10 @@ export async function allOf<Item>(
   return found;
 }
 
-/** Names contain no quotes or other characters that are special in a query (core/ids.ts). */
+/**
+ * Builds the visibility query for a request. Names contain no quotes or other characters that are
+ * special in a query (core/ids.ts).
+ */
 function queryOf(request: Parameters<typeof runPage>[1]): string {
   const { type, prefix, under, state, notOf = [] } = request;
   const terms = [`WorkflowType = '${type}'`, `ExecutionStatus != 'ContinuedAsNew'`];

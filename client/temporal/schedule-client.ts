@@ -324,7 +324,7 @@ export class ScheduleClient {
     await this.runNow(schedule);
   }
 
-  /** As {@link trigger}, and says what became of the run. */
+  /** Starts a run now, like {@link trigger}, and returns what became of the run. */
   runNow(schedule: string): Promise<TriggeredRun> {
     return this.#found(schedule, async (handle) => {
       const before = await handle.describe();

@@ -42,7 +42,7 @@ export class SearchAttributes {
     return searchAttributeNames.filter((name) => registered.has(name));
   }
 
-  /** Those of `values` that are registered. */
+  /** Returns a key and value pair for each attribute in `values` that is registered. */
   async pairs(
     values: Partial<Record<SearchAttributeName, string>>,
   ): Promise<SearchAttributePair[]> {

@@ -104,7 +104,10 @@ export class WorkflowCalls {
     this.signer = keyDir === undefined ? null : new OrderSigner({ keyDir, by: identity });
   }
 
-  /** The field for a message; empty if this client has no key. @throws `key.unusable` */
+  /**
+   * Signs with `sign`, and returns a message's `signed` field; empty if this client has no key.
+   * @throws `key.unusable`
+   */
   async signed(sign: (signer: OrderSigner) => Promise<SignedOrders>): Promise<Signed> {
     return this.signer === null ? {} : { signed: await sign(this.signer) };
   }
@@ -120,7 +123,10 @@ export class WorkflowCalls {
     }
   }
 
-  /** Takes only the run's id from Temporal, because anyone may have started that run. */
+  /**
+   * Signs a decision for the subject's latest run, if this client has a key. It takes only the
+   * run's id from Temporal, because anyone may have started that run.
+   */
   async #signedDecision(subject: string, decides: Decides | undefined): Promise<Signed> {
     if (this.signer === null || decides === undefined) return {};
     const { memo = {} } = (await this.describe(subject)) ?? {};

@@ -79,15 +79,19 @@ export class AuditTable {
     return line;
   }
 
-  /** Within the change that restores the store. The log may have lost its end. */
+  /**
+   * Appends the line that records a restore. It runs within the change that restores the store,
+   * when the log may have lost its end.
+   */
   writeRestore(given: Omit<AuditAppend, 'action' | 'subject'>): AuditLine {
     const fact = factOf({ ...given, action: restoreAction, subject: 'store' });
     return this.#write(fact, new Date(this.#tables.now()));
   }
 
   /**
-   * After a restore, this machine's `audit.head` may name a line that is gone. This writes that to
-   * the log, and only then replaces the file. Each machine does so once for each restore.
+   * Resets this machine's `audit.head` after a restore, because it may name a line that is gone. It
+   * writes such a loss to the log, and only then replaces the file. Each machine does so once for
+   * each restore.
    */
   acceptRestore(): void {
     if (this.#unseenRestore() === null) return;
@@ -162,7 +166,10 @@ export class AuditTable {
     return row === null ? emptyHead : { seq: count(row, 'seq'), hash: text(row, 'hash') };
   }
 
-  /** New lines after a lost end would take the lost ones' numbers, and hide the loss. */
+  /**
+   * Checks that the log still has the line that `audit.head` names. New lines after a lost end
+   * would take the lost ones' numbers, and hide the loss.
+   */
   #requireWhole(): void {
     const kept = readAuditHead(this.#headFile);
     const reason = this.#lossOf(this.#head(), kept);
@@ -187,7 +194,7 @@ export class AuditTable {
     return { head, kept, loss: this.#unseenRestore() === null ? this.#lossOf(head, kept) : null };
   }
 
-  /** In the order of the chain, or newest first. */
+  /** Reads a page of matching lines, in the order of the chain or newest first. */
   page(request: AuditPageRequest): AuditLine[] {
     const { after, limit, newestFirst = false } = request;
     assert(limit >= 1 && limit <= mostLines, `a page has 1 to ${mostLines} lines`);
@@ -241,7 +248,8 @@ function lineOf(row: Row): AuditLine {
 }
 
 /**
- * A manually edited value may be anything. The line is then shown with it, and its hash is wrong.
+ * Parses a line's stored digests. A manually edited value may be anything, and is returned as the
+ * only item if it is not a list of strings. The line is then shown with it, and its hash is wrong.
  */
 function digestsOf(stored: string): string[] {
   try {

@@ -58,7 +58,10 @@ export type CheckedPolicy =
   | { readonly ok: true; readonly policy: RolloutPolicy }
   | { readonly ok: false; readonly problems: readonly FileProblem[] };
 
-/** Never throws for invalid content. */
+/**
+ * Validates the text, and returns the inventory or its problems. It never throws for invalid
+ * content.
+ */
 export function checkInventory(families: FamilyRegistry, text: string): CheckedInventory {
   const checked = checkYaml(text, inventorySchema);
   if (!checked.ok) return checked;
@@ -68,7 +71,10 @@ export function checkInventory(families: FamilyRegistry, text: string): CheckedI
   return { ok: true, inventory, given: checked.value };
 }
 
-/** @throws `inventory.invalid` naming each problem's line, column and path */
+/**
+ * Parses and validates the text of an inventory.
+ * @throws `inventory.invalid` naming each problem's line, column and path
+ */
 export function parseInventory(
   families: FamilyRegistry,
   text: string,
@@ -83,7 +89,7 @@ function parseChecked(families: FamilyRegistry, text: string, file: string) {
   throw fail('inventory.invalid', { file, problems: problemsText(checked.problems) });
 }
 
-/** @throws `inventory.invalid` */
+/** Reads and validates an inventory file. @throws `inventory.invalid` */
 export async function readInventory(
   families: FamilyRegistry,
   path: string,
@@ -91,7 +97,10 @@ export async function readInventory(
   return (await readChecked(families, path)).inventory;
 }
 
-/** Also returns the inventory as written. @throws `inventory.invalid` */
+/**
+ * Reads and validates an inventory file, and returns the inventory both resolved and as written.
+ * @throws `inventory.invalid`
+ */
 export async function readChecked(
   families: FamilyRegistry,
   path: string,
@@ -107,7 +116,9 @@ export function readInventoryText(path: string): Promise<TextFile> {
   return textOf(path, 'inventory.invalid');
 }
 
-/** Never throws for invalid content. */
+/**
+ * Validates the text, and returns the policy or its problems. It never throws for invalid content.
+ */
 export function checkPolicy(families: FamilyRegistry, text: string): CheckedPolicy {
   const checked = checkYaml(text, policyFileSchema);
   if (!checked.ok) return checked;
@@ -117,19 +128,22 @@ export function checkPolicy(families: FamilyRegistry, text: string): CheckedPoli
   return { ok: true, policy };
 }
 
-/** @throws `policy.invalid` naming each problem's line, column and path */
+/**
+ * Parses and validates the text of a policy.
+ * @throws `policy.invalid` naming each problem's line, column and path
+ */
 export function parsePolicy(families: FamilyRegistry, text: string, file: string): RolloutPolicy {
   const checked = checkPolicy(families, text);
   if (checked.ok) return checked.policy;
   throw fail('policy.invalid', { file, problems: problemsText(checked.problems) });
 }
 
-/** @throws `policy.invalid` */
+/** Reads and validates a policy file. @throws `policy.invalid` */
 export async function readPolicy(families: FamilyRegistry, path: string): Promise<RolloutPolicy> {
   return parsePolicy(families, (await textOf(path, 'policy.invalid')).text, path);
 }
 
-/** One line for each problem. */
+/** Formats the problems, with one line for each. */
 function problemsText(problems: readonly FileProblem[]): string {
   return problems.map(problemText).join('\n  ');
 }
@@ -159,7 +173,9 @@ function targetFault(families: FamilyRegistry, { shape, target }: RolloutPolicy)
   return faultOf(() => expandTemplate(families, target, names));
 }
 
-/** The message of the error that the families raise. */
+/**
+ * Runs `work`, and returns the message of the error that the families raise; null if it succeeds.
+ */
 function faultOf(work: () => unknown): string | null {
   try {
     work();
@@ -218,7 +234,10 @@ class InventoryReading {
     return members;
   }
 
-  /** Listing machines is optional. Once some are listed, an unlisted machine is a typo. */
+  /**
+   * Returns the machine's declared agent id, or null. Listing machines is optional. Once some are
+   * listed, an unlisted machine is refused as a typo.
+   */
   #agentOf(host: string, path: readonly string[]): string | null {
     const { machines } = this.#declared;
     const machine = Object.hasOwn(machines, host) ? machines[host] : undefined;
@@ -250,7 +269,10 @@ class InventoryReading {
     );
   }
 
-  /** In file order. A name that JavaScript objects cannot hold is refused rather than lost. */
+  /**
+   * Yields the record's entries in file order. A name that JavaScript objects cannot hold is
+   * refused rather than lost.
+   */
   *#inOrder<Value>(
     path: readonly string[],
     record: Readonly<Record<string, Value>>,

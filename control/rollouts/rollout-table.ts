@@ -99,7 +99,7 @@ export class RolloutTable {
     );
   }
 
-  /** Those of `clusters` that have a result. */
+  /** Returns the results that the rollout has recorded for any of `clusters`. */
   results({
     fleet,
     rolloutId,

@@ -116,7 +116,7 @@ export class ControlTables implements StoreDatabase {
     return this.#prepare(sql).all(...values) as Row[];
   }
 
-  /** The only row, or null. */
+  /** Runs a query that should match at most one row, and returns the first row, or null. */
   one(sql: string, ...values: readonly Value[]): Row | null {
     return this.all(sql, ...values)[0] ?? null;
   }
@@ -131,7 +131,10 @@ export class ControlTables implements StoreDatabase {
     return Date.now();
   }
 
-  /** Text is read as bytes, because libsql ends a string at a NUL. */
+  /**
+   * Builds the SELECT list of all columns of a table. Text is read as bytes, because libsql ends a
+   * string at a NUL.
+   */
   wholeRow(table: string): string {
     return this.all('SELECT name, type FROM pragma_table_info(?)', table)
       .map((row) => [text(row, 'name'), text(row, 'type')])
@@ -151,7 +154,7 @@ export class ControlTables implements StoreDatabase {
     this.run('INSERT INTO moved VALUES (?)', place);
   }
 
-  /** @throws `store.moved` */
+  /** Checks that the store has not been marked as moved. @throws `store.moved` */
   requireNotMoved(): void {
     if (versionOf(this.#db) !== movedVersion) return;
     const place = text(this.one('SELECT place FROM moved') ?? {}, 'place');
@@ -220,7 +223,7 @@ function unusable(file: string, error: unknown): unknown {
   return known ? fail('store.unusable', { file, reason: error.message }, { cause: error }) : error;
 }
 
-/** A column that the table declares to be text. */
+/** Reads a column that the table declares to be text. */
 export function text(row: Row, column: string): string {
   const value = row[column];
   if (value instanceof ArrayBuffer) return Buffer.from(value).toString('utf8');

@@ -1,8 +1,8 @@
 /** The tables of the control store, in SQLite's words and in PostgreSQL's. */
 
 /**
- * One entry per version, in order, never changed once released. A new column must allow NULL, so
- * that earlier backups can be restored.
+ * Returns the SQL of the schema's migrations, with one entry per version, in order. An entry never
+ * changes once released. A new column must allow NULL, so that earlier backups can be restored.
  */
 const versions = (auditRules: string): readonly string[] => [
   `

@@ -294,7 +294,10 @@ async function rejoins(
   return { warning: `${leaves}, so it returns only if it finds the others in Consul`, remedy };
 }
 
-/** Consul's own web page asks for its permissions in this way. */
+/**
+ * Checks that the token has `operator = "write"`, which a leadership transfer needs. Consul's own
+ * web page asks for its permissions in this way.
+ */
 async function requireOperatorWrite(api: ServerApi): Promise<void> {
   const schema = z.tuple([z.object({ Allow: z.boolean() })]);
   const question = [{ Resource: 'operator', Access: 'write' }];

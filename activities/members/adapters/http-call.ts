@@ -72,7 +72,10 @@ export async function callMember(call: Call): Promise<string> {
   }
 }
 
-/** Uses a new connection, because a kept one may belong to a process that has exited. */
+/**
+ * Sends the request, and returns the response. It uses a new connection, because a kept one may
+ * belong to a process that has exited.
+ */
 function answerOf(call: Call, signal: AbortSignal): Promise<IncomingMessage> {
   const { method, url, json, tls, secret } = call;
   const request = url.protocol === 'https:' ? requestHttps : requestHttp;

@@ -49,7 +49,11 @@ export async function lookUpExpiryMs(access: ServerAccess): Promise<number | nul
   return atMs > 0 ? atMs : null;
 }
 
-/** As in earlier releases, also null if the server does not tell. @public */
+/**
+ * Looks up when the token expires, like {@link lookUpExpiryMs}. As in earlier releases, it also
+ * returns null if the server does not report the expiry.
+ * @public
+ */
 export function tokenExpiryMs(access: ServerAccess): Promise<number | null> {
   return lookUpExpiryMs(access).catch(() => null);
 }

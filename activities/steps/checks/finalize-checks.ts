@@ -79,7 +79,10 @@ async function requireSourceUnneeded(inspection: Inspection): Promise<void> {
   if (source !== null) await requireNoStrays(context, source);
 }
 
-/** @returns the doubt that an operator has accepted or an earlier check has left; else null */
+/**
+ * Checks that the target is undamaged and, unless that is overridden, that the node serves.
+ * @returns the doubt that an operator has accepted or an earlier check has left; else null
+ */
 async function requireGoodTarget(
   inspection: Inspection,
   question: FinalizeQuestion,

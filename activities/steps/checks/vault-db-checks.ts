@@ -27,14 +27,21 @@ export function findValidationFacts(migration: MigrationState): StepFacts['valid
   return resultsOf(migration, 'validate')[0]?.info ?? {};
 }
 
-/** The file is fenced only once, so the server may have written to it ever since. */
+/**
+ * Whether `admit` or `unfence` has removed the fence of `vault.db`. The file is fenced only once,
+ * so the server may have written to it ever since.
+ */
 export function isUnfenced(migration: MigrationState): boolean {
   return (['admit', 'unfence'] as const).some((did) =>
     resultsOf(migration, did).some(({ outcome }) => outcome === 'done'),
   );
 }
 
-/** The server may be running. @throws `vault-db.misplaced` */
+/**
+ * Checks that the current `vault.db` is at its path, once it has been unfenced. The server may be
+ * running.
+ * @throws `vault-db.misplaced`
+ */
 export async function requireCurrentVaultDb(
   context: AgentContext,
   migration: MigrationState,
@@ -62,7 +69,10 @@ export async function requireReadableVaultDb(
   }
 }
 
-/** Null unless the new file has taken the path, and is no longer there as a readable one. */
+/**
+ * Returns why the file at the path of `vault.db` cannot be trusted. The result is null unless the
+ * new file has taken the path, and is no longer there as a readable one.
+ */
 export async function vaultDbDoubt(
   context: AgentContext,
   migration: MigrationState,
@@ -86,5 +96,5 @@ export async function vaultDbDoubt(
   }
 }
 
-/** The name in earlier releases. @public */
+/** An alias of {@link findValidationFacts}, under its name in earlier releases. @public */
 export const provenOf: typeof findValidationFacts = (...given) => findValidationFacts(...given);

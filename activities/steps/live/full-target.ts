@@ -87,7 +87,10 @@ export function hasPromotedSource({ former }: BindingRecord): boolean {
   return former?.alarm === 'primary lost';
 }
 
-/** @throws `replica.disk-full` */
+/**
+ * Has the storage host promote the source, for a rollback while the target's disk is full.
+ * @throws `replica.disk-full`
+ */
 async function promoteSource(step: Step, { path, hasSource }: FullDisk): Promise<StepEnding> {
   const { input, rollback, source } = step.guard.migration;
   const replica = replicaText(input.replica);

@@ -12,7 +12,10 @@ import { ask } from '../text/prompts.ts';
 
 const retryMs = 2_000;
 
-/** @param recoversUntilMs servers that were just started get this long to become healthy */
+/**
+ * Plans the job's rollout, and plans again while it has refusals, until `recoversUntilMs`.
+ * @param recoversUntilMs servers that were just started get this long to become healthy
+ */
 export async function planJob(
   client: ClusterClient,
   job: Job,
@@ -24,7 +27,10 @@ export async function planJob(
   }
 }
 
-/** `--yes` answers no, because the permission must be explicit. */
+/**
+ * Asks whether to plan again with `trim-source`, if that alone would let the plan pass. `--yes`
+ * answers no, because the permission must be explicit.
+ */
 export async function acceptsTrim(plan: ClusterPlan, options: MigrateOptions): Promise<boolean> {
   const members = plan.members.map((one) => ({
     ...one,

@@ -104,7 +104,10 @@ async function trimOrThrow(command: Search, cause: unknown): Promise<void> {
   await command.machines.closeUninstalled();
 }
 
-/** The same offer in an open migration, for the servers that it has not stopped itself. */
+/**
+ * Offers to trim the stopped servers with full disks during an open migration, except those that
+ * the migration has stopped itself.
+ */
 export async function helpOpenJob(command: Command, { rollout }: Job): Promise<void> {
   const { machines, options, say } = command;
   const { program } = options;
