@@ -217,7 +217,7 @@ async function allReplicas(
   return [...configured, ...registered.filter(({ replica }) => !names.has(replicaText(replica)))];
 }
 
-/** What each replica is served with. */
+/** Returns a function that gives each replica the options with which it is served. */
 function hostedReplicas(
   { config, files, families, log }: StorageHostOptions,
   metrics: HostMetrics | null,

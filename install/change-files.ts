@@ -46,7 +46,10 @@ export async function uidOf(user: string): Promise<number> {
   return Number(uid);
 }
 
-/** @param undos receives a way back for each file, before that file changes */
+/**
+ * Writes or removes the files, after checking that those with an expected text still have it.
+ * @param undos receives a way back for each file, before that file changes
+ */
 export async function changeFiles(files: readonly FileChange[], undos: Undo[] = []): Promise<void> {
   for (const { path, before } of files)
     if (before !== undefined && (await textAt(path)) !== before)
@@ -67,7 +70,10 @@ export async function changeFiles(files: readonly FileChange[], undos: Undo[] = 
   }
 }
 
-/** A removal includes the directories of our own that it leaves empty. */
+/**
+ * Writes the file, or removes it if `file` is null. A removal includes the directories of our own
+ * that it leaves empty.
+ */
 async function put(path: string, file: WholeFile | null): Promise<void> {
   if (file !== null) return replaceFile(path, file, { follows: false, directoryMode: 0o755 });
   await removeFile(path);

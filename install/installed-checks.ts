@@ -64,7 +64,10 @@ interface Installed {
   readonly variables: Record<string, string>;
 }
 
-/** @param given.program the files that the unit runs */
+/**
+ * Checks a role's installation, including its configuration, its unit and its user's access.
+ * @param given.program the files that the unit runs
+ */
 export async function installedChecks(
   role: Role,
   { root, program }: { readonly root: string; readonly program: readonly string[] },
@@ -119,7 +122,7 @@ export async function installedChecks(
   return { checks, needs: { ...needs, reads }, variables };
 }
 
-/** Null if the role has no unit. */
+/** Returns the user that the role's unit runs as, or null if the role has no unit. */
 export async function userOf(root: string, role: Role): Promise<string | null> {
   const unit = await readFile(join(root, unitPath(role)), 'utf8').catch(() => null);
   return unit && (/^User=(.+)$/m.exec(unit)?.[1] ?? 'root');
@@ -207,8 +210,9 @@ async function requireKeys(
 }
 
 /**
- * Root may run `restore` or `token create` before the service first starts. They would create
- * directories that only root can enter.
+ * Creates the control store's directory for `user` if it is missing, and checks that the user can
+ * write it. Root may run `restore` or `token create` before the service first starts. Those
+ * commands would create directories that only root can enter.
  */
 async function prepareStore(user: string, store: StoreLocation): Promise<string | Warning> {
   const { controlDir, postgres } = store;

@@ -104,7 +104,10 @@ function ofParents(facts: string): string[] {
   );
 }
 
-/** Those in which another user can replace a file of root's. With an ACL, the group is a mask. */
+/**
+ * Returns the listed paths in which another user can replace a file of root's. With an ACL, the
+ * group's permissions are a mask.
+ */
 function openPaths(facts: string, name: 'own' | 'owner'): string[] {
   return [...new Set(valuesOf(facts, name))].flatMap((line) => {
     const [uid, mode = '', gid, ...path] = line.split(' ');

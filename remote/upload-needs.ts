@@ -20,7 +20,10 @@ export interface UploadNeeds {
 /** Thousands of small files take whole blocks. */
 const slackBytes = 32 * 2 ** 20;
 
-/** @param archives each in gzip, whose last four bytes are its unpacked size */
+/**
+ * Returns what the upload needs on a machine: platform, disk space, libraries and glibc versions.
+ * @param archives each in gzip, whose last four bytes are its unpacked size
+ */
 export async function uploadNeeds(
   archives: readonly Buffer[],
   addonDirectory: string,
@@ -42,7 +45,10 @@ export async function uploadNeeds(
 
 export { isOlder };
 
-/** An ELF file names each version of glibc whose symbols it uses. */
+/**
+ * Returns the newest version of glibc that the file needs, or null if it names none. An ELF file
+ * names each version of glibc whose symbols it uses.
+ */
 async function glibcOf(file: string): Promise<string | null> {
   const bytes = await readFile(file);
   let newest: string | null = null;

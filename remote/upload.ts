@@ -52,7 +52,7 @@ export async function packUpload(say: Log): Promise<Upload> {
   return { bytes, digest: sha256(bytes), needs };
 }
 
-/** The same files give the same bytes. */
+/** Packs the paths into a gzipped tar archive. The same files give the same bytes. */
 async function archive(directory: string, paths: readonly string[]): Promise<Buffer> {
   const fixed = ['--sort=name', '--mtime=2020-01-01Z', '--owner=0', '--group=0', '--numeric-owner'];
   const args = ['-czhf', '-', '-C', directory, '--exclude=*.map', '--exclude=*.ts', ...fixed];

@@ -41,7 +41,10 @@ const forVitest = given
 /** Single tests of a file say nothing of its duration. */
 const areWholeFiles = !forVitest.some((argument) => /^(-t|--testNamePattern)\b/.test(argument));
 
-/** Tests run as compiled: `dist/test/x.test.js` for `test/x.test.ts`. */
+/**
+ * Returns the path of a test's compiled file. Tests run as compiled: `dist/test/x.test.js` for
+ * `test/x.test.ts`.
+ */
 function asCompiled(source) {
   return join('dist', relative(root, resolve(source))).replace(/\.ts$/, '.js');
 }
@@ -51,7 +54,10 @@ function setup(name) {
   return import(pathToFileURL(join(root, 'dist', 'test', 'setup', `${name}.js`)).href);
 }
 
-/** Arguments for vitest choose among all files, unless `--gate` is given too. */
+/**
+ * Returns the name of the suite to run. Arguments for vitest choose among all files, unless
+ * `--gate` is given too.
+ */
 function chosenSuite() {
   if (given.includes(everyTest)) return 'all';
   if (given.includes(gateTests)) return 'gate';
@@ -121,14 +127,20 @@ async function reportProgress(stored) {
   if (passed < all) console.log(`Run the others: npm test -- ${everyTest} ${continueRun}`);
 }
 
-/** @returns the number of clauses and kinds of which no test has passed */
+/**
+ * Prints each clause and kind that the outcomes leave unproven.
+ * @returns the number of clauses and kinds of which no test has passed
+ */
 async function reportUnproven(outcomes) {
   const subjects = (await setup('proven')).unproven(outcomes);
   for (const subject of subjects) console.log(`failed: no test of ${subject} has passed`);
   return subjects.length;
 }
 
-/** No single part proves every clause, so this judges the last results of all. */
+/**
+ * Checks that every clause has a test that passed, and returns the exit code. No single part proves
+ * every clause, so this judges the last results of all.
+ */
 async function checkClauses() {
   const names = Object.keys((await setup('suites')).parts());
   const absent = names.filter((name) => !existsSync(outcomesFile(name)));

@@ -31,7 +31,10 @@ export function isSameContent(a: Buffer | undefined, b: Buffer | undefined): boo
   return a === undefined || b === undefined ? a === b : a.equals(b);
 }
 
-/** @throws `instance.stray-file` for the first of them */
+/**
+ * Checks that there are no stray files.
+ * @throws `instance.stray-file` for the first of them
+ */
 export function refuseStrays(instance: string, [stray]: readonly StrayFile[]): void {
   if (stray !== undefined) throw fail('instance.stray-file', { instance, ...stray });
 }

@@ -71,7 +71,10 @@ export class StateJudge {
     }
   }
 
-  /** As {@link entries}, for entries of one term. Terms never decrease along a log. */
+  /**
+   * Checks a run of entries of one term, as {@link entries} checks a batch. Terms never decrease
+   * along a log.
+   */
   run({ term, firstIndex, lastIndex }: TermRun): void {
     if (lastIndex < this.#next) return;
     this.#next = lastIndex + 1n;

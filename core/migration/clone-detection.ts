@@ -31,6 +31,7 @@ const leastRounds = 3;
 const mostRounds = 5;
 
 /**
+ * Finds the agents that answer for a machine, by calling them in several rounds.
  * @param round sends {@link callsPerRound} calls at once, and returns the answers that came
  * @returns the agents that run side by side; else the last one to answer; else none
  */
@@ -56,7 +57,10 @@ export async function rollCall(
   return present;
 }
 
-/** The same text for the same agents, in whatever order they answered. */
+/**
+ * Lists the agents for a message. The same agents give the same text, in whatever order they
+ * answered.
+ */
 export function agentsText(agents: readonly AnsweringAgent[]): string {
   return agents
     .map(({ agentId, computer, process }) =>

@@ -32,7 +32,10 @@ export function belowThreshold(
   return `${bytesText(lasting)} (${Math.floor(percent)}%) is reclaimable, below the threshold of ${thresholdText(threshold)}${rest}`;
 }
 
-/** Null if a compaction frees at least 1 % of the files for good. */
+/**
+ * Returns a text that says that a compaction gains little or nothing. Returns null if a compaction
+ * frees at least 1 % of the files for good.
+ */
 export function futilityText(space: Space): string | null {
   if (space.reclaimableBytes === 0) return 'a compaction gains nothing';
   return belowThreshold(space, '1%') === null
@@ -71,7 +74,7 @@ export function totalEffect(parts: readonly (WithEffect | null)[]): WithEffect {
   return Object.keys(total).length === 0 ? {} : { effect: total };
 }
 
-/** Null if nothing is known. */
+/** Describes the saved space and the downtime. Returns null if nothing is known. */
 export function effectText(effect: Effect = {}, downtime = 'downtime'): string | null {
   const { downtimeMs, freedBytes, pendingBytes } = effect;
   const parts = [
@@ -82,7 +85,7 @@ export function effectText(effect: Effect = {}, downtime = 'downtime'): string |
   return parts.filter(Boolean).join(', ') || null;
 }
 
-/** Of several members. */
+/** Describes the total effect on several members, with the longest of their downtimes. */
 export function totalEffectText(effect: Effect | undefined): string | null {
   return effectText(effect, 'longest downtime');
 }
@@ -95,7 +98,10 @@ export function isLeftAlone(plan: {
   return plan.skipped !== undefined || isMovedAlready(plan.findings);
 }
 
-/** A member below the threshold is done for its rollout, but was not touched. */
+/**
+ * Returns whether a member was spared because it is below the threshold. Such a member is done for
+ * its rollout, but was not touched.
+ */
 export function isSpared(member: {
   readonly stage: string;
   readonly report: object | null;

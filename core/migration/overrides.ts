@@ -32,7 +32,10 @@ export function isStanding(name: Override): name is StandingOverride {
   return standingNames.some((standing) => standing === name);
 }
 
-/** Nothing implies such an override, and it is signed where orders are (OPS-10). */
+/**
+ * Returns whether an override must be given explicitly. Nothing implies such an override, and it is
+ * signed where orders are (OPS-10).
+ */
 export function isExplicit(name: Override): boolean {
   return name === 'trim-source' || !isStanding(name);
 }

@@ -308,7 +308,10 @@ function lagOf(raft: RaftView, leader: RaftView): bigint {
   return max(0n, BigInt(leader.commitIndex) - held);
 }
 
-/** Learners, then `first`, then the others by name. The leader is always last. */
+/**
+ * Returns the pending members in the order of their migration: learners, then `first`, then the
+ * others by name. The leader is always last.
+ */
 export function orderOf(
   group: GroupHealth,
   { pending, first }: { readonly pending: readonly string[]; readonly first: readonly string[] },

@@ -17,7 +17,10 @@ export function instanceText({ log, meta, snapshot, groupId }: Places): string {
   return isWhole && groupId === undefined ? short : log;
 }
 
-/** The same for an instance of which only the log is known, if it is one of these instances. */
+/**
+ * Returns the {@link instanceText} of an instance of which only the log is known, if it is one of
+ * these instances. Otherwise it returns the log's URI.
+ */
 export function instanceAt(log: string, among: readonly Places[]): string {
   const found = among.find((uris) => uris.log === log);
   return found === undefined ? log : instanceText(found);

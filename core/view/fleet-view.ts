@@ -253,7 +253,7 @@ function clusterHeadline(stage: string, waiting: Wait | null): Headline {
   return openHeadline(stage, waiting?.kind === 'finalize' ? null : waiting);
 }
 
-/** A cluster that has ended, or that the status does not name. */
+/** Builds the view of a cluster that has ended, or that the status does not name. */
 function closedCluster(
   { cluster, members, result }: PinnedCluster,
   { isUnbegun, isRunning }: { readonly isUnbegun: boolean; readonly isRunning: boolean },

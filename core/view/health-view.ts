@@ -22,7 +22,10 @@ export function hasFailedRun({ problems }: { readonly problems: readonly unknown
   );
 }
 
-/** Follows the time of the next run. */
+/**
+ * Returns the suffix that marks the next run as blocked or at risk, or an empty text. It follows
+ * the time of that run.
+ */
 export function riskText(row: { readonly problems: readonly unknown[] }): string {
   if (hasFailedRun(row)) return ', blocked';
   return row.problems.length > 0 ? ', at risk' : '';

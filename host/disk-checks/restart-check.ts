@@ -19,7 +19,8 @@ const program = fileURLToPath(new URL('digest-process.js', import.meta.url));
 const niceness = 10;
 
 /**
- * The process has exited by the time this resolves or rejects.
+ * Computes the digest of a closed instance in another process. The process has exited by the time
+ * this resolves or rejects.
  * @param modules the modules of the families that are not built in
  * @throws `mirror.restart-failed` when it cannot open or read the instance; the signal's reason
  */

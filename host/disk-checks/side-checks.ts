@@ -100,6 +100,7 @@ export class SideChecks {
   }
 
   /**
+   * Checks both sides for losses.
    * @returns what the mirror has lost; null if nothing
    * @throws `replica.storage-lost` if the primary has lost something
    */
@@ -196,7 +197,10 @@ export class SideChecks {
     return stamp?.replica === replicaText(store.replica) ? null : 'its generation stamp is gone';
   }
 
-  /** @throws `image.source-changed` if no cut could be read to its end */
+  /**
+   * Reads the whole primary at one cut. Returns why it is unreadable, or null if it is readable.
+   * @throws `image.source-changed` if no cut could be read to its end
+   */
   async #read(): Promise<string | null> {
     const { pair, giveWay, signal } = this.#options;
     const { primary } = pair().engine;

@@ -74,7 +74,8 @@ export class HandoverToHost {
   }
 
   /**
-   * Called when the process has closed its storage. Takes the replica over, and begins a session.
+   * Takes the replica over, and begins a session. It is called when the process has closed its
+   * storage.
    * @throws why that failed; the process then remains the owner
    */
   async take(name: string, opener: SessionOpener): Promise<OpenedSession> {

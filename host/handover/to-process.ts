@@ -54,8 +54,8 @@ export class HandoverToProcess {
   }
 
   /**
-   * Called when a replica's process starts. Hands the replica over to it if possible. Ends all
-   * earlier sessions.
+   * Hands the replica over to its process if possible, and ends all earlier sessions. It is called
+   * when that process starts.
    * @param schemes those that it can open, and its formats
    * @throws `replica.storage-lost`, `pair.below-watermark`
    */

@@ -41,7 +41,7 @@ export class HostActivity {
     this.#delay.disable();
   }
 
-  /** The worse of the current span and the previous one. */
+  /** Returns the event loop's delay in the current span or the previous one, whichever is worse. */
   get eventLoopDelay(): EventLoopDelay {
     const now = this.#present();
     return now.p99Ms > this.#last.p99Ms ? now : this.#last;
@@ -67,7 +67,10 @@ export class HostActivity {
     }
   }
 
-  /** @throws `session.too-many-streams` */
+  /**
+   * Runs `work`, and counts it as an open snapshot stream meanwhile.
+   * @throws `session.too-many-streams`
+   */
   async duringSnapshot<Result>(work: () => Promise<Result>): Promise<Result> {
     const most = this.#mostSnapshotStreams;
     if (this.snapshotStreams >= most) throw fail('session.too-many-streams', { most });

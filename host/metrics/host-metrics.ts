@@ -58,7 +58,10 @@ export class HostMetrics {
     };
   }
 
-  /** @throws `listen.failed` when nothing can listen there */
+  /**
+   * Registers the metrics, and serves them over HTTP on a port or a Unix socket.
+   * @throws `listen.failed` when nothing can listen there
+   */
   async listen(place: MetricsPlace, measured: Measured): Promise<void> {
     describe(this.#registry, measured);
     const server = createServer((request, response) => {

@@ -66,7 +66,10 @@ export class LiveMirror {
     return this.#context.checks.primaryLoss();
   }
 
-  /** The same, as far as earlier checks have shown it. It reads nothing. */
+  /**
+   * Returns the primary's loss as far as earlier checks have shown it, or null if they found none.
+   * It reads nothing.
+   */
   get knownLoss(): string | null {
     return this.#context.checks.knownLoss;
   }
@@ -153,22 +156,25 @@ export class LiveMirror {
     );
   }
 
-  /** See {@link MirrorProver.prove}. It takes another cut if the node overtakes one. */
+  /**
+   * Validates both sides and returns the proof (see {@link MirrorProver.prove}). It takes another
+   * cut if the node overtakes one.
+   */
   prove(options: ValidateOptions = {}, caller = this.#byHand): Promise<ProofOnFile> {
     return withFreshCuts(this.sides.primary.uris.log, () => this.#prover.prove(options, caller));
   }
 
-  /** See {@link cutOverToMirror}. */
+  /** Makes the mirror the primary. See {@link cutOverToMirror}. */
   cutOver(digest?: string, caller = this.#byHand): Promise<number> {
     return cutOverToMirror(this.#context, this.#prover, { digest, caller });
   }
 
-  /** See {@link MirrorRemoval.finalize}. */
+  /** Ends dual write after a cutover. See {@link MirrorRemoval.finalize}. */
   finalize(options: FinalizeOptions, caller = this.#byHand): Promise<string[]> {
     return this.#removal.finalize(options, caller);
   }
 
-  /** See {@link MirrorRemoval.drop}. */
+  /** Removes and deletes the mirror. See {@link MirrorRemoval.drop}. */
   drop(caller = this.#byHand, { lost = false } = {}): Promise<void> {
     return this.#removal.drop(caller, { lost });
   }

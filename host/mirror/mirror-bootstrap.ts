@@ -87,7 +87,10 @@ export class MirrorBootstrap {
     }
   }
 
-  /** @returns whether the snapshot was still being written; an earlier copy of it is of no use */
+  /**
+   * Freezes a snapshot that another process is writing, and then discards the earlier copy.
+   * @returns whether the snapshot was still being written; an earlier copy of it is of no use
+   */
   async #freeze(options: TransferOptions): Promise<boolean> {
     if (!(await freezeSnapshot(this.#options, options))) return false;
     await this.#discard();
@@ -297,7 +300,10 @@ export class MirrorBootstrap {
     return hasJoined;
   }
 
-  /** @throws `mirror.overtaken` */
+  /**
+   * Checks that the number of overtaken copies is still below the limit.
+   * @throws `mirror.overtaken`
+   */
   #requireFewOvertaken(attempts: number): void {
     if (attempts < mostOvertakenCopies) return;
     const instance = this.#options.pair.instance.uris.log;

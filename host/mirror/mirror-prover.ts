@@ -124,7 +124,10 @@ export class MirrorProver {
     });
   }
 
-  /** @throws `instance.stray-file`, `snapshot.kept-elsewhere` */
+  /**
+   * Checks that the primary has no file or snapshot that the copy would omit.
+   * @throws `instance.stray-file`, `snapshot.kept-elsewhere`
+   */
   async #requireAllCopied(action: string): Promise<void> {
     const { families, store } = this.#context;
     const given = { files: store.files, families, replica: replicaText(store.replica), action };

@@ -122,7 +122,10 @@ export class MirrorRemoval {
     return fileOnlyInSecond({ families, files: store.files, primary, mirror }, record);
   }
 
-  /** @throws `instance.locked`: earlier writes to a failed mirror may still reach its files */
+  /**
+   * Waits a limited time for a detached mirror to close.
+   * @throws `instance.locked`: earlier writes to a failed mirror may still reach its files
+   */
   async #requireDetachedClosed(): Promise<void> {
     if (await within(this.#context.pair().engine.leftIsClosed, closedWithinMs)) return;
     const action = 'remove the mirror of';

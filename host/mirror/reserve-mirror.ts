@@ -26,8 +26,8 @@ export interface NamingOptions {
 }
 
 /**
- * Does nothing if it is named already. Removes fences that an ended migration of this replica left
- * at the paths.
+ * Names `uris` in the record as the replica's future mirror. Does nothing if it is named already.
+ * Removes fences that an ended migration of this replica left at the paths.
  * @throws `record.conflict`, `record.superseded`, `instance.not-empty`, `instance.named-by-record`,
  *   `uri.invalid`, `fence.unexpected`
  */

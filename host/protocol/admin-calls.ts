@@ -180,7 +180,10 @@ function signalOf(call: ServerWritableStream<unknown, unknown>): AbortSignal {
   return gone.signal;
 }
 
-/** @throws `session.invalid-request` */
+/**
+ * Returns the caller that a request names, with its claim.
+ * @throws `session.invalid-request`
+ */
 function callerOf(caller: wire.Caller | undefined): Caller {
   const by = caller?.by ?? '';
   if (by === '') throw fail('session.invalid-request', { reason: 'it does not name its caller' });

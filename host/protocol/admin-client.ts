@@ -79,7 +79,10 @@ export class AdminClient {
     return host?.schemes ?? [];
   }
 
-  /** @throws `session.unknown-replica` */
+  /**
+   * Returns the status of one replica.
+   * @throws `session.unknown-replica`
+   */
   async show(replica: string): Promise<ReplicaStatus> {
     const { replicas } = await this.#asked<ListResponse>((answer) =>
       this.#client.list({ replica }, answer),
@@ -133,7 +136,10 @@ export class AdminClient {
     return this.#asked((answer) => this.#client.cutOver(asked, answer));
   }
 
-  /** @returns the new location of the former primary */
+  /**
+   * Ends dual write after a cutover.
+   * @returns the new location of the former primary
+   */
   async finalize(
     asked: Asked & Pick<FinalizeRequest, 'deletes' | 'parks' | 'lost'>,
   ): Promise<readonly string[]> {
@@ -143,7 +149,10 @@ export class AdminClient {
     return retired;
   }
 
-  /** @returns the location of the new primary */
+  /**
+   * Promotes one side of a replica that cannot be served.
+   * @returns the location of the new primary
+   */
   async promote(
     asked: Asked & { readonly reason: string; readonly side: 'primary' | 'mirror' },
   ): Promise<string> {
@@ -159,7 +168,10 @@ export class AdminClient {
     await this.#asked<object>((answer) => this.#client.drop(asked, answer));
   }
 
-  /** @returns where its process finds its storage */
+  /**
+   * Hands a replica back to its process permanently.
+   * @returns where its process finds its storage
+   */
   async release(asked: Asked): Promise<InstanceUris | undefined> {
     const { uris } = await this.#asked<ReleaseResponse>((answer) =>
       this.#client.release(asked, answer),
@@ -167,7 +179,10 @@ export class AdminClient {
     return uris;
   }
 
-  /** @returns a description of what was not deleted, and why */
+  /**
+   * Deletes a replica and its data.
+   * @returns a description of what was not deleted, and why
+   */
   async delete(asked: Asked & { readonly reason: string }): Promise<readonly string[]> {
     const { kept } = await this.#asked<DeleteResponse>((answer) =>
       this.#client.delete(asked, answer),

@@ -96,8 +96,9 @@ export function deleteReplica(
 }
 
 /**
- * As {@link deleteReplica}, but no data is deleted: it belongs to another program now, or it is all
- * that remains of the replica. A migration that owns the replica ends as abandoned.
+ * Removes the replica as {@link deleteReplica} does, but deletes no data. The data belongs to
+ * another program now, or it is all that remains of the replica. A migration that owns the replica
+ * ends as abandoned.
  */
 export function forgetReplica(
   store: RecordStore,
@@ -169,7 +170,10 @@ async function removeTombstone(store: RecordStore): Promise<void> {
   if (await isHalfDeleted(store)) await removeDurably(store.files, store.directory.tombstone);
 }
 
-/** Where its process has created it. A migration's fence there would refuse the next creation. */
+/**
+ * Returns the locations at which the replica's process has created it. A migration's fence there
+ * would refuse the next creation.
+ */
 async function createdLocations({ files, directory }: RecordStore): Promise<InstanceUris[]> {
   // A damaged journal must not prevent a wipe. The refused creation then names the fence.
   const lines = await readJournal(files, directory.journal).catch(() => []);
@@ -180,7 +184,10 @@ function instancesOf({ primary, mirror, former }: BindingRecord): InstanceRef[] 
   return [primary, ...(mirror ? [mirror.ref] : []), ...(former ? [former.ref] : [])];
 }
 
-/** @throws `replica.in-use` when a migration has taken the replica since `read` was read */
+/**
+ * Records in the journal that the replica is deleted or forgotten.
+ * @throws `replica.in-use` when a migration has taken the replica since `read` was read
+ */
 async function journal(
   store: RecordStore,
   read: BindingRecord,
@@ -237,7 +244,10 @@ async function removeStamps({ files, families }: Where, uris: InstanceUris): Pro
   }
 }
 
-/** @throws `replica.in-use` */
+/**
+ * Checks that the record shows nothing that keeps the replica with its storage host.
+ * @throws `replica.in-use`
+ */
 export function requireUnused(record: BindingRecord): void {
   const actual = whyInUse(record);
   if (actual === null) return;

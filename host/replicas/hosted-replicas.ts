@@ -52,7 +52,10 @@ export interface HostedReplicasOptions {
 /** A configured or registered replica. */
 export interface HostedReplica {
   readonly replica: ReplicaName;
-  /** @throws errors in its configuration, which affect only this replica */
+  /**
+   * Returns the options with which the replica is served.
+   * @throws errors in its configuration, which affect only this replica
+   */
   readonly options: () => ServedReplicaOptions;
 }
 
@@ -164,7 +167,7 @@ export class HostedReplicas {
     return this.storeOf(this.#find(name).replica);
   }
 
-  /** The same, even for a replica that this storage host does not have. */
+  /** Returns a replica's record store, even if this storage host does not have the replica. */
   storeOf(replica: ReplicaName): RecordStore {
     const { files, stateDir } = this.#options;
     return new RecordStore({ files, stateDir, replica, now: () => new Date() });

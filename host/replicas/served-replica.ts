@@ -236,7 +236,8 @@ export class ServedReplica {
   }
 
   /**
-   * One mutation of the session, durable when resolved; in the order of the calls.
+   * Applies one mutation of the session, which is durable when this resolves. Mutations are applied
+   * in the order of the calls.
    * @param pipeline groups mutations that must not be applied after one of them has failed
    * @throws `session.fenced`, and what {@link Instance.apply} throws
    */
@@ -273,7 +274,7 @@ export class ServedReplica {
     return { since: this.#servedSince, totals: this.#latencies.pauses.totals };
   }
 
-  /** For bulk work that yields to appends. */
+  /** Returns the latency and the bytes of appends, for bulk work that yields to them. */
   get appends(): WatchedAppends {
     return { latency: this.#latencies.append, bytes: () => this.#writtenBytes };
   }
@@ -283,13 +284,13 @@ export class ServedReplica {
     return this.#presence.isThere;
   }
 
-  /** A call of the session of this epoch came on this connection. */
+  /** Notes that a call of the session of this epoch came on this connection. */
   called(epoch: bigint, connection: ClientConnection | null): void {
     this.#presence.called(epoch, connection);
   }
 
   /**
-   * A stream of mutations belongs to the session of this epoch from now on.
+   * Notes that a stream of mutations belongs to the session of this epoch from now on.
    * @returns to be called when the stream ends
    */
   streaming(epoch: bigint): () => void {
@@ -311,12 +312,12 @@ export class ServedReplica {
     return this.#serving.instance.failure;
   }
 
-  /** Over the last ten seconds. */
+  /** Returns the rate of appended entries over the last ten seconds. */
   get entriesPerSecond(): number {
     return this.#rate.perSecond;
   }
 
-  /** Since the store was opened. */
+  /** Returns the number of entries that were appended since the store was opened. */
   get appendedEntries(): bigint {
     return this.#serving.commits.appendedEntries;
   }
@@ -330,7 +331,7 @@ export class ServedReplica {
     return this.#store;
   }
 
-  /** For operators. */
+  /** Reports the replica's record, state, epoch and number of appended entries, for operators. */
   async status(): Promise<ReplicaReport> {
     const record = await this.#store.read();
     if (record === null) {
@@ -383,9 +384,10 @@ export class ServedReplica {
   }
 
   /**
-   * Runs before a new client opens. The previous client may have run without the storage host for a
-   * while, and written the storage itself. The state on disk then counts, not the state in memory.
-   * Storage that was wiped or restored meanwhile must still hold what the watermark says (CUT-12).
+   * Marks the instance for reopening if its storage has changed on disk. Runs before a new client
+   * opens. The previous client may have run without the storage host for a while, and written the
+   * storage itself. The state on disk then counts, not the state in memory. Storage that was wiped
+   * or restored meanwhile must still hold what the watermark says (CUT-12).
    */
   async #requireAsLeft(): Promise<void> {
     const { engine, instance } = this.#serving;
@@ -404,8 +406,9 @@ export class ServedReplica {
   }
 
   /**
-   * Runs before the store is closed, also after a failure, because the storage may have lost what
-   * was acknowledged last (CUT-12). It is safe if this fails, and the watermark lags.
+   * Advances the watermark, unless the replica is refused or another process has written its
+   * storage. Runs before the store is closed, also after a failure, because the storage may have
+   * lost what was acknowledged last (CUT-12). It is safe if this fails, and the watermark lags.
    */
   async #saveWatermark(): Promise<void> {
     const isCurrent = this.#refusal === null && !this.#isRewritten;
@@ -438,7 +441,10 @@ export class ServedReplica {
     throw fail('instance.closed', { action: 'open', instance: replicaText(this.replica) });
   }
 
-  /** @throws `session.fenced` */
+  /**
+   * Checks that the session of this epoch may still submit operations.
+   * @throws `session.fenced`
+   */
   requireAdmitted(epoch: bigint): void {
     if (epoch === 0n || epoch !== this.#admitted) throw this.#fenced(epoch);
   }

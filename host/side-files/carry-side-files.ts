@@ -169,7 +169,10 @@ function ledgerOf(
   return { source: source.uris.log, target: target.uris.log, entries: [] };
 }
 
-/** @throws `mirror.file-conflict` */
+/**
+ * Decides which version of each side file is current, and which versions it replaces.
+ * @throws `mirror.file-conflict`
+ */
 function decide(
   { source, target, entries }: Ledger,
   { found, served, writable }: Seen,

@@ -38,7 +38,10 @@ export async function serverOutput({ replica, period }: OutputQuestion): Promise
   return logExcerpt(stdout.split('\n'), shownLines);
 }
 
-/** From the hooks that `migrate` or `init` has written, in any release. */
+/**
+ * Reads the name of the server's unit from the hooks that `migrate` or `init` has written, in any
+ * release.
+ */
 export async function unitOf(cluster: string): Promise<string | undefined> {
   const scripts = ['', 'hook-'].map((prefix) =>
     readFile(`${home}/${prefix}${cluster}-hooks`, 'utf8').catch(() => ''),

@@ -48,7 +48,10 @@ const agentStartMs = 120_000;
 const [purpose = 'migrate'] = process.argv.slice(2);
 const held: { lock?: PathLock } = {};
 
-/** The holder notes each sign of its operator. One that notes none is about to end. */
+/**
+ * Locks the installation for this session, and returns its job, if any. The lock's holder notes
+ * each sign of its operator. A holder that notes none is about to end, so this waits for it.
+ */
 async function claim(name: string): Promise<unknown> {
   const notes = new Set<string>();
   const untilMs = performance.now() + 2 * silenceMs;

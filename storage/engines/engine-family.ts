@@ -169,7 +169,7 @@ class EnginePlace {
     this.#version = definition.numberedVersion ?? definition.formatVersion;
   }
 
-  /** Takes no lock. */
+  /** Reads the first and the last index of the log. It takes no lock. */
   async logRange() {
     try {
       const { range } = await this.#state(await this.#openDatabase('read-only'));
@@ -327,7 +327,7 @@ class EnginePlace {
     return instance;
   }
 
-  /** A new database in place of whatever an interrupted beginning left. */
+  /** Creates a new database in place of whatever an interrupted beginning left. */
   async #openEmpty(options: { bulk: boolean }): Promise<ChunkStore> {
     await removeTree(this.#files, this.#database);
     const { name, isBuiltIn = false } = this.#definition;
@@ -338,7 +338,7 @@ class EnginePlace {
     return store;
   }
 
-  /** The database at its last checkpoint; entries written after it are removed. */
+  /** Opens the database at its last checkpoint, and removes the entries written after it. */
   async #resume(): Promise<{ store: ChunkStore; state: StagingCheckpoint }> {
     const path = join(this.#directory, checkpointName);
     const bytes = await readWhole(this.#files, path, maxCheckpointBytes);

@@ -49,7 +49,10 @@ export interface ProcessLayout {
   ): Promise<LibrarySnapshots>;
 }
 
-/** A mutation's snapshot is durable before the transaction with its other parts (LOG-1). */
+/**
+ * Wraps an engine so that it keeps its snapshots in the library's layout. A mutation's snapshot is
+ * durable before the transaction with its other parts (LOG-1).
+ */
 export function withLibrarySnapshots(
   engine: StoreEngine,
   snapshots: LibrarySnapshots,

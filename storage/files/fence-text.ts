@@ -65,7 +65,10 @@ export function whereData({ holds, parked }: Pick<Fence, 'holds' | 'parked'>): s
     : 'the data here was deleted as it was finalized';
 }
 
-/** @throws `instance.fenced` when a fence stands at `path` */
+/**
+ * Checks that the path is not fenced.
+ * @throws `instance.fenced` when a fence stands at `path`
+ */
 export async function refuseFenced(
   files: FileLayer,
   place: { readonly instance: string; readonly path: string },

@@ -102,7 +102,10 @@ export interface ReadStateOptions extends TransferOptions {
   readonly hashesLeaves?: boolean;
 }
 
-/** {@link exportState} without digest and end, from any index on. */
+/**
+ * Reads the state as {@link exportState} does, but from any index on, and without the digest and
+ * the end.
+ */
 export async function* readState(
   instance: Instance,
   options: ReadStateOptions = {},

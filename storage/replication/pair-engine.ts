@@ -267,7 +267,10 @@ export class PairEngine implements StoreEngine {
     if (entries !== undefined) await this.#noteAppend(primary.value, mirrored.value);
   }
 
-  /** Called when both sides have the append. Detaches a mirror that has been persistently slow. */
+  /**
+   * Records an append's latencies, and detaches a mirror that has been persistently slow. It is
+   * called when both sides have the append.
+   */
   async #noteAppend(primaryMs: number, mirrorMs: number): Promise<void> {
     const { primary, mirror, lag } = this.#latencies;
     primary.note(primaryMs);

@@ -40,7 +40,10 @@ export async function withPinned<Result>(
   }
 }
 
-/** As {@link withPinned}, but the mirror is not touched: it may be damaged. */
+/**
+ * Runs `work` on a view of the primary at one cut. Unlike {@link withPinned}, it does not touch the
+ * mirror, which may be damaged.
+ */
 export async function withPrimaryPinned<Result>(
   { instance, engine }: Pair,
   work: (primary: Instance) => Promise<Result>,

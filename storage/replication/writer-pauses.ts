@@ -20,7 +20,7 @@ export interface PauseTotal {
 export class WriterPauses {
   readonly #totals = new Map<PauseReason, PauseTotal>();
 
-  /** One for each reason that has occurred. */
+  /** Returns the totals of the pauses, one for each reason that has occurred. */
   get totals(): PauseTotal[] {
     return [...this.#totals.values()];
   }

@@ -76,7 +76,7 @@ export class Subject {
     deepStrictEqual(await dumpState(this.instance), dumpModel(this.model));
   }
 
-  /** The mutation must fail with `code` and change nothing, now and after a reopen. */
+  /** Checks that the mutation fails with `code` and changes nothing, now and after a reopen. */
   async refuses(code: ErrorCode, mutation: ModelMutation): Promise<void> {
     await rejectsWith(code, () => applyToInstance(this.instance, mutation));
     await this.check();

@@ -60,7 +60,10 @@ export async function spawnPrivately(
   return child;
 }
 
-/** A socket that its process has closed is no longer established, and would show as root's. */
+/**
+ * Returns whether the connection's other end is an established socket of this process's user. A
+ * socket that its process has closed is no longer established, and would show as root's.
+ */
 async function isOwnUser({ localPort, remoteAddress, remotePort }: Socket): Promise<boolean> {
   return (await tcpSockets('established')).some(
     ({ local, remote, uid }) =>
@@ -72,7 +75,10 @@ async function isOwnUser({ localPort, remoteAddress, remotePort }: Socket): Prom
   );
 }
 
-/** A relay that was killed has left its server running. */
+/**
+ * Kills the process group of a relay that a signal has ended, because such a relay has left its
+ * server running.
+ */
 function endGroup({ pid, signalCode }: ChildProcess): void {
   try {
     if (pid !== undefined && signalCode !== null) process.kill(-pid, 'SIGKILL');

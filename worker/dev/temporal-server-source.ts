@@ -135,7 +135,10 @@ function configuredAddress(env: NodeJS.ProcessEnv): ExternalServer | null {
   }
 }
 
-/** Programs that are there. A named one is tried even when absent, so that the error says so. */
+/**
+ * Lists the `temporal` programs that are present. A program that the environment names is tried
+ * even when absent, so that the error says so.
+ */
 function present(env: NodeJS.ProcessEnv): { foundBy: string; path: string }[] {
   const named = env['QUORUMSHIFT_TEMPORAL_BIN'];
   const onPath = (env['PATH'] ?? '')

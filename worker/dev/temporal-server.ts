@@ -81,7 +81,7 @@ export interface TemporalServer {
   readonly exited: Promise<void>;
   /** Sends SIGTERM, then waits until the process has ended and its port and file are free. */
   stop(): Promise<void>;
-  /** `kill -9`, then waits for the end. */
+  /** Sends SIGKILL, then waits until the process has ended. */
   kill(): Promise<void>;
 }
 

@@ -23,8 +23,9 @@ const cancelIfClosed: Interceptor = (options, nextCall) => {
 };
 
 /**
- * A busy server also says that a namespace is not found when its database takes over 3 s to return
- * it (`getNamespaceByNamePersistence` in its nsregistry/registry.go). So that answer is confirmed.
+ * Returns whether a call's first attempt was answered with "namespace not found". A busy server
+ * also says that a namespace is not found when its database takes over 3 s to return it
+ * (`getNamespaceByNamePersistence` in its nsregistry/registry.go). So that answer is confirmed.
  */
 function isUnconfirmed(attempt: number, { code, details }: StatusObject): boolean {
   return attempt === 1 && code === status.NOT_FOUND && /^Namespace .+ is not found/.test(details);

@@ -87,7 +87,10 @@ function surveyOf(group: GroupCheck): Pick<SurveyedPlan, 'survey'> {
   return { survey };
 }
 
-/** The operator has asked for a wait during which a node is down (AVAIL-5). */
+/**
+ * Returns a warning for each member that may stay stopped until the next window, because the
+ * operator has asked for a wait during which a node is down (AVAIL-5).
+ */
 export function heldDown(
   { policy }: ClusterRollout,
   plans: readonly Pick<MemberPlan, 'member' | 'size'>[],
@@ -115,7 +118,7 @@ export function warningsOf(
   return [...ofAdapters, ...ofPreflights];
 }
 
-/** Every check of a member's migration; changes nothing. */
+/** Runs every check of a member's migration, and returns its plan. It changes nothing. */
 export async function planMember(
   rollout: ClusterRollout,
   name: string,

@@ -15,7 +15,10 @@ import {
 } from './state.ts';
 import { clusterEffect, departedOf, departureOf, isGroupDeleted, waitingOf } from './status.ts';
 
-/** @returns whether every report has been sent */
+/**
+ * Sends the fleet a report whenever something that matters to it has changed.
+ * @returns a function that tells whether every report has been sent
+ */
 export function reportToFleet(state: ClusterState, outbox: Outbox): () => boolean {
   const { fleet } = state;
   const whatMatters = () => {

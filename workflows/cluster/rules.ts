@@ -150,7 +150,10 @@ export function chooseRules(state: ReplayedRules): void {
   state.staysBlocked = !patched('blocked-rollout-ends');
 }
 
-/** The same for the rules that apply to a member's report. */
+/**
+ * Sets the stored fields of the rules that apply to a member's report, as {@link chooseRules} does
+ * before a decision.
+ */
 export function chooseReportRules(state: ReplayedRules): void {
   state.hasSecondRules = !patched('cluster-rules-3');
   state.hasThirdRules = !patched('cluster-rules-4');
@@ -176,7 +179,10 @@ export function withRules<Check extends GroupHealth>(check: Check): Check {
   return { ...marked, members: check.members.map(withoutProgram) };
 }
 
-/** Without the fields that an upgraded agent sent to a workflow that ignored them. */
+/**
+ * Returns the member without the fields that an upgraded agent sent to a workflow that ignored
+ * them.
+ */
 function withoutProgram(seen: SeenMember): SeenMember {
   if (seen.raft === null) return seen;
   const { program: _program, members, ...raft } = seen.raft;

@@ -250,7 +250,10 @@ export function takeRollout(state: ClusterState, rollout: ClusterRollout): void 
   state.bytesPerSecond ??= policy.replica.bytesPerSecond;
 }
 
-/** @throws before its pinned configuration has been read */
+/**
+ * Returns the cluster's rollout.
+ * @throws before its pinned configuration has been read
+ */
 export function rolloutOf({ rollout }: Pick<ClusterState, 'rollout'>): ClusterRollout {
   if (rollout === null) throw new Error('the rollout’s pinned configuration has not been read yet');
   return rollout;

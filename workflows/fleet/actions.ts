@@ -98,7 +98,10 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
     }
   },
 
-  /** Results are durable before their clusters are forgotten here. */
+  /**
+   * Stores the results of the ended clusters, and removes those clusters from the state. Results
+   * are durable before their clusters are forgotten here.
+   */
   async record({ state }) {
     const { fleet, rolloutId } = state.request;
     const endings = state.endings;

@@ -84,7 +84,10 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     this.#catchUp(member, { paused, bytesPerSecond });
   }
 
-  /** A rollout is already running. Its memo says which one it is. */
+  /**
+   * Finds out from its memo which rollout is already running for the cluster, and coordinates that
+   * rollout if it is this fleet's.
+   */
   async #find(member: FleetCluster): Promise<void> {
     const { state } = this;
     const [run] = await this.describe([member]);
@@ -191,6 +194,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
   }
 
   /**
+   * Marks a cluster's workflow as lost after a signal has not reached it.
    * @param starts the start count when the signal was sent. A later start has already handled this
    *   loss
    */

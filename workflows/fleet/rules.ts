@@ -85,7 +85,10 @@ export function chooseRules(state: ReplayedRules): void {
   state.countsLaterSkips = !patched('later-skips-are-ignored');
 }
 
-/** The same for the rules that apply to a cluster's report. */
+/**
+ * Sets the stored field of the rules that apply to a cluster's report, as {@link chooseRules} does
+ * before a decision.
+ */
 export function chooseReportRules(state: ReplayedRules): void {
   state.hasSecondRules = !patched('fleet-rules-3');
 }

@@ -182,7 +182,7 @@ export function clusterNamed({ clusters }: FleetState, name: string): FleetClust
   return clusters.find(({ cluster }) => cluster === name);
 }
 
-/** Nothing is to move or begin. */
+/** Returns whether the fleet is paused or stopped, so that nothing is to move or begin. */
 export function isHeld({ paused, stopped }: FleetState): boolean {
   return paused || stopped !== null;
 }
@@ -257,7 +257,8 @@ export function deadlineMsOf({ request, startedMs }: FleetState): number {
 }
 
 /**
- * A cluster that waits for its second step has recovered, and a spent budget would give it no slot.
+ * Counts the clusters that use up the failure budget. A cluster that waits for its second step does
+ * not count, because it has recovered, and a spent budget would give it no slot.
  */
 export function failuresOf(state: FleetState): number {
   const failed = state.clusters.filter(({ counts }) => counts);
@@ -310,7 +311,7 @@ export function sendOrder(state: FleetState, member: FleetCluster, order: Order)
   state.orders = [...state.orders, { to, order: named }];
 }
 
-/** Clusters that an operator has skipped before they began. */
+/** Ends the clusters that an operator has skipped before they began. */
 export function leaveOut(state: FleetState): void {
   for (const { cluster, position } of state.candidates) {
     if (!state.skip.includes(cluster)) continue;

@@ -149,7 +149,10 @@ async function whyHeld(state: GroupState, holder: Holder): Promise<string | null
   }
 }
 
-/** @returns false when no workflow runs under the requester's id */
+/**
+ * Signals to the requester whether it gets the lock.
+ * @returns false when no workflow runs under the requester's id
+ */
 function answer(
   { group }: GroupState,
   { holder, requestId }: LeaseRequest,

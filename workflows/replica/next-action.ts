@@ -95,7 +95,10 @@ function whileInDoubt({ machine: { doubt } }: ReplicaState, nowMs: number): Repl
   return nowMs >= doubt.atMs ? { do: 'roll-call' } : waitFor(doubt.waiting, doubt.atMs);
 }
 
-/** Nothing changes on the machine before the record names this migration. */
+/**
+ * Chooses the next action until the migration owns the replica. Nothing changes on the machine
+ * before the record names this migration.
+ */
 function toOwn(state: ReplicaState, nowMs: number): ReplicaAction {
   const { machine, input, view } = state;
   const { found } = machine;
@@ -132,13 +135,19 @@ function toOwn(state: ReplicaState, nowMs: number): ReplicaAction {
   );
 }
 
-/** The wait for the group may have taken hours, and no node is stopped in vain (AVAIL-3). */
+/**
+ * Returns whether the preflight must be repeated before the node is stopped. The wait for the group
+ * may have taken hours, and no node is stopped in vain (AVAIL-3).
+ */
 function isPreflightOld(state: ReplicaState, nowMs: number): boolean {
   const { mode, checkedMs = nowMs } = state.machine;
   return mode !== 'live' && nowMs >= checkedMs + preflightMs && rules.repeatsPreflight(state);
 }
 
-/** After an operator's recovery, the migration continues from the record. */
+/**
+ * Returns a wait while an operator's recovery is running, and otherwise null. After the recovery,
+ * the migration continues from the record.
+ */
 function untilRecovered(found: BindingView | null, nowMs: number): ReplicaAction | null {
   if (found?.recovery?.isRunning !== true) return null;
   const waiting = {
@@ -150,8 +159,10 @@ function untilRecovered(found: BindingView | null, nowMs: number): ReplicaAction
 }
 
 /**
- * A live replica stays up, and its rollout checks the group before the cutover. Any other is
- * stopped, so the rollout checks the group first, and again when its permission has expired.
+ * Returns a wait for the rollout's permission to begin, or the migration's end if the rollout was
+ * abandoned. Returns null if it may begin. A live replica stays up, and its rollout checks the
+ * group before the cutover. Any other is stopped, so the rollout checks the group first, and again
+ * when its permission has expired.
  */
 function untilAllowed(
   { rollout }: ReplicaState,
@@ -213,7 +224,10 @@ function rollbackMayStop(state: ReplicaState, phase: Phase | null): boolean {
   return rollbackStart({ phase, mode, direction: 'forward' }) !== 'discard';
 }
 
-/** A step may run long after its decision, so the group is checked for the step itself. */
+/**
+ * Returns the action that must precede a step for the group's safety, or null if there is none. A
+ * step may run long after its decision, so the group is checked for the step itself.
+ */
 function untilSafe(state: ReplicaState, phase: StepPhase, nowMs: number): ReplicaAction | null {
   const isRollback = state.view?.rollingBack === true;
   const decided = state.results.findLast((result) => decisionIn(result)?.decision === 'rollback');
@@ -236,7 +250,10 @@ function untilApproved(state: ReplicaState, nowMs: number): ReplicaAction | null
   });
 }
 
-/** Probes and comparisons come first: they decide whether it is finalized by itself. */
+/**
+ * Chooses the next action of the soak. Probes and comparisons come first, because they decide
+ * whether the migration is finalized automatically.
+ */
 function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
   const { policy } = state.input;
   const { soak } = state;
@@ -278,7 +295,10 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
   return waitFor({ kind: 'finalize', reason, remedy: 'finalize or roll back' }, untilMs);
 }
 
-/** @param everySeconds null for never */
+/**
+ * Returns the time at which an interval that began at `sinceMs` ends.
+ * @param everySeconds null for never
+ */
 function dueMs(sinceMs: number, everySeconds: number | null): number {
   return everySeconds === null ? Infinity : sinceMs + everySeconds * 1000;
 }

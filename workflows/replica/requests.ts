@@ -193,7 +193,10 @@ export function serveReplica(state: ReplicaState, log?: MigrationLog): void {
   });
 }
 
-/** Before the cutover a cancelled workflow rolls back; after it an operator decides. */
+/**
+ * Applies the workflow's cancellation to its state. Before the cutover a cancelled workflow rolls
+ * back; after it an operator decides. A migration that does not own its replica yet is abandoned.
+ */
 export function cancelReplica(state: ReplicaState): void {
   const { view } = state;
   const decision = { by: 'cancel', reason: 'workflow cancelled' };
@@ -204,7 +207,10 @@ export function cancelReplica(state: ReplicaState): void {
   state.news += 1;
 }
 
-/** A migration other than the intended one reports once, and stays under its operators' control. */
+/**
+ * Makes the migration report to the rollout that requests it. A migration other than the intended
+ * one reports once, and stays under its operators' control.
+ */
 function link(
   { input, rollout }: ReplicaState,
   { coordinator, migrationId, asker }: CoordinateRequest,
@@ -218,7 +224,10 @@ function link(
   rollout.asked += 1;
 }
 
-/** A rollout's order that is not possible now changes nothing. A report shows the current state. */
+/**
+ * Applies a rollout's order. An order that is not possible now changes nothing. A report shows the
+ * current state.
+ */
 function obey(state: ReplicaState, order: MemberOrder): void {
   const { migrationId } = state.input;
   if ((order.migrationId ?? migrationId) !== migrationId || !isNew(state, order)) return;
@@ -251,7 +260,10 @@ function obey(state: ReplicaState, order: MemberOrder): void {
   } else replicaRequests[order.order].apply(state, order);
 }
 
-/** It has failed while a resume was on its way. */
+/**
+ * Returns whether a resume must leave the failure in place, because the migration failed while that
+ * resume was on its way.
+ */
 function keepsFailure({ problem, waiting }: ReplicaState, fromMs = never): boolean {
   const hasFailed = problem !== null && waiting?.kind === problem.kind;
   return hasFailed && waiting.sinceMs >= fromMs && rules.keepsLaterFailure();

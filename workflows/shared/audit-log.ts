@@ -161,7 +161,7 @@ export function unlessAbandoned<Result>(
   return Promise.race([work, condition(() => state.abandon != null).then(() => null)]);
 }
 
-/** How a status shows it. */
+/** Returns the wait for the control store, as a status shows it. */
 export function storeWaiting(reason: string): Omit<RolloutWaiting, 'sinceMs'> {
   return {
     kind: 'host-unreachable',

@@ -9,8 +9,8 @@ import type { FileLayer } from '../../files/file-layer.ts';
 import { isMountPoint } from '../../os/mount-points.ts';
 
 /**
- * A path to be fenced must be absent or a directory. It must not be a symbolic link, or a mount
- * point, which no exchange can move.
+ * Checks that a path can be fenced. It must be absent or a directory. It must not be a symbolic
+ * link, or a mount point, which no exchange can move.
  * @throws `fence.unexpected`, `path.linked`, `io.exchange-unsupported`
  */
 export async function requireFenceable(files: FileLayer, path: string): Promise<void> {
@@ -28,7 +28,8 @@ export async function requireFenceable(files: FileLayer, path: string): Promise<
 }
 
 /**
- * An exchange would move the link, and leave the directory open to every other path.
+ * Checks that the path is not a symbolic link. An exchange would move the link, and leave the
+ * directory open to every other path.
  * @throws `path.linked` naming the directory that it leads to
  */
 export async function requireNoLink(files: FileLayer, path: string): Promise<void> {
@@ -42,7 +43,8 @@ export async function requireNoLink(files: FileLayer, path: string): Promise<voi
 }
 
 /**
- * Also finds bind mounts, which {@link requireFenceable} cannot tell from directories.
+ * Checks that none of the paths is a mount point. It also finds bind mounts, which
+ * {@link requireFenceable} cannot tell from directories.
  * @throws `io.exchange-unsupported`
  */
 export async function requireNoMountPoints(paths: readonly string[]): Promise<void> {
@@ -54,7 +56,8 @@ function mountPoint(path: string): QuorumshiftError {
 }
 
 /**
- * No fenced path may be inside another, or equal to it; symbolic links above them are resolved.
+ * Checks that no fenced path is inside another, or equal to it. Symbolic links above the paths are
+ * resolved.
  * @throws `uri.invalid`, naming both
  */
 export async function requireSeparate(files: FileLayer, paths: readonly string[]): Promise<void> {

@@ -31,8 +31,8 @@ export function retiredTag({ tag }: FormerMirror): string {
 }
 
 /**
- * A previous primary that comes back without fences lets a node start on old state. Any other
- * mirror may stay behind.
+ * Checks that the locations of a previous primary are still present. A previous primary that comes
+ * back without fences lets a node start on old state. Any other mirror may stay behind.
  * @throws `mirror.location-missing`
  */
 export async function requireRecognised(

@@ -183,7 +183,11 @@ async function replaceFormer(
   });
 }
 
-/** No fence covers a shared location, so another replica may have voted there during the copy. */
+/**
+ * Removes what the instance wrote at locations that it shares with other replicas. It skips an
+ * incomplete copy that has written nothing there. No fence covers a shared location, so another
+ * replica may have voted there during the copy.
+ */
 async function withdraw(places: Places, ref: InstanceRef, wasWhole: boolean): Promise<void> {
   const family = places.families.familyOf(ref.uris);
   const own = urisNow(places.families, ref);

@@ -27,7 +27,10 @@ export function journalSummary(line: JournalLine): JournalSummary {
   };
 }
 
-/** Only a summary. `journal -o jsonl` prints the whole line. */
+/**
+ * Describes what a journal line records. This is only a summary, and `journal -o jsonl` prints the
+ * whole line.
+ */
 function whatOf(line: JournalLine): string {
   const decision = objectOf(line['decision']);
   const info = objectOf(line['info']);

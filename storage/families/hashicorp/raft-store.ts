@@ -20,7 +20,10 @@ export interface RaftStore {
   readonly gap: LogRange | null;
   readonly warnings: readonly string[];
   readonly hazards: readonly string[];
-  /** @throws `log.out-of-range`, `data.corrupt` */
+  /**
+   * Reads the entries `from..to` in batches.
+   * @throws `log.out-of-range`, `data.corrupt`
+   */
   read(from: bigint, to: bigint, options: Required<ReadOptions>): AsyncIterable<EntryBatch>;
   /** Removes all entries outside `range`. If it is empty, the next entry will be its `first`. */
   keep(range: LogRange): Promise<void>;
@@ -61,7 +64,7 @@ export interface StoreFormat {
   /** As in FamilyLimits. */
   readonly isGapless: boolean;
   readonly maxPayloadBytes: number;
-  /** At least the bytes that an import writes for these entries. */
+  /** Returns an upper bound of the bytes that an import writes for these entries. */
   importedBytes(batch: EntryBatch): number;
   /** The name in the directory that belongs to this format, and the one of the other format. */
   readonly ownName: string;
@@ -79,7 +82,10 @@ export function isWriting(mode: StoreMode): boolean {
   return mode === 'write' || mode === 'import';
 }
 
-/** @throws `log.out-of-range` for an entry that has been removed since its read began */
+/**
+ * Checks that the log's range includes `index`, and returns the range.
+ * @throws `log.out-of-range` for an entry that has been removed since its read began
+ */
 export function requireStored(instance: string, range: LogRange | null, index: bigint): LogRange {
   if (range !== null && index >= range.first && index <= range.last) return range;
   const { first, last } = range ?? { first: 1n, last: 0n };

@@ -40,7 +40,10 @@ export function sideFileProblem(sideFiles: SideFiles): string | null {
   return isLarge ? `there are more than ${maxFiles} files or ${maxTotalBytes} bytes` : null;
 }
 
-/** @throws `instance.stray-file` for anything else that is there, which a migration would lose */
+/**
+ * Reads the side files in the store's directory.
+ * @throws `instance.stray-file` for anything else that is there, which a migration would lose
+ */
 export async function readSideFiles(
   files: FileLayer,
   {

@@ -36,7 +36,10 @@ export interface MetaPlace {
   readonly uri: RaftUri;
 }
 
-/** @throws `uri.undeclared-key`, `data.corrupt` */
+/**
+ * Builds the Raft metadata from the stored keys and side files.
+ * @throws `uri.undeclared-key`, `data.corrupt`
+ */
 export function metaOf(place: MetaPlace, { keys, sideFiles, voteIsOpen }: StoredMeta): RaftMeta {
   const auxiliary = new Map<string, Uint8Array>();
   for (const [key, value] of keys) {

@@ -213,7 +213,7 @@ export function damagedLog(file: string, offset: number): Error {
   return fail('data.corrupt', { file, offset, reason });
 }
 
-/** Null if there is no complete record. */
+/** Parses the record at offset `at`. Returns null if there is no complete record. */
 function recordAt(block: Buffer, at: number, logNumber: number): LogRecord | null {
   const stored = block[at + typeAt] as number;
   const plain = recycledTypes.get(stored);
@@ -230,13 +230,16 @@ function recordAt(block: Buffer, at: number, logNumber: number): LogRecord | nul
   return { type, payload: block.subarray(start, end), bytes: end - at, end };
 }
 
-/** Unmasked: RocksDB rotates it by 15 bits and adds a constant. */
+/** Reads the checksum at `at` and unmasks it. RocksDB rotates it by 15 bits and adds a constant. */
 export function checksumAt(block: Buffer, at: number): number {
   const rotated = (block.readUInt32LE(at) - 0xa282ead8) >>> 0;
   return ((rotated >>> 17) | (rotated << 15)) >>> 0;
 }
 
-/** To the end of the block: less than a header, or what was never written. */
+/**
+ * Returns whether the block has only zeros from `at` to its end. Such a remainder is shorter than a
+ * header, or was never written.
+ */
 function isZero(block: Buffer, at: number): boolean {
   return block.subarray(at).every((byte) => byte === 0);
 }

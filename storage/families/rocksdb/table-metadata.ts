@@ -47,7 +47,10 @@ export async function requireIntactTables(directory: string): Promise<void> {
   }
 }
 
-/** Null also for a footer of another kind, which RocksDB judges itself. */
+/**
+ * Returns the table's size if its metaindex or properties block is damaged, and otherwise null. It
+ * also returns null for a footer of another kind, which RocksDB judges itself.
+ */
 async function sizeIfDamaged(path: string): Promise<number | null> {
   const file = await files.open(path, 'read');
   try {
@@ -65,7 +68,7 @@ async function sizeIfDamaged(path: string): Promise<number | null> {
   }
 }
 
-/** Null if it is damaged. @param handle begins with the block's offset and length */
+/** Reads a block with its trailer. Returns null if the block is damaged. */
 async function readBlock(
   file: FileHandle,
   handle: Buffer,

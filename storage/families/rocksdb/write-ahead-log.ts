@@ -37,8 +37,9 @@ export async function requireIntactLogs(directory: string): Promise<void> {
 }
 
 /**
- * Call this after a failed write. The partial write must be durable before RocksDB repeats it
- * further on, or a power loss may leave a hole before an intact record (record-log.ts).
+ * Syncs every write-ahead log in the directory. Call this after a failed write. The partial write
+ * must be durable before RocksDB repeats it further on, or a power loss may leave a hole before an
+ * intact record (record-log.ts).
  */
 export async function syncLogs(directory: string): Promise<void> {
   const names = await nodeFileLayer.list(directory);

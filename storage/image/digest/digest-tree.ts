@@ -132,6 +132,7 @@ export class LogDigest {
   }
 
   /**
+   * Adds the next entries of the log to the digest.
    * @param shared receives the hashes of the batch's complete leaves. Hashes that it already holds
    *   are reused, which is for a log that is known to have the same bytes there
    */

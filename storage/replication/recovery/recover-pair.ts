@@ -24,7 +24,8 @@ import { settleSnapshots } from './settle-snapshots.ts';
 import type { Watermark } from './watermark.ts';
 
 /**
- * Decides first, then changes; the watermark names nothing when it resolves.
+ * Makes both sides of a pair equal again after a crash. It decides before it changes anything, and
+ * the watermark names nothing when it resolves.
  * @throws `pair.below-watermark`, `pair.diverged`: nothing has changed then
  */
 export async function recoverPair(

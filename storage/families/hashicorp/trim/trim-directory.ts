@@ -43,7 +43,10 @@ export async function trimDirectory(
   return { files: [...trimmed, ...copies], warnings };
 }
 
-/** @throws `instance.fenced`, because a proof may depend on the files' times then (CUT-17) */
+/**
+ * Lists a server's current BoltDB files and their old copies.
+ * @throws `instance.fenced`, because a proof may depend on the files' times then (CUT-17)
+ */
 export async function boltFilesIn(files: FileLayer, directory: string): Promise<TrimmableFiles> {
   const raft = await raftDirectory(files, directory);
   const unparked = ((await resolved(files, raft)) ?? raft).replace(/\.quorumshift-[\w-]+$/, '');
@@ -77,7 +80,10 @@ export async function oldCopies(files: FileLayer, path: string): Promise<string[
     .map((name) => join(dirname(path), name));
 }
 
-/** The regular files among them, after any links. A guard against another family is none. */
+/**
+ * Returns the real paths of the regular files among `paths`, after following any links. A guard
+ * against another family does not count as a file.
+ */
 async function existing(files: FileLayer, paths: readonly string[]): Promise<string[]> {
   const found: string[] = [];
   for (const path of paths) {
