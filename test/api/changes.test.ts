@@ -54,7 +54,7 @@ describe.skipIf(missing('temporal'))('changes through the API', () => {
     return lines.filter(({ subject }) => subject.endsWith(environment.replica.member));
   };
 
-  /** How many of the replica's workflow's history were let in. */
+  /** Counts the accepted updates of this name in the history of the replica's workflow. */
   const updatesNamed = async (name: string): Promise<number> => {
     const { workflow } = environment.temporal;
     const { events } = await workflow

@@ -67,7 +67,10 @@ test.skipIf(missing('temporal') || missing('schemathesis'))(
   timeLimits.journey,
 );
 
-/** What it asks of migrations is of one that is there, and waits for its approval. */
+/**
+ * Returns the configuration of Schemathesis. Its requests about migrations name a migration that
+ * exists and waits for approval.
+ */
 function configuration({ replica, host }: MigrationEnvironment): string {
   return [
     '[checks.negative_data_rejection]',

@@ -19,7 +19,7 @@ function withVariables(text: string): string {
   );
 }
 
-/** Of a page's blocks, or a unit: each line that is a command, continued lines joined. */
+/** Returns the commands in a page's code blocks or in a unit, with continued lines joined. */
 function commandLines(text: string): string[] {
   const lines = withVariables(text).replaceAll('\\\n', ' ').split('\n');
   return lines.flatMap((one) => line.exec(one.trim())?.[1] ?? []);
@@ -35,7 +35,10 @@ function fault(shown: string): string | null {
   }
 }
 
-/** The same for one that a sentence names, maybe without its arguments. */
+/**
+ * Returns what is wrong with a command that a sentence names, or null if nothing is. The sentence
+ * may omit the command's arguments.
+ */
 function nameFault(named: string): string | null {
   const words = named.split(/[\s=]+/);
   let command = program;

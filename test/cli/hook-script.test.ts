@@ -30,7 +30,10 @@ const nobody = { uid: 65534, gid: 65534 };
 const isShared = isRoot && spawnSync(process.execPath, [program, '-V'], nobody).status === 0;
 const ours = 'zz-quorumshift.hcl';
 
-/** A server whose configuration has these read-only files. @param commands scripts on its PATH */
+/**
+ * Sets up a server whose configuration has these read-only files.
+ * @param commands scripts on its PATH
+ */
 function machine(
   kind: ProgramName,
   files: Record<string, string>,
@@ -66,7 +69,7 @@ function machine(
   );
   for (const one of setup.machines) writeFileSync(join(root, 'hooks'), hookScript(setup, one));
   if (isRoot) execFileSync('chown', ['-R', '65534:65534', root]);
-  /** Empty for success, else the exit code and the message. */
+  /** Runs a hook. Returns an empty string on success, or else the exit code and the message. */
   const run = (
     hook: string,
     { from = 'boltdb', to = 'wal', direction = 'forward', path = '/r/' } = {},
@@ -84,7 +87,7 @@ function machine(
     const { status, stderr } = spawnSync('/bin/sh', ['hooks', hook], { cwd: root, env, ...user });
     return status === 0 ? '' : `${status} ${stderr.toString()}`;
   };
-  /** What the script requests for these hooks, without its two processes. */
+  /** Writes or checks the setting as the script does for this hook, without its two processes. */
   const edit = (hook: string, { from = 'boltdb', to = 'wal', direction = 'forward' } = {}) => {
     const isRollback = direction === 'back';
     const memory = { path: join(root, 'hooks.setting'), migration: 'none' };

@@ -49,7 +49,7 @@ function rowsOf(page: string, name: string): string[] {
   return page.split('\n').filter((line) => first.test(line));
 }
 
-/** A default as a table has it; empty for one that is no plain value. */
+/** Formats a default as a table shows it. The result is empty unless it is a plain value. */
 function shown(value: unknown): string {
   const isPlain = ['string', 'number', 'boolean'].includes(typeof value);
   return isPlain ? `\`${String(value)}\`` : '';

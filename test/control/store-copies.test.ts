@@ -46,7 +46,7 @@ async function expectGolden(store: ControlStore, { version = 3 } = {}): Promise<
   await store.audit.append(auditFact('next'));
 }
 
-/** Into a new directory beside this one. */
+/** Unpacks the store of this version into a new directory beside `controlDir`, and returns it. */
 function unpack(controlDir: string, version: number): string {
   const directory = `${controlDir}-${version}`;
   const archive = `${golden}/store-${version}.tar.gz`;
@@ -54,7 +54,7 @@ function unpack(controlDir: string, version: number): string {
   return directory;
 }
 
-/** The command line, with a configuration of this store. */
+/** Returns a function that runs a command with a configuration that names this store. */
 function commandsOf(location: { readonly controlDir: string }) {
   const file = `${location.controlDir}.yaml`;
   writeFileSync(file, JSON.stringify(location));

@@ -72,7 +72,10 @@ describe('the write-ahead log', () => {
 });
 
 describe.runIf(process.getuid?.() === 0)('a store that root writes', () => {
-  /** Of the directory and the files of the open store, each once. */
+  /**
+   * Writes to the store, and returns the distinct owners of its directory and files while it is
+   * still open.
+   */
   async function ownersAfterWrite(controlDir: string): Promise<number[]> {
     const store = await openControlStore({ controlDir });
     try {

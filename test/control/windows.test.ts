@@ -11,7 +11,7 @@ const dayMs = 24 * hourMs;
 
 const window = (given: object): MaintenanceWindow => windowSchema.parse(given);
 
-/** In UTC. */
+/** Parses a date and time in UTC. */
 const at = (text: string) => Date.parse(`${text}Z`);
 
 describe('a window', () => {
@@ -132,7 +132,10 @@ describe('against a clock that is read each minute', () => {
     timeLimits.journey,
   );
 
-  /** The clock is not read far enough for a gap that only daylight saving time opens. */
+  /**
+   * Returns the state with the time until its next change limited to nine days. The clock is not
+   * read far enough for a gap that only daylight saving time opens.
+   */
   function withinNineDays(state: WindowState) {
     const inMs = state.open ? state.closesInMs : state.opensInMs;
     return { open: state.open, inMs: Math.min(inMs ?? Infinity, 9 * dayMs) };
@@ -171,7 +174,10 @@ describe('against a clock that is read each minute', () => {
       }
     }
 
-    /** As far as its minutes go: nothing is asked that lies near their end. */
+    /**
+     * Returns whether a window is open at `ms`, and how soon that changes. It knows only the
+     * minutes that were computed, so no test uses a time near their end.
+     */
     state(ms: number): WindowState {
       const i = (ms - this.#startMs) / minuteMs;
       const open = this.#open[i] === true;

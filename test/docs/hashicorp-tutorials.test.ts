@@ -7,7 +7,10 @@ import { timeLimits } from '../setup/time-limits.ts';
 import { missing } from '../setup/toolchain.ts';
 import { Reader } from './reader.ts';
 
-/** The pages require that the program is installed. */
+/**
+ * Follows the program's tutorial and checks its output. It first puts the program on the PATH,
+ * because the pages require that it is installed.
+ */
 async function followAll(reader: Reader, program: ProgramName, store: RegExp): Promise<void> {
   await reader.run(`export PATH='${pathWith(program)}'`);
   await reader.follow('Prepare');

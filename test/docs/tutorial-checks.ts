@@ -17,7 +17,7 @@ export function objectsIn<Shape>(output: string): Shape[] {
   return lines.map((line): Shape => JSON.parse(line));
 }
 
-/** For each replica of these machines, in order: the family of its primary, then of its mirror. */
+/** Lists each replica of these machines in order, with its primary's and mirror's families. */
 export async function familiesOn(reader: Reader, machines: string): Promise<string[]> {
   const listed = await reader.run(`for machine in ${machines}; do
     quorumshift replica list --socket $demo/$machine/host-admin.sock -o jsonl

@@ -13,7 +13,10 @@ import { eventually } from './support/eventually.ts';
 import { spawnDemo, startDemo } from './support/running-demo.ts';
 import { isExhaustive } from '../setup/sampling.ts';
 
-/** In a shell with the alias and the variables that the demo has printed. */
+/**
+ * Runs the README's example and returns its output. The shell has the alias and the variables that
+ * the demo has printed.
+ */
 async function runReadmeExample(welcome: string): Promise<string> {
   const setup = welcome.match(/^ +(alias|export) .*/gm) ?? [];
   const [block] = runInDemo.exec(await readFile('README.md', 'utf8')) ?? [];

@@ -268,7 +268,10 @@ async function textOf(file: string): Promise<string> {
   return (file.endsWith('.gz') ? gunzipSync(bytes) : bytes).toString('utf8');
 }
 
-/** @returns the types of the workflows whose histories these are */
+/**
+ * Replays the histories in these files, and expects no errors.
+ * @returns the types of the workflows whose histories these are
+ */
 async function replay(
   files: readonly string[],
   bundle: { readonly code: string },
@@ -316,7 +319,7 @@ function typeOf(history: {
   return history.events[0]?.workflowExecutionStartedEventAttributes?.workflowType?.name;
 }
 
-/** Without the names of the machines that recorded it. */
+/** Writes a workflow's history to a file, without the names of the machines that recorded it. */
 async function writeHistory(
   temporal: Client,
   { workflowId, name }: { readonly workflowId: string; readonly name: string },
@@ -328,9 +331,9 @@ async function writeHistory(
 }
 
 /**
- * A history as JSON that the server's own encoding takes back: bytes as base64, int64 (event
- * numbers, times) as numbers. (The SDK's converter to JSON needs one copy of protobufjs in the
- * whole tree.)
+ * Converts a history to JSON that the server's own encoding accepts: bytes as base64, and int64
+ * (event numbers, times) as numbers. The SDK's converter to JSON needs one copy of protobufjs in
+ * the whole tree.
  */
 function plain(value: unknown): unknown {
   if (typeof value !== 'object' || value === null) return value;

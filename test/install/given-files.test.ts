@@ -24,7 +24,9 @@ function fileWith(content: string | Buffer): string {
   return join(directory, 'file');
 }
 
-/** `K` stands for the API key's name. */
+/**
+ * Calls `agentTemporal` with an environment file of this text. `K` stands for the API key's name.
+ */
 function temporalEnv(text: string) {
   const file = fileWith(text.replace(/(?<=^|\s)K(?=\s*[=:])/, 'TEMPORAL_API_KEY'));
   const options = { controlConfig: '', output: 'text', address: 'a:1', temporalEnv: file } as const;

@@ -62,7 +62,10 @@ async function neededBy(files: readonly string[]): Promise<Toolchain[]> {
   return toolchainsIn(texts.join('\n'));
 }
 
-/** @throws Error saying why it cannot be had */
+/**
+ * Finds the toolchain's program, and installs it first if that is requested and possible.
+ * @throws Error saying why it cannot be had
+ */
 async function programOf(toolchain: Toolchain, install: boolean): Promise<string> {
   const { env } = process;
   if (toolchain === 'temporal') return (await findTemporalBinary({ env, install, log })).binary;
@@ -85,7 +88,10 @@ async function programOf(toolchain: Toolchain, install: boolean): Promise<string
   return there(isOnPath(toolchain) ? toolchain : null);
 }
 
-/** What the C++ client needs: CMake, with protobuf, libnghttp2, RocksDB and liblz4. */
+/**
+ * Checks for what the C++ client needs: CMake, with protobuf, libnghttp2, RocksDB and liblz4.
+ * Returns the command for CMake.
+ */
 async function findCppTools(): Promise<string> {
   const programs = ['cmake', 'c++', 'protoc', 'pkg-config'].filter((name) => !isOnPath(name));
   if (programs.length > 0) throw new Error(`not on PATH: ${programs.join(', ')}`);
@@ -100,7 +106,10 @@ async function findCppTools(): Promise<string> {
   return 'cmake';
 }
 
-/** No package source has it, so that it is never installed. */
+/**
+ * Returns braft's directory from `BRAFT_ROOT`. No package source has braft, so the tests never
+ * install it.
+ */
 async function findBraft(): Promise<string> {
   await findCppTools();
   const root = process.env['BRAFT_ROOT'];

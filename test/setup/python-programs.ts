@@ -32,7 +32,10 @@ export function findPythonProgram(name: PythonProgram, env: NodeJS.ProcessEnv): 
   return existsSync(ready) ? program : null;
 }
 
-/** @throws Error saying what is missing */
+/**
+ * Installs the program in a virtual environment unless it is already there, and returns its path.
+ * @throws Error saying what is missing
+ */
 export async function installPythonProgram(
   name: PythonProgram,
   env: NodeJS.ProcessEnv,
@@ -51,7 +54,7 @@ export async function installPythonProgram(
   return program;
 }
 
-/** One directory for each set of versions. */
+/** Returns the paths of the program's installation. Each set of versions has its own directory. */
 function placeOf(name: PythonProgram, env: NodeJS.ProcessEnv) {
   const requirements = resolve(requirementFiles[name]);
   const digest = createHash('sha256').update(readFileSync(requirements)).digest('hex');

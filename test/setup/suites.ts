@@ -31,7 +31,7 @@ export function parts(): Record<string, string[]> {
   return JSON.parse(readFileSync('test/setup/parts.json', 'utf8'));
 }
 
-/** A file belongs to the first part that has its folder. */
+/** Returns the part that a file belongs to, which is the first part that has its folder. */
 export function partOf(file: string): string | undefined {
   return Object.entries(parts()).find(([, folders]) =>
     folders.some((one) => file.startsWith(one)),

@@ -7,7 +7,8 @@ import { freePort } from './free-ports.ts';
 import { makeMemoryDirectory } from './memory-directory.ts';
 
 /**
- * Of the test's own, so that names are free; its state is thrown away when it is killed.
+ * Starts a Temporal server for this test alone, so that all names are free. Its state is thrown
+ * away when it is killed.
  * @param settings by the names of the server's dynamic configuration
  */
 export async function startTestServer(
@@ -30,7 +31,8 @@ export async function startTestServer(
 }
 
 /**
- * For a server's database: its syncs, several for each workflow task, cost nothing there.
+ * Creates a directory for a server's database, in memory if possible. The database syncs several
+ * times for each workflow task, which costs nothing there.
  */
 export async function makeServerDirectory(): Promise<string> {
   return makeMemoryDirectory('quorumshift-temporal-');

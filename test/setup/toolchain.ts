@@ -31,14 +31,14 @@ export const toolchains = {
 
 export type Toolchain = keyof typeof toolchains;
 
-/** It cannot be had everywhere, so its suites are skipped in CI too. */
+/** Whether the toolchain is not available everywhere, so that even CI may skip its suites. */
 export function mayBeMissing(toolchain: Toolchain): boolean {
   return toolchain === 'braft' || toolchain === 'machines';
 }
 
 /**
- * For `describe.skipIf(missing('go'))`. The call also says what the file needs: nothing else is
- * installed for it.
+ * Whether the toolchain is missing, for `describe.skipIf(missing('go'))`. The call also declares
+ * what the file needs, and nothing else is installed for it.
  * @throws Error in CI, where a skip would hide a hole
  */
 export function missing(toolchain: Toolchain): boolean {
@@ -69,7 +69,7 @@ export function isOnPath(program: string): boolean {
   return findOnPath(program) !== undefined;
 }
 
-/** Its whole path. */
+/** Returns the full path of a program on the PATH, or undefined if it is not there. */
 export function findOnPath(program: string): string | undefined {
   const directories = (process.env['PATH'] ?? '').split(delimiter).filter((path) => path !== '');
   return directories

@@ -41,7 +41,10 @@ export interface CampaignResult {
   readonly migrations: number;
 }
 
-/** @throws when a migration does not end as it would have without kills */
+/**
+ * Runs migrations while it kills the fleet's processes at random.
+ * @throws when a migration does not end as it would have without kills
+ */
 export async function runCampaign(
   fleet: KillableFleet,
   options: CampaignOptions,
@@ -116,7 +119,10 @@ class KillCampaign {
     this.#over = true;
   }
 
-  /** Null when nothing is under way that has moved since it was hit last. */
+  /**
+   * Picks a random process to kill. Returns null if no running migration has advanced since it was
+   * last hit.
+   */
   #pickVictim(under: readonly MigratingReplica[]): Victim | null {
     const one = under[this.#random.below(under.length)];
     const kind = this.#random.below(4);

@@ -35,7 +35,7 @@ export class MigratingReplica {
   #place: string;
   #count = 0;
 
-  /** Its state is a directory that real braft wrote. */
+  /** Creates a replica whose state is a directory that real braft wrote. */
   static async create(
     environment: MigrationEnvironment,
     member: string,
@@ -71,7 +71,7 @@ export class MigratingReplica {
     return { input, target, digest: root };
   }
 
-  /** It runs on the target, until an operator decides. */
+  /** Waits until the migration soaks, with the replica on the target until an operator decides. */
   async untilSoaking(): Promise<void> {
     await throughOutages(async () => {
       const { status } = await this.environment.client.status(this.replica);
@@ -100,7 +100,7 @@ export class MigratingReplica {
     return { ...running, digest: root };
   }
 
-  /** An operator goes back. */
+  /** Requests a rollback as an operator would, and retries while no server answers. */
   async rollBack(): Promise<void> {
     const operationId = randomUUID();
     const { client } = this.environment;
@@ -149,7 +149,10 @@ export async function throughOutages<T>(call: () => Promise<T>): Promise<T> {
   }
 }
 
-/** Fails at once when the migration waits for an operator, which no kill may bring about. */
+/**
+ * Waits until the record shows that the migration has ended. Fails at once when the migration waits
+ * for an operator, which no kill may bring about.
+ */
 export async function untilEnded(
   environment: MigrationEnvironment,
   replica: ReplicaName,

@@ -52,7 +52,10 @@ export async function startSubjects(
   return { fleet, subjects };
 }
 
-/** @param test from 0: with three tests, each phase belongs to one of them */
+/**
+ * Returns the subjects that this test covers.
+ * @param test from 0: with three tests, each phase belongs to one of them
+ */
 export function partOf(subjects: readonly PhaseSubject[], test: number): PhaseSubject[] {
   return subjects.filter((_, i) => i % parts === test % parts);
 }
@@ -68,7 +71,10 @@ export async function holdSubject(subject: PhaseSubject): Promise<HeldSubject> {
   return { subject, running, barrier };
 }
 
-/** What an operator and the replica do until the phase can come; the migration as it then is. */
+/**
+ * Does what an operator and the replica must do before the subject's phase can be reached. Returns
+ * the migration as it is then.
+ */
 async function goItsWay(
   { replica, way }: PhaseSubject,
   begun: RunningMigration,

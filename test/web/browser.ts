@@ -36,7 +36,9 @@ export class TestBrowser {
     this.#browser = browser;
   }
 
-  /** A tab of the test's own; it is signed in if the address has a token. */
+  /**
+   * Opens the address in a tab of the test's own, which is signed in if the address has a token.
+   */
   async open(address: string, options: BrowserContextOptions = {}): Promise<Page> {
     const context = await this.#browser.newContext(options);
     context.setDefaultTimeout(timeLimits.wait);

@@ -42,7 +42,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))('from the web page',
     return page;
   };
 
-  /** A dialog's button is the last of its name. */
+  /** Finds the last button of this name, because a dialog's button comes last. */
   const button = (page: Page, name: string) =>
     page.getByRole('button', { name, exact: true }).last();
 

@@ -19,7 +19,7 @@ import { freePort } from '../setup/free-ports.ts';
 import { startTestServer } from '../setup/test-server.ts';
 import { missing } from '../setup/toolchain.ts';
 
-/** A CA, and one certificate of it for both the server and its clients. */
+/** Creates a CA, and one certificate that it signs for both the server and its clients. */
 async function makeCertificates(cwd: string): Promise<Record<'ca' | 'cert' | 'key', Buffer>> {
   await mkdir(cwd);
   const request = (args: string) =>

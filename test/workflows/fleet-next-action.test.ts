@@ -41,7 +41,7 @@ function candidate(position: number) {
   return { cluster: `c${position}`, hosts: [`m${position % 3}`], position };
 }
 
-/** Those that have begun, with how each stands. */
+/** Makes the fleet's first clusters begin, one with each of these standings, and returns them. */
 function begin(state: FleetState, ...standings: FleetCluster['standing'][]): FleetCluster[] {
   const members = standings.map((standing, position) => {
     passPosition(state, position);

@@ -65,7 +65,7 @@ async function exists(name: string): Promise<boolean> {
   );
 }
 
-/** A zombie, which its new parent has yet to collect, is not alive. */
+/** Whether the process is alive. A zombie, which its new parent has yet to collect, is not. */
 function isAlive(pid: string | number): boolean {
   try {
     const text = readFileSync(`/proc/${pid}/stat`, 'utf8');
@@ -230,7 +230,7 @@ describe('a hook', () => {
   });
 });
 
-/** Runs `script` in a node process of its own with the runner at hand; its exit signal. */
+/** Starts `script` in a Node process with the runner. Returns its pid and a promise of its exit. */
 async function inAgent(script: string): Promise<{ pid: number; ended: Promise<unknown> }> {
   const source = `
     import { runHook } from ${JSON.stringify(moduleUrl('activities/hooks/hook-runner.js'))};

@@ -85,7 +85,10 @@ export function driverOf(
   return new MachineDriver(machineContext(files), run.scenario, memory);
 }
 
-/** Without those before which it went as another scenario goes. */
+/**
+ * Returns the run's moments from `ownFrom` on, or all of them if that is not set. Before that call,
+ * the run is the same as that of another scenario.
+ */
 export function ownMoments({ scenario, moments }: UndisturbedRun): readonly Moment[] {
   const { ownFrom } = scenario;
   if (ownFrom === undefined) return moments;
@@ -95,7 +98,8 @@ export function ownMoments({ scenario, moments }: UndisturbedRun): readonly Mome
 }
 
 /**
- * The call again as the second attempt of its workflow, or a new workflow up to and with its step.
+ * Repeats the call as the second attempt of its workflow, or lets a new workflow take the replica.
+ * Returns the driver that made the call.
  */
 export async function succeed(
   run: UndisturbedRun,
@@ -111,7 +115,7 @@ export async function succeed(
   return driver;
 }
 
-/** A new workflow takes the replica, is told at once to roll back, and comes to the end. */
+/** Lets a new workflow take the replica, requests a rollback at once, and runs it to the end. */
 export async function rollBackNow(run: UndisturbedRun, files: FileLayer): Promise<void> {
   const driver = driverOf(run, files);
   await driver.perform(await driver.next('claim-2'));

@@ -15,7 +15,7 @@ import { families } from './in-place-machine.ts';
 import { migrationInput, type Scenario } from './machine-driver.ts';
 import { driveTo, vaultAt } from './vault-machine.ts';
 
-/** A server with a few large entries among many small ones, on a small file system. */
+/** Installs a server on a small file system, with a few large entries among many small ones. */
 async function vaultOnSmallDisk(mounts: readonly string[]) {
   const vault = vaultAt(`${await scratch()}/disk`);
   for (const path of mounts) await mountNew(vault.root + path, ['-t', 'tmpfs', '-o', 'size=48m']);
@@ -82,7 +82,7 @@ describe.runIf(mayMount())('uneven entries on a nearly full disk', () => {
   });
 });
 
-/** A server with 65 MiB of free pages, on a disk without the agent's state. */
+/** Installs a server with 65 MiB of free pages, on a disk without the agent's state. */
 async function bloatedVault(freeMib: number, { format = 'tmpfs', later = ['0', '1'] } = {}) {
   const vault = vaultAt(await scratch());
   const data = `${vault.root}/data`;

@@ -134,7 +134,7 @@ export class MachineDriver {
     return this.memory.ended;
   }
 
-  /** What the workflow does next; `claim` names a taking of the replica. */
+  /** Returns the workflow's next call. `claim` identifies the request that takes the replica. */
   async next(claim = 'claim-1'): Promise<Call> {
     const { view, step } = this.memory;
     if (view === null) {

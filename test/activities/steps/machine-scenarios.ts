@@ -43,7 +43,7 @@ function localDirectory(uri: string): string {
   return uri.replace('local://', '');
 }
 
-/** A replica at {@link uriA}, closed and durable. */
+/** Creates a replica, by default at {@link uriA}, and leaves it closed and durable. */
 export async function makeSource(
   files: FileLayer,
   options: { uris?: InstanceUris; snapshot?: boolean } = {},
@@ -62,7 +62,10 @@ export async function makeSource(
   }
 }
 
-/** The replica's process at work on `uris`; its second run changes nothing. */
+/**
+ * Returns a function that writes to `uris` as the replica's process would. A second call of that
+ * function changes nothing.
+ */
 export function writesAt(uris: InstanceUris): (context: AgentContext) => Promise<void> {
   return async ({ files }) => {
     const instance = await families.open(uris, 'read-write', { files });

@@ -49,7 +49,10 @@ describe.skipIf(missing('temporal') || missing('openapi-generator-cli'))(
       return (await promisify(execFile)(program, args, { cwd, env, maxBuffer: 2 ** 26 })).stdout;
     }
 
-    /** Both programs make the same requests, and print what they have read. */
+    /**
+     * Checks the fleet's throttle and a program's output. Both programs make the same requests, and
+     * print what they have read.
+     */
     async function expectJourney(printed: string, bytesPerSecond: number): Promise<void> {
       const status = await statusOf(fleet.client, 'f');
       expect(status.bytesPerSecond).toBe(bytesPerSecond);

@@ -29,7 +29,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
 
   afterAll(async () => environment.close());
 
-  /** In the second step of two. */
+  /** Whether the member is in the step `binary`, which is the second of two. */
   const isBinary = (status: ClusterStatus, member: string) =>
     memberOf(status, member)?.step === 'binary';
 
@@ -304,22 +304,22 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
   );
 });
 
-/** The first full minute not before then. */
+/** Rounds a time up to a full minute. */
 function minuteFrom(ms: number): number {
   return Math.ceil(ms / minuteMs) * minuteMs;
 }
 
-/** A window that opened hours ago. */
+/** Returns a window that closes at `ms` and opens two hours earlier. */
 function until(ms: number) {
   return { from: timeOf(ms - 120 * minuteMs), to: timeOf(ms) };
 }
 
-/** One that stays open for hours. */
+/** Returns a window that opens at `ms` and stays open for two hours. */
 function from(ms: number) {
   return { from: timeOf(ms), to: timeOf(ms + 120 * minuteMs) };
 }
 
-/** In UTC, as a policy has it. */
+/** Formats the time of day in UTC, as a policy states it. */
 function timeOf(ms: number): string {
   return new Date(ms).toISOString().slice(11, 16);
 }

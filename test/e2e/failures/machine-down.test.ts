@@ -159,7 +159,10 @@ describe.skipIf(missing('temporal'))(
       },
     );
 
-    /** A machine that says where it stands, and takes no work. */
+    /**
+     * Starts a worker for only the machine's control queue, so that the machine reports its state
+     * but takes no work. Returns a function that stops the worker.
+     */
     async function controlQueueAlone(): Promise<() => Promise<void>> {
       const connection = await connectWorker(
         { address: environment.address, namespace: 'default' },
@@ -181,7 +184,7 @@ describe.skipIf(missing('temporal'))(
   },
 );
 
-/** As an attempt does that nobody knows of any more. */
+/** Raises the record's fencing token, as a forgotten attempt would. */
 async function raiseToken({ store }: MigratingReplica): Promise<void> {
   await store.locked(async ({ record, write }) => {
     if (record === null) throw new Error('the replica has a record');

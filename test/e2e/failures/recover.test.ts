@@ -92,7 +92,7 @@ describe.skipIf(missing('temporal'))('recover, with the control plane gone', () 
     await server?.close();
   });
 
-  /** The migration begins, of a replica of its own. */
+  /** Creates a new replica and starts its migration. */
   const begin = async (
     member: string,
     policy: Parameters<MigratingReplica['begin']>[0] = {},
@@ -101,7 +101,7 @@ describe.skipIf(missing('temporal'))('recover, with the control plane gone', () 
     return { replica, running: await replica.begin(policy) };
   };
 
-  /** The replica's hook does not end in this phase, until it may. */
+  /** Makes the replica's hook block in this phase until the test releases it. */
   const letBeSlow = (member: string, phase: Phase) =>
     writeFile(environment.path(`slow-${member}`), phase);
   const letBeQuick = (member: string) => rm(environment.path(`slow-${member}`), { force: true });
@@ -174,7 +174,10 @@ describe.skipIf(missing('temporal'))('recover, with the control plane gone', () 
     expect(await recover(name)).toMatchObject({ code: 0, stdout, stderr: '' });
   });
 
-  /** A replica that may serve is not stopped by a command that gives no reason. */
+  /**
+   * Expects recovery to be refused with the record unchanged. A command that gives no reason must
+   * not stop a replica that may be serving.
+   */
   const refusesWithoutReason = async ({ replica }: Left, ...more: readonly string[]) => {
     const before = await replica.store.read();
     const refused = await recover(replica.name, ...more, '--yes');

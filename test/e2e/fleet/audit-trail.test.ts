@@ -31,7 +31,7 @@ describe.skipIf(missing('temporal'))('the audit log of a cluster’s rollout', (
 
   const linesOf = (cluster: string) => auditLines(environment.controlDir, `cluster/${cluster}`);
 
-  /** kill -9 of the one, then the other. */
+  /** Kills the process `killed` with SIGKILL, and then starts the process `run`. */
   const replace = async (killed: string, run: string) => {
     await environment.kill(killed);
     await environment.run([run]);

@@ -43,7 +43,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
     await environment.close();
   });
 
-  /** Whoever this is knows no Temporal server, and no store. */
+  /** Runs a command through the API in this role, with no access to Temporal or the store. */
   async function as(role: Role, ...args: readonly string[]): Promise<CliResult & { text: string }> {
     const answer = await runCli(args, {
       signal: ended.signal,

@@ -55,7 +55,10 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
     if (isLong) await startNight();
   });
 
-  /** Its second cluster is not well, and stays so. */
+  /**
+   * Starts the fleet rollout `night`, and returns once it waits for its window. Its second cluster
+   * is unhealthy, and stays so.
+   */
   async function startNight(): Promise<void> {
     const [, unwell = ''] = nightly;
     await environment.changeViews(unwell, { changePending: true });

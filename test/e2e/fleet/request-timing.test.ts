@@ -43,7 +43,7 @@ describe.skipIf(missing('temporal'))('a wish reaches what is only beginning', ()
 
   const workflow: FleetEnvironment['workflow'] = (id) => environment.workflow(id);
 
-  /** A run of the rollout, to which `signal` comes before it has begun. */
+  /** Starts a run of the rollout that receives `signal` before it has begun. */
   const startWith = async (status: ClusterStatus, signal: string, given: unknown) => {
     const { rollout } = status;
     await environment.temporal.workflow.signalWithStart('migrateCluster', {
@@ -63,7 +63,10 @@ describe.skipIf(missing('temporal'))('a wish reaches what is only beginning', ()
     operationId: 'back',
   };
 
-  /** Somebody who runs has the lease of the cluster's group. */
+  /**
+   * Requests the lease of the cluster's group for another running workflow. Returns a function that
+   * releases the lease.
+   */
   const takeLease = async (group: string): Promise<() => Promise<void>> => {
     if (!holds) await start('holder', { approval: 'per-cluster' });
     holds = true;

@@ -59,7 +59,7 @@ describe.skipIf(missing('temporal'))('after an upgrade', () => {
     });
   }
 
-  /** Its cutover waits for approval. */
+  /** Starts a member's migration with this release. Its cutover waits for approval. */
   async function startMember(release: Release, cluster: string, member: string): Promise<void> {
     const [rollout] = await rolloutsOf([cluster], {});
     const found = rollout?.members.find((one) => one.member === member);

@@ -35,7 +35,10 @@ describe.skipIf(missing('temporal'))('schedules of an earlier release', () => {
   const handleOf = (schedule: string) =>
     environment.temporal.schedule.getHandle(scheduleId(schedule));
 
-  /** The schedule once it is so; a server that has just come back does not answer at once. */
+  /**
+   * Waits until the schedule satisfies `holds`, and returns its description. Failed requests are
+   * retried, because a server that has just restarted does not answer at once.
+   */
   const untilIs = (schedule: string, holds: (seen: ScheduleDescription) => boolean) =>
     eventually(`${schedule} is as it should be`, async () => {
       const seen = await handleOf(schedule)
@@ -53,7 +56,7 @@ describe.skipIf(missing('temporal'))('schedules of an earlier release', () => {
     await schedules.create({ schedule, fleet: 'f', snapshot: 's', policy, when, ...more });
   }
 
-  /** All that a user has said of it. */
+  /** Returns every part of the schedule that a user has specified. */
   const kept = ({ spec, policies, state, memo, action }: ScheduleDescription) => ({
     spec,
     policies,
@@ -67,7 +70,10 @@ describe.skipIf(missing('temporal'))('schedules of an earlier release', () => {
     return text.match(/\d+ runs of schedule once were missed/g) ?? [];
   };
 
-  /** That queue watches it, and has reported what it had to: it waits for the next run. */
+  /**
+   * Waits until the schedule's watcher runs on this queue and waits for the next run. By then the
+   * watcher has reported what it had to.
+   */
   const untilWatched = (schedule: string, queue: string = controlTaskQueue) =>
     eventually(`it is watched on ${queue}`, async () => {
       const { taskQueue } = await watcherOf(schedule).describe();

@@ -29,7 +29,10 @@ export class ServerEnvironment extends ProductEnvironment {
   #printed = '';
   #installsAtFirst: number[] = [];
 
-  /** Call it in a test. A client writes from then on. @param settings HCL for each server */
+  /**
+   * Starts the environment, in which a client writes from then on. Call it in a test.
+   * @param settings HCL for each server
+   */
   static async start(program: ProgramName, settings = ''): Promise<ServerEnvironment> {
     const temporal = await startTestServer();
     onTestFinished(() => temporal.kill());
@@ -68,7 +71,7 @@ export class ServerEnvironment extends ProductEnvironment {
     return { ...super.env, PATH: this.servers.path, QUORUMSHIFT_CONTROL_DIR: this.path('control') };
   }
 
-  /** `quorumshift cluster <command>`, which must succeed. */
+  /** Runs `quorumshift cluster <command>`, which must succeed. */
   async command(command: 'start' | 'rollback' | 'finalize'): Promise<void> {
     const options = { start: this.files, rollback: [], finalize: ['--yes'] }[command];
     await this.succeed(['cluster', command, this.servers.program, ...options]);
@@ -88,7 +91,7 @@ export class ServerEnvironment extends ProductEnvironment {
     return this.statusOnce(() => this.#client.status(this.servers.program), what, holds);
   }
 
-  /** A command about the migration of one member, which must succeed. */
+  /** Runs a command on the migration of one member. The command must succeed. */
   async commandFor(member: string, command: string, ...options: string[]): Promise<void> {
     await this.succeed([command, `${this.servers.program}/${member}`, ...options]);
   }
@@ -106,7 +109,7 @@ export class ServerEnvironment extends ProductEnvironment {
     );
   }
 
-  /** kill -9 of the agent whose server is being migrated, and a new start. */
+  /** Waits until a server is being migrated, then kills its agent with SIGKILL and restarts it. */
   async killAgentOnTheWay(): Promise<void> {
     const isOnItsWay = ({ report }: ClusterStatus['members'][number]) =>
       isInTransition(report?.phase ?? null) && report?.waiting?.kind !== 'approval';
@@ -121,7 +124,10 @@ export class ServerEnvironment extends ProductEnvironment {
     await eventually('more writes', async () => (await this.servers.acknowledged()) >= before + 5);
   }
 
-  /** Every write is there, no server was sent a snapshot, and no token was passed on. */
+  /**
+   * Stops the writes, and checks that none is lost, that no server was sent a snapshot, and that no
+   * token has leaked.
+   */
   async expectNothingLost(wrongToken: string): Promise<void> {
     await this.servers.stopWriting();
     await this.servers.checkWrites();

@@ -14,7 +14,10 @@ import type { Machine } from './machine.ts';
 import { started } from './migrate-journey.ts';
 import type { Network } from './network.ts';
 
-/** Node is on no machine's PATH, so an agent has to bring its own. */
+/**
+ * Returns the control machine's programs, keyed by their paths there. Node is on no machine's PATH,
+ * so an agent has to bring its own.
+ */
 export const controlPrograms = () => ({
   '/srv/node': process.execPath,
   '/usr/bin/temporal': process.env[toolchains.temporal] ?? '',
@@ -31,7 +34,7 @@ export async function guideBlock(text: string, guide = 'production'): Promise<st
     .trim();
 }
 
-/** The guide's webhook, which appends what it receives to `/root/notifications`. */
+/** Starts the guide's webhook, which appends what it receives to `/root/notifications`. */
 export async function startWebhook(control: Machine): Promise<void> {
   const script = `http.createServer(async (request, response) => {
     fs.appendFileSync("/root/notifications", (await request.toArray()).join("") + os.EOL);
@@ -53,7 +56,7 @@ export async function startTemporal(control: Machine, address = '0.0.0.0'): Prom
 export class ControlShell {
   readonly machine: Machine;
 
-  /** With the operator's SSH key, and the servers' CA in `ca.pem`. */
+  /** Opens a shell on the machine, with the operator's SSH key and the servers' CA in `ca.pem`. */
   static async open({ operator }: Network, machine: Machine): Promise<ControlShell> {
     for (const [from, to] of Object.entries({
       id: '.ssh/id_ed25519',
@@ -69,7 +72,7 @@ export class ControlShell {
     this.machine = machine;
   }
 
-  /** What the script exports stays for later commands. */
+  /** Runs a script and returns its output. Variables that it exports stay for later commands. */
   run(script: string): Promise<string> {
     return this.machine.run(
       `${inShell(script)}\nexport -p >/root/variables.$$; mv /root/variables.$$ /root/variables`,
@@ -97,7 +100,7 @@ export class ControlShell {
     return JSON.parse(out) as Result;
   }
 
-  /** @returns what it has printed, on one line */
+  /** Runs `quorumshift enroll`, which must fail. @returns what it has printed, on one line */
   async refusal(words: string): Promise<string> {
     const { code, out, text } = await this.start(`quorumshift enroll ${words} --yes`).ended;
     expect(code, `${out}${text}`).not.toBe(0);
@@ -121,7 +124,7 @@ export class ControlShell {
 
 const inShell = (script: string): string => `. /root/variables; cd /root; ${script}`;
 
-/** A property of a unit, on each machine. */
+/** Returns the value of a systemd unit's property on each machine. */
 export function shown(
   machines: readonly Machine[],
   unit: string,
@@ -130,7 +133,7 @@ export function shown(
   return Promise.all(machines.map((one) => one.run(`systemctl show -P ${property} ${unit}`)));
 }
 
-/** Everything of ours but the records. */
+/** Lists everything that Quorumshift has installed on the machine, except the records. */
 export function installedOn(machine: Machine): Promise<string> {
   return machine.run(
     'find /etc /usr/local /opt/quorumshift-* /run/quorumshift-* -name "*quorumshift*" -prune 2>/dev/null || true',

@@ -33,7 +33,7 @@ const isMissing =
   missing('consul') ||
   missing('chromium');
 
-/** Consul shares vault-2 and vault-3 with Vault. */
+/** Starts Vault, Consul and the control machine. Consul shares vault-2 and vault-3 with Vault. */
 async function startSite() {
   const release = await mkdtemp(join(tmpdir(), 'quorumshift-release-'));
   onTestFinished(() => rm(release, { recursive: true }));
@@ -67,7 +67,10 @@ async function bloat(vault: InstalledCluster): Promise<void> {
     for (let i = 0; i < 25; i += 1) await vault.put(`kv/large-${i}`, { value });
 }
 
-/** In a subshell, so that no later command has an administrator's token. */
+/**
+ * Creates the tokens with the guide's commands. They run in a subshell, so that no later command
+ * has an administrator's token.
+ */
 async function createTokensAsGuided(
   shell: ControlShell,
   { vault, consul }: Record<'vault' | 'consul', InstalledCluster>,

@@ -35,7 +35,7 @@ async function giveDisk(cluster: InstalledCluster, server: Machine, mkfs: string
   }
 }
 
-/** Each secret has 100 KB. curl expands the range. @returns their keys */
+/** Writes `count` secrets of 100 KB each. curl expands the range. @returns their keys */
 async function writeSecrets(
   cluster: InstalledCluster,
   name: string,

@@ -18,7 +18,7 @@ import type { Machine } from './machine.ts';
 
 export const patienceMs = timeLimits.journey;
 
-/** For a machine on which the command itself runs. */
+/** Returns the paths to share with a machine on which the command itself runs. */
 export const installation = () => ({
   '/srv/quorumshift': process.cwd(),
   '/srv/node': process.execPath,
@@ -26,7 +26,10 @@ export const installation = () => ({
   '/root/.cache/quorumshift/uploads': uploads(),
 });
 
-/** With the operator's own, the machine need not pack the agent again. */
+/**
+ * Returns the operator's own cache of uploads, and creates it if needed. With that cache, the
+ * machine need not pack the agent again.
+ */
 function uploads(): string {
   const directory = join(productCache(process.env), 'uploads');
   mkdirSync(directory, { recursive: true });
@@ -38,7 +41,10 @@ interface Shell {
   readonly bin?: string;
 }
 
-/** In a namespace of processes, so that a kill ends all of them, as closing a laptop does. */
+/**
+ * Returns the prefix that runs a command with the cluster's variables. It uses a PID namespace, so
+ * that a kill ends all of the command's processes, as closing a laptop does.
+ */
 function inShell(cluster: InstalledCluster, variables = {}): string[] {
   const set = Object.entries({ ...cluster.variables, ...variables }).map((pair) => pair.join('='));
   return [
@@ -67,7 +73,10 @@ export function startMigrate(
   );
 }
 
-/** Everything that it prints is in `out`. @param server has the {@link installation} */
+/**
+ * Starts `quorumshift migrate` on a terminal. Everything that it prints is in `out`.
+ * @param server has the {@link installation}
+ */
 export function onTerminal(cluster: InstalledCluster, words: string, server?: Machine) {
   const program = server
     ? '/srv/node /srv/quorumshift'
@@ -100,7 +109,7 @@ export function started(words: string, [program, ...args]: [string, ...string[]]
     if (task.result?.state === 'fail' || process.env['QUORUMSHIFT_SHOW_OUTPUT'] === '1')
       console.log(`${words}\n${said.text}${scrollback}`);
   });
-  /** Fails at once if the command ends first. */
+  /** Waits for `awaited`, but fails at once if the command ends first. */
   const before = <T>(awaited: Promise<T>) =>
     Promise.race([
       awaited,
@@ -156,7 +165,10 @@ export function untilRescued(server: Machine): Promise<void> {
   return server.until(`journalctl -b -u quorumshift-migrate | grep 'is running again'`);
 }
 
-/** @returns a function that ends the writes, and checks them and the quorum */
+/**
+ * Keeps writing to the cluster, and counts the servers that answer before each write.
+ * @returns a function that ends the writes, and checks them and the quorum
+ */
 export function underWrites(cluster: InstalledCluster) {
   // A standby still votes while it has no connection to an active server.
   const path =

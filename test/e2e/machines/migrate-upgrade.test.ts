@@ -47,7 +47,10 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault')).for(
     await earlier.until('is sealed');
     await earlier.kill();
 
-    /** The operator unseals a server only when the command asks for it. */
+    /**
+     * Runs `quorumshift migrate` and returns its outcome. The operator unseals a server only when
+     * the command asks for it.
+     */
     async function outcomeOf(words: string): Promise<string> {
       const { said, result, before } = startMigrate(cluster, words);
       let answered = 0;

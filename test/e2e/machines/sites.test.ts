@@ -28,7 +28,7 @@ function migrate(words: string) {
   return startMigrate(cluster, `${program} --ssh admin@${program}-1 --yes ${words}`);
 }
 
-/** @returns what it has printed, on one line */
+/** Runs `quorumshift migrate`, which must fail. @returns what it has printed, on one line */
 async function refused(words: string): Promise<string> {
   const { code, text, out } = await migrate(words).ended;
   expect(code, text).not.toBe(0);
@@ -40,7 +40,10 @@ async function amendUnit(server: Machine, settings: string): Promise<void> {
   await server.run('systemctl daemon-reload');
 }
 
-/** `web` depends on the server only through `app`, and `idle` is not active. */
+/**
+ * Adds systemd units that depend on the server. `web` depends on it only through `app`, and `idle`
+ * is not active.
+ */
 async function addDependents(server: Machine): Promise<void> {
   const { program } = cluster;
   const units = {

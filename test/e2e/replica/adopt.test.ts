@@ -164,7 +164,10 @@ async function waitsFor(replica: MigratingReplica, kind: string): Promise<boolea
   return status?.waiting?.kind === kind;
 }
 
-/** The command reads the phase that the record is held in; then whoever waits may go on. */
+/**
+ * Runs `resume --from-record`, and expects it to report the phase that the record is held in. Then
+ * it releases the barrier.
+ */
 async function adopt({ subject, running, barrier }: HeldSubject): Promise<void> {
   const { environment, name } = subject.replica;
   const answer = await runCli(environment, ['resume', name, '--from-record']);

@@ -87,7 +87,10 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
       return status?.waiting?.kind === kind ? status : null;
     });
 
-  /** Its marker has gone with its directory, so it may be a disk that is not mounted. */
+  /**
+   * Waits until the migration reports `source-lost`, and accepts that loss. The source's marker has
+   * gone with its directory, so the cause could also be a disk that is not mounted.
+   */
   const acceptLostSource = async () => {
     const { client, replica } = environment;
     await eventually('the question', async () => {
@@ -97,7 +100,7 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
     await client.accept(replica, { loss: 'source-lost', reason: 'test' });
   };
 
-  /** Some writes for each step; more would only take the machine from it. */
+  /** Starts a writer that makes a few writes for each step. More would only slow the step down. */
   const write = () => new SteadyWriter(host.client, environment.replica.member, { pauseMs: 20 });
 
   const restartHost = async () => {
@@ -105,7 +108,7 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
     host = await environment.startHost();
   };
 
-  /** Whatever was acknowledged is there. */
+  /** Checks that the replica has every acknowledged entry, up to `last`. */
   const expectAll = async (last: bigint) => {
     const { member } = environment.replica;
     expect(await readEntries(host.client, member, { first: 1n, last })).toEqual(

@@ -137,7 +137,7 @@ describe.skipIf(missing('temporal'))('a target that is altered before its valida
     return equivalenceReportSchema.parse(JSON.parse(text));
   }
 
-  /** Through the API it is the same. */
+  /** Checks that the API serves the same report. */
   async function expectServed(report: EquivalenceReport): Promise<void> {
     const { cluster, member } = environment.replica;
     const path = `/v1/migrations/${cluster}/${member}/proofs`;

@@ -32,7 +32,10 @@ export async function eventually<T>(
   }
 }
 
-/** What a workflow says of itself; null stands for an answer that was late, on a busy machine. */
+/**
+ * Returns the status that a workflow reports. It retries after null, which stands for a late answer
+ * on a busy machine.
+ */
 export function statusOf<Subject, Status>(
   client: { status(subject: Subject): Promise<{ readonly status: Status | null }> },
   subject: Subject,

@@ -38,7 +38,7 @@ export interface MachineAt {
 export interface EnvironmentOptions {
   readonly address: string;
   readonly namespace: string;
-  /** The agent's hooks; made for the environment's root. */
+  /** Returns the agent's hooks for the environment's root directory. */
   readonly hooks?: (root: string) => Readonly<Record<string, unknown>>;
   /** Of the agent's configuration, by `<cluster>/<member>`. */
   readonly replicas?: Readonly<Record<string, unknown>>;
@@ -94,7 +94,7 @@ export class MigrationEnvironment extends ProductEnvironment {
     return this.path('agent.json');
   }
 
-  /** Of a storage host that serves the environment's replica, from `local://<data>/a`. */
+  /** The paths of a storage host that serves the environment's replica from `local://<data>/a`. */
   get hostPlace(): HostPlace {
     const sockets = { socket: this.path('host.sock'), adminSocket: this.path('admin.sock') };
     return { directory: this.root, config: this.path('host.json'), ...sockets };
@@ -158,7 +158,10 @@ export class MigrationEnvironment extends ProductEnvironment {
     });
   }
 
-  /** How the migration ended; fails at once when it waits for an operator because a step failed. */
+  /**
+   * Waits for the migration's result. Fails at once if the migration is held, or waits for an
+   * operator because a step failed.
+   */
   async outcome(): Promise<MigrateReplicaResult> {
     for await (const report of this.client.watch(this.replica, { intervalMs: 250 })) {
       const waiting = report.status?.waiting;

@@ -49,7 +49,7 @@ export abstract class ProductEnvironment {
     return this.#server.address;
   }
 
-  /** What its processes and commands are given. */
+  /** The environment variables that its processes and commands receive. */
   get env(): Readonly<Record<string, string>> {
     const { address, namespace } = this.#server;
     return { TEMPORAL_ADDRESS: address, TEMPORAL_NAMESPACE: namespace, NO_COLOR: '1' };
@@ -59,17 +59,20 @@ export abstract class ProductEnvironment {
     return join(this.root, ...names);
   }
 
-  /** `quorumshift <args>`, by a name of the test's own; returns what it says once it is ready. */
+  /**
+   * Starts `quorumshift <args>` under a name that the test chooses. Returns what the process prints
+   * once it is ready.
+   */
   protected async launch(name: string, args: readonly string[], command?: string): Promise<string> {
     return this.#processes.start(name, args, this.env, command);
   }
 
-  /** kill -9, then waits for the end. */
+  /** Kills the process with SIGKILL, and waits until it has ended. */
   async kill(name: string): Promise<void> {
     await this.#processes.kill(name);
   }
 
-  /** Everything that was launched, at once. */
+  /** Kills all launched processes at once. */
   async killAll(): Promise<void> {
     await this.#processes.killAll();
   }
@@ -78,12 +81,12 @@ export abstract class ProductEnvironment {
     return this.#processes.hasPrinted(text);
   }
 
-  /** The end of what all have printed. */
+  /** The last part of the output of all its processes. */
   get log(): string {
     return this.#processes.log;
   }
 
-  /** The status once it is as `holds` says; a failure shows the last one, and the log. */
+  /** Waits for a status that satisfies `holds`. A failure shows the last status and the log. */
   protected async statusOnce<Status>(
     ask: () => Promise<{ readonly status: Status | null }>,
     what: string,

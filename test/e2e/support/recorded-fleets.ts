@@ -139,7 +139,7 @@ async function recordGone(environment: FleetEnvironment): Promise<void> {
   await cluster?.result();
 }
 
-/** A cluster that fails, is tried again, and is rolled back, all by its fleet. */
+/** Runs a fleet rollout that retries a failed cluster, and then rolls it back. */
 async function recordBack(environment: FleetEnvironment): Promise<void> {
   const { client } = environment;
   await environment.breakProbe('a');
@@ -198,7 +198,7 @@ export const othersByType = {
   'read-replica-latency': 'readReplicaLatency',
 } as const;
 
-/** A schedule whose run waits for a rollout that is under way; then it is deleted. */
+/** Creates a schedule whose run waits for a rollout in progress, and then deletes the schedule. */
 export async function recordSchedule(environment: FleetEnvironment): Promise<void> {
   const { client, temporal } = environment;
   const files = await environment.files({ finalize: 'per-cluster', approval: 'per-cluster' });
@@ -224,7 +224,7 @@ export async function recordSchedule(environment: FleetEnvironment): Promise<voi
   await temporal.workflow.getHandle(scheduleWatchWorkflowId('recorded')).result();
 }
 
-/** What only asks. */
+/** Runs the workflows that only read: the plans, and the queries about machines. */
 export async function recordQuestions(environment: FleetEnvironment): Promise<void> {
   const files = await environment.files({});
   await environment.cli('cluster', 'plan', 'c', ...files);

@@ -38,7 +38,7 @@ interface Sides {
   readonly mirror: string;
 }
 
-/** n1 in dual write with a mirror of this family. */
+/** Starts a storage host, and puts n1 in dual write with a mirror of this family. */
 async function paired(
   primary: string,
   mirror: string,
@@ -59,7 +59,10 @@ const faults = [
 
 const families = ['local', 'rocksdb', 'sqlite'] as const;
 
-/** Another one for each family: engine-faults and the file layer that fails try all of them. */
+/**
+ * Returns the faults to inject: a different one for each family, or all in a long run. The tests
+ * with engine-faults and with the failing file layer try all of them.
+ */
 function faultsUnder(family: (typeof families)[number]): readonly (typeof faults)[number][] {
   return faults.filter((_, i) => isLong || i === families.indexOf(family));
 }

@@ -32,7 +32,7 @@ function optionsOn(files: CrashFileLayer): ServedReplicaOptions {
   return { ...given, fullValidationEverySeconds: 86_400, by: 'test', log: () => {} };
 }
 
-/** What a Raft process finds that opens its storage itself. */
+/** Returns the last index that a Raft process finds when it opens its storage itself. */
 async function lastIndexOfProcess(files: CrashFileLayer): Promise<bigint> {
   const instance = await families.open(uris, 'read-write', { files });
   const { lastIndex } = instance.state();
@@ -40,7 +40,7 @@ async function lastIndexOfProcess(files: CrashFileLayer): Promise<bigint> {
   return lastIndex;
 }
 
-/** The process has the replica, and has closed it. */
+/** Creates a replica that its Raft process owns and has closed. */
 async function withProcess(files: CrashFileLayer): Promise<void> {
   const instance = await families.open(uris, 'create', { files });
   const entries = { after: 0n, batches: [batchOf(entriesOf(1n, written))] };

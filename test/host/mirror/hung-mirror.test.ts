@@ -15,7 +15,7 @@ import { FailingFiles } from '../support/failing-files.ts';
 const families = new FamilyRegistry([createLocalFamily({ maxSegmentBytes: 400 })]);
 const limitMs = 50;
 
-/** A pair whose mirror's disk can stand still, and whose primary's can fail. */
+/** Starts a pair in which the mirror's disk can hang and the primary's disk can fail. */
 async function paired(onFailure: 'detach' | 'fail') {
   const standing = new StandingFiles(new CrashFileLayer(1));
   const failing = new FailingFiles(standing.layer);
@@ -45,7 +45,7 @@ async function paired(onFailure: 'detach' | 'fail') {
   await append();
   await served.mirror.begin(families.expand('local:///mirrors/b'));
   await served.mirror.bootstrap();
-  /** Whoever appends so much needs another segment, which the primary's disk refuses. */
+  /** Makes the primary fail, by appending so much that it needs a segment that its disk refuses. */
   const failPrimary = async (by: (count: bigint) => Promise<void>) => {
     failing.refused = /data\/a/;
     await expect(by(20n)).rejects.toThrow('EIO');

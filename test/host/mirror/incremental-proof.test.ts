@@ -50,7 +50,7 @@ function entriesAfter(after: bigint, count: number) {
   return { after, batches: [batchOf(list)] };
 }
 
-/** A replica in dual write with {@link entries}. */
+/** Starts a replica in dual write with {@link entries}. */
 async function paired(fullEverySeconds = 86_400) {
   const disk = new CrashFileLayer(1);
   const failing = new FailingFiles(disk);
@@ -253,7 +253,7 @@ describe('a proof that is cut off', () => {
 });
 
 describe('a byte of the mirror that nobody wrote', () => {
-  /** Flips one in the payload of an entry, in whichever segment holds it. */
+  /** Flips one bit in the payload of an entry, in the mirror's second or last segment. */
   async function damage(disk: CrashFileLayer, at: 'middle' | 'end'): Promise<void> {
     const directory = '/mirrors/b/log';
     const segments = (await disk.list(directory)).filter((name) => /^log_.*\d/.test(name));

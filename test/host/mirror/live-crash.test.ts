@@ -87,7 +87,7 @@ class Client {
     this.told.term = term;
   }
 
-  /** The tail is replaced by entries of the present term. */
+  /** Replaces the last two entries with `count` entries of the current term. */
   async replace(count: bigint): Promise<void> {
     const lastKept = this.last - 2n;
     const list = entriesOf(lastKept + 1n, lastKept + count, this.told.term);
@@ -119,7 +119,7 @@ async function started(files: CrashFileLayer): Promise<Run> {
   return { served, client };
 }
 
-/** There and back and there, with writes between all steps. */
+/** Migrates with a cutover to the target, back, and to it again, with writes between steps. */
 async function migrate({ served, client }: Run): Promise<void> {
   const { mirror } = served;
   await mirror.begin(target);

@@ -102,7 +102,10 @@ class Life {
     });
   }
 
-  /** The record names whole instances, equal where it says so; nothing acknowledged is missing. */
+  /**
+   * Checks that the record names complete instances, that they are equal if it says so, and that no
+   * acknowledged entry is missing.
+   */
   async #requireSound(): Promise<void> {
     const files = this.#disk;
     const store = new RecordStore({

@@ -41,7 +41,10 @@ const disks = [
   /generation/,
 ];
 
-/** A fault that was still to come may hit what begins. */
+/**
+ * Retries `work` after failed system calls, for at most 50 attempts. A fault that was still pending
+ * may hit work that has just begun.
+ */
 async function untilDone<Result>(work: () => Promise<Result>): Promise<Result> {
   for (let attempt = 1; ; attempt += 1) {
     try {
@@ -187,7 +190,7 @@ class Life {
     return mutation.reset === undefined || mutation.reset >= 1n ? mutation : append;
   }
 
-  /** There and back, as far as it goes. */
+  /** Tries random steps that migrate the replica back and forth, until the run stops. */
   async #move(served: ServedReplica): Promise<void> {
     const { mirror } = served;
     const steps = [

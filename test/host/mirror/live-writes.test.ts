@@ -91,7 +91,7 @@ class Writer {
     }
   }
 
-  /** As a new leader does: its entries in place of the last ones. */
+  /** Returns a mutation that replaces the last entries with new ones, as a new leader does. */
   #replaceTail(): ModelMutation {
     const { entries, firstIndex, meta } = this.model;
     const lastKept = firstIndex + BigInt(entries.length) - 3n;
@@ -100,7 +100,7 @@ class Writer {
     return { truncate: { lastKept }, entries: { after: lastKept, list }, meta: { term } };
   }
 
-  /** Mostly appends, as a log has; now and then anything else. */
+  /** Chooses the next mutation. As in a real log, most are appends, but any kind can occur. */
   #move(): ModelMutation {
     const append = moves['append of several entries'](this.model);
     const kind = this.isCalm ? 0 : this.#random.below(100);

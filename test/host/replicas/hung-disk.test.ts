@@ -24,7 +24,7 @@ import { replica as operator } from '../support/hosts-of-a-test.ts';
 /** Long enough for a disk that answers. */
 const patienceMs = 6000;
 
-/** A host in this process, on disks that can stand still or fail. */
+/** Prepares a storage host to start in this process, on disks that can hang or fail. */
 async function hostAt(place: HostPlace) {
   const standing = new StandingFiles(nodeFileLayer);
   const closing = { fails: null as RegExp | null };
@@ -41,7 +41,7 @@ async function hostAt(place: HostPlace) {
   return { standing, closing, lines, client, start };
 }
 
-/** Files whose closing fails, once it does. */
+/** Wraps a file layer so that closing a file fails while its path matches `closing.fails`. */
 function unclosable(files: FileLayer, closing: { readonly fails: RegExp | null }): FileLayer {
   const open: FileLayer['open'] = async (path, ...how) => {
     const file = await files.open(path, ...how);

@@ -50,7 +50,7 @@ export class SingleVoter {
     this.#port = port;
   }
 
-  /** It ends with the test. */
+  /** Starts the storage host, the node and a writer. They end with the test. */
   static async start(scheme: string): Promise<SingleVoter> {
     const service = new SingleVoter(await makeHostPlace({ n1: scheme }), await freePorts(2));
     const writing = service.#keepWriting();

@@ -72,12 +72,12 @@ export class BraftCluster {
     return join(this.data, name);
   }
 
-  /** ip:port:index, as braft names it. */
+  /** Returns the node's peer id in braft's form, `ip:port:index`. */
   peer(name: string): string {
     return `127.0.0.1:${this.#port + this.names.indexOf(name)}:0`;
   }
 
-  /** Every node, on a storage host of its own. */
+  /** Starts every node, each on a storage host of its own. */
   startAll(): void {
     for (const name of this.names) {
       this.startHost(name);
@@ -96,7 +96,7 @@ export class BraftCluster {
     this.#start(`${name} host`, process.execPath, args);
   }
 
-  /** @param storage braft's own files, or those that the storage host keeps */
+  /** Starts a node. @param storage braft's own files, or those that the storage host keeps */
   startNode(name: string, storage: 'plain' | 'host' = 'host', flags = this.#flags): void {
     const directory = this.directory(name);
     mkdirSync(directory, { recursive: true });
@@ -128,7 +128,7 @@ export class BraftCluster {
     await ended;
   }
 
-  /** Waits until "n1 node" has ended by itself; its exit code. */
+  /** Waits until a process such as "n1 node" has ended by itself, and returns its exit code. */
   async ended(name: string): Promise<number | null> {
     const child = this.#running.get(name);
     if (child === undefined) return null;
@@ -206,7 +206,7 @@ export class BraftCluster {
     }
   }
 
-  /** `quorumshift replica <command> <group>/<name> <…>` at the host of this node. */
+  /** Runs `quorumshift replica <command> <group>/<name> <…>` on this node's storage host. */
   async replica(name: string, [command = '', ...rest]: readonly string[], group = 'kv') {
     const socket = ['--socket', join(this.directory(name), 'host-admin.sock')];
     const args = ['replica', command, `${group}/${name}`, ...rest, ...socket];

@@ -32,7 +32,10 @@ export interface CppPrograms {
   readonly example: string;
 }
 
-/** @throws Error with the compiler's output */
+/**
+ * Returns the paths of the C++ programs, and builds them unless they are cached.
+ * @throws Error with the compiler's output
+ */
 export async function cppPrograms(flavour: Flavour = 'plain'): Promise<CppPrograms> {
   const flags = flavours[flavour];
   const example = await documentedProgram();
@@ -74,7 +77,7 @@ async function documentedProgram(): Promise<string> {
   return program;
 }
 
-/** Sorted by their paths. */
+/** Returns the sorted paths of the files that the programs are built from. */
 async function sourceFiles(): Promise<string[]> {
   const client = await readdir('integrations/cpp', { recursive: true, withFileTypes: true });
   const files = client.filter((entry) => entry.isFile());

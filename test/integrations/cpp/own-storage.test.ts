@@ -16,7 +16,7 @@ const makePlace = () => makeHostPlace({}, (directory) => ({ roots: [`${directory
 const mirror = (place: HostPlace) =>
   new Operator(place).mirror(`rocksdb://${place.directory}/data/mirror`);
 
-/** A process that opens the node's storage itself if it has it. */
+/** Starts a process that opens the node's storage itself if it owns that storage. */
 async function node({ directory, socket }: HostPlace, data = 'n1', others: string[] = []) {
   const driver = await StoreDriver.start();
   const words = [

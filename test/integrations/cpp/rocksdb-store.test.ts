@@ -53,7 +53,7 @@ async function converted(): Promise<string> {
   return path;
 }
 
-/** The state, or the code of the refusal. */
+/** Reads the instance through its family. Returns the state, or the code of the refusal. */
 function readByFamily(path: string, mode: OpenMode = 'read-only'): Promise<string> {
   return opened(path, mode, async (instance) => {
     const state = instance.state();

@@ -56,6 +56,7 @@ export class KvCluster {
   }
 
   /**
+   * Launches the example cluster in a temporary directory.
    * @param families of each voter, the storage that it begins with
    * @param trailingLogs entries that nodes keep after a snapshot; 0: hashicorp/raft's own
    * @param electionTimeout such as "3s"; "0s": hashicorp/raft's own second
@@ -88,7 +89,7 @@ export class KvCluster {
     return join(this.data, node);
   }
 
-  /** Its last lines. */
+  /** The last lines of the cluster's log. */
   get log(): string {
     return this.#log.join('\n');
   }
@@ -98,14 +99,14 @@ export class KvCluster {
     return this.#snapshotsInstalled;
   }
 
-  /** kill -9, and wait until it is started again. */
+  /** Kills the process with SIGKILL, and waits until it has been restarted. */
   async kill(name: string): Promise<void> {
     const starts = this.#starts.get(name) ?? 0;
     this.signal(name, 'SIGKILL');
     await this.until(`${name} runs again`, async () => (this.#starts.get(name) ?? 0) > starts);
   }
 
-  /** SIGSTOP makes it hang, SIGCONT lets it go on. */
+  /** Sends a signal to the process. SIGSTOP makes it hang, and SIGCONT lets it continue. */
   signal(name: string, signal: 'SIGKILL' | 'SIGSTOP' | 'SIGCONT'): void {
     const pid = this.#pids.get(name);
     if (pid === undefined) throw new Error(`${name} does not run`);
@@ -124,7 +125,7 @@ export class KvCluster {
     }
   }
 
-  /** True when it is acknowledged; it may be done otherwise too. */
+  /** Writes a key, and returns whether that was acknowledged. If not, it may still be applied. */
   async write(node: string, key: string, value: string): Promise<boolean> {
     const signal = AbortSignal.timeout(requestMs);
     try {
@@ -140,7 +141,7 @@ export class KvCluster {
     return (await (await fetch(`${node}/status`, { signal })).json()) as NodeStatus;
   }
 
-  /** `/snapshot` or `/leader-transfer` of a node; whether it was done. */
+  /** Requests `/snapshot` or `/leader-transfer` from a node, and returns whether it succeeded. */
   async ask(node: string, path: string): Promise<boolean> {
     const signal = AbortSignal.timeout(requestMs);
     const answer = await fetch(`${node}${path}`, { method: 'POST', signal }).catch(() => null);
@@ -148,7 +149,7 @@ export class KvCluster {
     return answer?.status === 200;
   }
 
-  /** The next spare becomes a member, which learns and does not vote. */
+  /** Adds the next spare node as a member that learns and does not vote. */
   async addLearner(): Promise<void> {
     const next = this.nodes.length;
     const body = this.#memberOf(next, false);
@@ -187,7 +188,7 @@ export class KvCluster {
     return (await (await fetch(`${node}/local`)).json()) as Record<string, string>;
   }
 
-  /** Ends it as Ctrl-C does; the launcher's exit code. */
+  /** Ends the cluster as Ctrl-C does, and returns the launcher's exit code. */
   async end(): Promise<number | null> {
     if (this.#launcher.exitCode !== null) return this.#launcher.exitCode;
     const ended = once(this.#launcher, 'exit') as Promise<[number | null]>;

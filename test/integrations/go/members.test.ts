@@ -51,7 +51,10 @@ async function viewOf(kv: KvCluster, member: string): Promise<RaftView> {
   return raft;
 }
 
-/** All agree on who leads, and know all that is committed. */
+/**
+ * Waits until all members agree on the leader and know all that is committed. Returns the leader
+ * and their views.
+ */
 async function settled(kv: KvCluster): Promise<{ leader: string; views: RaftView[] }> {
   let views: RaftView[] = [];
   await kv.until('all agree', async () => {

@@ -20,7 +20,10 @@ beforeEach(async () => {
 
 afterEach(() => hung.close());
 
-/** It has its threads by then, and ends with code 3 when its input does. */
+/**
+ * Starts a process that stands in for a test, and writes its note. On return the process has its
+ * threads. It exits with code 3 when its input ends.
+ */
 async function testProcess(name: string) {
   const script = 'console.log(); process.stdin.resume().on("end", () => process.exit(3))';
   const child = spawn(process.execPath, ['-e', script]);

@@ -62,7 +62,10 @@ interface Note {
   readonly silentMs: number;
 }
 
-/** Null for a child that runs no tests. */
+/**
+ * Reads which test a child runs, and how long it has been silent. Returns null for a child that
+ * runs no tests.
+ */
 function noteOf(directory: string, { pid }: ChildProcess): Note | null {
   const path = join(directory, `${pid}`);
   const found = statSync(path, { throwIfNoEntry: false });

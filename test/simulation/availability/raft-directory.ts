@@ -31,7 +31,7 @@ class ServerFiles extends ProcessFiles {
     return (await super.list(path)).filter((name) => name !== backupName);
   }
 
-  /** Its only lock is that of {@link RaftDirectory.lock}. */
+  /** Pretends to take a lock. The server's only lock is that of {@link RaftDirectory.lock}. */
   override async lock() {
     return { release: async () => {} };
   }
@@ -50,12 +50,17 @@ export class RaftDirectory {
     return (await this.#files.stat(raftPath))?.kind === 'file';
   }
 
-  /** Changes when something else takes its path. */
+  /**
+   * Returns a number that identifies the directory, and changes if something else takes its path.
+   */
   async identity(): Promise<bigint | undefined> {
     return (await this.#files.stat(raftPath))?.inode;
   }
 
-  /** @returns the process that holds the lock; null if the file is missing or locked */
+  /**
+   * Locks the backend's file for a new process.
+   * @returns the process that holds the lock; null if the file is missing, fenced or locked
+   */
   async lock(backend: Backend): Promise<ProcessFiles | null> {
     const process = new ProcessFiles(this.#disks);
     const path = `${raftPath}/${lockedFiles[backend]}`;
@@ -63,7 +68,7 @@ export class RaftDirectory {
     return 'holder' in (await process.lock(path, 'exclusive')) ? null : process;
   }
 
-  /** A new BoltDB, beside whatever else is there. */
+  /** Creates a new BoltDB, beside whatever else is in the directory. */
   async create(): Promise<void> {
     const [files, fresh] = [this.#files, '/old/fresh'];
     const instance = await raftFamilies.open(raftFamilies.expand(`boltdb://${fresh}`), 'create', {
@@ -75,7 +80,7 @@ export class RaftDirectory {
     await removeTree(files, fresh);
   }
 
-  /** @returns the last index before the call */
+  /** Appends entries up to the index `last`. @returns the last index before the call */
   async appendUpTo(backend: Backend, last: bigint): Promise<bigint> {
     const instance = await raftFamilies.open(urisOf(backend), 'read-write', { files: this.#files });
     const { lastIndex: after } = instance.state();

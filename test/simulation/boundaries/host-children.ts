@@ -50,7 +50,10 @@ async function run(args: string[], { signal, env = {} }: How): Promise<{ stdout:
   return output;
 }
 
-/** The real file layer is a plain object, and a program copies it. */
+/**
+ * Returns the layer's methods, bound, in a plain object. The real file layer is a plain object, and
+ * a program copies it.
+ */
 function spreadable(files: FileLayer): object {
   const names = Object.getOwnPropertyNames(Object.getPrototypeOf(files));
   const bound = (name: string) => (Reflect.get(files, name) as () => unknown).bind(files);

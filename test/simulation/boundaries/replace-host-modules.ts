@@ -44,14 +44,17 @@ const rewritten = new Map([
   [`${host}disk-checks/reopen-process.js`, asFunction],
 ]);
 
-/** Each `import()` would wait for this loader's thread, in real time. */
+/**
+ * Replaces dynamic imports with static ones, because each `import()` would wait for this loader's
+ * thread, in real time.
+ */
 function withoutLateImports(text: string): string {
   const late = [...text.matchAll(/\bimport\(('[^']+')\)/g)];
   const source = late.reduce((rest, [call], i) => rest.replace(call, `late${i}`), text);
   return source + late.map(([, from], i) => `\nimport * as late${i} from ${from};`).join('');
 }
 
-/** A child's program becomes a function, whose parameters hide the real process and disks. */
+/** Wraps a child's program in a function whose parameters hide the real process and disks. */
 function asFunction(text: string): string {
   const imports = /^import [^;]+;$/gm;
   const head = 'export async function run({ process, nodeFileLayer, defaultFamilies }) {';

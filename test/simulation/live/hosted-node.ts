@@ -50,7 +50,7 @@ export class HostedNode {
     return this.#busy;
   }
 
-  /** @returns whether it runs again */
+  /** Restarts the node once its current work has ended. @returns whether it runs again */
   async restart(): Promise<boolean> {
     while (this.#busy !== null) await this.#busy;
     this.stop();
@@ -99,7 +99,7 @@ export class HostedNode {
     this.#model.acknowledged([vote]);
   }
 
-  /** A new leader removes the last entries. Its own may come later. */
+  /** Removes the last entries, as a new leader does. The leader's own entries may come later. */
   async #truncate(running: Running): Promise<void> {
     const { session, state } = running;
     await this.#vote(running);

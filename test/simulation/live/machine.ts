@@ -92,12 +92,12 @@ export class LiveMachine {
     });
   }
 
-  /** Null while the host is down. */
+  /** The storage host's file layer, or null while the storage host is down. */
   get hostFiles(): HostFiles | null {
     return this.#host?.files ?? null;
   }
 
-  /** As the commands `quorumshift replica …` do. */
+  /** Runs `work` with a client of the admin socket, as the commands `quorumshift replica …` do. */
   admin<Result>(work: (client: AdminClient) => Promise<Result>): Promise<Result> {
     return AdminClient.use({ socket: adminSocketOf(this.#hostConfig) }, work);
   }
@@ -125,7 +125,7 @@ export class LiveMachine {
     }
   }
 
-  /** Its supervisor starts it again. */
+  /** Kills the storage host and its children. Its supervisor starts it again after a delay. */
   killHost(): void {
     const process = this.#host;
     if (process === null) return;

@@ -62,12 +62,15 @@ export class LiveModel {
     });
   }
 
-  /** The host has ended, or a disk has begun to fail. */
+  /** Records that the storage host has ended, or that a disk has begun to fail. */
   interrupted(): void {
     this.#interruptions += 1;
   }
 
-  /** A write that takes minutes is a fault of whichever disk it goes to. */
+  /**
+   * Marks both disks as troubled, because a write that takes minutes is a fault of whichever disk
+   * it goes to.
+   */
   stalled(): void {
     this.troubled('old');
     this.troubled('new');
@@ -85,8 +88,9 @@ export class LiveModel {
   }
 
   /**
-   * No loss that a live migration offers gives up an acknowledged write. But a disk that is mounted
-   * again after the operator has given it up hides what was written to its mount point since.
+   * Marks the disk of an accepted loss as damaged if it is not mounted. No loss that a live
+   * migration offers gives up an acknowledged write. But a disk that is mounted again after the
+   * operator has given it up hides what was written to its mount point since.
    */
   accept(loss: Loss): void {
     const disk = loss.startsWith('source') ? 'old' : 'new';

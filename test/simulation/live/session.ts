@@ -98,7 +98,7 @@ export class Session {
       await this.write({ metadata: { ...update, removeAuxiliary: [] } });
   }
 
-  /** Also removes the entries before `index`. */
+  /** Writes a snapshot at `index`, and also removes the entries before `index`. */
   async writeSnapshot(index: bigint, { term, data }: { term: bigint; data: Buffer }) {
     const place = { lastIncludedIndex: index, lastIncludedTerm: term };
     const { peers, auxiliary } = this.#isHashicorp

@@ -105,7 +105,10 @@ class LiveSimulation implements LiveObserver {
     void checkResult(this.#world, this.#machine, result);
   }
 
-  /** Some changes take time, so that the node's writes fall between those of a step. */
+  /**
+   * Makes a change, subject to faults and to the model's checks. Some changes take time, so that
+   * the node's writes fall between those of a step.
+   */
   readonly watch: LiveObserver['watch'] = async (change, make) => {
     if (this.#world.oneIn(6)) await this.#world.sleep(this.#world.between(1, 10));
     await this.#faults.beforeChange();
@@ -159,7 +162,10 @@ class LiveSimulation implements LiveObserver {
     if (await this.#model.hasSoundCopy()) world.violate('the migration cannot go on', ending);
   }
 
-  /** The node starts on everything, which lies where the outcome says. */
+  /**
+   * Restarts the node, and checks that it finds all its data, stored where the outcome says. If
+   * possible, it then tests a handover to the node and back.
+   */
   async #checkEnd(outcome: string | null | undefined): Promise<void> {
     const shown = (await this.#node.restart()) ? await this.#operator.show() : null;
     if (shown === null) return;
@@ -196,7 +202,7 @@ class LiveSimulation implements LiveObserver {
     }
   }
 
-  /** Retries of a step say the same again and again. */
+  /** Adds a note to the trace unless it repeats the last one, as the retries of a step do. */
   #noteOnce(who: string, what: string): void {
     if (!this.#world.trace.at(-1)?.endsWith(` ${what}`)) this.#world.note(who, what);
   }

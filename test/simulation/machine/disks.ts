@@ -75,7 +75,7 @@ export class Disks {
     return name !== undefined && this.#disks[name].isMounted ? this.#disks[name] : this.#disks.root;
   }
 
-  /** Handles from before fail from now on. */
+  /** Simulates a power loss on every disk. Handles that were opened earlier fail from now on. */
   losePower(): void {
     for (const disk of Object.values(this.#disks)) {
       disk.files = disk.files.afterCrash(this.#world.random.below(2 ** 31));
@@ -105,7 +105,7 @@ export class Disks {
     return this.inMemory === null ? files : [...files, ...(await this.memoryAt('/'))];
   }
 
-  /** @returns a function that puts every disk back as it is now */
+  /** Saves the disks' content. @returns a function that puts every disk back as it is now */
   async snapshot(): Promise<() => Promise<void>> {
     const trees = await Promise.all(
       diskNames.map(async (name) => [name, await this.content(name)] as const),
@@ -115,7 +115,7 @@ export class Disks {
     };
   }
 
-  /** A new disk with this content, durably. */
+  /** Replaces the disk with a new one that durably holds this content. */
   async replace(name: DiskName, tree: Tree): Promise<void> {
     const files = new CrashFileLayer();
     await makeDirectories(files, `/${name}`);
@@ -129,7 +129,7 @@ export class Disks {
   }
 }
 
-/** Empty if nothing is there. */
+/** Reads all files and directories at `path`. The tree is empty if nothing is there. */
 export async function treeAt(files: FileLayer, path: string): Promise<Tree> {
   const tree = new Map<string, Buffer | null>();
   const walk = async (at: string): Promise<void> => {

@@ -63,7 +63,10 @@ export class RaftNode {
     return this.#running?.directory ?? null;
   }
 
-  /** Like braft, it begins anew where it finds nothing. @returns whether it runs */
+  /**
+   * Starts the node unless it is running. Like braft, it begins anew where it finds nothing.
+   * @returns whether it runs
+   */
   async start(): Promise<boolean> {
     if (this.#running !== null) return true;
     const { directory } = this;
@@ -84,13 +87,16 @@ export class RaftNode {
     return this.#running !== null;
   }
 
-  /** Only between its writes: what a kill does to a write is the subject of the family's tests. */
+  /**
+   * Kills the node. Call it only between writes, because the family's tests cover what a kill does
+   * to a write.
+   */
   stop(): void {
     this.#running?.files.kill();
     this.#running = null;
   }
 
-  /** One write, if it runs. It ends if the write fails. */
+  /** Makes one random write if the node is running. The node stops if the write fails. */
   async work(): Promise<void> {
     if (this.#running === null) return;
     const { instance } = this.#running;
@@ -127,7 +133,7 @@ export class RaftNode {
     await this.#apply(instance, { meta }, { added: [token], dropped });
   }
 
-  /** A new leader removes the last entries. Its own may come later. */
+  /** Removes the last entries, as a new leader does. The leader's own entries may come later. */
   async #truncate(instance: Instance): Promise<void> {
     const { lastIndex, snapshot } = instance.state();
     const lastKept = lastIndex - BigInt(this.#world.between(1, 3));

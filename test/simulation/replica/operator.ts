@@ -34,7 +34,7 @@ export class Operator {
   readonly workflowId: string;
   /** No sound copy is left, and the operator replaces the member. */
   hasGivenUp = false;
-  /** By hand, past the hooks. */
+  /** Stops the node by hand, bypassing the hooks. */
   stopNode: () => void = () => {};
   /** Undoes {@link stopNode}, and does nothing to a node that something else has stopped. */
   restartNode: () => Promise<void> = async () => {};
@@ -59,7 +59,7 @@ export class Operator {
     this.workflowId = replicaWorkflowId(input.replica);
   }
 
-  /** Also `resume --from-record`. */
+  /** Starts the migration's workflow. This also stands for `resume --from-record`. */
   start(): void {
     const input = this.#input;
     const seen = lastSeenIn(this.#server.runOf(this.workflowId)?.received ?? []);
@@ -75,13 +75,13 @@ export class Operator {
     return status;
   }
 
-  /** Any action that the status offers. */
+  /** Requests a random action among those that the status offers. */
   async doAnything(): Promise<void> {
     const { actions = [] } = this.status() ?? {};
     if (actions.length > 0) await this.request(this.#world.pick(actions));
   }
 
-  /** Does nothing unless the status offers it. What it offers must be taken. */
+  /** Requests the action, but only if the status offers it. An offered action must be accepted. */
   async request(action: string): Promise<void> {
     const status = this.status();
     if (status?.actions.includes(action) !== true) return;
@@ -101,7 +101,10 @@ export class Operator {
     }
   }
 
-  /** @param isCalm no disk is about to come back, and no fault is in force */
+  /**
+   * Reads the status, and responds to what the migration waits for.
+   * @param isCalm no disk is about to come back, and no fault is in force
+   */
   async look(isCalm: boolean): Promise<void> {
     const { waiting, paused, actions = [] } = this.status() ?? {};
     // A step that is paused in the middle is no wait: its progress says "paused".

@@ -48,7 +48,7 @@ export class Operator {
     this.#model = model;
   }
 
-  /** Undefined unless its workflow runs, and has read its rollout. */
+  /** Returns the workflow's status, or undefined unless it is running and has read its rollout. */
   status(workflowId: string): Status | undefined {
     if (!this.#server.isRunning(workflowId)) return undefined;
     try {
@@ -64,7 +64,7 @@ export class Operator {
     if (actions.length > 0) await this.request(workflowId, this.#world.pick(actions), subject);
   }
 
-  /** Does nothing unless the status offers it. @returns whether it was accepted */
+  /** Requests the action, but only if the status offers it. @returns whether it was accepted */
   async request(
     workflowId: string,
     action: string,
@@ -148,7 +148,10 @@ export class Operator {
   }
 }
 
-/** For the wait that is printed. A run that is paused in the middle of a step reports another. */
+/**
+ * Returns the action that resolves the printed wait. A run that is paused in the middle of a step
+ * reports a different wait.
+ */
 function remedyOf(status: Parameters<typeof waitOf>[0]): string | undefined {
   return remedies[waitOf(status)?.kind ?? ''];
 }

@@ -53,7 +53,7 @@ export interface StartOptions {
   readonly memo?: Readonly<Record<string, unknown>>;
 }
 
-/** Whatever crosses the server is JSON. */
+/** Copies a value through JSON, because everything that crosses the server is JSON. */
 export function overTheWire<Value>(value: Value): Value {
   return value === undefined ? value : (JSON.parse(JSON.stringify(value)) as Value);
 }
@@ -95,7 +95,10 @@ export class WorkflowRun {
     this.cancelRequested.catch(() => {});
   }
 
-  /** A real run whose code throws anything but a failure would be stuck. */
+  /**
+   * Starts the workflow's code, and closes the run when that ends. An error that is not a Temporal
+   * failure counts as a violation, because a real run would be stuck.
+   */
   start(workflow: () => Promise<unknown>): void {
     this.activate(0, () => {
       workflow().then(
@@ -124,7 +127,10 @@ export class WorkflowRun {
     return this.server.world.after(delayMs, () => this.activateNow(job));
   }
 
-  /** For an event: runs `job`, and then the workflow's code until all of it waits. */
+  /**
+   * Returns an event's activation, which runs `job` and then the workflow's code until all of it
+   * waits.
+   */
   activateNow(job: () => void): Activation {
     return new Activation(async (settle) => {
       if (this.closing !== null) return;
@@ -146,7 +152,7 @@ export class WorkflowRun {
     });
   }
 
-  /** @returns false after the time-out */
+  /** Waits until `holds` returns true. @returns false after the time-out */
   until(holds: () => boolean, timeoutMs: number | undefined): Promise<boolean> {
     if (holds()) return Promise.resolve(true);
     return new Promise((resolve) => {
@@ -168,7 +174,11 @@ export class WorkflowRun {
     for (const { given } of waiting) handler.handle(given);
   }
 
-  /** Within an activation. A signal waits for its handler. @throws what a validator throws */
+  /**
+   * Passes a message to its handler, and returns the result. Call it within an activation. A signal
+   * is buffered until it has a handler.
+   * @throws what a validator throws
+   */
   receive(message: Message): unknown {
     const handler = this.#handlers.get(message.name);
     if (handler === undefined) return void this.#buffered.push(message);
@@ -181,7 +191,7 @@ export class WorkflowRun {
     this.#handlers.get(name)?.validator?.(given);
   }
 
-  /** Undefined before the run's first activation. */
+  /** Returns the answer to a query, or undefined before the run's first activation. */
   query(name: string): unknown {
     return overTheWire(this.#handlers.get(name)?.handle(undefined));
   }

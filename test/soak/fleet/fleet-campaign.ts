@@ -142,7 +142,10 @@ export class FleetCampaign {
     };
   }
 
-  /** Doomed clusters fail; with one more than the budget nothing else begins. */
+  /**
+   * Waits until the doomed clusters have spent the budget, and returns how many failed. It checks
+   * that no other cluster begins once the failures exceed the budget by one.
+   */
   async #untilBudgetStops(client: FleetClient): Promise<number> {
     const { doomed, log } = this.#options;
     if (doomed === 0) return 0;
@@ -175,7 +178,10 @@ export class FleetCampaign {
     return { stopDelayMs, resumedAtMs };
   }
 
-  /** However long that takes. @returns when the last step began; `sinceMs` if none has since */
+  /**
+   * Waits until no step has begun for `stillMs`, however long that takes.
+   * @returns when the last step began; `sinceMs` if none has since
+   */
   async #untilStill(sinceMs: number): Promise<number> {
     let lastMs = sinceMs;
     do {
@@ -242,7 +248,10 @@ function rolloutsOf(options: CampaignOptions): ClusterRollout[] {
   return simulatedRollouts({ names, members, machines, rolloutId, policy });
 }
 
-/** Of every run that the server knows. */
+/**
+ * Returns the number of runs and the largest history sizes for each workflow type, over every run
+ * that the server knows.
+ */
 async function historySizes(client: Client): Promise<Record<string, HistorySizes>> {
   const sizes: Record<string, HistorySizes> = {};
   for await (const { type, historyLength, historySize = 0 } of client.workflow.list()) {

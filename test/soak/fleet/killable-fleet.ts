@@ -14,7 +14,10 @@ export class KillableFleet {
   /** Its control worker serves all machines. */
   readonly #first: MigrationEnvironment;
 
-  /** @param options.machines how many of their own, or those that are there */
+  /**
+   * Starts a Temporal server, a control worker, and an agent for each machine.
+   * @param options.machines how many of their own, or those that are there
+   */
   static async start(options: {
     bin: string;
     machines: number | readonly MachineAt[];
@@ -56,14 +59,14 @@ export class KillableFleet {
     return typeof victim === 'string' ? victim : `agent of ${victim.host}`;
   }
 
-  /** kill -9, then waits for the end. */
+  /** Kills the victim with SIGKILL, and waits until it has ended. */
   async kill(victim: Victim): Promise<void> {
     if (victim === 'server') await this.#server.kill();
     else if (victim === 'control') await this.#first.kill('control');
     else await victim.kill('agent');
   }
 
-  /** A server with an emptied database knows nothing of what was. */
+  /** Starts the victim again. A server whose database is emptied loses all its earlier state. */
   async restart(victim: Victim, options = { emptied: false }): Promise<void> {
     if (victim === 'server') await this.#server.restart(options);
     else if (victim === 'control') await this.#first.start('control');

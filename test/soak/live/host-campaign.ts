@@ -49,7 +49,10 @@ export interface HostCampaignResult {
   readonly checks: number;
 }
 
-/** @throws with what was broken; the host's directory is kept then, and named */
+/**
+ * Runs the campaign on a new storage host, and removes its directory after a success.
+ * @throws with what was broken; the host's directory is kept then, and named
+ */
 export async function runHostCampaign(options: HostCampaignOptions): Promise<HostCampaignResult> {
   const place = await makeHostPlace(members);
   const host = new KillableHost(place, options.log);
@@ -164,7 +167,10 @@ class HostCampaign {
     }
   }
 
-  /** Once more from the disk: what clients were told; then each pair, read offline. */
+  /**
+   * Restarts the storage host, to check once more that the disk has what was acknowledged to
+   * clients. Then it checks each pair offline.
+   */
   async #checkEnd(): Promise<void> {
     await this.#host.kill();
     const client = await this.#host.connect();

@@ -86,7 +86,10 @@ export class HostWriter {
     return { client, epoch, stream: new WriteStream(client, member, epoch) };
   }
 
-  /** All that was acknowledged is there, and at most what was in flight besides (I1). */
+  /**
+   * Checks that the replica has all that was acknowledged, and beyond that at most what was in
+   * flight (I1).
+   */
   async #check(client: StorageHostClient): Promise<void> {
     const found = await dumpReplica(client, this.member);
     const allowed =
@@ -132,7 +135,10 @@ export class HostWriter {
     await sendSnapshot(client, { member: this.member, epoch, snapshot, mutation: also });
   }
 
-  /** One append a message; those that were answered before a break count. */
+  /**
+   * Pipelines the entries, with one append in each message. If the connection breaks, the appends
+   * that were already answered count as acknowledged.
+   */
   async #pipeline(
     { stream }: Session,
     { after, list }: NonNullable<ModelMutation['entries']>,
@@ -154,7 +160,7 @@ export class HostWriter {
     }
   }
 
-  /** Mostly appends, as a log has; now and then anything else. */
+  /** Chooses the next mutation. As in a real log, most are appends, but any kind can occur. */
   #move(): ModelMutation {
     const { entries } = this.#model;
     const append = this.#append();
@@ -201,7 +207,7 @@ export class HostWriter {
   }
 }
 
-/** The host is gone; it has refused nothing. */
+/** Whether the error means that the storage host is unreachable, rather than that it refused. */
 function isBroken(error: unknown): boolean {
   if (!(error instanceof Error) || !('metadata' in error)) return false;
   const { code, metadata } = error as ServiceError;

@@ -47,7 +47,10 @@ export interface LiveCampaignResult {
   readonly history: Verdict;
 }
 
-/** @throws with what was broken; the cluster's directory is kept then, and named */
+/**
+ * Runs the campaign on a new cluster, and removes its data after a success.
+ * @throws with what was broken; the cluster's directory is kept then, and named
+ */
 export async function runLiveCampaign(options: LiveCampaignOptions): Promise<LiveCampaignResult> {
   const cluster = await KvCluster.start({ families: ['sqlite', 'boltdb', 'wal'], trailingLogs });
   try {
@@ -128,7 +131,7 @@ class LiveCampaign {
     return this.#load?.answered ?? 0;
   }
 
-  /** Ends with the first of them that fails. */
+  /** Runs the migrations and the kills until there were enough of both, or until one fails. */
   async #untilKilled(): Promise<void> {
     const stopAll = (error: unknown) => {
       this.#isOver = true;
@@ -192,7 +195,7 @@ class LiveCampaign {
     this.#options.log('the leader was changed');
   }
 
-  /** A follower hangs until the others have dropped what it lacks: it gets a snapshot. */
+  /** Suspends a follower until the others have dropped entries it needs, so it gets a snapshot. */
   async #fallBehind(): Promise<void> {
     const { nodes } = this.#cluster;
     const leader = await this.#leader();

@@ -73,7 +73,7 @@ export class LiveReplica implements MovedReplica {
     }
   }
 
-  /** As its host shows it; null while no host answers. */
+  /** Returns the replica as its storage host shows it, or null while no storage host answers. */
   async view(): Promise<ReplicaView | null> {
     const status = await this.#options.operator.show();
     if (status === null) return null;
@@ -117,7 +117,10 @@ export class LiveReplica implements MovedReplica {
     return { source: primary, target, cutovers };
   }
 
-  /** What nothing names any more is taken away, as an operator would. */
+  /**
+   * Counts the end of a migration, and deletes the copy that nothing refers to any more, as an
+   * operator would.
+   */
   async #end(left: string | null, how: keyof LiveReplica['ended']): Promise<void> {
     this.ended[how] += 1;
     this.#options.log(`${this.name}: ${how}`);
@@ -125,7 +128,10 @@ export class LiveReplica implements MovedReplica {
     if (left !== null) await rm(pathOf(left), { recursive: true, force: true });
   }
 
-  /** @throws when it is refused for another reason than that things are killed and written */
+  /**
+   * Runs a command on the replica, and returns its result.
+   * @throws when it is refused for a reason other than the campaign's kills and writes
+   */
   async #run(command: ReplicaCommand, uri?: string): Promise<CommandResult> {
     const result = await this.#options.operator.run(command, uri);
     const { code, stderr } = result;
@@ -135,7 +141,7 @@ export class LiveReplica implements MovedReplica {
   }
 }
 
-/** @throws when its host refuses it */
+/** Converts a replica's status to its view. @throws when its storage host refuses the replica */
 export function viewOf(name: string, status: ReplicaStatus): ReplicaView {
   const { refusal, primary, mirror, stage, former } = status;
   if (primary === undefined) throw new Error(`${name} is not served: ${refusal}`);
@@ -144,7 +150,7 @@ export function viewOf(name: string, status: ReplicaStatus): ReplicaView {
   return { primary: shortUri(primary.logUri), mirror: second, stage, hasFormer };
 }
 
-/** Of an instance in one directory, what an operator writes for it. */
+/** Shortens the log URI of an instance in one directory to the URI that an operator writes. */
 function shortUri(logUri: string): string {
   return logUri.replace(/^(local:.*)\/log$/, '$1');
 }

@@ -20,7 +20,7 @@ const rollbackOneIn = 4;
 /** Until a host that was killed is asked again. */
 const retryMs = 100;
 
-/** @param bin Temporal's server */
+/** Starts a fleet whose workflows migrate the cluster's replicas. @param bin Temporal's server */
 export async function moveByWorkflows(bin: string, options: MovementOptions): Promise<Movement> {
   const { cluster, nodes, seed, log } = options;
   const fleet = await KillableFleet.start({
@@ -89,13 +89,16 @@ class WorkflowReplica implements MovedReplica {
     }
   }
 
-  /** A start is refused while the host is away: nothing has begun, so it is begun anew. */
+  /**
+   * Logs a start that was refused while the storage host was down, and rethrows any other error.
+   * Nothing has begun in that case, so the migration is started again.
+   */
   #refused(error: unknown): void {
     if (!String(error).includes('preflight checks failed: storage host')) throw error;
     this.#options.log(`${this.name}: refused while its host was away`);
   }
 
-  /** A mirror that was left. */
+  /** Drops a mirror that was left behind, and counts it as detached if that succeeds. */
   async #drop(): Promise<void> {
     if ((await this.#operator.run('drop')).code === 0) this.ended.detached += 1;
   }

@@ -52,8 +52,8 @@ const kinds: readonly {
 ];
 
 /**
- * Faults for a run like this one: each kind, some of its calls or all, once and for good. Syncs are
- * of many sorts: logs, tables, snapshots, directories.
+ * Returns the faults for a run like this one. Each kind hits some or all of its calls, either once
+ * or permanently. Syncs are of many sorts: logs, tables, snapshots, directories.
  */
 function faultsOf(run: TracedRun, places: { perCode: number; syncs: number }): EngineFault[] {
   return kinds.flatMap(({ kind, records, codes }) => {
@@ -71,7 +71,10 @@ function failureIn(told: readonly string[], word: string): ToldFailure | null {
   return text === undefined ? null : (JSON.parse(text.slice(word.length + 1)) as ToldFailure);
 }
 
-/** What a failure tells: a registered error has a remedy, Node's own is mapped at the border. */
+/**
+ * Checks that a failure has the code of an I/O error. A registered error has a remedy, and Node's
+ * own error is mapped at the border.
+ */
 function expectTold(failure: ToldFailure): void {
   if (failure.registered) strictEqual(failure.code, 'io.failed', failure.message);
   else ok(['EIO', 'ENOSPC'].includes(failure.code), `${failure.code}: ${failure.message}`);

@@ -35,8 +35,9 @@ export async function openedAt(
 }
 
 /**
- * RocksDB under a disk whose every sync fails during an opening: two MANIFESTs are left, and the
- * one that CURRENT names is gone. It is refused, with nothing lost.
+ * Whether opening fails because a MANIFEST is missing. If every sync fails while RocksDB opens, two
+ * MANIFESTs are left, and the one that CURRENT names is gone. The instance is then refused, with
+ * nothing lost.
  */
 export async function lacksManifest(uri: string): Promise<boolean> {
   try {
@@ -47,7 +48,7 @@ export async function lacksManifest(uri: string): Promise<boolean> {
   }
 }
 
-/** The remedy in docs/troubleshoot/. */
+/** Points CURRENT at the older MANIFEST, which is the remedy in docs/troubleshoot/. */
 export function nameOlderManifest(uri: string): void {
   const root = new URL(uri).pathname;
   const [older = ''] = readdirSync(root, { recursive: true, encoding: 'utf8' })
@@ -66,7 +67,7 @@ function dumpOnce(model: StateModel): StateDump {
   return dump;
 }
 
-/** The state must be one of these, from the first to the last bit. */
+/** Checks that the state equals one of the allowed states, bit for bit. */
 export function expectOneOf(
   found: StateDump | ErrorCode,
   allowed: readonly (StateModel | undefined)[],
@@ -89,8 +90,8 @@ function isSame(found: StateDump | ErrorCode, expected: StateDump): boolean {
 export const unfinished: readonly ErrorCode[] = ['instance.missing', 'instance.staging'];
 
 /**
- * A place whose creation was not acknowledged: nothing, a staging place, or the empty instance, and
- * never in the way of the next attempt.
+ * Checks a location whose creation was not acknowledged. It must hold nothing, a staging instance
+ * or the empty instance, and must never block the next attempt.
  */
 export async function expectUnfinishedCreation(uri: string, empty: StateModel): Promise<void> {
   const found = await openedAt(uri);
@@ -101,7 +102,7 @@ export async function expectUnfinishedCreation(uri: string, empty: StateModel): 
   expectOneOf(await openedAt(uri), [empty]);
 }
 
-/** `count` of `1..total`, evenly spread, the last one among them. */
+/** Returns up to `count` evenly spread numbers of `1..total`, including the last one. */
 export function spread(total: number, count: number): number[] {
   const some = Math.min(total, count);
   return Array.from({ length: some }, (_, i) => Math.round(((i + 1) * total) / some));

@@ -50,18 +50,18 @@ export class TracedProcesses {
     this.#library = compileShim(this.#directory);
   }
 
-  /** Everything that was made. */
+  /** Removes the scratch directory, with everything that was created in it. */
   removeAll(): void {
     rmSync(this.#directory, { recursive: true });
   }
 
-  /** A directory that is not there yet, and the instance inside it. */
+  /** Returns the path of a directory that does not exist yet, and the URI of an instance in it. */
   freshPlace(scheme: string): { root: string; uri: string } {
     const root = join(this.#directory, `place-${++this.#places}`);
     return { root, uri: `${scheme}://${root}/instance` };
   }
 
-  /** A fresh place that is removed after its use. */
+  /** Calls `use` with a fresh directory, and removes that directory afterwards. */
   async withPlace(
     scheme: string,
     use: (place: { root: string; uri: string }) => Promise<void>,
@@ -77,7 +77,10 @@ export class TracedProcesses {
     return run;
   }
 
-  /** All in one process, in order; each ends before the next begins. */
+  /**
+   * Runs the cases in one process, in order, and returns their traces. Each ends before the next
+   * begins.
+   */
   async run(cases: readonly CaseOptions[]): Promise<TracedRun[]> {
     const given = cases.map((options) => this.#caseOf(options));
     await this.#runCases(given);
@@ -112,7 +115,10 @@ export class TracedProcesses {
   }
 }
 
-/** In memory where there is room: what is durable is the trace's word, not the disk's. */
+/**
+ * Returns a directory for scratch files, in memory if there is room. The trace decides what is
+ * durable, so the disk does not matter.
+ */
 function scratchDirectory(): string {
   const memory = '/dev/shm';
   try {

@@ -71,7 +71,7 @@ export function lifeMutations(seed: number, largeBytes = 0): ModelMutation[] {
   return mutations;
 }
 
-/** Appends of so much that RocksDB lets the last one wait until its first table is written. */
+/** Returns appends so large that RocksDB makes the last wait until its first table is written. */
 export function growthMutations(seed: number): ModelMutation[] {
   let model = emptyModel;
   return Array.from({ length: 6 }, () => {
@@ -85,7 +85,10 @@ const largePayloadBytes = 256 * 1024;
 /** Of an entry that is stored in pieces (large-entries.ts). */
 const inPiecesBytes = 9 * 1024 * 1024;
 
-/** Incompressible entries of `bytes` in all, the first one of `first`. */
+/**
+ * Returns an append of incompressible entries with at least `bytes` in all. The first entry has
+ * `first` bytes.
+ */
 function largeAppend(
   model: StateModel,
   { seed, bytes, first = largePayloadBytes }: { seed: number; bytes: number; first?: number },
@@ -150,13 +153,16 @@ export async function reopen({ family, uris, tell }: Subject): Promise<void> {
   tell(`opened ${stateText(await dumpState(instance))}`);
 }
 
-/** A whole state in short: no two states of a test have the same. */
+/** Summarizes a whole state in a short text. No two states of a test have the same text. */
 export function stateText({ firstIndex, lastIndex, ...rest }: StateDump): string {
   const digest = createHash('sha256').update(JSON.stringify(rest)).digest('hex').slice(0, 16);
   return `${firstIndex}..${lastIndex} ${rest.meta} ${digest}`;
 }
 
-/** What an import brings: above RocksDB's 8 MiB, in several checkpoints, with a snapshot. */
+/**
+ * Returns the state that an import copies. It exceeds RocksDB's 8 MiB, takes several checkpoints,
+ * and has a snapshot.
+ */
 export function importedModel(seed: number): StateModel {
   const known = importedModels.get(seed) ?? makeImportedModel(seed);
   importedModels.set(seed, known);

@@ -11,7 +11,10 @@ import { jsonLines, program, runCli } from '../../cli/run-cli.ts';
 import { mayMount } from '../../setup/may-mount.ts';
 import { treeFingerprint } from './local/braft-fixtures.ts';
 
-/** Without the times of inodes: SQLite sets the owner of its log to the one that it has. */
+/**
+ * Returns the tree's fingerprint without the change times of inodes, because SQLite sets the owner
+ * of its log to the owner that it already has.
+ */
 function contentOf(root: string): string[] {
   return treeFingerprint(root).map((line) => line.replace(/^(\S+ \S+ \S+) \S+/, '$1'));
 }

@@ -87,7 +87,10 @@ const ended =
   ({ outcome }) =>
     outcome === as;
 
-/** The commands that all three kinds of run have, for one that waits for something else. */
+/**
+ * Returns the cases for `pause`, `resume` and `throttle`, which all three kinds of run have. The
+ * run must be waiting for something else.
+ */
 function pausesAndThrottles(kind: string, name: string, of: (holds: Holds) => Condition): Case[] {
   return [
     { line: `${kind}pause ${name}`, holds: of(({ paused }) => paused) },
@@ -155,7 +158,10 @@ const migration: Case[] = [
   { line: 'abandon r/n2', holds: ofMigration(ended('abandoned')) },
 ];
 
-/** The cluster's rollout has ended, and the machine's record names the source again. */
+/**
+ * Returns the condition that the cluster's rollout has ended, and that the machine's record names
+ * the source again.
+ */
 function isOnSource(name: string): Condition {
   const hasEnded = ofCluster(name, ({ outcome }) => outcome !== null);
   return async (fleet) =>

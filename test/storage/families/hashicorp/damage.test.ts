@@ -16,7 +16,7 @@ import { seed } from '../../../setup/sampling.ts';
 const rounds = isLong ? 10_000 : 250;
 const timeout = Math.max(timeLimits.test, rounds * 180);
 
-/** The state, or the code of its refusal. */
+/** Opens the instance. Returns its state, "hazard" if it has any, or the code of its refusal. */
 async function outcome(uri: string, mode: 'read-only' | 'read-write' = 'read-only') {
   try {
     return await opened(

@@ -33,7 +33,7 @@ async function breakMeta(path: string, which: 'newer' | 'older'): Promise<void> 
   await overwrite(path, page * pageSize + 32, Buffer.from('damage'));
 }
 
-/** What bbolt checks and reads in each of the file's two transactions. */
+/** Returns a digest of what bbolt checks and reads in each of the file's two transactions. */
 async function bothDigests(path: string): Promise<string[]> {
   const [newer, older] = [`${path}.newer`, `${path}.older`];
   for (const copy of [newer, older]) await cp(path, copy);
@@ -41,7 +41,10 @@ async function bothDigests(path: string): Promise<string[]> {
   return [await oracle('digest-buckets', newer), await oracle('digest-buckets', older)];
 }
 
-/** Both files have pages of 4 KiB, and only `vault.db` stores its freelist. */
+/**
+ * Creates `raft.db` and `vault.db`, and returns their paths. Both files have pages of 4 KiB, and
+ * only `vault.db` stores its freelist.
+ */
 async function dataDirectory(root: string): Promise<{ log: string; vaultDb: string }> {
   const [log, vaultDb] = [`${root}/raft/raft.db`, `${root}/vault.db`];
   await mkdir(`${root}/raft`);
