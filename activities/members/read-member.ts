@@ -52,6 +52,7 @@ export async function readMember(
 }
 
 /**
+ * Asks the member's adapter to transfer the group's leadership.
  * @throws `member.no-adapter`, `member.cannot-transfer`, `member.transfer-failed`,
  *   `agent.wrong-machine`, `agent.contract-version`
  */

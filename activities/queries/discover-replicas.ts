@@ -46,7 +46,10 @@ export async function discoverReplicas(
   return { replicas: [], discovered, next, total: all.length };
 }
 
-/** @throws Error whose message says why the replica cannot be a member of a rollout */
+/**
+ * Describes a hosted replica as a member, from its record and its node's view of the group.
+ * @throws Error whose message says why the replica cannot be a member of a rollout
+ */
 async function memberOf(context: AgentContext, status: ReplicaStatus): Promise<DiscoveredMember> {
   const replica = parseReplica(status.replica);
   await requireWanted(recordStore(context, { replica }));

@@ -40,7 +40,10 @@ export async function listJournal(
   return { lines: page.toReversed(), next: from === 0 ? null : from + 1 };
 }
 
-/** @throws `agent.contract-version`, `host.unreachable` */
+/**
+ * Returns the storage host's measurements of a replica; null if no storage host serves it.
+ * @throws `agent.contract-version`, `host.unreachable`
+ */
 export async function readLatency(
   context: AgentContext,
   request: LatencyRequest,

@@ -37,7 +37,10 @@ export async function storedInventory(options: ControlStoreOptions): Promise<Dec
   throw fail('usage.invalid', { reason });
 }
 
-/** @public */
+/**
+ * Returns the control directory that the options select.
+ * @public
+ */
 export async function controlDirOf(options: ControlStoreOptions): Promise<string> {
   return (await storeLocationOf(options)).controlDir;
 }

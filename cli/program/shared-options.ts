@@ -46,7 +46,10 @@ export function keyDirOption(description: string): Option {
   return new Option('--key-dir <dir>', description).env('QUORUMSHIFT_KEY_DIR');
 }
 
-/** @param without explains what happens if `--inventory` is not given */
+/**
+ * Adds the options for a rollout's inventory, policy and overrides.
+ * @param without explains what happens if `--inventory` is not given
+ */
 export function addRolloutInput(
   command: Command,
   without = 'by default the stored one, with --api or --control-config',

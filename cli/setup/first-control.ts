@@ -13,7 +13,10 @@ import { fail } from '../../core/errors.ts';
 import { configPath, keyDir, type Role } from '../../core/installed-paths.ts';
 import { runTool } from '../../storage/os/run-command.ts';
 
-/** @throws `usage.invalid` */
+/**
+ * Checks that `--first` is used by root, and for a new control plane.
+ * @throws `usage.invalid`
+ */
 export function requireFirstControl(role: Role, root: string): void {
   if (role !== 'control' || root !== '/' || process.geteuid?.() !== 0)
     throw fail('usage.invalid', {

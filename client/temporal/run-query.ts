@@ -72,7 +72,7 @@ export function unanswered(kind: Unanswered['kind'], reason: string): QueryAnswe
   return { status: null, unanswered: { kind, reason } };
 }
 
-/** The outcome of a completed run, which needs no worker; null if its history is gone. */
+/** The outcome of a completed run, which needs no worker; null if its history cannot be read. */
 export async function outcomeOfRun(
   client: Client,
   { workflowId, runId }: { readonly workflowId: string; readonly runId: string },

@@ -24,6 +24,7 @@ interface CutoverRequest {
 }
 
 /**
+ * Makes the proven mirror the primary.
  * @returns how long writers waited, in milliseconds
  * @throws `proof.stale` when there is none of this generation, or too much has changed since
  */
@@ -64,7 +65,10 @@ export async function cutOverToMirror(
   return pauseMs;
 }
 
-/** @throws `proof.stale` when the record is of another generation than the proof */
+/**
+ * Returns the record with the primary and the mirror exchanged.
+ * @throws `proof.stale` when the record is of another generation than the proof
+ */
 function withSidesExchanged(record: BindingRecord, { proof }: HeldProof): BindingRecord {
   if (record.generation !== proof.generation) {
     throw stale(`generation ${record.generation}`, `generation ${proof.generation}`);

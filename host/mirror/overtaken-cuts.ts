@@ -4,7 +4,10 @@ import { fail, hasCode } from '../../core/errors.ts';
 /** Leaders change occasionally, but a validation that is slower than compaction would never end. */
 const mostCuts = 10;
 
-/** @throws `mirror.overtaken` */
+/**
+ * Runs a validation, and repeats it a limited number of times if writes overtake its cut.
+ * @throws `mirror.overtaken`
+ */
 export async function withFreshCuts<Result>(
   instance: string,
   validate: () => Promise<Result>,

@@ -119,7 +119,10 @@ interface Sides {
   readonly otherWasPrimary: boolean;
 }
 
-/** @throws `promotion.refused` */
+/**
+ * Finds the sides of a promotion in the record.
+ * @throws `promotion.refused`
+ */
 function sidesOf(store: RecordStore, promotion: Promotion, record: BindingRecord | null): Sides {
   if (record === null) throw refused(store, promotion, 'it has no record');
   const { primary, mirror, migration } = record;

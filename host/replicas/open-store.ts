@@ -38,6 +38,7 @@ export interface Opening {
 }
 
 /**
+ * Opens the instances that the record names, so that the replica can be served.
  * @throws what opening an instance throws, `state.unsound`, `pair.below-watermark`, `pair.diverged`
  */
 export async function openStore(

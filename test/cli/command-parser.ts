@@ -31,7 +31,11 @@ function parseOnly(command: Command, name: string): void {
   });
 }
 
-/** @param line without the program's name. @throws what the command line would report */
+/**
+ * Parses a command as the command line would.
+ * @param line without the program's name.
+ * @throws what the command line would report
+ */
 export function parseCommand(line: string): ParsedCommand {
   const words = (line.match(/"[^"]*"|<\([^)]*\)|\S+/g) ?? []).map((word) =>
     word.replaceAll('"', ''),

@@ -23,7 +23,10 @@ const sources = sourceFiles(['.ts', '.tsx'])
     text: text.replaceAll(/^\s*(\/\*|\*|\/\/).*$/gm, '').replaceAll(/\$\{[^{}]*\}/g, '<x>'),
   }));
 
-/** @param excused the parser's complaints that do not count */
+/**
+ * Returns the parser's complaints about the commands that the pattern finds in the sources.
+ * @param excused the parser's complaints that do not count
+ */
 function faultsOf(pattern: RegExp, excused: RegExp): string[] {
   const found = sources.flatMap(({ path, text }) =>
     [...text.matchAll(pattern)].map(([, line = '']) => ({ path, line })),

@@ -4,7 +4,10 @@ import { whyNotDeparted } from '../../core/raft/departure.ts';
 import { refusalsOf, undeclaredNames, type SeenMember } from '../../core/raft/quorum.ts';
 import type { RaftView } from '../../core/raft/raft-view.ts';
 
-/** @param peers a letter for each voter, the leader first; empty if the member does not answer */
+/**
+ * Builds a member with its view of the group.
+ * @param peers a letter for each voter, the leader first; empty if the member does not answer
+ */
 function seen(member: string, peers: string, more: Partial<RaftView> = {}): SeenMember {
   const leader = peers[0] ?? null;
   const raft: RaftView = {

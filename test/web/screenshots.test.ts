@@ -33,7 +33,10 @@ class Camera {
     this.#page = page;
   }
 
-  /** @param text what the view shows once it is complete */
+  /**
+   * Takes pictures of the view in each color scheme and width.
+   * @param text what the view shows once it is complete
+   */
   async shoot(view: string, text: string | RegExp): Promise<void> {
     const page = this.#page;
     try {

@@ -25,7 +25,10 @@ export async function otherFilesOf(
   return { sideFiles, strays: await straysIn(files, directory, (name) => known.includes(name)) };
 }
 
-/** @throws `instance.stray-file` */
+/**
+ * Checks that the instance has no file that a copy would leave behind.
+ * @throws `instance.stray-file`
+ */
 export async function requireNoStrays(where: Where, uris: InstanceUris): Promise<void> {
   refuseStrays(uris.log, (await otherFilesOf(where, uris)).strays);
 }

@@ -115,7 +115,10 @@ export class RaftOpening {
   }
 }
 
-/** @throws `instance.fenced`, `instance.missing`, `data.corrupt` */
+/**
+ * Checks that the directory is not fenced, and has a store of this format.
+ * @throws `instance.fenced`, `instance.missing`, `data.corrupt`
+ */
 export async function requireStore({ files, format, uri }: RaftPlace): Promise<void> {
   await refuseFenced(files, { instance: uri.instance, path: uri.directory });
   const file = join(uri.directory, format.lockedFile);
