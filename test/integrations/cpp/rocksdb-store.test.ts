@@ -95,7 +95,10 @@ async function manifestOf(path: string): Promise<string> {
 }
 
 /** Has RocksDB replace all tables with one, in the last edit of its MANIFEST. */
-async function mergeTables(path: string): Promise<void> {
+async function mergeTables(driver: StoreDriver, path: string): Promise<void> {
+  // RocksDB merges only tables that overlap, so some entries are replaced first.
+  for (const words of [`open ${path}`, 'truncate-suffix 20', 'append 21 9 2 8', 'close'])
+    await driver.ok('database', words);
   const db = new RocksDb(`${path}/db`);
   await promisify(db.open.bind(db))({});
   await promisify(db.compactRange.bind(db))(Buffer.of(0), Buffer.of(255));
@@ -226,28 +229,38 @@ describe.skipIf(missing('cpp'))(
       }
     });
 
-    test('both sides drop a last MANIFEST edit that ends in zeros, but refuse more zeros [FAM-11]', async () => {
-      const [path, driver] = [await converted(), await StoreDriver.start()];
-      for (const words of [`open ${path}`, 'append 1 50 1 8', 'flush', 'append 51 9 1 8', 'close'])
-        await driver.ok('database', words);
-      const manifest = join('db', (await namedManifest(join(path, 'db'))) ?? '');
-      const [bytes, whole] = [await readFile(join(path, manifest)), await readByFamily(path)];
-      // The first edit serves as one that was being written when the power failed.
-      const torn = Buffer.from(bytes.subarray(0, 7 + bytes.readUInt16LE(4))).fill(0, 20);
-      const readers = [
-        readByFamily,
-        (copy: string) => readByCpp(driver, copy),
-        (copy: string) => readByFamily(copy, 'read-write'),
-      ];
-      for (const read of readers) {
-        const copy = await freshPath();
-        await cp(path, copy, { recursive: true });
-        await writeFile(join(copy, manifest), Buffer.concat([bytes, torn, Buffer.alloc(40)]));
-        expect(await read(copy)).toBe('data.corrupt');
-        await writeFile(join(copy, manifest), Buffer.concat([bytes, torn]));
-        expect([await read(copy), await readByFamily(copy)]).toEqual([whole, whole]);
-      }
-    });
+    test.for(['flush', 'compaction'])(
+      'after a %s, both sides drop a last MANIFEST edit that ends in zeros, but refuse more zeros [FAM-11]',
+      async (last) => {
+        const [path, driver] = [await converted(), await StoreDriver.start()];
+        for (const words of [
+          `open ${path}`,
+          'append 1 50 1 8',
+          'flush',
+          'append 51 9 1 8',
+          'close',
+        ])
+          await driver.ok('database', words);
+        // The tables that a compaction has deleted must not count as missing.
+        if (last === 'compaction') await mergeTables(driver, path);
+        const [bytes, whole] = [await readFile(await manifestOf(path)), await readByFamily(path)];
+        // The first edit serves as one that was being written when the power failed.
+        const torn = Buffer.from(bytes.subarray(0, 7 + bytes.readUInt16LE(4))).fill(0, 20);
+        const readers = [
+          readByFamily,
+          (copy: string) => readByCpp(driver, copy),
+          (copy: string) => readByFamily(copy, 'read-write'),
+        ];
+        for (const read of readers) {
+          const copy = await freshPath();
+          await cp(path, copy, { recursive: true });
+          await writeFile(await manifestOf(copy), Buffer.concat([bytes, torn, Buffer.alloc(40)]));
+          expect(await read(copy)).toBe('data.corrupt');
+          await writeFile(await manifestOf(copy), Buffer.concat([bytes, torn]));
+          expect([await read(copy), await readByFamily(copy)]).toEqual([whole, whole]);
+        }
+      },
+    );
 
     test('both sides refuse a lost table and a torn edit that RocksDB has acted on, and delete nothing [FAM-11]', async () => {
       const [path, driver] = [await converted(), await StoreDriver.start()];
@@ -259,9 +272,7 @@ describe.skipIf(missing('cpp'))(
         rm((await filesOf(copy, '.sst')).at(-1) ?? ''),
       );
 
-      for (const words of [`open ${path}`, 'truncate-suffix 20', 'append 21 9 2 8', 'close'])
-        await driver.ok('database', words);
-      await mergeTables(path);
+      await mergeTables(driver, path);
       const merged = await readFile(await manifestOf(path));
       for (const tear of tearsOf(merged)) await expectRefused(driver, path, tear);
     });
