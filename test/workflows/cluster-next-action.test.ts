@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest';
 
 import { Member } from '../../workflows/cluster/members.ts';
 import { alarmMs, nextAction } from '../../workflows/cluster/next-action.ts';
-import { progressOf, rollBack, type ClusterState } from '../../workflows/cluster/state.ts';
+import { progressOf, rollBack, stageOf, type ClusterState } from '../../workflows/cluster/state.ts';
 import type { MemberReport } from '../../workflows/messages.ts';
 import {
   asked,
@@ -334,6 +334,13 @@ describe('a rollout of a cluster', () => {
       const state = cluster(policy, more);
       expect(nextAction(state, nowMs)).toEqual(expect.objectContaining(expected));
     });
+  });
+
+  test('does not report a soak between its last member and its end', () => {
+    const state = cluster({}, (one) => all(one, soaks));
+    expect(stageOf(state, nowMs)).toBe('soaking');
+    all(state, { outcome: 'finalized' });
+    expect(stageOf(state, nowMs)).toBe('finalizing');
   });
 
   test('whatever it waits for, it notices the end of its window and its deadline', () => {

@@ -4,6 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
 import { FleetCluster } from '../../workflows/fleet/clusters.ts';
 import { nextAction } from '../../workflows/fleet/next-action.ts';
+import { fleetRequests } from '../../workflows/fleet/requests.ts';
 import { failCluster, receiveReport, loseCluster } from '../../workflows/fleet/results.ts';
 import {
   FleetState,
@@ -13,7 +14,7 @@ import {
   passPosition,
   unpackFleet,
 } from '../../workflows/fleet/state.ts';
-import { waitingOf } from '../../workflows/fleet/status.ts';
+import { fleetStatus, waitingOf } from '../../workflows/fleet/status.ts';
 import type { SentClusterReport } from '../../workflows/messages.ts';
 
 const nowMs = 1_000_000;
@@ -365,6 +366,32 @@ describe('a rollout of a fleet', () => {
     );
   });
 });
+
+describe.each(['soaking', 'between-steps', 'under-way'] as const)(
+  'the approval of the second wave, while the canary is %s [OPS-3]',
+  (standing) => {
+    const { check, apply } = fleetRequests.approve;
+    const policy = { waves: [{ clusters: 1 }, { clusters: '100%' }], approval: 'per-wave' };
+
+    test('is refused before the fleet has asked for it', () => {
+      const state = fleet(policy, (one) => begin(one, standing));
+      expect(fleetStatus(state, nowMs).actions).not.toContain('approve');
+      expect(() => check?.(state, {})).toThrow('a wave must be waiting');
+    });
+
+    test('counts once after that, and the wave still waits for the canary', () => {
+      const state = fleet(policy, (one) => (one.askedWave = 1));
+      const [canary = fail()] = begin(state, standing);
+      expect(fleetStatus(state, nowMs).actions).toContain('approve');
+      expect(() => check?.(state, {})).not.toThrow();
+      apply(state, { by: 'test', operationId: 'approval', wave: 1 });
+      expect(() => check?.(state, {})).toThrow('a wave must be waiting');
+      expect(nextAction(state, nowMs).do).not.toBe('begin');
+      canary.standing = 'soaked';
+      expect(nextAction(state, nowMs)).toEqual(chosen(1, 2, 3));
+    });
+  },
+);
 
 test('a fleet names the cluster that has refused to finalize [CUT-19]', () => {
   const state = fleet({ waves: [{ clusters: 2 }] }, (one) => {

@@ -23,6 +23,7 @@ export class ReplayedRules {
   restartsFailedMember = false;
   awaitsFailedMember = false;
   staysBlocked = false;
+  soaksAfterLastMember = false;
 }
 
 const second = (state: ReplayedRules): boolean => !state.hasOldRules;
@@ -89,6 +90,8 @@ export const rules = {
   endsIfBlocked: (state: ReplayedRules): boolean => !state.staysBlocked,
   /** Before 0.8.0, a finalize could run while another member was down. */
   finalizesAfterCutover: (state: ReplayedRules): boolean => !state.staysBlocked,
+  /** Before 0.9.0, a rollout briefly reported a soak after its last member was finalized. */
+  endsAsFinalizing: (state: ReplayedRules): boolean => !state.soaksAfterLastMember,
 
   /** Before 0.5.0, a fleet's approval and machines also applied to amended members. */
   marksAmendmentInFleet: (): boolean => patched('amended-in-fleet'),
@@ -148,6 +151,7 @@ export function chooseRules(state: ReplayedRules): void {
   state.restartsFailedMember = !patched('failed-member-waits');
   state.awaitsFailedMember = !patched('failed-member-is-found');
   state.staysBlocked = !patched('blocked-rollout-ends');
+  state.soaksAfterLastMember = !patched('ends-as-finalizing');
 }
 
 /**

@@ -342,7 +342,8 @@ export function stageOf(state: ClusterState, nowMs: number): ClusterStage {
   const isFinding = state.found !== 'yes' && rules.movesWhileFinding(state);
   const goesOn = isFinding || (undecided.every(isRetrying) && rules.movesWhileRetrying(state));
   if (undecided.length > 0) return goesOn ? 'moving' : 'failed';
-  return isMoving || membersAt(state, 'pending').length > 0 ? 'moving' : 'soaking';
+  if (isMoving || membersAt(state, 'pending').length > 0) return 'moving';
+  return haveAllEnded(state) && rules.endsAsFinalizing(state) ? 'finalizing' : 'soaking';
 }
 
 /** Sends an order after those before it. */

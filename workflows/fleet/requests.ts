@@ -24,6 +24,7 @@ import {
   leaveOut,
   sendOrder,
   waveNumber,
+  waveToApprove,
   type FleetRequests,
   type FleetState,
 } from './state.ts';
@@ -51,10 +52,10 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
       // A repeated request only brings the order that machines have missed in the first.
       const isRepeated = signed !== undefined && countsOf(state).failed > 0;
       const required = 'a wave must be waiting for approval';
-      require(state, isWaveWaiting(state) || isRepeated, 'approve', required);
+      require(state, lacksApproval(state, waveToApprove(state)) || isRepeated, 'approve', required);
     },
-    apply: (state, { isRepeated = false }) => {
-      if (!isRepeated) state.approvedWaves = waveNumber(state) + 1;
+    apply: (state, { isRepeated = false, wave = waveNumber(state) }) => {
+      if (!isRepeated) state.approvedWaves = wave + 1;
     },
   },
   allow: {
@@ -191,16 +192,21 @@ async function requireListed(state: FleetState, name: string): Promise<void> {
 /** Adds what the request meant when it arrived, because it takes effect later. */
 function noted(state: FleetState, request: PendingRequest<FleetRequests>): typeof request {
   const { name, given } = request;
-  if (name === 'approve' && !isWaveWaiting(state)) {
-    return { name, given: { ...given, isRepeated: true } };
-  }
+  if (name === 'approve') return { name, given: { ...given, ...approvalOf(state) } };
   if (name !== 'resume') return request;
   const isThorough = rules.resumesPausedMembers();
   return { name, given: { ...given, pauses: state.pauses, isThorough } };
 }
 
-function isWaveWaiting(state: FleetState): boolean {
-  return state.approvedWaves <= waveNumber(state);
+/** Says what an approval that arrives now means. */
+function approvalOf(state: FleetState): FleetRequests['approve'] {
+  if (!rules.approvesAskedWave()) return { isRepeated: !lacksApproval(state, waveNumber(state)) };
+  const wave = waveToApprove(state);
+  return { wave, isRepeated: !lacksApproval(state, wave) };
+}
+
+function lacksApproval(state: FleetState, wave: number): boolean {
+  return state.approvedWaves <= wave;
 }
 
 /** Treats a cancellation as an emergency stop. Nothing is undone, and an operator decides. */

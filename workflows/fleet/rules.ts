@@ -74,6 +74,8 @@ export const rules = {
   verifiesSkippedName: (): boolean => patched('skipped-name-is-verified'),
   /** Before 0.5.0, later clusters got the policy's limit after it was removed. */
   removesThrottle: (): boolean => patched('limit-is-removed'),
+  /** Before 0.9.0, an approval was refused or lost while an earlier wave counted as open again. */
+  approvesAskedWave: (): boolean => patched('asked-wave-is-approved'),
 };
 
 /** Sets the stored fields. Call it before each decision, because a replay may have ended. */

@@ -44,6 +44,8 @@ export interface FleetRequests {
   approve: {
     /** No wave was waiting when it was requested. */
     readonly isRepeated?: boolean;
+    /** The wave that was waiting. Absent in requests of earlier releases. */
+    readonly wave?: number;
   };
   allow: Allowance;
   throttle: { readonly bytesPerSecond: number | null };
@@ -208,6 +210,14 @@ export function shownWave(state: FleetState): number {
   const { reachedWave, rollback } = state;
   if (rollback !== null && reachedWave !== undefined) return reachedWave;
   return Math.max(reachedWave ?? 0, waveNumber(state));
+}
+
+/**
+ * The wave that an approval refers to. Once the rollout has asked for one, it can be given even if
+ * {@link waveNumber} goes back. The wave still begins only after the earlier ones.
+ */
+export function waveToApprove(state: FleetState): number {
+  return Math.max(state.askedWave ?? 0, waveNumber(state));
 }
 
 const endings = {

@@ -18,6 +18,7 @@ import {
   shownWave,
   waveNumber,
   wavesOf,
+  waveToApprove,
   type FleetState,
 } from './state.ts';
 
@@ -225,7 +226,7 @@ function firstOf(names: readonly string[]): string {
 function actionsOf(state: FleetState): string[] {
   if (state.outcome !== null) return [];
   const { failed, soaking } = countsOf(state);
-  const wave = waveNumber(state);
+  const wave = waveToApprove(state);
   const asks = state.request.policy.approval === 'per-wave' && state.approvedWaves <= wave;
   // It may also have been paused by an earlier run of the rollout, which was terminated.
   const isLeft = state.clusters.some(isPaused);

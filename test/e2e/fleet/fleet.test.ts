@@ -182,7 +182,13 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
       await environment.until('two', 'the first wave is known again', ({ waiting, counts }) => {
         return waiting?.kind === 'wave-approval' && counts.soaking === 1;
       });
+      // A paused canary counts as soaking again, but the request for approval stands.
+      await client.pause('two');
+      await environment.until('two', 'the canary is paused', ({ clusters }) => {
+        return clusters[0]?.waiting?.kind === 'paused';
+      });
       await client.approve('two');
+      await client.resume('two');
       await environment.until('two', 'all soak', ({ waiting }) => waiting?.kind === 'finalize');
       for (const cluster of second) {
         const primaries = await Promise.all(

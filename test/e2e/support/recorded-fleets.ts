@@ -155,6 +155,23 @@ async function recordBack(environment: FleetEnvironment): Promise<void> {
   expect(await environment.outcome('back')).toBe('rolled-back');
 }
 
+/** Runs a fleet rollout whose second wave is approved while its canary is paused. */
+async function recordPausedApproval(environment: FleetEnvironment): Promise<void> {
+  const { client } = environment;
+  const files = await environment.files({ approval: 'per-wave', finalize: 'manual' });
+  await environment.cli('fleet', 'start', 'paused', ...files, '--id', 'paused');
+  await environment.until('paused', 'it asks', ({ waiting }) => waiting?.kind === 'wave-approval');
+  await client.pause('paused');
+  await environment.until('paused', 'the canary is paused', ({ clusters }) => {
+    return clusters[0]?.waiting?.kind === 'paused';
+  });
+  await client.approve('paused');
+  await client.resume('paused');
+  await environment.until('paused', 'all soak', ({ waiting }) => waiting?.kind === 'finalize');
+  await client.finalize('paused');
+  expect(await environment.outcome('paused')).toBe('finalized');
+}
+
 interface RecordedFleet {
   readonly clusters: readonly string[];
   /** Those whose programs can be replaced. */
@@ -177,6 +194,15 @@ export const recordedFleets: Readonly<Record<string, RecordedFleet>> = {
     withPrograms: [],
     record: recordFleet,
     runs: { 'fleet-in-batches': fleetWorkflowId('recorded') },
+  },
+  'an approval in a pause': {
+    clusters: ['a', 'b'],
+    withPrograms: [],
+    record: recordPausedApproval,
+    runs: {
+      'fleet-approved-in-pause': fleetWorkflowId('paused'),
+      'cluster-finalized': clusterWorkflowId('b'),
+    },
   },
   'a window': { clusters: ['a', 'b'], withPrograms: [], record: recordWindow, runs: windowRuns },
   'what was gone': { clusters: ['a'], withPrograms: ['a'], record: recordGone, runs: goneRuns },
