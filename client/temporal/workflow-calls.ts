@@ -7,6 +7,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import {
   WorkflowExecutionAlreadyStartedError,
+  WorkflowFailedError,
   WorkflowNotFoundError,
   WorkflowUpdateFailedError,
   WorkflowUpdateRPCTimeoutOrCancelledError,
@@ -235,9 +236,10 @@ export class WorkflowCalls {
       await this.client.workflow.getHandle(workflowId).result();
       return null;
     } catch (error) {
+      if (!(error instanceof WorkflowFailedError)) throw error;
       // The agent's error is wrapped in the failures of the run and of the activity.
-      let cause = error;
-      while (cause instanceof Error && cause.cause instanceof Error) cause = cause.cause;
+      let cause: Error = error;
+      while (cause.cause instanceof Error) cause = cause.cause;
       return messageOf(cause);
     }
   }

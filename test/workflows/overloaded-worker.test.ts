@@ -36,3 +36,15 @@ test.skipIf(missing('temporal'))(
     ).rejects.toMatchObject({ code: 'control.unreachable' });
   },
 );
+
+test.skipIf(missing('temporal'))('a call that times out is not the run’s failure', async () => {
+  const client = await connectClient(await sharedTemporal());
+  onTestFinished(() => client.connection.close());
+  const workflowId = randomUUID();
+  const handle = await client.workflow.start('late', { workflowId, taskQueue: workflowId });
+  await handle.terminate('a drill');
+
+  const failure = () => new WorkflowCalls({ client }).failureOf(workflowId);
+  expect(await failure()).toBe('a drill');
+  await expect(client.withDeadline(Date.now() - 1, failure)).rejects.toThrow('Failed to get');
+});
