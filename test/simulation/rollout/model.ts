@@ -68,6 +68,7 @@ export class Model {
   /** Something has failed or was to go back, so a rollout may stop and ask its operator. */
   #mayStop = false;
   readonly #finalized = new Set<RaftNode>();
+  readonly #orderedBack = new Set<RaftNode>();
 
   constructor(server: Server, policy: RolloutPolicy, groups: ReadonlyMap<string, RaftGroup>) {
     this.#server = server;
@@ -101,6 +102,11 @@ export class Model {
   /** A cluster's status says that a member has failed. */
   stands(reason: string): void {
     if (!this.#mayStop) this.#world.violate('a rollout stops without a cause', reason);
+  }
+
+  /** Notes that the member's rollout has sent it an order to roll back. */
+  orderedBack(node: RaftNode): void {
+    this.#orderedBack.add(node);
   }
 
   leftOut(cluster: string): void {
@@ -208,6 +214,9 @@ export class Model {
     if (name === 'own' && answer === null) seen.moves = null;
     if (!isForward(name) && !isRollback(name)) return;
     if (answer === null) seen.failedMs = this.#world.nowMs;
+    // If the cancelled rollback was the member's own, the policy applies to its next failure.
+    const isUndone = this.#policy.onFailure !== 'hold' && !this.#orderedBack.has(node);
+    if (answer === null && isForward(name) && isUndone) seen.isKept = false;
     if (answer === null || name.startsWith('probe')) seen.moves = null;
     const isFree = this.#bypassed.has(node.cluster);
     if (name === 'swap' && answer !== null && !isFree && !this.#isInWindow(this.#world.nowMs)) {

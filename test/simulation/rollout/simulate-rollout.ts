@@ -58,6 +58,11 @@ class RolloutSimulation implements AgentObserver {
       if (group !== undefined) group.unansweredStepDowns = 0;
     };
     control.onAudit = ({ action, subject }) => action === 'resume' && allowStepDowns(subject);
+    server.onSignal = (workflowId, { name, given }) => {
+      if (name !== 'memberOrder' || (given as { order: string }).order !== 'rollback') return;
+      const [, cluster = '', member = ''] = workflowId.split('/');
+      model.orderedBack(agents.nodeOf({ cluster, member }));
+    };
     server.onStart = ({ workflowId }) => {
       allowStepDowns(workflowId);
       const [kind, cluster = '', member = ''] = workflowId.split('/');

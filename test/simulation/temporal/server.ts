@@ -26,6 +26,8 @@ export class Server implements ServerOfRun {
   latencyMs: () => number;
   /** Called for each start, but not when a run continues as new. */
   onStart: (options: StartOptions) => void = () => {};
+  /** Called when a signal is sent. */
+  onSignal: (workflowId: string, message: Message) => void = () => {};
   /** Signals and starts that are on their way. */
   inFlight = 0;
   readonly #memos = new Map<string, StartOptions['memo']>();
@@ -104,6 +106,7 @@ export class Server implements ServerOfRun {
   /** @throws if no workflow runs under the id when the signal arrives */
   async signal(workflowId: string, message: Message): Promise<void> {
     const sent = overTheWire(message);
+    this.onSignal(workflowId, sent);
     await this.travel();
     await this.update(workflowId, sent);
     await this.travel();
