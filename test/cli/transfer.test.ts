@@ -56,8 +56,9 @@ describe('export, import and verify as commands', () => {
   });
 
   test('a pipe whose reader has ended fails the export, and no disk is blamed [IMG-8]', () => {
+    // Bash sometimes loses the status of a process substitution that has ended, and `wait` fails.
     const { status, stderr } = shell(
-      'exec 3> >(true); wait $!; q export local://a --image /dev/fd/3',
+      'exec 3> >(true); wait $! || true; q export local://a --image /dev/fd/3',
     );
     expect(stderr).toContain('[image.pipe-closed]');
     expect(status).not.toBe(0);
