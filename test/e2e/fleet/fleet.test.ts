@@ -305,9 +305,15 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
       const { client, temporal } = environment;
       const [moved = '', unwell = '', never = ''] = nightly;
       expect(await environment.outcome('night')).toBe('partly');
-      const { begun, finalized, skipped, failed } = (await client.result('night')).counts;
-      // The deadline skips the second cluster, which is unhealthy and untouched (ROLL-7).
-      expect([skipped, failed]).toEqual([begun - 1, 0]);
+      // The deadline may come at any point of the first cluster's rollout.
+      const { outcome, members } = await environment.clusters.result(moved);
+      const { counts } = await client.result('night');
+      const finalized = outcome === 'finalized' ? 1 : 0;
+      expect(counts).toMatchObject({ finalized, failed: 0 });
+      expect(counts.rolledBack).toBeLessThanOrEqual(outcome === 'rolled-back' ? 1 : 0);
+      // It skips the second cluster, which is unhealthy and untouched (ROLL-7).
+      expect(counts.skipped).toBe(counts.begun - finalized - counts.rolledBack);
+      expect(counts.begun).toBeLessThanOrEqual(finalized + 1);
       const { closedAt } = await client.status('night');
       const endedMs = Date.parse(closedAt ?? '');
       expect(endedMs).toBeGreaterThanOrEqual(deadlineMs);
@@ -316,12 +322,10 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
       const { startTime } = await cluster(moved).describe();
       expect(startTime.getTime()).toBeGreaterThanOrEqual(opensMs);
       await expect(cluster(never).describe()).rejects.toThrow(/not found/);
-      // On a loaded machine the first may have to go back, too.
-      expect(begun).toBe(finalized + 1);
       const primaries = await environment.primaries(moved);
       const targets = environment.targets(moved);
       const isMoved = primaries.map((primary, i) => primary === targets[i]);
-      expect(isMoved).toEqual(targets.map(() => finalized === 1));
+      expect(isMoved).toEqual(Object.values(members).map((stage) => stage === 'finalized'));
       expect(await environment.primaries(unwell)).toEqual([null, null, null]);
     },
   );
