@@ -393,6 +393,15 @@ describe.each(['soaking', 'between-steps', 'under-way'] as const)(
   },
 );
 
+test('a fleet advises a resume, not a wait, for the soak of a paused cluster [OPS-3]', () => {
+  const state = fleet({}, (one) => begin(one, 'soaking'));
+  expect(waitingOf(state, nowMs)?.remedy).toBe('wait');
+  receiveReport(state, report(0, { stage: 'soaking', paused: true }), nowMs);
+  expect(waitingOf(state, nowMs)?.remedy).toBe(
+    'end the pause of c0 with "quorumshift fleet resume f"',
+  );
+});
+
 test('a fleet names the cluster that has refused to finalize [CUT-19]', () => {
   const state = fleet({ waves: [{ clusters: 2 }] }, (one) => {
     for (const member of begin(one, 'soaked', 'soaked').slice(1)) member.hasRefused = true;

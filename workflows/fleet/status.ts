@@ -177,12 +177,12 @@ function ofNextWave(state: FleetState, nowMs: number): Reason | null | undefined
     const { soaking: limit } = request.policy.concurrency;
     if (limit !== null && soaking >= limit && moving === 0) {
       const reason = `${countText(soaking, 'cluster is', 'clusters are')} soaking, which is the limit`;
-      return { kind: 'soak', reason, remedy: 'wait, or finalize' };
+      return { kind: 'soak', reason, remedy: resumeRemedy(state) ?? 'wait, or finalize' };
     }
     if (lacksCanary(state) && soaking > 0 && moving === 0) {
       const fate = state.hasSeenDeletion === true ? 'deleted' : 'skipped';
       const reason = `a cluster was ${fate}, so the others wait until one has soaked`;
-      return { kind: 'soak', reason, remedy: 'wait' };
+      return { kind: 'soak', reason, remedy: resumeRemedy(state) ?? 'wait' };
     }
     // The next ones begin in a moment.
     if ((rules.ignoresLaterSkips(state) ? state.cursor : begun) < wave.to) return null;
@@ -212,10 +212,18 @@ function ofSoak(state: FleetState): Reason | null {
   }
   if (!isDue) {
     const reason = `${countText(soaking, 'cluster is', 'clusters are')} soaking`;
-    return { kind: 'soak', reason, remedy: 'wait' };
+    return { kind: 'soak', reason, remedy: resumeRemedy(state) ?? 'wait' };
   }
   const reason = `${countText(soaked, 'cluster has', 'clusters have')} soaked; the sources are kept until finalize`;
   return { kind: 'finalize', reason, remedy: 'finalize, or roll back' };
+}
+
+/** Advises a resume if a soaking cluster is paused, because its soak would never end. */
+function resumeRemedy(state: FleetState): string | null {
+  const paused = clustersAt(state, 'soaking').filter(isPaused);
+  if (paused.length === 0) return null;
+  const names = firstOf(paused.map(({ cluster }) => cluster));
+  return `end the pause of ${names} with "quorumshift fleet resume ${state.request.fleet}"`;
 }
 
 function firstOf(names: readonly string[]): string {
