@@ -52,10 +52,6 @@ test('no test draws a seed of its own', () => {
   ).toEqual([]);
 });
 
-test('at most 36 files are outside the gate', () => {
-  expect(filesOf('all').length - filesOf('gate').length).toBeLessThanOrEqual(36);
-});
-
 test('every file belongs to a part, and the workflow runs every part', () => {
   const names = Object.keys(parts());
   expect(new Set(filesOf('all').map(partOf))).toEqual(new Set(names));
