@@ -8,7 +8,13 @@ import { fileURLToPath } from 'node:url';
 import { median } from '../measure.ts';
 import type { Figure } from './figures.ts';
 import { HostProcess } from './host-process.ts';
-import { LoadProcess, type LoadReport, type LoadShape, type LoadTarget } from './load-process.ts';
+import {
+  LoadProcess,
+  type LoadReport,
+  type LoadShape,
+  type LoadTarget,
+  type SnapshotTimes,
+} from './load-process.ts';
 import { alternating, type Setting } from './setting.ts';
 
 const bareWriter = fileURLToPath(new URL('bare-writer.js', import.meta.url));
@@ -61,6 +67,37 @@ export async function measureGoStores(setting: Setting): Promise<Figure[]> {
   }
 }
 
+export async function measureGoSnapshots({ work, load, quick }: Setting): Promise<Figure[]> {
+  const directory = join(work, 'go-snapshots');
+  const running = await HostProcess.start(directory, { local: 'local' });
+  const host = new LoadProcess(load, { store: 'host', socket: running.socket, member: 'local' });
+  const files = new LoadProcess(load, { store: 'files', directory });
+  const figures: Figure[] = [];
+  try {
+    for (const [records, bytes] of [
+      [1, 1e6],
+      [1e4, 100],
+      [1e6, 100],
+    ].slice(0, quick ? 2 : 3) as [number, number][]) {
+      const times = new Map([host, files].map((store) => [store, [] as SnapshotTimes[]]));
+      for (const { order } of alternating([host, files], quick ? 1 : 21)) {
+        for (const store of order) times.get(store)?.push(await store.snapshot(records, bytes));
+      }
+      for (const step of ['write', 'read'] as const) {
+        figures.push({
+          name: `${step} ${records} × ${bytes} bytes`,
+          ...ratios(times.get(host), times.get(files), { of: (time) => time[step], unit: 'µs' }),
+          aim: { atMost: 2 },
+        });
+      }
+    }
+    return figures;
+  } finally {
+    await Promise.all([host.end(), files.end()]);
+    await running.stop();
+  }
+}
+
 /** Of each target a report for each round. */
 async function measureRounds(
   setting: Setting,
@@ -95,10 +132,10 @@ async function measureOnce(
   }
 }
 
-function ratios(
-  ours: readonly LoadReport[] = [],
-  theirs: readonly LoadReport[] = [],
-  { of, unit }: { of: (report: LoadReport) => number; unit: string },
+function ratios<Report>(
+  ours: readonly Report[] = [],
+  theirs: readonly Report[] = [],
+  { of, unit }: { of: (report: Report) => number; unit: string },
 ): Omit<Figure, 'name'> {
   const [above, below] = [ours.map(of), theirs.map(of)];
   return {

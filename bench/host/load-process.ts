@@ -25,10 +25,16 @@ export interface LoadReport {
   readonly longest: number;
 }
 
+/** In microseconds. */
+export interface SnapshotTimes {
+  readonly write: number;
+  readonly read: number;
+}
+
 export type LoadTarget =
   | { readonly store: 'host'; readonly socket: string; readonly member: string }
   | { readonly store: 'bare'; readonly socket: string }
-  | { readonly store: 'wal' | 'boltdb'; readonly directory: string };
+  | { readonly store: 'wal' | 'boltdb' | 'files'; readonly directory: string };
 
 const module = fileURLToPath(new URL('../../../bench/load', import.meta.url));
 
@@ -83,6 +89,11 @@ export class LoadProcess {
     await this.#ask(`keep ${entries}`);
   }
 
+  /** Writes a snapshot and reads it, with one call for each record. */
+  snapshot(records: number, recordBytes: number): Promise<SnapshotTimes> {
+    return this.#ask(`snapshot ${records} ${recordBytes}`);
+  }
+
   async end(): Promise<void> {
     if (this.#child.exitCode !== null) return;
     const ended = once(this.#child, 'exit');
@@ -90,10 +101,10 @@ export class LoadProcess {
     await ended;
   }
 
-  async #ask(line: string): Promise<LoadReport> {
+  async #ask<Answer>(line: string): Promise<Answer> {
     this.#child.stdin.write(`${line}\n`);
     const answer = await this.#answers.next();
     if (answer.done) throw new Error(`the load generator ended at "${line}": ${this.#said}`);
-    return JSON.parse(answer.value) as LoadReport;
+    return JSON.parse(answer.value) as Answer;
   }
 }

@@ -3,6 +3,7 @@
 //	load --store host --socket <path> --member <name>      hashicorp/raft's store over a storage host
 //	load --store wal --directory <path>                    raft-wal, in this process
 //	load --store boltdb --directory <path>                 raft-boltdb, in this process
+//	load --store files --directory <path>                  raft's file store, only for snapshots
 //	load --store bare --socket <path>                      bench/host/bare-writer.ts
 //
 // It is told what to do by lines on its standard input, and answers each by a line of JSON:
@@ -11,6 +12,7 @@
 //	take                                                            answers a report since the last
 //	stop                                                            ends, answers a report
 //	clear                                                           empties the log
+//	snapshot <records> <bytes of a record>                          writes and reads one, answers the times
 package main
 
 import (
@@ -55,6 +57,10 @@ func obey(line string, store *target, load **appending) (any, error) {
 		return stopped.stop()
 	case line == "clear":
 		return struct{}{}, store.keep(0)
+	}
+	var records, bytes int
+	if _, err := fmt.Sscanf(line, "snapshot %d %d", &records, &bytes); err == nil {
+		return store.timeSnapshot(records, bytes)
 	}
 	var newest uint64
 	if _, err := fmt.Sscanf(line, "keep %d", &newest); err == nil {

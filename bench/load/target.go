@@ -26,7 +26,7 @@ type target struct {
 }
 
 func open() (*target, error) {
-	kind := flag.String("store", "", "host, wal, boltdb or bare")
+	kind := flag.String("store", "", "host, wal, boltdb, files or bare")
 	socket := flag.String("socket", "", "of the host, or of the bare writer")
 	member := flag.String("member", "", "of the cluster \"bench\"")
 	directory := flag.String("directory", "", "of raft-wal or raft-boltdb")
@@ -52,11 +52,14 @@ func open() (*target, error) {
 	case "boltdb":
 		store, err := raftboltdb.NewBoltStore(filepath.Join(*directory, "raft.db"))
 		return waiting(store), err
+	case "files":
+		store, err := raft.NewFileSnapshotStoreWithLogger(*directory, 1, hclog.NewNullLogger())
+		return &target{snapshots: store}, err
 	case "bare":
 		connection, err := net.Dial("unix", *socket)
 		return waiting(&bare{LogStore: raft.NewInmemStore(), connection: connection}), err
 	}
-	return nil, fmt.Errorf("--store must be host, wal, boltdb or bare: it is %q", *kind)
+	return nil, fmt.Errorf("--store must be host, wal, boltdb, files or bare: it is %q", *kind)
 }
 
 // waiting makes a target of a store whose appends wait until they are durable.

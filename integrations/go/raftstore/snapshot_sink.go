@@ -24,6 +24,8 @@ type sink struct {
 	cancel   context.CancelFunc
 
 	mu sync.Mutex
+	// unsent collects small writes, because a message costs far more than a copy.
+	unsent []byte
 	// done: closed, cancelled, or failed with err.
 	done bool
 	err  error
@@ -70,7 +72,7 @@ func (s *sink) keepAlive(ctx context.Context) {
 		}
 		s.mu.Lock()
 		if !s.done {
-			s.send(&hostpb.WriteSnapshotRequest{Part: &hostpb.WriteSnapshotRequest_Bytes{}})
+			s.sendBytes(nil)
 		}
 		s.mu.Unlock()
 	}
@@ -79,21 +81,39 @@ func (s *sink) keepAlive(ctx context.Context) {
 // ID names the snapshot for [raft.SnapshotStore.Open].
 func (s *sink) ID() string { return s.id }
 
-// Write sends bytes; they are not durable before Close.
+// Write buffers bytes, and sends each full part. They are not durable before Close, and a failure to
+// send them may be reported only by a later Write or by Close.
 func (s *sink) Write(bytes []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.done {
 		return 0, s.ended()
 	}
-	for sent := 0; sent < len(bytes); sent += partBytes {
-		part := bytes[sent:min(sent+partBytes, len(bytes))]
-		s.send(&hostpb.WriteSnapshotRequest{Part: &hostpb.WriteSnapshotRequest_Bytes{Bytes: part}})
-		if s.err != nil {
-			return sent, s.err
+	for taken := 0; taken < len(bytes); {
+		part := bytes[taken:min(taken+partBytes-len(s.unsent), len(bytes))]
+		if len(part) == partBytes {
+			s.sendBytes(part)
+		} else if s.unsent = append(s.unsent, part...); len(s.unsent) == partBytes {
+			s.flush()
 		}
+		if s.err != nil {
+			return taken, s.err
+		}
+		taken += len(part)
 	}
 	return len(bytes), nil
+}
+
+func (s *sink) flush() {
+	if len(s.unsent) > 0 {
+		s.sendBytes(s.unsent)
+		s.unsent = s.unsent[:0]
+	}
+}
+
+// sendBytes has encoded the part when it returns, so its memory may be reused.
+func (s *sink) sendBytes(part []byte) {
+	s.send(&hostpb.WriteSnapshotRequest{Part: &hostpb.WriteSnapshotRequest_Bytes{Bytes: part}})
 }
 
 // Close publishes the snapshot. If it returns nil, the snapshot is complete and durable, and
@@ -107,6 +127,9 @@ func (s *sink) Close() error {
 	}
 	s.done = true
 	defer s.cancel()
+	if s.flush(); s.err != nil {
+		return s.err
+	}
 	// Of a send that fails the answer says why.
 	_ = s.stream.Send(&hostpb.WriteSnapshotRequest{Part: &hostpb.WriteSnapshotRequest_End{
 		End: &hostpb.SnapshotEnd{Sequence: 1},

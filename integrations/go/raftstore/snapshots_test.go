@@ -161,3 +161,29 @@ func TestSnapshotEndsAnEarlierOneAndIsPublishedWhateverThatOneDoes(t *testing.T)
 		requireSnapshot(t, store, raft.SnapshotMeta{ID: later.ID(), Index: 20, Term: 2}, state)
 	})
 }
+
+func TestSnapshotOfSmallAndLargeWritesFromOneBuffer(t *testing.T) {
+	t.Parallel()
+	host := hosttest.Start(t, "local")
+	store := open(t, host, "local")
+	sink := createSnapshot(t, store, 10, 2)
+	random, buffer := rand.New(rand.NewSource(3)), make([]byte, 1<<20)
+	var state bytes.Buffer
+	for _, size := range []int{256 << 10, 0, 1, 256<<10 - 1, 100, 1 << 20, 200 << 10, 200 << 10, 7} {
+		random.Read(buffer[:size])
+		_, err := io.MultiWriter(sink, &state).Write(buffer[:size])
+		must(t, err)
+	}
+	must(t, sink.Close())
+	published := raft.SnapshotMeta{ID: sink.ID(), Index: 10, Term: 2}
+	requireSnapshot(t, store, published, state.String())
+
+	unsent := createSnapshot(t, store, 20, 2)
+	_, err := unsent.Write([]byte("still in the buffer"))
+	must(t, err)
+	must(t, store.Close())
+	if unsent.Close() == nil || unsent.Close() == nil {
+		t.Fatal("Close did not report that the buffer was not sent")
+	}
+	requireSnapshot(t, open(t, host, "local"), published, state.String())
+}
