@@ -80,6 +80,13 @@ export const storageErrors = {
       { installed: ' For a replica of a storage host, see "quorumshift replica show <replica>".' },
     ),
   },
+  'instance.unknown-layout': {
+    ...refused,
+    message: 'Cannot read the layout of "{instance}": {actual}',
+    remedy:
+      'Check the scheme and the path. If a hashicorp/raft service keeps its state in these files, do not rename or remove any, because the node could lose its log or its vote. Copy the node with the Go module instead. See docs/integrate/go-integration.md#adopt-a-node.',
+    formerCode: 'instance.missing',
+  },
   'instance.misnamed': {
     ...refused,
     message: 'Cannot open "{instance}": the URI of the instance at that path is {actual}',
@@ -90,7 +97,7 @@ export const storageErrors = {
     ...refused,
     message: 'Cannot use "{instance}", because "{path}" {reason}',
     remedy:
-      'Move it out of the Raft directory, and let the program keep such files elsewhere. Of raft.db and wal/, keep the one that the program has been using. To complete a recovery by peers.json instead, start the node once.',
+      'Move it out of the Raft directory, and let the program keep such files elsewhere. Of raft.db and wal/, keep the one that the program has been using. To complete a recovery by peers.json instead, start the node once. Never move a file that holds the log, the vote or the snapshots of your own hashicorp/raft service. For such a layout, see docs/integrate/go-integration.md#adopt-a-node.',
   },
   'instance.not-empty': {
     ...refused,
@@ -323,7 +330,7 @@ export const storageErrors = {
     ...corrupt,
     message: 'Cannot {action} "{instance}", because no node could start on its state: {problems}',
     remedy:
-      'Restore the replica from a backup. Alternatively, remove the member from its group, empty its storage and add it again, so that the leader sends it everything. To read the state anyway, use "--force" with copy, export, import or verify.',
+      'Restore the replica from a backup. Alternatively, remove the member from its group, empty its storage and add it again, so that the leader sends it everything. To read the state anyway, use "--force" with copy, export, import or verify, but start no node on the result. If a hashicorp/raft service keeps its term or its log in another store, nothing is damaged. See docs/integrate/go-integration.md#adopt-a-node.',
   },
   'log.behind-snapshot': {
     ...refused,

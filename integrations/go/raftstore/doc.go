@@ -14,6 +14,8 @@
 //
 // Wrap the store in [raft.NewLogCache], because a leader reads each entry again for its followers.
 //
+// [Copy] moves a stopped node's state from any other stores to a storage host, and back.
+//
 // # Durability
 //
 // A write is durable once its call has returned nil. Concurrent appends, from [Store.Append] or

@@ -14,6 +14,7 @@ import { stagingMarkerName } from '../../files/staging-marker.ts';
 import { manageInstance } from '../../managed-instance.ts';
 import { RaftEngine } from './engine.ts';
 import { limitsOf } from './limits.ts';
+import { refuseOtherStores, refuseStoreAsDirectory } from './other-layouts.ts';
 import { emptyAt, RaftDirectory, type RaftPlace } from './raft-directory.ts';
 import type { StoreMode } from './raft-store.ts';
 import { RaftStaging } from './staging.ts';
@@ -34,7 +35,10 @@ export class RaftOpening {
   open(mode: OpenMode, peeks = false): Promise<Instance> {
     return this.#held.lettingGoOnFailure(async () => {
       if (mode === 'create') await this.#create();
-      else await this.#held.holdPresent(mode);
+      else {
+        await refuseStoreAsDirectory(this.#place);
+        await this.#held.holdPresent(mode);
+      }
       const readOnly = mode === 'read-only';
       const directory = await this.#openDirectory(readOnly ? (peeks ? 'peek' : 'read') : 'write');
       const { state, warnings, hazards, externalIndex } = directory;
@@ -117,7 +121,7 @@ export class RaftOpening {
 
 /**
  * Checks that the directory is not fenced, and has a store of this format.
- * @throws `instance.fenced`, `instance.missing`, `data.corrupt`
+ * @throws `instance.fenced`, `instance.missing`, `instance.unknown-layout`, `data.corrupt`
  */
 export async function requireStore({ files, format, uri }: RaftPlace): Promise<void> {
   await refuseFenced(files, { instance: uri.instance, path: uri.directory });
@@ -130,6 +134,7 @@ export async function requireStore({ files, format, uri }: RaftPlace): Promise<v
   const rival = await files.stat(join(uri.directory, format.rivalName));
   // A guard at that name is of another kind (CUT-16).
   const hasRival = rival?.kind === (format.ownName === format.lockedFile ? 'directory' : 'file');
+  if (!hasRival) await refuseOtherStores({ files, format, uri }, found);
   const hint = hasRival
     ? `, but "${format.rivalName}" is there, so the URI's scheme may be wrong`
     : '';

@@ -12,6 +12,7 @@ import { join } from 'node:path';
 import { fail } from '../../../core/errors.ts';
 import type { DurableState, RaftMeta } from '../../contracts.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
+import { refuseSplitStore } from './other-layouts.ts';
 import type { LogRange, RaftStore, StoreMode } from './raft-store.ts';
 import { readSideFiles, snapshotsName, writeSideFiles, type SideFiles } from './side-files.ts';
 import { FileSnapshots } from './snapshots/file-snapshots.ts';
@@ -79,6 +80,7 @@ export class RaftDirectory {
       skipsStrayFiles,
     });
     try {
+      if (mode !== 'import') refuseSplitStore(place, { store, sideFiles });
       const opened = new RaftDirectory(place, { sideFiles, store, snapshots });
       // A writer would remove the files from which the loss can still be repaired.
       const [reason] = mode === 'write' ? opened.hazards : [];

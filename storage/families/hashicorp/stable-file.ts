@@ -91,6 +91,10 @@ export class StableFile {
     const { buckets } = this.#committed;
     // The libraries create both buckets in their first transaction.
     const missing = [stableBucket, otherBucket].find((name) => !buckets.has(name));
+    if (buckets.size > 0 && !buckets.has(stableBucket) && !buckets.has(otherBucket)) {
+      const actual = `it has neither the bucket "${stableBucket}" nor "${otherBucket}"`;
+      throw fail('instance.unknown-layout', { instance: path, actual });
+    }
     if (missing !== undefined && buckets.size > 0)
       throw this.#damaged(`it has no bucket "${missing}"`);
     for (const name of buckets.keys()) {

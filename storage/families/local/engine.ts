@@ -30,7 +30,7 @@ import { readIntent, withIntent, type LogIntent } from './log/log-intent.ts';
 import { readLog, type ReadableLog } from './log/log-reader.ts';
 import { LogWriter } from './log/log-writer.ts';
 import { loadMeta, MetaStore, type MetaAddress } from './metadata/meta-store.ts';
-import { isDirectory, occupiedPlaces } from './path-state.ts';
+import { foreignFile, isDirectory, occupiedPlaces } from './path-state.ts';
 import type { LocalPlaces } from './paths.ts';
 import { findSnapshots, requireVisible } from './snapshots/snapshot-directory.ts';
 import { unlistedWarning } from './snapshots/snapshot-files.ts';
@@ -154,8 +154,13 @@ export async function logRange(files: FileLayer, directory: string) {
   return { firstIndex, lastIndex };
 }
 
-/** A log directory without log_meta, and with nothing else either, is not an instance. */
+/** A log directory without log_meta, and with nothing else of braft's, is not an instance. */
 async function requireSomething({ files, places, uris }: OpenLocalOptions): Promise<void> {
+  const foreign = await foreignFile(files, places);
+  if (foreign !== null) {
+    const actual = `it has ${foreign}, but none of braft's files`;
+    throw fail('instance.unknown-layout', { instance: uris.log, actual });
+  }
   if ((await occupiedPlaces(files, places, uris.groupId)) !== null) return;
   throw fail('instance.missing', { instance: uris.log, actual: 'its directories are empty' });
 }

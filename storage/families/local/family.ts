@@ -38,7 +38,7 @@ import { logMetaName, parseLogName } from './format/segment-name.ts';
 import { checkSegmentsAhead } from './log/load-log.ts';
 import { defaultMaxSegmentBytes } from './log/segment-run.ts';
 import { MergedMeta, readMergedMeta } from './metadata/merged-meta.ts';
-import { clearPlaces, isDirectory, occupiedPlaces } from './path-state.ts';
+import { braftName, clearPlaces, isDirectory, occupiedPlaces } from './path-state.ts';
 import {
   expandLocal,
   instancePlaces,
@@ -273,9 +273,6 @@ async function stageLocal(uris: InstanceUris, how: OpenHow): Promise<StagingInst
     return LocalStaging.resume(options, marker?.progress ?? null);
   });
 }
-
-/** Every name that braft creates directly in one of its three directories. */
-const braftName = /^(log_meta|log_(inprogress|\d+)_\d+|raft_meta|snapshot_\d+|temp)(\.tmp)?$/;
 
 async function otherFiles(files: FileLayer, uris: InstanceUris): Promise<OtherFiles> {
   const own = instancePlaces(uris).filter(({ shared }) => !shared);

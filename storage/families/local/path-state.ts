@@ -7,6 +7,7 @@ import { readFence, refuseFenced } from '../../files/fence-text.ts';
 import type { FileLayer, FileStat } from '../../files/file-layer.ts';
 import { stagingMarkerName } from '../../files/staging-marker.ts';
 import { initialMeta, normaliseVote } from '../../meta-rules.ts';
+import { namesIn, straysIn } from '../../side-files.ts';
 import { decodeLogMeta, decodeStableMeta } from './format/messages.ts';
 import { maxSmallFileBytes, readProtobufFile } from './format/protobuf-file.ts';
 import { logMetaName } from './format/segment-name.ts';
@@ -15,6 +16,24 @@ import { raftMetaName, type LocalPlaces } from './paths.ts';
 
 /** Files left by an interrupted creation of an instance or a staging directory. */
 const meaningless = new Set([`${stagingMarkerName}.tmp`, `${logMetaName}.tmp`]);
+
+/** Every name that braft creates directly in one of its three directories. */
+export const braftName =
+  /^(log_meta|log_(inprogress|\d+)_\d+|raft_meta|snapshot_\d+|temp)(\.tmp)?$/;
+
+/**
+ * Finds a file of another program, in directories that have nothing of braft's. braft would ignore
+ * it, and start empty. Null if there is none.
+ */
+export async function foreignFile(files: FileLayer, places: LocalPlaces): Promise<string | null> {
+  let found: string | null = null;
+  for (const path of [places.log, places.meta.directory, places.snapshot]) {
+    if (path === null) continue;
+    if ((await namesIn(files, path)).some((name) => braftName.test(name))) return null;
+    found ??= (await straysIn(files, path, (name) => name === 'lost+found'))[0]?.path ?? null;
+  }
+  return found;
+}
 
 /** As `stat`, but follows symbolic links. Rejects with ENOENT for a dangling link. */
 export async function followedStat(files: FileLayer, path: string): Promise<FileStat | null> {

@@ -45,6 +45,19 @@ describe.skipIf(missing('go'))('the Go modules', () => {
     firstBuildMs,
   );
 
+  test(
+    'the guide’s recipe moves a node with two files in and out, with a kill at every step [FAM-14]',
+    async () => {
+      const module = 'test/integrations/go/two-files';
+      const recipe = await readFile(join(module, 'recipe.go'), 'utf8');
+      const guide = await readFile('docs/integrate/go-integration.md', 'utf8');
+      expect(guide).toContain(recipe.slice(recipe.indexOf('\nfunc ')));
+      const { code, output } = await go(module, ['test', '-count=1', '.']);
+      expect(code, output).toBe(0);
+    },
+    firstBuildMs,
+  );
+
   test.runIf(isExhaustive)(
     'integrations/go: its tests pass with the oldest libraries',
     async () => {

@@ -131,6 +131,16 @@ func (h *Host) Run() {
 	}
 }
 
+// Replica runs a "quorumshift replica" command, which must succeed.
+func (h *Host) Replica(args ...string) {
+	h.t.Helper()
+	command := exec.Command("node", program(), "replica")
+	command.Args = append(append(command.Args, args...), "--socket", filepath.Join(h.Directory, "host-admin.sock"))
+	if output, err := command.CombinedOutput(); err != nil {
+		h.t.Fatalf("%v\n%s", err, output)
+	}
+}
+
 // Signal sends the signal: SIGSTOP makes the host stand still, SIGCONT go on.
 func (h *Host) Signal(signal syscall.Signal) {
 	h.mu.Lock()

@@ -32,7 +32,7 @@ export interface BoltMeta {
   readonly txid: bigint;
 }
 
-const magic = 0xed0cdaed;
+export const magic = 0xed0cdaed;
 const version = 2;
 const noFreelist = 2n ** 64n - 1n;
 const summedBytes = 56;

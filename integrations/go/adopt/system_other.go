@@ -1,0 +1,10 @@
+//go:build !linux
+
+package adopt
+
+import "errors"
+
+// A storage host needs Linux, but a program that imports this package compiles anywhere.
+func exchange(string, string) error { return errors.ErrUnsupported }
+
+func isMountPoint(string) bool { return false }
