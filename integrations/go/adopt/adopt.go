@@ -86,7 +86,7 @@ func (n Node) Join(ctx context.Context, replica *raftstore.Store) error {
 		err = n.copy(ctx, replica.Stores(), source)
 		if errors.Is(err, raftstore.ErrTargetNotEmpty) {
 			return fmt.Errorf(`%w. If it remains from this node's interrupted Join or finished Leave,`+
-				` run "quorumshift replica delete <replica> --reason <text>", and join again`, err)
+				` run "quorumshift replica delete <replica> --reason <text>", restart the storage host, and join again`, err)
 		}
 		if err != nil {
 			return err

@@ -207,6 +207,8 @@ func TestRefusalsAndTheirRemedies(t *testing.T) {
 	s.startsOnly("original")
 	s.refuses("join", "replica delete")
 	host.Replica("delete", "kv/local", "--reason", "rejoin", "--yes")
+	host.End(syscall.SIGTERM)
+	host.Run()
 	s.must("join")
 	s.startsOnly("new")
 }
