@@ -85,4 +85,9 @@ export interface StoreOpenOptions {
   readonly mode: 'read-only' | 'read-write' | 'create';
   /** Whether it is being filled by an import: large writes, durable only at checkpoints. */
   readonly bulk: boolean;
+  /**
+   * Rejects if a store has lost acknowledged writes. The family always makes this check after the
+   * opening. A store may call it earlier with a read-only view, before a repair that deletes data.
+   */
+  readonly check?: (store: ChunkStore) => Promise<unknown>;
 }

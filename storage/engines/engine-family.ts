@@ -264,10 +264,7 @@ class EnginePlace {
   async #load(mode: 'read-only' | 'read-write') {
     await this.#held.holdPresent(mode);
     const store = await this.#openDatabase(mode);
-    const found = await this.#state(store);
-    const votes = new VoteFile(this.#files, this.#database);
-    await votes.load();
-    const state = { ...found, ...votes.newest(found) };
+    const { found, votes, state } = await this.#checkedState(store);
     if (mode === 'read-only') return { store, state, votes: null };
     await removeTree(this.#files, join(this.#directory, checkpointName));
     const hasTrees = this.#version !== this.#definition.processLayout?.version;
@@ -283,9 +280,17 @@ class EnginePlace {
     return { store, state, votes };
   }
 
+  /** Reads the database's state, and compares it with the vote file. It changes nothing. */
+  async #checkedState(store: ChunkStore) {
+    const found = await this.#state(store);
+    const votes = new VoteFile(this.#files, this.#database);
+    await votes.load();
+    return { found, votes, state: { ...found, ...votes.newest(found) } };
+  }
+
   async #openDatabase(mode: 'read-only' | 'read-write'): Promise<ChunkStore> {
     if ((await this.#files.stat(this.#database)) !== null)
-      return this.#openStore({ mode, bulk: false });
+      return this.#openStore({ mode, bulk: false, check: (store) => this.#checkedState(store) });
     throw fail('instance.missing', {
       instance: this.#uris.log,
       actual: 'the directory holds no database',
@@ -356,7 +361,7 @@ class EnginePlace {
     return { store, state };
   }
 
-  async #openStore(options: Pick<StoreOpenOptions, 'mode' | 'bulk'>): Promise<ChunkStore> {
+  async #openStore(options: Omit<StoreOpenOptions, 'path'>): Promise<ChunkStore> {
     const store = closingOnce(
       await this.#definition.openStore({ path: this.#database, ...options }),
     );

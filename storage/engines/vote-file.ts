@@ -15,6 +15,7 @@
  * A database that ends before the write `acknowledged` has lost something, and is refused. The
  * number is raised with each change of term or vote, with each opening for writing and each close:
  * writes after it may be lost with a killed process's log, if no check of that log shows it.
+ * A database that has later writes, but an older term or vote, has lost a write too.
  */
 import { join } from 'node:path';
 
@@ -28,7 +29,7 @@ import {
   type MetaJson,
 } from '../files/checksummed-json.ts';
 import type { FileLayer } from '../files/file-layer.ts';
-import { sameVote, voteText } from '../meta-rules.ts';
+import { rawVoteKeys, sameVote, voteText } from '../meta-rules.ts';
 import type { EngineState } from './engine-records.ts';
 
 export const voteFileName = 'quorumshift-vote';
@@ -44,6 +45,17 @@ interface StoredVote {
   readonly meta: RaftMeta;
   readonly write: number;
   readonly acknowledged: number;
+}
+
+/** Whether the database's term and vote are the file's, or later ones (LOG-6). */
+function canFollow(stored: StoredVote, found: Pick<EngineState, 'write' | 'meta'>): boolean {
+  const [before, after] = [stored.meta, found.meta];
+  if (after.term !== before.term) return after.term > before.term;
+  if (before.votedFor === null || sameVote(before.votedFor, after.votedFor)) return true;
+  // hashicorp/raft may save a term's vote again, and the first of its two keys clears the vote.
+  const voteTerm = after.auxiliary.get(rawVoteKeys.lastVoteTerm);
+  if (voteTerm === undefined || found.write === stored.write) return false;
+  return Buffer.compare(voteTerm, before.auxiliary.get(rawVoteKeys.lastVoteTerm) ?? voteTerm) >= 0;
 }
 
 export class VoteFile {
@@ -83,7 +95,11 @@ export class VoteFile {
       const reason = `it ends at write ${write}, but write ${stored.acknowledged} was acknowledged`;
       throw fail('data.corrupt', { file: this.#directory, offset: 0, reason });
     }
-    return write < stored.write ? stored : { write, meta };
+    if (write < stored.write) return stored;
+    if (canFollow(stored, { write, meta })) return { write, meta };
+    const text = ({ term, votedFor }: RaftMeta) => `term ${term} and vote ${voteText(votedFor)}`;
+    const reason = `it has ${text(meta)}, but ${text(stored.meta)} were acknowledged`;
+    throw fail('data.corrupt', { file: this.#directory, offset: 0, reason });
   }
 
   /** A higher term wins. Within a term, a vote wins over no vote. */

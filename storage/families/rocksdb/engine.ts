@@ -26,7 +26,7 @@ import { join } from 'node:path';
 import type RocksDb from '@salto-io/rocksdb';
 import type { BatchOperation, IteratorOptions, RocksDbIterator, Row } from '@salto-io/rocksdb';
 
-import { fail, messageOf } from '../../../core/errors.ts';
+import { fail, hasCode, messageOf } from '../../../core/errors.ts';
 import { buffersSpent } from '../../bulk/buffer-collection.ts';
 import { prefetch } from '../../bulk/prefetch.ts';
 import { parseChunk } from '../../engines/chunk-cutting.ts';
@@ -114,10 +114,11 @@ export async function openRocksDbStore(options: StoreOpenOptions): Promise<Chunk
   if (present) await restoreManifest(options.path);
   if (!create) await requireIntactTables(options.path);
   // An import may have holes, because only what its checkpoint made durable counts.
-  if (!create && !options.bulk) await requireIntactLogs(options.path);
+  const logs = create || options.bulk ? null : await requireIntactLogs(options.path);
+  if (present && logs?.hasUnlistedTable) await checkAsReader(options);
   const manifest = present ? await namedManifest(options.path) : null;
   const readOnly = options.mode === 'read-only';
-  const { directory, release } = await withoutFailedEdit(options.path, { readOnly });
+  const { directory, release } = await withoutFailedEdit(options.path, { readOnly, ...logs });
   const db = new RocksDbConstructor(directory);
   const opened = new Promise<void>((resolve, reject) => {
     db.open(
@@ -144,6 +145,23 @@ export async function openRocksDbStore(options: StoreOpenOptions): Promise<Chunk
     throw error;
   }
   return new RocksDbStore(db, { path: options.path, release });
+}
+
+/**
+ * Refuses a database that has lost writes, before a writer deletes the table that may hold them.
+ * Other failures are left to the writer, because only a reader needs a temporary directory.
+ */
+async function checkAsReader({ check, ...options }: StoreOpenOptions): Promise<void> {
+  if (check === undefined) return;
+  let reader: ChunkStore | undefined;
+  try {
+    reader = await openRocksDbStore({ ...options, mode: 'read-only' });
+    await check(reader);
+  } catch (error) {
+    if (hasCode(error, 'data.corrupt')) throw error;
+  } finally {
+    await reader?.close();
+  }
 }
 
 function storeError(error: Error, action: string, path: string): Error {

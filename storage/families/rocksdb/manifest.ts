@@ -3,15 +3,27 @@ import { join } from 'node:path';
 
 import { nodeFileLayer as files } from '../../files/node-file-layer.ts';
 import { namedManifest } from './lost-manifest.ts';
-import { tornPayload, walkLog } from './record-log.ts';
+import { surveyLog, tornPayload, type SurveyedLog } from './record-log.ts';
 
-export interface Manifest {
+export interface Manifest extends Pick<SurveyedLog, 'garbledAt' | 'holeAt'> {
+  readonly path: string;
+  readonly number: number;
   /** The numbers of the live tables. */
   readonly tables: ReadonlySet<number>;
   /** The first write-ahead log that counts. Earlier ones are in tables. */
   readonly firstLog: number;
   /** The first log according to a torn last edit; 0 without one, or if too little of it is left. */
   readonly tornFirstLog: number;
+  /**
+   * No write after this sequence number is in a table. It is the number that the MANIFEST begins
+   * with, or the highest of any table since. Later edits state a number too, but RocksDB 6.17
+   * includes the writes that are only in a log (`LogAndApplyHelper` in db/version_set.cc).
+   */
+  readonly flushedSequence: number;
+  /** Whether it was written by a RocksDB that counts only flushed writes, such as 7.8. */
+  readonly isExact: boolean;
+  /** Whether an edit after its initial state has retired logs. */
+  readonly hasFlush: boolean;
   /** Whether a writer has added an edit since, or has begun another MANIFEST. */
   readonly hasChanged: () => Promise<boolean>;
 }
@@ -20,14 +32,25 @@ export interface Manifest {
 const maxEditBytes = 16 << 20;
 
 /** The tags of an edit's fields (db/version_edit.h). */
-const Tag = { LOG_NUMBER: 2, DELETED_TABLE: 6, NEW_TABLE_2: 100, NEW_TABLE_4: 103 } as const;
-/** The next file, last sequence, previous log, oldest log to keep, and last column family. */
-const numberTags = new Set([3, 4, 9, 10, 203]);
+const Tag = {
+  LOG_NUMBER: 2,
+  NEXT_FILE: 3,
+  LAST_SEQUENCE: 4,
+  DELETED_TABLE: 6,
+  NEW_TABLE_2: 100,
+  NEW_TABLE_4: 103,
+} as const;
+/** The first three of those, the previous log, oldest log to keep, and last column family. */
+const numberTags = new Set([2, 3, 4, 9, 10, 203]);
 const comparatorTag = 1;
 /** A tag with this bit is followed by a string that may be ignored. */
 const optionalBit = 1 << 13;
 /** Ends the named properties of a `NEW_TABLE_4`. */
 const endOfProperties = 1;
+
+export function tableName(number: number): string {
+  return `${String(number).padStart(6, '0')}.sst`;
+}
 
 /**
  * Returns null if CURRENT names no MANIFEST that exists, which RocksDB reports itself.
@@ -39,9 +62,20 @@ export async function readManifest(directory: string): Promise<Manifest | null> 
   const path = join(directory, name);
   const size = async () => (await files.stat(path))?.bytes;
   const [sizeBefore, intact, torn] = [await size(), new Edits(), new Edits()];
-  const { tornAt } = await walkLog(path, (edit) => intact.apply(edit), maxEditBytes);
+  const { tornAt, garbledAt, holeAt } = await surveyLog(
+    path,
+    (edit) => intact.apply(edit),
+    maxEditBytes,
+  );
   if (tornAt !== null) torn.apply(await tornPayload(path, tornAt));
   return {
+    path,
+    number: Number(name.slice('MANIFEST-'.length)),
+    garbledAt,
+    holeAt,
+    flushedSequence: Math.max(intact.statedSequence ?? 0, intact.tableSequence),
+    isExact: intact.hasInitialSequence && intact.hasChanges,
+    hasFlush: intact.hasFlush,
     tables: intact.tables,
     firstLog: intact.firstLog,
     tornFirstLog: torn.firstLog,
@@ -54,30 +88,52 @@ export async function readManifest(directory: string): Promise<Manifest | null> 
 class Edits {
   readonly tables = new Set<number>();
   firstLog = 0;
+  statedSequence: number | undefined;
+  tableSequence = 0;
+  /** RocksDB 6.17 gives no sequence number with the initial state. */
+  hasInitialSequence = false;
+  hasChanges = false;
+  hasFlush = false;
 
-  /** Applies an edit up to its first unknown field. */
   apply(edit: Buffer): void {
-    const fields = new Fields(edit);
+    const before = this.tableSequence;
+    const numbers = this.#applyTables(new Fields(edit));
+    const sequence = numbers.get(Tag.LAST_SEQUENCE);
+    // Only the edits of the initial state do not name the next file.
+    const isChange = numbers.has(Tag.NEXT_FILE);
+    const isFlush = isChange && numbers.has(Tag.LOG_NUMBER);
+    this.firstLog = numbers.get(Tag.LOG_NUMBER) ?? this.firstLog;
+    this.hasInitialSequence ||= !isChange && sequence !== undefined;
+    this.hasChanges ||= isChange;
+    this.hasFlush ||= isFlush;
+    // If no table shows how far a flush went, the stated number is the only bound.
+    if (this.statedSequence === undefined || (isFlush && this.tableSequence === before))
+      this.statedSequence = sequence;
+  }
+
+  /** Reads an edit up to its first unknown field. Returns its numbers by their tags. */
+  #applyTables(fields: Fields): ReadonlyMap<number, number> {
+    const numbers = new Map<number, number>();
     while (!fields.isAtEnd()) {
       const tag = fields.number();
-      if (tag === Tag.LOG_NUMBER) this.firstLog = fields.number();
-      else if (tag === Tag.DELETED_TABLE) this.tables.delete(fields.tableNumber());
+      if (tag === Tag.DELETED_TABLE) this.tables.delete(fields.tableNumber());
       else if (tag === Tag.NEW_TABLE_2 || tag === Tag.NEW_TABLE_4) this.#addTable(fields, tag);
-      else if (numberTags.has(tag)) fields.number();
+      else if (numberTags.has(tag)) numbers.set(tag, fields.number());
       else if (tag === comparatorTag || (tag & optionalBit) !== 0) fields.skipString();
-      else return;
+      else break;
     }
+    return numbers;
   }
 
   #addTable(fields: Fields, tag: number): void {
     const number = fields.tableNumber();
     if (number > 0) this.tables.add(number);
-    // Its size, its first and last key, and their sequence numbers.
+    // Its size, its first and last key, and its lowest and highest sequence number.
     fields.number();
     fields.skipString();
     fields.skipString();
     fields.number();
-    fields.number();
+    this.tableSequence = Math.max(this.tableSequence, fields.number());
     if (tag !== Tag.NEW_TABLE_4) return;
     while (!fields.isAtEnd() && fields.number() !== endOfProperties) fields.skipString();
   }

@@ -9,7 +9,7 @@
  * syncs each before it writes the next, so a crash leaves at most the last one damaged. RocksDB
  * assumes that for any damage, and drops what follows. This module examines the damage. A later
  * intact record shows that the damaged one had been acknowledged, and so does a single flipped bit,
- * which no crash leaves.
+ * which no crash leaves. The exception is a flush of RocksDB 7.8 (torn-manifest-edit.ts).
  *
  * One intact record proves nothing. If a full disk cut a write short, RocksDB repeats the write
  * after that part, when it is closed or finds room. Both then begin with the same bytes, checksum
@@ -67,6 +67,13 @@ export interface WalkedLog {
   readonly failedAt: number | null;
 }
 
+export interface SurveyedLog extends WalkedLog {
+  /** Where its intact records end, if the rest is wrong and not just short; otherwise null. */
+  readonly garbledAt: number | null;
+  /** The offset of a damaged record that one different, intact record follows; otherwise null. */
+  readonly holeAt: number | null;
+}
+
 /**
  * Reads the log through, a block at a time.
  * @param seen is given the first `headBytes` of each record
@@ -77,6 +84,17 @@ export async function walkLog(
   seen: (head: Buffer) => void = () => {},
   headBytes = 1024,
 ): Promise<WalkedLog> {
+  const { hasRecords, tornAt, failedAt, holeAt } = await surveyLog(path, seen, headBytes);
+  if (holeAt !== null) throw damagedLog(path, holeAt);
+  return { hasRecords, tornAt, failedAt };
+}
+
+/** Like {@link walkLog}, but the caller judges a hole before the last record. */
+export async function surveyLog(
+  path: string,
+  seen: (head: Buffer) => void,
+  headBytes: number,
+): Promise<SurveyedLog> {
   const walk = new LogWalk(path, seen, headBytes);
   const file = await nodeFileLayer.open(path, 'read');
   try {
@@ -86,8 +104,8 @@ export async function walkLog(
       if (block.length < blockBytes) break;
     }
     const { repeated } = walk;
-    if (repeated === null || (await isWrittenAgain(file, repeated))) return walk.result();
-    throw damagedLog(path, repeated.tornAt);
+    const isHole = repeated !== null && !(await isWrittenAgain(file, repeated));
+    return { ...walk.result(), holeAt: isHole ? repeated.tornAt : null };
   } finally {
     await file.close();
   }
@@ -142,6 +160,8 @@ class LogWalk {
   #tornAt: number | null = null;
   /** Where the last write begins, if a power loss has left zeros in place of its end. */
   #unfinishedAt: number | null = null;
+  /** Whether a damaged record has its full length. */
+  #isGarbled = false;
   /** The one intact record after the torn one that is still to be compared with it. */
   repeated: RepeatedWrite | null = null;
 
@@ -152,10 +172,11 @@ class LogWalk {
     this.#headBytes = headBytes;
   }
 
-  result(): WalkedLog {
+  result(): Omit<SurveyedLog, 'holeAt'> {
     const tornAt = this.#tornAt ?? this.#open?.at ?? null;
     const failedAt = this.repeated?.tornAt ?? this.#unfinishedAt;
-    return { hasRecords: this.#hasRecords, tornAt, failedAt };
+    const garbledAt = this.#isGarbled || this.repeated ? (this.#open?.at ?? tornAt) : null;
+    return { hasRecords: this.#hasRecords, tornAt, failedAt, garbledAt };
   }
 
   block(block: Buffer, position: number): void {
@@ -172,6 +193,7 @@ class LogWalk {
       if (this.#tornAt === null && endsFileInZeros(block, at))
         this.#unfinishedAt = this.#open?.at ?? position + at;
       this.#tornAt ??= position + at;
+      this.#isGarbled ||= at + headerBytes + block.readUInt16LE(at + 4) <= block.length;
       // Its length may be the damaged part, so the next record can begin anywhere.
       at += 1;
       while (block.length - at >= headerBytes && !recordAt(block, at, this.#logNumber)) at += 1;

@@ -12,7 +12,7 @@ import { crc32c } from '../../bulk/native-packages.ts';
 import { isErrno } from '../../files/durable-files.ts';
 import type { FileHandle } from '../../files/file-layer.ts';
 import { nodeFileLayer as files } from '../../files/node-file-layer.ts';
-import { readManifest } from './manifest.ts';
+import { readManifest, tableName } from './manifest.ts';
 import { footerBytes } from './newer-tables.ts';
 import { checksumAt } from './record-log.ts';
 
@@ -33,7 +33,7 @@ export async function requireIntactTables(directory: string): Promise<void> {
   const manifest = await readManifest(directory);
   if (manifest === null) return;
   for (const number of manifest.tables) {
-    const file = join(directory, `${String(number).padStart(6, '0')}.sst`);
+    const file = join(directory, tableName(number));
     const bytes = await sizeIfDamaged(file).catch(async (error: unknown) => {
       if (!isErrno(error, 'ENOENT')) throw error;
       // The process that writes to the database has merged it into another table.

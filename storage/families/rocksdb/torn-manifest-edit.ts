@@ -1,9 +1,11 @@
 /**
  * Removes a torn last edit from a MANIFEST. RocksDB ignores an edit that is merely too short, but
- * refuses the database in two other cases:
+ * refuses the database in three other cases:
  *
  * - A full disk cut the edit short, and RocksDB wrote it again after that part.
  * - A power loss kept the file's new size, but left zeros in place of the edit's end.
+ * - A power loss tore the first of the two edits that RocksDB 7.8 syncs together after a flush. The
+ *   bytes do not show how many edits are lost, so the logs must prove that no write is.
  *
  * RocksDB has not acted on such an edit (`ProcessManifestWrites` in db/version_set.cc), so every
  * file that the edits before it name is still there. Without that tail, the database is intact.
@@ -29,16 +31,17 @@ export interface DatabaseFiles {
  * Returns the database's files without such an edit. A writer cuts it off, durably. A reader
  * changes nothing: it gets links to the files in a temporary directory, beside a shorter copy of
  * the MANIFEST.
+ * @param options.needlessAt where a tail begins that the logs have proven needless
  * @throws `data.corrupt` for a MANIFEST that is damaged
  */
 export async function withoutFailedEdit(
   directory: string,
-  { readOnly }: { readonly readOnly: boolean },
+  { readOnly, needlessAt }: { readonly readOnly: boolean; readonly needlessAt?: number | null },
 ): Promise<DatabaseFiles> {
   const inPlace = { directory, release: async () => {} };
   const manifest = await namedManifest(directory);
   if (manifest === null || !(await files.list(directory)).includes(manifest)) return inPlace;
-  const { failedAt } = await walkLog(join(directory, manifest));
+  const failedAt = needlessAt ?? (await walkLog(join(directory, manifest))).failedAt;
   if (failedAt === null) return inPlace;
   if (readOnly) return linkedFiles(directory, { manifest, bytes: failedAt });
   const file = await files.open(join(directory, manifest), 'read-write');

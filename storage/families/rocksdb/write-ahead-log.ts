@@ -3,37 +3,69 @@ import { join } from 'node:path';
 
 import { fail } from '../../../core/errors.ts';
 import { nodeFileLayer } from '../../files/node-file-layer.ts';
-import { readManifest } from './manifest.ts';
+import { lacksOpeningFlush, WriteSequence } from './lost-writes.ts';
+import { readManifest, type Manifest } from './manifest.ts';
 import { damagedLog, walkLog } from './record-log.ts';
 
 const logName = /^\d+\.log$/;
 const numberOf = (name: string): number => Number.parseInt(name, 10);
 
+export interface LogFindings {
+  /** Where the MANIFEST has a damaged tail that the database is complete without; or null. */
+  readonly needlessAt: number | null;
+  /** Whether the MANIFEST does not list a table, which a writer would delete. */
+  readonly hasUnlistedTable: boolean;
+}
+
 /**
  * Walks the MANIFEST, and the write-ahead logs that it relies on.
  * @throws `data.corrupt` naming the file and where it is damaged
  */
-export async function requireIntactLogs(directory: string): Promise<void> {
+export async function requireIntactLogs(directory: string): Promise<LogFindings> {
   const manifest = await readManifest(directory);
-  if (manifest === null) return;
-  const { firstLog, tornFirstLog } = manifest;
-  const logs = (await nodeFileLayer.list(directory)).filter((name) => logName.test(name));
+  if (manifest === null) return { needlessAt: null, hasUnlistedTable: false };
+  const { firstLog, tornFirstLog, garbledAt, holeAt } = manifest;
+  const names = await nodeFileLayer.list(directory);
+  const logs = names.filter((name) => logName.test(name));
   const corrupt = (reason: string) => fail('data.corrupt', { file: directory, offset: 0, reason });
   // RocksDB creates a log before it deletes the previous one, and would not miss it.
   if (firstLog > 0 && logs.length === 0) throw corrupt('its write-ahead log (*.log) is missing');
   // It deletes a log only after the edit that replaces it with a table is durable.
   const isReplaced = (name: string) => numberOf(name) >= firstLog && numberOf(name) < tornFirstLog;
-  if (tornFirstLog > firstLog && !logs.some(isReplaced) && !(await manifest.hasChanged()))
+  const lacksEdit =
+    (tornFirstLog > firstLog && !logs.some(isReplaced)) ||
+    lacksOpeningFlush(manifest, { names, oldestLog: Math.min(...logs.map(numberOf)) });
+  if (lacksEdit && !(await manifest.hasChanged()))
     throw corrupt('the last edit of its MANIFEST is damaged, and had been acknowledged');
+  const { hasGap, hasWrites } = await walkLiveLogs(directory, logs, manifest);
+  if (hasGap && !(await manifest.hasChanged()))
+    throw corrupt('acknowledged writes were lost with the end of its MANIFEST, or with a *.log');
+  const isComplete = manifest.isExact && hasWrites && !hasGap;
+  if (holeAt !== null && !isComplete) throw damagedLog(manifest.path, holeAt);
+  const isUnlisted = (name: string) =>
+    name.endsWith('.sst') && !manifest.tables.has(numberOf(name));
+  return {
+    needlessAt: isComplete ? garbledAt : null,
+    hasUnlistedTable: names.some(isUnlisted),
+  };
+}
+
+async function walkLiveLogs(
+  directory: string,
+  logs: readonly string[],
+  manifest: Manifest,
+): Promise<WriteSequence> {
+  const sequence = new WriteSequence(manifest);
   let torn: (() => Error) | null = null;
   for (const name of logs.toSorted((a, b) => numberOf(a) - numberOf(b))) {
     // A crash may have left a log whose data is already in tables, with a torn tail.
-    if (numberOf(name) < firstLog) continue;
+    if (numberOf(name) < manifest.firstLog) continue;
     const path = join(directory, name);
-    const { hasRecords, tornAt } = await walkLog(path);
+    const { hasRecords, tornAt } = await walkLog(path, (batch) => sequence.add(batch));
     if (hasRecords && torn !== null) throw torn();
     if (tornAt !== null) torn ??= () => damagedLog(path, tornAt);
   }
+  return sequence;
 }
 
 /**

@@ -1,19 +1,14 @@
 import { execFileSync } from 'node:child_process';
-import { cp, mkdtemp, readdir, readFile, rm, stat, writeFile } from 'node:fs/promises';
-import { tmpdir } from 'node:os';
+import { cp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
 import RocksDb from '@salto-io/rocksdb';
-import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { beforeAll, describe, expect, test } from 'vitest';
 
-import { QuorumshiftError } from '../../../core/errors.ts';
-import type { Instance, OpenMode } from '../../../storage/contracts.ts';
-import { entryAt, type LogEntry } from '../../../storage/entry-batch.ts';
 import { digestInstance } from '../../../storage/equivalence/state-digest.ts';
 import { openRocksDbStore } from '../../../storage/families/rocksdb/engine.ts';
 import { rocksdbFamily as family } from '../../../storage/families/rocksdb/family.ts';
-import { namedManifest } from '../../../storage/families/rocksdb/lost-manifest.ts';
 import { nodeFileLayer as files } from '../../../storage/files/node-file-layer.ts';
 import { seededRandom } from '../../../storage/testing/seeded-random.ts';
 import { applyToInstance, applyToModel, emptyModel } from '../../../storage/testing/state-model.ts';
@@ -21,78 +16,22 @@ import { isExhaustive, seed } from '../../setup/sampling.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { buildMs, cppPrograms } from './cpp-programs.ts';
+import {
+  contentsOf,
+  convert,
+  converted,
+  expectRefused,
+  filesOf,
+  freshPath,
+  manifestOf,
+  opened,
+  readByCpp,
+  readByFamily,
+  urisOf,
+  type Damage,
+} from './rocksdb-readers.ts';
 import { appending, dumpText, randomChange } from './rocksdb-turns.ts';
 import { StoreDriver } from './store-driver.ts';
-
-const urisOf = (path: string) => family.expand(`rocksdb://${path}`);
-const convert = async (path: string) => family.inProcess?.convert(urisOf(path), { files });
-
-async function freshPath(): Promise<string> {
-  const root = await mkdtemp(join(tmpdir(), 'quorumshift-turns-'));
-  onTestFinished(() => rm(root, { recursive: true, force: true }));
-  return join(root, 'instance');
-}
-
-async function opened<Result>(
-  path: string,
-  mode: OpenMode,
-  use: (instance: Instance) => Promise<Result>,
-) {
-  const instance = await family.open(urisOf(path), mode, { files });
-  try {
-    return await use(instance);
-  } finally {
-    await instance.close();
-  }
-}
-
-async function converted(): Promise<string> {
-  const path = await freshPath();
-  await opened(path, 'create', async () => {});
-  await convert(path);
-  return path;
-}
-
-/** Reads the instance through its family. Returns the state, or the code of the refusal. */
-function readByFamily(path: string, mode: OpenMode = 'read-only'): Promise<string> {
-  return opened(path, mode, async (instance) => {
-    const state = instance.state();
-    const entries: LogEntry[] = [];
-    for await (const batch of instance.read(state.firstIndex, state.lastIndex)) {
-      for (let i = 0; i < batch.count; i += 1) entries.push(entryAt(batch, i));
-    }
-    return dumpText({ ...state, entries });
-  }).catch((error: unknown) => (error instanceof QuorumshiftError ? error.code : String(error)));
-}
-
-async function readByCpp(driver: StoreDriver, path: string): Promise<string> {
-  const answer = await driver.ask('database open', path);
-  if (answer !== 'ok') return answer.slice(0, answer.indexOf(':'));
-  const dump = await driver.ok('database dump');
-  await driver.ok('database close');
-  return dump;
-}
-
-async function filesOf(path: string, ending: string): Promise<string[]> {
-  const names = (await readdir(join(path, 'db'))).filter((name) => name.endsWith(ending));
-  return names.toSorted().map((name) => join(path, 'db', name));
-}
-
-/** Cuts a short MANIFEST after the last edit that names a new write-ahead log. */
-function upToLastFlush(manifest: Buffer): Buffer {
-  const [headerBytes, logNumberTag] = [7, 2];
-  let end = 0;
-  for (let at = 0; at < manifest.length;) {
-    const next = at + headerBytes + manifest.readUInt16LE(at + 4);
-    if (manifest[at + headerBytes] === logNumberTag) end = next;
-    at = next;
-  }
-  return manifest.subarray(0, end);
-}
-
-async function manifestOf(path: string): Promise<string> {
-  return join(path, 'db', (await namedManifest(join(path, 'db'))) ?? '');
-}
 
 /** Has RocksDB replace all tables with one, in the last edit of its MANIFEST. */
 async function mergeTables(driver: StoreDriver, path: string): Promise<void> {
@@ -106,27 +45,12 @@ async function mergeTables(driver: StoreDriver, path: string): Promise<void> {
   expect(await filesOf(path, '.sst')).toHaveLength(1);
 }
 
-type Damage = (path: string) => Promise<void>;
-
 /** Returns two damages: this MANIFEST with zeros for its end, and without its end. */
 function tearsOf(manifest: Buffer): Damage[] {
   const kept = manifest.length - 9;
   return [Buffer.from(manifest).fill(0, kept), manifest.subarray(0, kept)].map(
     (torn) => async (path) => writeFile(await manifestOf(path), torn),
   );
-}
-
-/** Expects both stores to refuse a damaged copy, and to keep its tables and its MANIFEST. */
-async function expectRefused(driver: StoreDriver, path: string, damage: Damage): Promise<void> {
-  const copy = await freshPath();
-  await cp(path, copy, { recursive: true });
-  await damage(copy);
-  const kept = async () => [await filesOf(copy, '.sst'), await readFile(await manifestOf(copy))];
-  const before = await kept();
-  expect(await readByFamily(copy)).toBe('data.corrupt');
-  expect(await readByFamily(copy, 'read-write')).toBe('data.corrupt');
-  expect(await readByCpp(driver, copy)).toBe('data.corrupt');
-  expect(await kept()).toEqual(before);
 }
 
 describe.skipIf(missing('cpp'))(
@@ -230,7 +154,7 @@ describe.skipIf(missing('cpp'))(
     });
 
     test.for(['flush', 'compaction'])(
-      'after a %s, both sides drop a last MANIFEST edit that ends in zeros, but refuse more zeros [FAM-11]',
+      'after a %s, both sides drop a last MANIFEST edit that ends in zeros, and more zeros only if the log proves that nothing is lost [FAM-11]',
       async (last) => {
         const [path, driver] = [await converted(), await StoreDriver.start()];
         for (const words of [
@@ -255,7 +179,9 @@ describe.skipIf(missing('cpp'))(
           const copy = await freshPath();
           await cp(path, copy, { recursive: true });
           await writeFile(await manifestOf(copy), Buffer.concat([bytes, torn, Buffer.alloc(40)]));
-          expect(await read(copy)).toBe('data.corrupt');
+          expect(await read(copy)).toBe(last === 'flush' ? whole : 'data.corrupt');
+          await rm(copy, { recursive: true });
+          await cp(path, copy, { recursive: true });
           await writeFile(await manifestOf(copy), Buffer.concat([bytes, torn]));
           expect([await read(copy), await readByFamily(copy)]).toEqual([whole, whole]);
         }
@@ -266,8 +192,6 @@ describe.skipIf(missing('cpp'))(
       const [path, driver] = [await converted(), await StoreDriver.start()];
       for (const words of [`open ${path}`, 'append 1 50 1 8', 'flush', 'close'])
         await driver.ok('database', words);
-      const flushed = upToLastFlush(await readFile(await manifestOf(path)));
-      for (const tear of tearsOf(flushed)) await expectRefused(driver, path, tear);
       await expectRefused(driver, path, async (copy) =>
         rm((await filesOf(copy, '.sst')).at(-1) ?? ''),
       );
@@ -302,13 +226,9 @@ describe.skipIf(missing('cpp'))(
       const records = new Map([['format', Buffer.from('quorumshift-rocksdb/8')]]);
       await store.write({ chunks: [], records, durable: true });
       await store.close();
-      const contents = async () =>
-        Promise.all(
-          (await filesOf(path, '')).map(async (file) => [file, await readFile(file, 'hex')]),
-        );
-      const before = await contents();
+      const before = await contentsOf(path);
       expect(await readByCpp(driver, path)).toBe('format.newer');
-      expect(await contents()).toEqual(before);
+      expect(await contentsOf(path)).toEqual(before);
     });
 
     test('refuses what breaks the rules of a log, and a second writer [LOG-4] [LOG-6]', async () => {

@@ -78,9 +78,10 @@ void DatabaseWrite::remove(const KeyRange& keys) {
 }
 
 Status Database::open(const std::function<Status()>& check) {
-  Status status = require_intact_logs(path_);
-  if (status.ok()) status = open_for(Access::kRead);
-  if (status.ok()) status = check();
+  const Status status = require_intact_logs(path_, [&] {
+    const Status opened = open_for(Access::kRead);
+    return opened.ok() ? check() : opened;
+  });
   db_.reset();
   return status.ok() ? open_for(Access::kWrite) : status;
 }

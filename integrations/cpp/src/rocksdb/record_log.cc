@@ -7,6 +7,7 @@
 #include <cerrno>
 #include <cstdlib>
 #include <cstring>
+#include <fstream>
 #include <map>
 
 #include "crc32c.h"
@@ -30,11 +31,28 @@ Status damaged_at(const std::string& path, size_t offset) {
   return damaged(path, "the record at " + std::to_string(offset) + " had been acknowledged");
 }
 
+// Follows the sequence numbers through the live logs, as storage/families/rocksdb/lost-writes.ts.
+struct WriteSequence {
+  uint64_t next;
+  bool has_writes = false, has_gap = false;
+
+  void add(const std::string& batch) {
+    if (batch.size() <= kEmptyBatchBytes) return;
+    const uint64_t first = little_endian(&batch[0], 8);
+    has_writes = true;
+    if (first > next) has_gap = true;
+    next = std::max<uint64_t>(next, first + little_endian(&batch[8], 4));
+  }
+};
+
 // A log is about as large as a write buffer, so it is read at once.
 class LogWalk {
  public:
-  // @param manifest receives the intact edits; null for a write-ahead log
-  LogWalk(std::string path, Manifest* manifest) : path_(std::move(path)), manifest_(manifest) {}
+  using Visitor = std::function<void(const std::string& record)>;
+
+  // @param seen receives the first `head_bytes` of each intact record
+  LogWalk(std::string path, size_t head_bytes, Visitor seen)
+      : path_(std::move(path)), head_bytes_(head_bytes), seen_(std::move(seen)) {}
 
   Status run() {
     Status status = read_file(path_, &bytes_);
@@ -51,10 +69,18 @@ class LogWalk {
     return torn.first_log();
   }
 
+  // Fails if a different, intact record follows the damaged one.
+  Status require_no_hole() const { return has_hole_ ? damaged_at(path_, failed_at) : Status(); }
+
+  // Where its intact records end, if a damaged record has its full length.
+  size_t garbled_at() const { return is_garbled_ ? std::min(open_at_, torn_at) : kNowhere; }
+
+  std::string tail(size_t at) const { return bytes_.substr(at); }
+
   // Whether it has an intact record, other than an empty batch.
   bool has_records = false;
   size_t torn_at = kNowhere;
-  // Where the last write begins, if it has failed and was repeated.
+  // Where the last write begins, if it is damaged and one intact record follows.
   size_t failed_at = kNowhere;
   // Where the last write begins, if a power loss has left zeros in place of its end.
   size_t unfinished_at = kNowhere;
@@ -74,6 +100,7 @@ class LogWalk {
       if (has_flipped_bit(at)) return damaged_at(path_, at);
       if (torn_at == kNowhere && ends_file_in_zeros(at)) unfinished_at = std::min(open_at_, at);
       tear(at);
+      if (at + size(at) <= end_) is_garbled_ = true;
       // Its length may be the damaged part, so the next record can begin anywhere.
       for (++at; end_ - at >= kHeaderBytes && !is_record(at);) ++at;
     }
@@ -91,22 +118,23 @@ class LogWalk {
     if (torn_at != kNowhere) return begins ? take_repetition(at) : Status();
     if (begins) open_at_ = at;
     if (open_at_ == kNowhere) return damaged_at(path_, at);
-    if (manifest_ != nullptr) edit_.append(bytes_, at + kHeaderBytes, size(at) - kHeaderBytes);
+    const size_t wanted = std::min(size(at) - kHeaderBytes, head_bytes_ - head_.size());
+    head_.append(bytes_, at + kHeaderBytes, wanted);
     if (kind != kWhole && kind != kLast) return Status();
-    if (manifest_ != nullptr) manifest_->apply(edit_);
-    edit_.clear();
+    seen_(head_);
+    head_.clear();
     if (kind != kWhole || size(at) != kHeaderBytes + kEmptyBatchBytes) has_records = true;
     open_at_ = kNowhere;
     return Status();
   }
 
-  // The only record that may follow a torn one is the same write, repeated after a full disk.
+  // The same write may follow a torn one, repeated after a full disk. Another one leaves a hole.
   Status take_repetition(size_t at) {
     if (failed_at != kNowhere) return damaged_at(path_, torn_at);
     failed_at = std::min(open_at_, torn_at);
     const size_t compared = std::min(size(at), at - failed_at);
-    const bool is_same = std::memcmp(&bytes_[failed_at], &bytes_[at], compared) == 0;
-    return is_same ? Status() : damaged_at(path_, failed_at);
+    has_hole_ = std::memcmp(&bytes_[failed_at], &bytes_[at], compared) != 0;
+    return Status();
   }
 
   void tear(size_t at) {
@@ -154,8 +182,10 @@ class LogWalk {
   }
 
   const std::string path_;
-  Manifest* const manifest_;
-  std::string bytes_, edit_;
+  const size_t head_bytes_;
+  const Visitor seen_;
+  std::string bytes_, head_;
+  bool is_garbled_ = false, has_hole_ = false;
   // Of the current block.
   size_t end_ = 0;
   // Of the record whose fragments are being read.
@@ -177,44 +207,65 @@ Status list_logs(const std::string& database, std::map<uint64_t, std::string>* l
   return error == 0 ? Status() : io_failed("list", database, error);
 }
 
-Status walk_logs(const std::string& database, uint64_t first_log, uint64_t torn_first_log) {
+// @param path of the MANIFEST
+Status walk_logs(const std::string& path, const Manifest& manifest, uint64_t torn_first_log,
+                 WriteSequence* sequence) {
+  const std::string database = parent_of(path);
+  const uint64_t first_log = manifest.first_log();
   std::map<uint64_t, std::string> logs;
   Status status = list_logs(database, &logs), torn;
-  if (status.ok() && first_log > 0 && logs.empty()) {
+  if (!status.ok()) return status;
+  if (first_log > 0 && logs.empty()) {
     return damaged(database, "its write-ahead log (*.log) is missing");
   }
   // RocksDB deletes a log only after the edit that replaces it with a table is durable.
-  if (status.ok() && torn_first_log > first_log &&
-      logs.lower_bound(first_log) == logs.lower_bound(torn_first_log)) {
+  const bool is_replaced =
+      torn_first_log > first_log && logs.lower_bound(first_log) == logs.lower_bound(torn_first_log);
+  if (is_replaced || (!logs.empty() && manifest.lacks_opening_flush(path, logs.begin()->first))) {
     return damaged(database, "the last edit of its MANIFEST is damaged, and had been acknowledged");
   }
+  const auto add = [sequence](const std::string& batch) { sequence->add(batch); };
   for (auto log = logs.lower_bound(first_log); status.ok() && log != logs.end(); ++log) {
-    LogWalk walk(log->second, nullptr);
+    LogWalk walk(log->second, kEmptyBatchBytes + 1, add);
     status = walk.run();
+    if (status.ok()) status = walk.require_no_hole();
     if (walk.has_records && !torn.ok()) return torn;
     if (walk.torn_at != kNowhere && torn.ok()) torn = damaged_at(log->second, walk.torn_at);
   }
-  return status;
+  if (!status.ok() || !sequence->has_gap) return status;
+  return damaged(database,
+                 "acknowledged writes were lost with the end of its MANIFEST, or with a *.log");
 }
 
 }  // namespace
 
-Status require_intact_logs(const std::string& database) {
+Status require_intact_logs(const std::string& database, const std::function<Status()>& check) {
   std::string current;
   Status status = read_file(database + "/CURRENT", &current);
   if (!status.ok()) return status;
   const std::string path = database + "/" + current.substr(0, current.find('\n'));
   Manifest manifest;
-  LogWalk walk(path, &manifest);
+  LogWalk walk(path, std::string::npos, [&](const std::string& edit) { manifest.apply(edit); });
   status = walk.run();
-  if (status.ok()) status = walk_logs(database, manifest.first_log(), walk.torn_first_log());
-  const size_t cut_at = std::min(walk.failed_at, walk.unfinished_at);
-  if (!status.ok() || cut_at == kNowhere) return status;
+  WriteSequence sequence{manifest.flushed_sequence() + 1};
+  if (status.ok()) status = walk_logs(path, manifest, walk.torn_first_log(), &sequence);
+  const bool is_complete = manifest.is_exact() && sequence.has_writes;
+  if (status.ok() && !is_complete) status = walk.require_no_hole();
+  if (!status.ok()) return status;
+  const size_t cut_at =
+      std::min({walk.failed_at, walk.unfinished_at, is_complete ? walk.garbled_at() : kNowhere});
+  if (cut_at == kNowhere) return check();
   // RocksDB would refuse a missing table too, but only after the edit is gone.
   status = manifest.require_tables(database);
   if (!status.ok()) return status;
-  const bool is_cut = truncate(path.c_str(), static_cast<off_t>(cut_at)) == 0;
-  return is_cut ? make_durable(path) : io_failed("truncate", path, errno);
+  if (truncate(path.c_str(), static_cast<off_t>(cut_at)) != 0) {
+    return io_failed("truncate", path, errno);
+  }
+  status = check();
+  if (status.ok()) return make_durable(path);
+  // If this fails, the next opening makes the same check on the same state.
+  std::ofstream(path, std::ios::binary | std::ios::app) << walk.tail(cut_at);
+  return status;
 }
 
 void sync_logs(const std::string& database) {

@@ -4,6 +4,7 @@
 #ifndef QUORUMSHIFT_SRC_ROCKSDB_RECORD_LOG_H_
 #define QUORUMSHIFT_SRC_ROCKSDB_RECORD_LOG_H_
 
+#include <functional>
 #include <string>
 
 #include "quorumshift/status.h"
@@ -11,7 +12,8 @@
 namespace quorumshift {
 
 // Also cuts off a last edit of the MANIFEST that a full disk or a power loss has torn.
-Status require_intact_logs(const std::string& database);
+// @param check runs last, without that edit. If it fails, the edit is put back.
+Status require_intact_logs(const std::string& database, const std::function<Status()>& check);
 
 // After a failed write, whose part must be durable before RocksDB repeats it further on.
 void sync_logs(const std::string& database);

@@ -49,6 +49,17 @@ std::string vote_file_name(const std::string& prefix) {
   return name;
 }
 
+// Whether `after` has the term and vote of `before`, or later ones (LOG-6).
+bool can_follow(const MetaRecord& before, const MetaRecord& after) {
+  if (after.term != before.term) return after.term > before.term;
+  return before.voted_for.empty() || before.voted_for == after.voted_for;
+}
+
+std::string vote_text(const MetaRecord& meta) {
+  return "term " + std::to_string(meta.term) + " and vote " +
+         (meta.voted_for.empty() ? "none" : meta.voted_for);
+}
+
 // Closes the stores at exit, before the static objects that RocksDB made for the first of them.
 class OpenStores {
  public:
@@ -88,11 +99,13 @@ class OpenedStore final : public RocksDbStore {
   Status load(const Options& options) {
     Status status;
     if (!options.is_locked) status = lock_path(directory_, O_RDONLY | O_DIRECTORY, &lock_);
-    if (status.ok()) status = database_.open([this] { return require_format(); });
-    if (status.ok()) status = load_record("meta", &meta_);
-    if (status.ok()) status = load_range();
+    VoteFile vote;
+    if (status.ok()) status = database_.open([&] { return load_state(&vote); });
+    // The state to serve is the one that the writer has recovered.
+    if (status.ok()) status = load_state(&vote);
     if (status.ok()) status = load_terms(options.known);
-    if (status.ok()) status = load_vote();
+    if (status.ok() && range_.write < vote.write) status = write_meta(vote);
+    if (status.ok()) status = acknowledge();
     return fail_on(status);
   }
 
@@ -229,6 +242,16 @@ class OpenedStore final : public RocksDbStore {
   }
 
  private:
+  // Reads the records and the vote file, and compares them. It writes nothing.
+  Status load_state(VoteFile* vote) {
+    meta_ = {};
+    *vote = {};
+    Status status = require_format();
+    if (status.ok()) status = load_record("meta", &meta_);
+    if (status.ok()) status = load_range();
+    return status.ok() ? load_vote(vote) : status;
+  }
+
   Status require_format() const {
     std::string format, snapshot;
     Status status = database_.get(records_ + "format", &format);
@@ -280,21 +303,21 @@ class OpenedStore final : public RocksDbStore {
   }
 
   // The rules of storage/engines/vote-file.ts.
-  Status load_vote() {
-    if (is_missing(vote_file_)) return acknowledge();
+  Status load_vote(VoteFile* vote) {
+    if (is_missing(vote_file_)) return Status();
     std::string text;
-    VoteFile vote;
-    Status status = read_file(vote_file_, &text);
+    const Status status = read_file(vote_file_, &text);
     if (!status.ok()) return status;
-    if (!parse_record(text, &vote)) return damaged(vote_file_, "it does not match its checksum");
-    acknowledged_ = vote.acknowledged;
+    if (!parse_record(text, vote)) return damaged(vote_file_, "it does not match its checksum");
+    acknowledged_ = vote->acknowledged;
     if (range_.write < acknowledged_) {
       return damaged(database_.path(), "it ends at write " + std::to_string(range_.write) +
                                            ", but write " + std::to_string(acknowledged_) +
                                            " was acknowledged");
     }
-    if (range_.write < vote.write) status = write_meta(vote);
-    return status.ok() ? acknowledge() : status;
+    if (range_.write < vote->write || can_follow(vote->meta, meta_)) return status;
+    return damaged(database_.path(), "it has " + vote_text(meta_) + ", but " +
+                                         vote_text(vote->meta) + " were acknowledged");
   }
 
   Status acknowledge() {
