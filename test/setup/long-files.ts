@@ -161,6 +161,7 @@ export const gateAndAll: readonly string[] = [
   'integrations/cpp/mutations.test.ts',
   'integrations/cpp/own-storage.test.ts',
   'integrations/cpp/random-operations.test.ts',
+  'integrations/cpp/rocksdb-lost-flush.test.ts',
   'integrations/cpp/rocksdb-store.test.ts',
   'integrations/cpp/without-host.test.ts',
   'integrations/go/go-integration.test.ts',

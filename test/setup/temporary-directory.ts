@@ -20,6 +20,8 @@ const inMemory = [
   'host/replicas/moved-parts.test.ts',
   'host/replicas/never-empty.test.ts',
   'host/service/',
+  'integrations/cpp/rocksdb-lost-flush.test.ts',
+  'storage/families/damage/older-vote.test.ts',
 ];
 
 const file = sourceOf(expect.getState().testPath ?? '');
