@@ -9,6 +9,7 @@
 import type { EntryBatch } from './entry-batch.ts';
 import type { ExternalDatabase } from './external-database.ts';
 import type { FileLayer } from './files/file-layer.ts';
+import type { TimeFormat } from './time-format.ts';
 import type { Trimming } from './trimming.ts';
 
 /** Opaque values that a Raft library needs back; keys are UTF-8 text. */
@@ -251,6 +252,8 @@ export interface Instance {
    * part of the state, because all copies of the replica share that snapshot.
    */
   readonly externalIndex?: bigint | undefined;
+  /** Finds the time format of its program (FAM-15), which may read the log. Null if it is unknown. */
+  readonly timeFormat?: (() => Promise<TimeFormat | null>) | undefined;
   /**
    * Makes the state show the side files that {@link Family.otherFiles} has found, and writes
    * nothing. Absent unless the family stores them as files, which a program may change at any time.
@@ -273,6 +276,11 @@ export interface StagingInstance {
   readonly progress: StagingProgress | null;
   /** Whether {@link append} would compute `payloadCrc32c` itself if a batch lacks it. */
   readonly wantsPayloadCrc32c?: boolean;
+  /**
+   * Remembers the source's time format, durably; call it before anything else. A family that has
+   * staged entries in another format starts over, and {@link progress} becomes null.
+   */
+  setTimeFormat?(format: TimeFormat): Promise<void>;
   /** Sets where the log begins; once, before the first {@link append}. */
   begin(firstIndex: bigint): Promise<void>;
   /**
@@ -347,6 +355,8 @@ export interface FamilyLimits {
   path(path: string): string | null;
   /** Whether its program can append only directly after the log's last entry. */
   readonly isGapless?: boolean;
+  /** Whether it has to guess how to write entries unless it gets a time format (FAM-15). */
+  readonly needsTimeFormat?: boolean;
   /**
    * Checks that a state has the form that the family requires. Present if the family holds the
    * state of one Raft library only.
@@ -501,6 +511,8 @@ export interface Family {
    * fail if the files change meanwhile. Absent if no other program locks the family's files.
    */
   peek?(uris: InstanceUris, context: OpenContext): Promise<PeekedState>;
+  /** Finds {@link Instance.timeFormat} under the same conditions as {@link peek}. */
+  peekTimeFormat?(uris: InstanceUris, context: OpenContext): Promise<TimeFormat | null>;
   /**
    * The path of a snapshot that is newer than the one that the instance's opener knows: another
    * program has put it there. Null if there is none; absent if only Quorumshift writes the family.

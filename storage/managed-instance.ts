@@ -60,6 +60,7 @@ export interface ManagedInstanceOptions {
   readonly warnings?: readonly string[];
   readonly hazards?: readonly string[];
   readonly externalIndex?: bigint | undefined;
+  readonly timeFormat?: Instance['timeFormat'];
 }
 
 export function manageInstance(
@@ -75,6 +76,7 @@ export class ManagedInstance implements Instance {
   readonly warnings: readonly string[];
   readonly hazards: readonly string[];
   readonly externalIndex: bigint | undefined;
+  readonly timeFormat: Instance['timeFormat'];
   readonly snapshots: SnapshotStorage;
   readonly noteSideFiles: Instance['noteSideFiles'];
   readonly #engine: StoreEngine;
@@ -100,6 +102,7 @@ export class ManagedInstance implements Instance {
     this.warnings = options.warnings ?? [];
     this.hazards = options.hazards ?? [];
     this.externalIndex = options.externalIndex;
+    this.timeFormat = options.timeFormat;
     this.noteSideFiles = engine.noteSideFiles && ((found) => this.#noteSideFiles(found));
     this.snapshots = {
       latest: async () => {

@@ -46,6 +46,7 @@ import { fileBytes, runningEntries } from './state-size.ts';
 import { sharedPaths } from '../../storage/binding/fences/in-place.ts';
 import { checkInPlace, usedBytes } from './in-place-checks.ts';
 import { survey } from './survey.ts';
+import { checkTimeFormat } from './time-format-check.ts';
 
 export async function preflight(
   context: AgentContext,
@@ -141,6 +142,7 @@ async function checkMigration(
   await checkRecord(context, request, check);
   await checkAcls(context, input, check);
   await checkSnapshotTree(context, input, check);
+  await checkTimeFormat(context, { ...input, mode }, check);
   if (mode === 'live') {
     let entries = 0n;
     const limit = 'it serves the replica, which has no mirror';

@@ -4,6 +4,7 @@ import {
   isAtLeast,
   programs,
   releaseText,
+  untestedCaution,
   walCaution,
   walProblem,
 } from '../../core/raft/programs.ts';
@@ -43,8 +44,10 @@ export async function checkServer(
       question(new ServerApi(access)).catch((error: unknown) => unanswered(claim, error)),
     );
   const [from, to] = [input.source, input.target].map((uris) => families.familyOf(uris).name);
+  let untested = null as string | null;
   const isSupported = await ask('server version', `the server can run on ${to}`, async (api) => {
     const release = await server.release(api);
+    untested = untestedCaution(kind, release);
     if (to !== 'wal' || from === to) return releaseText(kind, release);
     const problem = walProblem(kind, release);
     if (problem !== null) throw new Obstacle(problem, 'stay on boltdb, which a compaction shrinks');
@@ -53,6 +56,13 @@ export async function checkServer(
     return { warning, remedy: 'save a snapshot first, and finalize only after a long soak' };
   });
   if (!isSupported) return;
+  if (untested !== null) {
+    const caution = {
+      warning: untested,
+      remedy: 'rehearse on a test cluster of that version first',
+    };
+    await check('tested version', 'one that the tests migrate', async () => caution);
+  }
   const keys = await unsealKeys(access);
   if (keys !== null) {
     const needs = `it stays sealed after its restart until ${keys.needed} of ${keys.existing} key holders have unsealed it`;

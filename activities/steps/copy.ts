@@ -11,12 +11,14 @@ import { outlineOf, outlineToJson } from '../../storage/binding/migration/state-
 import type { StagingInstance } from '../../storage/contracts.ts';
 import { copyState } from '../../storage/image/copy-state.ts';
 import { digestVersion } from '../../storage/image/digest/digest-tree.ts';
+import type { TimeFormat } from '../../storage/time-format.ts';
 import { stateBytes } from '../preflight/state-size.ts';
 import { underControl } from '../step-runner/bulk-work.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { withdraw } from './discard.ts';
 import { pointFences } from './fence.ts';
 import { checkOf } from './checks/checked-copy.ts';
+import { sourceAside } from './checks/copy-back-checks.ts';
 
 export const copy: StepBody = async (step) => {
   const { files, families } = step.context;
@@ -32,6 +34,7 @@ export const copy: StepBody = async (step) => {
       // The replica's state there from before the migration is older than the one to copy back.
       await withdraw(step, target.uris);
     }
+    const timeFormat = direction === 'back' ? await originalTimeFormat(step) : undefined;
     const { staging, tag } = await stageTarget(step);
     try {
       // An interrupted copy resumes, so this attempt moves only the remainder.
@@ -39,7 +42,7 @@ export const copy: StepBody = async (step) => {
       const bytesTotal = await stateBytes(source, progress ? progress.lastIndex + 1n : undefined);
       if (progress !== null) await check.now();
       await underControl(step, { bytesTotal }, (options) =>
-        copyState(source, staging, { ...options, onEntries: check.entries }),
+        copyState(source, staging, { ...options, timeFormat, onEntries: check.entries }),
       );
       check.end();
     } finally {
@@ -58,6 +61,22 @@ export const copy: StepBody = async (step) => {
     await source.close();
   }
 };
+
+/**
+ * Finds the time format of the source from before the cutover, on which the program is known to
+ * have run (FAM-15). The copy that is read instead may have a wrong one, from a URI's option or an
+ * earlier release. Returns undefined if that source is lost, or shows no times.
+ */
+async function originalTimeFormat({ context, guard }: Step): Promise<TimeFormat | undefined> {
+  const { files, families } = context;
+  const { uris, tag } = sourceAside(guard.migration);
+  const parked = parkedUris(families, uris, tag);
+  const found = await families
+    .familyOf(parked)
+    .peekTimeFormat?.(parked, { files })
+    .catch(() => null);
+  return found === 'short' || found === 'long' ? found : undefined;
+}
 
 /** The target's staging directory, or a new one if a late attempt still holds the lock. */
 async function stageTarget(step: Step): Promise<{ staging: StagingInstance; tag: string }> {

@@ -64,6 +64,8 @@ export interface Program {
   /** From this version, a server without the setting and without a `raft.db` uses WAL. */
   readonly walDefaultSince?: Version;
   readonly transferSince: Version;
+  /** The oldest and the newest minor version that the tests migrate. */
+  readonly tested: readonly [oldest: Version, newest: Version];
 }
 
 const knowsLeader = {
@@ -91,6 +93,10 @@ export const programs: Readonly<Record<ProgramName, Program>> = {
     // https://github.com/hashicorp/consul/issues/21992
     walDefaultSince: [1, 20, 1],
     transferSince: [1, 15],
+    tested: [
+      [1, 7],
+      [1, 7],
+    ],
   },
   nomad: {
     title: 'Nomad',
@@ -113,6 +119,10 @@ export const programs: Readonly<Record<ProgramName, Program>> = {
     walSince: [2, 0],
     walStableSince: [2, 0],
     transferSince: [1, 7],
+    tested: [
+      [1, 4],
+      [1, 11],
+    ],
   },
   vault: {
     title: 'Vault',
@@ -140,6 +150,10 @@ export const programs: Readonly<Record<ProgramName, Program>> = {
     walSince: [1, 16],
     walStableSince: null,
     transferSince: [0, 0],
+    tested: [
+      [1, 19],
+      [2, 0],
+    ],
   },
 };
 
@@ -189,4 +203,14 @@ export function walCaution(program: ProgramName, release: Release): string | nul
   const { walStableSince } = programs[program];
   if (walStableSince !== null && isAtLeast(release.version, walStableSince)) return null;
   return `HashiCorp calls the WAL of ${releaseText(program, release)} experimental`;
+}
+
+/** Null if the release is within the range of versions that the tests migrate. */
+export function untestedCaution(program: ProgramName, release: Release): string | null {
+  const { title, tested } = programs[program];
+  const minor: Version = [release.version[0], release.version[1]];
+  const isInRange = isAtLeast(minor, tested[0]) && isAtLeast(tested[1], minor);
+  if (isInRange && release.fork === undefined) return null;
+  const range = [...new Set(tested.map((version) => version.join('.')))].join(' to ');
+  return `Quorumshift is tested with ${title} ${range}, and not with ${releaseText(program, release)}`;
 }

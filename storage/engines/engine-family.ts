@@ -26,6 +26,7 @@ import { makeDirectories, readWhole, removeTree } from '../files/durable-files.t
 import { markFamily } from '../files/family-marker.ts';
 import type { FileLayer } from '../files/file-layer.ts';
 import { InstanceDirectory, occupiedDirectory } from '../files/instance-directory.ts';
+import { readTimeFormat } from '../files/time-format-file.ts';
 import { manageInstance } from '../managed-instance.ts';
 import { initialMeta } from '../meta-rules.ts';
 import { snapshotPathFault } from '../snapshots/snapshot-path.ts';
@@ -326,6 +327,7 @@ class EnginePlace {
       family: name,
       limits,
       readOnly: votes === null,
+      timeFormat: () => readTimeFormat(this.#files, this.#directory),
       state: { ...durableState(state), ...(snapshots && { snapshot: snapshots.currentMeta }) },
     });
     openStores.set(instance, store);

@@ -21,9 +21,11 @@ import { lastIndexOf, splitBatch, type EntryBatch } from '../entry-batch.ts';
 import { isErrno, writeDurably } from '../files/durable-files.ts';
 import type { FileLayer } from '../files/file-layer.ts';
 import { removeStagingMarker, writeStagingMarker } from '../files/staging-marker.ts';
+import { writeTimeFormat } from '../files/time-format-file.ts';
 import { checkLimits } from '../mutation-plan.ts';
 import { hasListing } from '../snapshots/snapshot-listing.ts';
 import { preparedRecord, type SnapshotTrees } from '../snapshots/snapshot-tree.ts';
+import type { TimeFormat } from '../time-format.ts';
 import { chunkOf, cutChunks } from './chunk-cutting.ts';
 import type { ChunkStore, NewChunk } from './chunk-store.ts';
 import { encodeCheckpoint, encodeState, type EngineState } from './engine-records.ts';
@@ -79,6 +81,11 @@ export class EngineStaging implements StagingInstance {
     this.uris = options.uris;
     this.progress = options.progress;
     this.#draft = options.state;
+  }
+
+  async setTimeFormat(format: TimeFormat): Promise<void> {
+    this.#requireOpen('import into');
+    await writeTimeFormat(this.#options.files, this.#options.directory, format);
   }
 
   async begin(firstIndex: bigint): Promise<void> {

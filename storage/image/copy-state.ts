@@ -5,6 +5,7 @@
 import { fail } from '../../core/errors.ts';
 import type { DurableState, Instance, StagingInstance } from '../contracts.ts';
 import { latestTree, requireSupported } from '../snapshots/snapshot-listing.ts';
+import type { TimeFormat } from '../time-format.ts';
 import type { StateDigester } from './digest/state-digester.ts';
 import { entryHash, importNote, importState } from './import-state.ts';
 import type { StateSection } from './state-section.ts';
@@ -19,6 +20,8 @@ import {
 export interface CopyOptions extends TransferOptions, Pick<ReadStateOptions, 'onEntries'> {
   /** Receives everything that is copied. Only for a copy that does not continue an earlier one. */
   readonly digester?: StateDigester;
+  /** Replaces the time format of the source (FAM-15). */
+  readonly timeFormat?: TimeFormat | undefined;
   /** For tests: smaller steps. */
   readonly checkpointBytes?: number;
 }
@@ -37,6 +40,8 @@ export async function copyState(
 ): Promise<void> {
   const state = source.state();
   requireSupported(await latestTree(source));
+  const timeFormat = options.timeFormat ?? (await source.timeFormat?.());
+  if (timeFormat) await staging.setTimeFormat?.(timeFormat);
   let latest: TransferProgress | null = null;
   const onProgress = (progress: TransferProgress): void => {
     latest = progress;

@@ -15,6 +15,7 @@ import {
   parseCanonicalRun,
   type EntryBatch,
 } from '../entry-batch.ts';
+import { isTimeFormat, type TimeFormat } from '../time-format.ts';
 import type { StateDigester } from './digest/state-digester.ts';
 import {
   ByteReader,
@@ -45,6 +46,7 @@ import type { StateSection } from './state-section.ts';
 
 export type ImageSection =
   | { readonly kind: 'header'; readonly header: ImageHeader }
+  | { readonly kind: 'timeFormat'; readonly format: TimeFormat }
   | { readonly kind: 'leftOut'; readonly texts: readonly string[] }
   | Exclude<StateSection, { kind: 'end' }>
   | { readonly kind: 'trailer'; readonly trailer: ImageTrailer; readonly offset: number };
@@ -80,7 +82,8 @@ export async function* readImage(
 /** Which sections may follow which. FILE stands for the unlisted and absent ones too. */
 const followers: Readonly<Record<number, readonly number[]>> = {
   0: [Section.HEADER],
-  [Section.HEADER]: [Section.LEFT_OUT, Section.RANGE],
+  [Section.HEADER]: [Section.TIME_FORMAT, Section.LEFT_OUT, Section.RANGE],
+  [Section.TIME_FORMAT]: [Section.LEFT_OUT, Section.RANGE],
   [Section.LEFT_OUT]: [Section.RANGE],
   [Section.RANGE]: [Section.META],
   [Section.META]: [Section.LOG, Section.SNAPSHOT],
@@ -124,6 +127,11 @@ class SectionDecoder {
       case Section.HEADER:
         this.#header = decodeImageHeader(stored, offset);
         return { kind: 'header', header: this.#header };
+      case Section.TIME_FORMAT: {
+        const format = stored.toString('utf8');
+        if (!isTimeFormat(format)) throw corrupt(offset, 'its time format is unknown');
+        return { kind: 'timeFormat', format };
+      }
       case Section.LEFT_OUT:
         return { kind: 'leftOut', texts: decodeLeftOut(stored, offset) };
       case Section.RANGE:
@@ -296,7 +304,8 @@ export async function* verifiedState(
   digester: StateDigester,
 ): AsyncGenerator<StateSection> {
   for await (const section of sections) {
-    if (section.kind === 'header' || section.kind === 'leftOut') continue;
+    if (section.kind === 'header' || section.kind === 'timeFormat' || section.kind === 'leftOut')
+      continue;
     if (section.kind !== 'trailer') yield section;
     else yield { kind: 'end', ...requireTrailer(digester, section) };
   }

@@ -8,6 +8,7 @@ import { bulkCrc32c } from '../bulk/crc32c.ts';
 import { doneWith, pack } from '../bulk/lz4.ts';
 import { Blake3Hasher } from '../bulk/native-packages.ts';
 import { requireKept } from '../snapshots/snapshot-listing.ts';
+import type { TimeFormat } from '../time-format.ts';
 import {
   ByteWriter,
   encodeMeta,
@@ -19,13 +20,13 @@ import {
   encodeLeftOut,
   encodeTrailer,
   frameHeaderBytes,
-  ignorableFlag,
   integrityContext,
   isBulk,
   listingSections,
   lz4Flag,
   maxPlainBytes,
   minorOf,
+  plainFlagsOf,
   Section,
   sectionVersion,
   writeFrameHeader,
@@ -59,6 +60,7 @@ export interface WrittenImage {
 export interface WriteImageOptions {
   readonly header: ImageHeader;
   readonly sink: ImageSink;
+  readonly timeFormat?: TimeFormat | null;
   readonly leftOut?: readonly string[];
   /** Whether the snapshot has unlisted or absent files: the version comes first in the image. */
   readonly keepsListing?: boolean;
@@ -73,10 +75,16 @@ export async function writeImage(
   options: WriteImageOptions,
 ): Promise<WrittenImage> {
   const frames = new FrameWriter(options.sink);
-  const { header, leftOut = [], keepsListing = false } = options;
-  const newest = leftOut.length > 0 ? Section.LEFT_OUT : Section.HEADER;
-  await frames.begin(minorOf(keepsListing ? Section.UNLISTED_FILE : newest));
+  const { header, timeFormat, leftOut = [], keepsListing = false } = options;
+  await frames.begin(
+    Math.max(
+      leftOut.length > 0 ? minorOf(Section.LEFT_OUT) : 0,
+      keepsListing ? minorOf(Section.UNLISTED_FILE) : 0,
+      timeFormat ? minorOf(Section.TIME_FORMAT) : 0,
+    ),
+  );
   await frames.plain(Section.HEADER, encodeImageHeader(header));
+  if (timeFormat) await frames.plain(Section.TIME_FORMAT, Buffer.from(timeFormat));
   if (leftOut.length > 0) await frames.plain(Section.LEFT_OUT, encodeLeftOut(leftOut));
   const sections = new SectionWriter(frames);
   for await (const section of stream) {
@@ -197,7 +205,7 @@ class FrameWriter {
     writeFrameHeader(head, {
       section,
       version: sectionVersion,
-      flags: packed === null ? (section === Section.LEFT_OUT ? ignorableFlag : 0) : lz4Flag,
+      flags: packed === null ? plainFlagsOf(section) : lz4Flag,
       sequence: this.#sequence,
       contentBytes: content.length,
       storedBytes: stored.length,

@@ -94,11 +94,11 @@ export function entryHash(entry: EntryBatch): string {
 class StateImporter {
   readonly #staging: StagingInstance;
   readonly #options: ImportOptions;
-  readonly #found: ImportNote | null;
+  #found: ImportNote | null = null;
   #range = { firstIndex: 0n, lastIndex: -1n };
   #appended = -1n;
   #meta: RaftMeta | null = null;
-  #lastEntry: string | null;
+  #lastEntry: string | null = null;
   #uncheckedBytes = 0;
   #checkpointedMs = performance.now();
   #snapshot: string | null = null;
@@ -107,8 +107,6 @@ class StateImporter {
   constructor(options: ImportOptions) {
     this.#options = options;
     this.#staging = options.staging;
-    this.#found = importNote(options.staging);
-    this.#lastEntry = this.#found?.lastEntry ?? null;
   }
 
   async add(section: StateSection): Promise<void> {
@@ -144,6 +142,8 @@ class StateImporter {
 
   async #begin(firstIndex: bigint, lastIndex: bigint): Promise<void> {
     this.#range = { firstIndex, lastIndex };
+    this.#found = importNote(this.#staging);
+    this.#lastEntry = this.#found?.lastEntry ?? null;
     const { progress } = this.#staging;
     this.#appended = progress?.lastIndex ?? firstIndex - 1n;
     if (progress === null) return this.#staging.begin(firstIndex);

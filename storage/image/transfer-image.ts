@@ -8,7 +8,7 @@ import { hasListing, latestTree, requireSupported } from '../snapshots/snapshot-
 import { StateJudge } from '../state-judge.ts';
 import { StateDigester } from './digest/state-digester.ts';
 import type { ImageHeader } from './format/image-format.ts';
-import { readImage, verifiedState } from './image-reader.ts';
+import { readImage, verifiedState, type ImageSection } from './image-reader.ts';
 import type { ImageSink } from './image-sink.ts';
 import { JudgedImage } from './image-soundness.ts';
 import type { ImageBytes } from './image-source.ts';
@@ -55,6 +55,7 @@ export async function exportImage(
     const written = await writeImage(state, {
       header,
       sink,
+      timeFormat: (await instance.timeFormat?.()) ?? null,
       leftOut: instance.hazards,
       keepsListing,
     });
@@ -97,7 +98,7 @@ export async function importImage(
   const digester = new StateDigester();
   const { wantsPayloadCrc32c: payloadCrc32c = false } = staging;
   const read = prefetch(readImage(image, { passing: true, payloadCrc32c }));
-  const judged = new JudgedImage(read, options.requireSound ?? false);
+  const judged = new JudgedImage(keepingTimeFormat(read, staging), options.requireSound ?? false);
   const sections = metered(verifiedState(judged.sections(), digester), options);
   await importState(sections, {
     staging,
@@ -105,6 +106,17 @@ export async function importImage(
     ...(options.checkpointBytes !== undefined && { checkpointBytes: options.checkpointBytes }),
   });
   return { ...digester.finish(), problems: judged.problems };
+}
+
+/** Gives the image's time format to the staging directory, before any of the state (FAM-15). */
+async function* keepingTimeFormat(
+  sections: AsyncIterable<ImageSection>,
+  staging: StagingInstance,
+): AsyncGenerator<ImageSection> {
+  for await (const section of sections) {
+    if (section.kind === 'timeFormat') await staging.setTimeFormat?.(section.format);
+    yield section;
+  }
 }
 
 /**

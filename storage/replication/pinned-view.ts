@@ -62,6 +62,10 @@ class PinnedView implements Instance {
     return this.#of.uris;
   }
 
+  get timeFormat(): Instance['timeFormat'] {
+    return this.#of.timeFormat;
+  }
+
   get family() {
     return this.#of.family;
   }

@@ -27,8 +27,12 @@ export function isCondaProgram(name: string): name is ProgramName {
 const installMs = 600_000;
 
 /** The program, or null if it is not installed. Its directory holds nothing else. */
-export function findCondaProgram(name: ProgramName, env: NodeJS.ProcessEnv): string | null {
-  const program = join(directoryOf(name, env), name);
+export function findCondaProgram(
+  name: ProgramName,
+  env: NodeJS.ProcessEnv,
+  version: string = versions[name],
+): string | null {
+  const program = join(directoryOf(name, env, version), name);
   return existsSync(program) ? program : null;
 }
 
@@ -36,16 +40,17 @@ export function findCondaProgram(name: ProgramName, env: NodeJS.ProcessEnv): str
 export async function installCondaProgram(
   name: ProgramName,
   env: NodeJS.ProcessEnv,
+  version: string = versions[name],
 ): Promise<void> {
-  if (findCondaProgram(name, env) !== null) return;
-  const directory = directoryOf(name, env);
+  if (findCondaProgram(name, env, version) !== null) return;
+  const directory = directoryOf(name, env, version);
   await mkdir(directory, { recursive: true });
   const scratch = await mkdtemp(`${directory}-`);
   try {
     const prefix = join(scratch, 'environment');
     const from = ['--override-channels', '--channel', 'conda-forge', '--no-deps'];
     const to = ['--root-prefix', join(scratch, 'root'), '--prefix', prefix];
-    const args = ['create', '--yes', '--quiet', ...from, ...to, `${name}=${versions[name]}`];
+    const args = ['create', '--yes', '--quiet', ...from, ...to, `${name}=${version}`];
     await promisify(execFile)('micromamba', args, { timeout: installMs, env });
     await rename(join(prefix, 'bin', name), join(directory, name));
   } finally {
@@ -53,6 +58,6 @@ export async function installCondaProgram(
   }
 }
 
-function directoryOf(name: ProgramName, env: NodeJS.ProcessEnv): string {
-  return join(productCache(env), `${name}-${versions[name]}`);
+function directoryOf(name: ProgramName, env: NodeJS.ProcessEnv, version: string): string {
+  return join(productCache(env), `${name}-${version}`);
 }

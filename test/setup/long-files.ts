@@ -193,6 +193,7 @@ export const gateAndAll: readonly string[] = [
   'storage/families/hashicorp/differential.test.ts',
   'storage/families/hashicorp/fixtures.test.ts',
   'storage/families/hashicorp/live.test.ts',
+  'storage/families/hashicorp/msgpack-versions.test.ts',
   'storage/families/hashicorp/odd-states.test.ts',
   'storage/families/hashicorp/rewrite.test.ts',
   'storage/families/hashicorp/trim-disks.test.ts',
@@ -272,6 +273,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/machines/migrate-troubles.test.ts':
     'Waits out step-downs and probes. cli/migrate-next-move and the simulator have the rules',
   'e2e/machines/migrate-upgrade.test.ts': 'Builds earlier releases, and boots five clusters',
+  'e2e/machines/migrate-versions.test.ts':
+    'Boots four clusters of older servers. storage/families/hashicorp/msgpack-versions runs their libraries',
   'e2e/machines/production.test.ts': 'Deploys by hand what e2e/machines/enroll installs',
   'integrations/braft/braft-live.test.ts': 'Needs braft (BRAFT_ROOT), which no package source has',
   'integrations/cpp/earlier-host.test.ts':

@@ -8,6 +8,7 @@ import type { InstanceUris } from '../../contracts.ts';
 import type { FamilyRegistry } from '../../family-registry.ts';
 import { isErrno } from '../../files/durable-files.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
+import { timeFormatName } from '../../files/time-format-file.ts';
 import { resolveExisting } from '../fences/fence-obstacles.ts';
 import { urisBehindFences } from '../fences/find-fenced-instance.ts';
 import { ownPaths } from '../fences/parking.ts';
@@ -46,7 +47,8 @@ export async function missingVote(where: Where, uris: InstanceUris): Promise<str
 export async function hasFiles(files: FileLayer, path: string): Promise<boolean> {
   const real = await realLocation(files, path);
   if ((await files.stat(real))?.kind !== 'directory') return false;
-  const isData = (name: string) => name !== 'lost+found' && name !== generationStampName;
+  const isData = (name: string) =>
+    !['lost+found', generationStampName, timeFormatName].includes(name);
   return (await files.list(real)).some(isData);
 }
 

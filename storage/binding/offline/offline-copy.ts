@@ -12,6 +12,7 @@ import { copyState } from '../../image/copy-state.ts';
 import type { StateDigest } from '../../image/state-section.ts';
 import type { TransferOptions } from '../../image/state-stream.ts';
 import { requireContinuable, requireStartable, StateJudge } from '../../state-judge.ts';
+import { unknownTimeFormat } from '../../time-format.ts';
 import { openNamed } from '../../uris/open-checked-family.ts';
 import { requireSeparate } from '../fences/fence-obstacles.ts';
 import { instanceWriter } from '../fences/instance-writer.ts';
@@ -65,6 +66,8 @@ export async function copyOffline(copy: OfflineCopy): Promise<Copied> {
     const warnings = [...instance.warnings, ...lost];
     const left = await snapshotLeftBehind(target, { source, target: target.uris });
     if (left !== null) warnings.push(`${left.reason}: ${left.remedy}`);
+    if (target.families.limitsOf(target.uris).needsTimeFormat && !(await instance.timeFormat?.()))
+      warnings.push(`${unknownTimeFormat.warning}: ${unknownTimeFormat.remedy}`);
     let copied: Copied | undefined;
     await importOffline(
       target,

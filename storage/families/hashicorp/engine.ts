@@ -34,7 +34,7 @@ export class RaftEngine implements StoreEngine {
     }
     const early = append.length === 0 ? next.meta : (plan.earlyMeta ?? this.#state.meta);
     if (isCut || early !== this.#state.meta) directory.setMeta(early, next.firstIndex);
-    for (const batch of append) await store.append(batch);
+    for (const batch of append) await directory.append(batch);
     await directory.commit();
     if (early !== next.meta) {
       directory.setMeta(next.meta, next.firstIndex);

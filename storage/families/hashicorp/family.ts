@@ -103,6 +103,8 @@ export function raftFamily(format: StoreFormat): Family {
         hazards,
         externalIndex,
       })),
+    peekTimeFormat: (uris, context) =>
+      peeking(uris, context, (directory) => directory.timeFormat()),
     compactedBytes: (uris, context, targetFamily = name) =>
       peeking(uris, context, async (directory) => {
         // Of the two, BoltDB takes more, so it stands in for any other family.

@@ -17,6 +17,7 @@ export function limitsOf(format: StoreFormat, uri?: RaftUri): FamilyLimits {
     maxPayloadBytes: format.maxPayloadBytes,
     noOpPayload: true,
     isGapless: format.isGapless,
+    needsTimeFormat: format.needsTimeFormat === true && uri?.timeFormat === undefined,
     votedFor: () => null,
     path: (path) => (path === stateName ? null : `a snapshot has only the file ${stateName}`),
     form: {

@@ -11,6 +11,7 @@ import { removeTree } from '../../files/durable-files.ts';
 import { refuseFenced } from '../../files/fence-text.ts';
 import { InstanceDirectory } from '../../files/instance-directory.ts';
 import { stagingMarkerName } from '../../files/staging-marker.ts';
+import { readTimeFormat } from '../../files/time-format-file.ts';
 import { manageInstance } from '../../managed-instance.ts';
 import { RaftEngine } from './engine.ts';
 import { limitsOf } from './limits.ts';
@@ -42,7 +43,11 @@ export class RaftOpening {
       const readOnly = mode === 'read-only';
       const directory = await this.#openDirectory(readOnly ? (peeks ? 'peek' : 'read') : 'write');
       const { state, warnings, hazards, externalIndex } = directory;
-      if (!readOnly) await directory.adopt({ first: state.firstIndex, last: state.lastIndex });
+      if (!readOnly) {
+        // The format is remembered first, because a cut may remove the entries that show it.
+        await directory.setTimeFormat(await directory.timeFormat());
+        await directory.adopt({ first: state.firstIndex, last: state.lastIndex });
+      }
       if (mode === 'create') await this.#held.publish();
       const { format, uri } = this.#place;
       const [family, limits] = [format.name, limitsOf(format, uri)];
@@ -57,13 +62,14 @@ export class RaftOpening {
         warnings,
         hazards,
         externalIndex,
+        timeFormat: () => directory.timeFormat(),
       });
     });
   }
 
   stage(): Promise<StagingInstance> {
     return this.#held.lettingGoOnFailure(async () => {
-      const { format, uri } = this.#place;
+      const { files, format, uri } = this.#place;
       const progress = await this.#held.holdEmptyOrStaging('import into');
       if (progress === null) await this.#makeEmpty();
       const directory = await this.#openDirectory('import');
@@ -77,7 +83,8 @@ export class RaftOpening {
         throw fail('data.corrupt', { file: uri.directory, offset: 0, reason });
       }
       await directory.adopt(range);
-      return new RaftStaging({
+      await directory.setTimeFormat(await readTimeFormat(files, uri.directory));
+      const staging = new RaftStaging({
         uris: this.#uris,
         place: this.#place,
         limits: limitsOf(format, uri),
@@ -86,6 +93,8 @@ export class RaftOpening {
         range,
         release: () => this.#held.letGo(),
       });
+      if (uri.timeFormat !== undefined) await staging.setTimeFormat(uri.timeFormat);
+      return staging;
     });
   }
 

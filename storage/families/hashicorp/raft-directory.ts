@@ -11,7 +11,10 @@ import { join } from 'node:path';
 
 import { fail } from '../../../core/errors.ts';
 import type { DurableState, RaftMeta } from '../../contracts.ts';
+import type { EntryBatch } from '../../entry-batch.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
+import { readTimeFormat, writeTimeFormat } from '../../files/time-format-file.ts';
+import type { TimeFormat } from '../../time-format.ts';
 import { refuseSplitStore } from './other-layouts.ts';
 import type { LogRange, RaftStore, StoreMode } from './raft-store.ts';
 import { readSideFiles, snapshotsName, writeSideFiles, type SideFiles } from './side-files.ts';
@@ -35,6 +38,7 @@ export class RaftDirectory {
   readonly #place: RaftPlace;
   #sideFiles: SideFiles;
   #wantedFiles: SideFiles;
+  #timeFormat: Promise<TimeFormat | null> | undefined;
 
   private constructor(
     place: RaftPlace,
@@ -153,6 +157,37 @@ export class RaftDirectory {
     }
     const by = gap.last <= covered || applied !== null ? 'covers' : 'is trusted to cover';
     this.warnings.push(`${lacks}, which the snapshot ${by}, so earlier entries are left out`);
+  }
+
+  /** The time format of the directory's program (FAM-15); null if it is unknown. */
+  timeFormat(): Promise<TimeFormat | null> {
+    return (this.#timeFormat ??= this.#findTimeFormat());
+  }
+
+  async #findTimeFormat(): Promise<TimeFormat | null> {
+    const { files, uri } = this.#place;
+    if (uri.timeFormat !== undefined) return uri.timeFormat;
+    const remembered = await readTimeFormat(files, uri.directory);
+    const wroteLast = this.store.stable.note !== null;
+    if (wroteLast && remembered !== null) return remembered;
+    const found = await this.store.findTimeFormat?.();
+    // Long times that Quorumshift has written are only its own guess.
+    return wroteLast && found === 'long' ? null : (found ?? remembered);
+  }
+
+  /** Writes later entries in this format, and remembers it durably. */
+  async setTimeFormat(format: TimeFormat | null): Promise<void> {
+    const { files, uri } = this.#place;
+    this.#timeFormat = Promise.resolve(format);
+    if (format === null) return;
+    // The process that wrote the file may have been killed before its sync.
+    if (format === (await readTimeFormat(files, uri.directory)))
+      await files.syncDirectory(uri.directory);
+    else await writeTimeFormat(files, uri.directory, format);
+  }
+
+  async append(batch: EntryBatch): Promise<void> {
+    await this.store.append(batch, (await this.timeFormat()) ?? 'long');
   }
 
   /** Sets the metadata for the next {@link commit}, with a note that the log begins at `first`. */

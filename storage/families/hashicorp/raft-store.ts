@@ -3,6 +3,7 @@ import { fail } from '../../../core/errors.ts';
 import type { ReadOptions, StrayFile } from '../../contracts.ts';
 import type { EntryBatch } from '../../entry-batch.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
+import type { TimeFormat } from '../../time-format.ts';
 import type { StableFile } from './stable-file.ts';
 
 /** Both inclusive. An empty range has `last === first - 1n`. */
@@ -25,10 +26,15 @@ export interface RaftStore {
    * @throws `log.out-of-range`, `data.corrupt`
    */
   read(from: bigint, to: bigint, options: Required<ReadOptions>): AsyncIterable<EntryBatch>;
+  /**
+   * Finds the time format of the stored entries, before any change. One short time decides, because
+   * releases before 0.10.0 appended long ones for every program. Absent if there is only one format.
+   */
+  findTimeFormat?(): Promise<TimeFormat | null>;
   /** Removes all entries outside `range`. If it is empty, the next entry will be its `first`. */
   keep(range: LogRange): Promise<void>;
   /** Appends a batch. The caller may reuse the batch's bytes when this resolves. */
-  append(batch: EntryBatch): Promise<void>;
+  append(batch: EntryBatch, timeFormat?: TimeFormat): Promise<void>;
   /** Commits the changes, including what has been set in {@link stable}. */
   commit(): Promise<void>;
   close(): Promise<void>;
@@ -63,6 +69,7 @@ export interface StoreFormat {
   readonly isLittleEndian: boolean;
   /** As in FamilyLimits. */
   readonly isGapless: boolean;
+  readonly needsTimeFormat?: boolean;
   readonly maxPayloadBytes: number;
   /** Returns an upper bound of the bytes that an import writes for these entries. */
   importedBytes(batch: EntryBatch): number;

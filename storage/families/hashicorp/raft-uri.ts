@@ -4,10 +4,12 @@
  *     ?snapshots=external     the program keeps its snapshot elsewhere, as Vault does
  *     ?numbers=key,key        these stable keys hold numbers
  *     ?bytes=key,key          these stable keys hold bytes, even if there are eight of them
+ *     ?time=short, ?time=long the program reads this time format, whatever the files show
  */
 import { fail } from '../../../core/errors.ts';
 import type { InstanceUris } from '../../contracts.ts';
 import { rawVoteKeys } from '../../meta-rules.ts';
+import type { TimeFormat } from '../../time-format.ts';
 import { absolutePath, parseUri } from '../../uris/instance-uris.ts';
 
 export interface RaftUri {
@@ -19,6 +21,7 @@ export interface RaftUri {
   readonly hasExternalSnapshots: boolean;
   /** For each declared stable key, whether it holds a number. */
   readonly isNumber: ReadonlyMap<string, boolean>;
+  readonly timeFormat?: TimeFormat;
 }
 
 /** hashicorp/raft's own keys, and the one by which a Vault node knows that it was removed. */
@@ -39,11 +42,17 @@ export function parseRaftUri({ log: uri, meta, snapshot }: InstanceUris): RaftUr
   if (path.trim() === '') throw invalid('it has no path');
   const isNumber = new Map(knownKeys);
   let hasExternalSnapshots = false;
+  let timeFormat: TimeFormat | undefined;
   for (const option of query.slice(1).split('&').filter(Boolean)) {
     const [, name, keys = ''] = /^(numbers|bytes)=(.+)$/s.exec(option) ?? [];
     if (option === 'snapshots=external') hasExternalSnapshots = true;
-    else if (name === undefined) {
-      throw invalid(`"${option}" is none of snapshots=external, numbers=KEY,… and bytes=KEY,…`);
+    else if (option === 'time=short' || option === 'time=long') {
+      if (timeFormat !== undefined) throw invalid('it has two "time" options');
+      timeFormat = option === 'time=short' ? 'short' : 'long';
+    } else if (name === undefined) {
+      throw invalid(
+        `"${option}" is none of snapshots=external, time=short, time=long, numbers=KEY,… and bytes=KEY,…`,
+      );
     }
     for (const key of name === undefined ? [] : keys.split(',').map(unescaped)) {
       if (isNumber.get(key) === (name !== 'numbers')) {
@@ -52,7 +61,14 @@ export function parseRaftUri({ log: uri, meta, snapshot }: InstanceUris): RaftUr
       isNumber.set(key, name === 'numbers');
     }
   }
-  return { instance: uri, directory: absolutePath(path), query, hasExternalSnapshots, isNumber };
+  return {
+    instance: uri,
+    directory: absolutePath(path),
+    query,
+    hasExternalSnapshots,
+    isNumber,
+    ...(timeFormat && { timeFormat }),
+  };
 }
 
 /** A key as an option names it. */

@@ -16,6 +16,7 @@ import type {
 import { lastIndexOf, type EntryBatch } from '../../entry-batch.ts';
 import { removeStagingMarker, writeStagingMarker } from '../../files/staging-marker.ts';
 import { checkIndex, checkLimits } from '../../mutation-plan.ts';
+import type { TimeFormat } from '../../time-format.ts';
 import { emptyAt, type RaftDirectory, type RaftPlace } from './raft-directory.ts';
 import type { LogRange } from './raft-store.ts';
 
@@ -33,7 +34,7 @@ export interface RaftStagingOptions {
 
 export class RaftStaging implements StagingInstance {
   readonly uris: InstanceUris;
-  readonly progress: StagingProgress | null;
+  progress: StagingProgress | null;
   readonly #options: RaftStagingOptions;
   readonly #limited: { readonly family: string; readonly limits: FamilyLimits };
   #range: LogRange;
@@ -50,6 +51,20 @@ export class RaftStaging implements StagingInstance {
     this.#meta = options.directory.state.meta;
   }
 
+  async setTimeFormat(ofSource: TimeFormat): Promise<void> {
+    const { files, format, uri } = this.#options.place;
+    const wanted = uri.timeFormat ?? ofSource;
+    await this.#writing('import into', async (directory) => {
+      const staged = (await directory.timeFormat()) ?? 'long';
+      if (format.needsTimeFormat === true && this.progress !== null && staged !== wanted) {
+        // The checkpoint goes first, so that no crash leaves it beside the new format.
+        await writeStagingMarker(files, uri.directory, { family: format.name, progress: null });
+        this.progress = null;
+      }
+      await directory.setTimeFormat(wanted);
+    });
+  }
+
   async begin(firstIndex: bigint): Promise<void> {
     checkIndex(this.#limited, firstIndex);
     this.#range = emptyAt(firstIndex);
@@ -61,7 +76,7 @@ export class RaftStaging implements StagingInstance {
     const after = batch.firstIndex - 1n;
     if (after !== last) throw fail('log.gap', { instance: this.uris.log, last, after });
     checkLimits(this.#limited, batch);
-    await this.#writing('import into', ({ store }) => store.append(batch));
+    await this.#writing('import into', (directory) => directory.append(batch));
     this.#range = { first, last: lastIndexOf(batch) };
   }
 

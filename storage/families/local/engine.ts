@@ -17,6 +17,7 @@ import type {
 import { termAt } from '../../entry-batch.ts';
 import { makeDirectories } from '../../files/durable-files.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
+import { readTimeFormat } from '../../files/time-format-file.ts';
 import {
   manageInstance,
   type ManagedInstanceOptions,
@@ -118,8 +119,9 @@ function manage(
   options: OpenLocalOptions,
   rest: Pick<ManagedInstanceOptions, 'readOnly' | 'warnings' | 'hazards' | 'state'>,
 ): Instance {
-  const { uris, family, limits } = options;
-  return manageInstance(engine, { uris, family, limits, ...rest });
+  const { uris, family, limits, files, places } = options;
+  const timeFormat = () => readTimeFormat(files, places.log);
+  return manageInstance(engine, { uris, family, limits, timeFormat, ...rest });
 }
 
 function stateOf(

@@ -27,7 +27,9 @@ import {
 import { removeTree } from '../../files/durable-files.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
 import { removeStagingMarker, writeStagingMarker } from '../../files/staging-marker.ts';
+import { writeTimeFormat } from '../../files/time-format-file.ts';
 import { checkLimits, checkVote } from '../../mutation-plan.ts';
+import type { TimeFormat } from '../../time-format.ts';
 import { metaAddress, type OpenLocalOptions } from './engine.ts';
 import { encodeLogMeta } from './format/messages.ts';
 import { writeProtobufFile } from './format/protobuf-file.ts';
@@ -80,6 +82,11 @@ export class LocalStaging implements StagingInstance {
     const log = new StagedLog({ files, directory: places.log, maxSegmentBytes });
     await log.resume(progress);
     return new LocalStaging(options, log, progress);
+  }
+
+  async setTimeFormat(format: TimeFormat): Promise<void> {
+    this.#requireOpen('import into');
+    await writeTimeFormat(this.#options.files, this.#options.places.log, format);
   }
 
   async begin(firstIndex: bigint): Promise<void> {

@@ -16,7 +16,10 @@
  *     24  u32  crc32c of the stored bytes
  *     28  u32  crc32c of bytes 0 to 27
  *
- * Sections in order: HEADER, LEFT_OUT?, RANGE, META, LOG*, SNAPSHOT, (FILE, FILE_BYTES*)*, END.
+ * Sections in order:
+ *
+ *     HEADER, TIME_FORMAT?, LEFT_OUT?, RANGE, META, LOG*, SNAPSHOT, (FILE, FILE_BYTES*)*, END
+ *
  * Nothing may follow END, whose content holds the counts, the state digest and a BLAKE3 of
  * everything before its frame except the stored bytes of bulk frames, whose content the digest
  * covers. Each length is bounded before anything is read or decompressed for it.
@@ -30,7 +33,7 @@ import { ByteReader, ByteWriter } from './canonical-encoding.ts';
 export const imageMagic = Buffer.from('QSIMAGE\n', 'latin1');
 export const imageMajor = 1;
 /** The newest known minor version. An image states 0 if it has no section of a later one. */
-export const imageMinor = 2;
+export const imageMinor = 3;
 export const preambleBytes = 16;
 export const frameHeaderBytes = 32;
 
@@ -47,6 +50,8 @@ export const Section = {
   /** Since minor version 2: in place of FILE, with the same content. */
   UNLISTED_FILE: 9,
   ABSENT_FILE: 10,
+  /** Since minor version 3. */
+  TIME_FORMAT: 11,
   END: 15,
 } as const;
 
@@ -58,6 +63,7 @@ export const listingSections = {
 
 /** The lowest minor version that has the section. */
 export function minorOf(section: number): number {
+  if (section === Section.TIME_FORMAT) return 3;
   if (section === Section.UNLISTED_FILE || section === Section.ABSENT_FILE) return 2;
   return section === Section.LEFT_OUT ? 1 : 0;
 }
@@ -67,6 +73,11 @@ export const sectionVersion = 1;
 
 export const ignorableFlag = 1;
 export const lz4Flag = 2;
+
+/** The flags of the section's frames, unless they are compressed. */
+export function plainFlagsOf(section: number): number {
+  return section === Section.LEFT_OUT || section === Section.TIME_FORMAT ? ignorableFlag : 0;
+}
 
 /**
  * The content size of a LOG or FILE_BYTES frame. It is compressed and decompressed in one call,

@@ -21,6 +21,7 @@ import {
   isBulk,
   lz4Flag,
   maxChunkBytes,
+  plainFlagsOf,
   preambleBytes,
   readFrameHeader,
   readPreamble,
@@ -238,9 +239,7 @@ function requireIntegrity(frame: Frame, actual: Buffer): void {
 function isKnown(frame: Frame, minor: number): boolean {
   const sections: readonly number[] = Object.values(Section);
   const known = sections.includes(frame.section) && frame.version === sectionVersion;
-  const isLeftOut = frame.section === Section.LEFT_OUT;
-  const wanted = isLeftOut ? ignorableFlag : 0;
-  const isPlain = frame.flags === wanted && minor >= minorOf(frame.section);
+  const isPlain = frame.flags === plainFlagsOf(frame.section) && minor >= minorOf(frame.section);
   if (known && (isPlain || (frame.flags === lz4Flag && isBulk(frame.section)))) return true;
   if (minor > imageMinor && !known && (frame.flags & ignorableFlag) !== 0) return false;
   const what = `section ${frame.section} of version ${frame.version} with flags ${frame.flags}`;

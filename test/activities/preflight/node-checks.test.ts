@@ -130,10 +130,35 @@ test.for([
     check,
   );
   const lines = findings
-    .filter(({ remedy }) => remedy !== '')
+    .filter(({ check, remedy }) => remedy !== '' && check !== 'tested version')
     .map(({ ok, measured }) => `${ok ? 'warning' : 'refused'} ${measured}`);
   expect(lines.join('\n')).toMatch(expected);
 });
+
+test.for([
+  ['nomad', nomad('1.3.16'), 'Nomad 1.4 to 1.11, and not with Nomad 1.3'],
+  ['nomad', nomad('1.4.0'), null],
+  ['nomad', nomad('1.11.9'), null],
+  ['nomad', nomad('2.0.5'), 'Nomad 1.4 to 1.11, and not with Nomad 2.0'],
+  ['consul', consul('1.21.0'), 'Consul 1.7, and not with Consul 1.21'],
+  [
+    'vault',
+    { ...vault(), 'sys/health': { ...health, version: '2.0.0' } },
+    'Vault 1.19 to 2.0, and not with OpenBao 2.0',
+  ],
+] as const)(
+  'a plan for %s warns of a version outside the tested range (%#)',
+  async ([kind, answers, text]) => {
+    const { url } = await standIn(answers);
+    const clusters = { [replica.cluster]: { adapter: { kind, url } } };
+    const config = agentConfigSchema.parse({ host: 'm', roots: ['/r'], clusters });
+    const { findings, check } = gatherFindings();
+    await checkServer({ config, families }, { input: { ...input, target: input.source } }, check);
+    expect(findings.filter((one) => one.check === 'tested version')).toMatchObject(
+      text === null ? [] : [{ status: 'warning', measured: `Quorumshift is tested with ${text}` }],
+    );
+  },
+);
 
 test.for([
   [{ allow: ['invalid-config'] }, [], false],

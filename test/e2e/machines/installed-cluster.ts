@@ -5,6 +5,7 @@ import { readFile } from 'node:fs/promises';
 
 import { clientSettings } from '../../../core/raft/client-settings.ts';
 import type { ProgramName } from '../../../core/raft/programs.ts';
+import { findCondaProgram, installCondaProgram } from '../../setup/conda-programs.ts';
 import { toolchains } from '../../setup/toolchain.ts';
 import { eventually } from '../support/eventually.ts';
 import type { Machine, MachineSpec } from './machine.ts';
@@ -16,6 +17,8 @@ export interface ClusterOptions {
   readonly others?: readonly string[];
   readonly shared?: MachineSpec['shared'];
   readonly size?: number;
+  /** Installs this version of the program instead of the usual one. */
+  readonly version?: string;
   /** See `ServerSpec`. */
   readonly isPlain?: boolean;
 }
@@ -38,9 +41,12 @@ export class InstalledCluster {
     program: ProgramName,
     options: ClusterOptions = {},
   ): Promise<InstalledCluster> {
-    const { others = [], shared = {}, size = 3, isPlain = false } = options;
+    const { others = [], shared = {}, size = 3, isPlain = false, version } = options;
     const names = Array.from({ length: size }, (_, i) => `${program}-${i + 1}`);
-    const binary = { [`/usr/bin/${program}`]: process.env[toolchains[program]] ?? '' };
+    if (version !== undefined) await installCondaProgram(program, process.env, version);
+    const binary = {
+      [`/usr/bin/${program}`]: findCondaProgram(program, process.env, version) ?? '',
+    };
     const network = await Network.start([...names, ...others], { ...binary, ...shared });
     await network.operator.run(certificatesScript([...names, ...others, 'operator']));
     return InstalledCluster.startOn(program, network, {

@@ -2,10 +2,11 @@
  * A value of raft-boltdb's bucket `logs`: a msgpack map of AppendedAt, Data, Extensions, Index,
  * Term and Type. Older programs leave out AppendedAt and Extensions.
  *
- * AppendedAt is a string whose length tells its form, and one file may mix the forms. Only Go's
- * binary form is written, because every version of the library reads it.
+ * AppendedAt is a string whose length tells its format, and one file may mix the formats
+ * (storage/time-format.ts).
  */
 import type { EntryBatch } from '../../../entry-batch.ts';
+import type { TimeFormat } from '../../../time-format.ts';
 import type { Items } from '../bbolt/page-writer.ts';
 import { copyBytes, goTimeBytes, LogFields } from '../log-payload.ts';
 import {
@@ -25,19 +26,16 @@ export const indexKeyBytes = 8;
 const names = ['AppendedAt', 'Data', 'Extensions', 'Index', 'Term', 'Type'] as const;
 const Field = { appendedAt: 0, data: 1, extensions: 2, index: 3, term: 4 } as const;
 const nameBytes = names.map((name) => Buffer.from(name));
+const startWithTime = Buffer.concat([Buffer.of(0x80 + names.length), pack('AppendedAt')]);
+const startWithoutTime = Buffer.of(0x80 + names.length - 1);
 const packed = {
-  start: Buffer.concat([
-    Buffer.of(0x80 + names.length),
-    pack('AppendedAt'),
-    Buffer.of(0xa0 + goTimeBytes),
-  ]),
   data: pack('Data'),
   extensions: pack('Extensions'),
   index: pack('Index'),
   term: pack('Term'),
   type: pack('Type'),
 };
-const fixedBytes = Object.values(packed).reduce((sum, part) => sum + part.length, goTimeBytes);
+const fixedBytes = Object.values(packed).reduce((sum, part) => sum + part.length, 0);
 
 export function indexKey(index: bigint): string {
   const bytes = Buffer.alloc(indexKeyBytes);
@@ -112,13 +110,30 @@ function readTime(at: number, length: number, fields: LogFields): boolean {
   return fields.setTime(second, readBE(bytes, at + 8), first);
 }
 
-/** The entries of a batch as items of the bucket. */
-export function entryItems(batch: EntryBatch): Items {
+/** The time format of the value at `at..end`; null for a damaged one, which a read refuses. */
+export function timeFormatOf(bytes: Buffer, at: number, end: number): TimeFormat | null {
+  try {
+    reader.open(bytes, at, end);
+    for (let left = reader.mapLength(), field = 0; left > 0; left -= 1, field += 1) {
+      field = nextField(field);
+      if (field === Field.appendedAt) return reader.skipBytes() < goTimeBytes ? 'short' : 'long';
+      if (field < Field.index) reader.skipBytes();
+      else reader.unsigned();
+    }
+    return 'none';
+  } catch (error) {
+    if (error instanceof MsgpackError) return null;
+    throw error;
+  }
+}
+
+/** The entries of a batch as items of the bucket. The long format takes the most bytes. */
+export function entryItems(batch: EntryBatch, format: TimeFormat = 'long'): Items {
   const fields = new LogFields();
   const sizes = new Uint32Array(batch.count);
   for (let i = 0; i < batch.count; i += 1) {
     fields.readCanonical(batch, i);
-    sizes[i] = encodedBytes(fields);
+    sizes[i] = startBytes(timeBytes(fields, format)) + encodedBytes(fields);
   }
   return {
     count: batch.count,
@@ -129,9 +144,41 @@ export function entryItems(batch: EntryBatch): Items {
     write: (i, target, at) => {
       fields.readCanonical(batch, i);
       writeBE(target, fields.indexLow, writeBE(target, fields.indexHigh, at));
-      encodeEntry(fields, batch.bytes, target, at + indexKeyBytes);
+      const rest = encodeStart(fields, timeBytes(fields, format), target, at + indexKeyBytes);
+      encodeEntry(fields, batch.bytes, target, rest);
     },
   };
+}
+
+/** The length of the entry's time, as go-msgpack chooses it: 0 for nil, and null for no field. */
+function timeBytes(fields: LogFields, format: TimeFormat): number | null {
+  if (format !== 'short') return format === 'none' && !fields.hasTime ? null : goTimeBytes;
+  if (!fields.hasTime) return 0;
+  if (fields.secondsHigh > 3) return 12;
+  return fields.secondsHigh + fields.nanoseconds === 0 ? 4 : 8;
+}
+
+function startBytes(length: number | null): number {
+  return length === null ? startWithoutTime.length : startWithTime.length + 1 + length;
+}
+
+/** Writes the map's header and a time of `length` bytes. Returns the position after them. */
+function encodeStart(
+  fields: LogFields,
+  length: number | null,
+  target: Buffer,
+  start: number,
+): number {
+  if (length === null) return put(startWithoutTime, target, start);
+  const at = putLength(length, target, put(startWithTime, target, start));
+  const { secondsHigh, secondsLow, nanoseconds } = fields;
+  if (length === goTimeBytes) fields.writeGoTime(target, at);
+  else if (length > 0) {
+    if (length === 8) writeBE(target, nanoseconds * 4 + secondsHigh, at);
+    if (length === 12) writeBE(target, secondsHigh, writeBE(target, nanoseconds, at));
+    writeBE(target, secondsLow, at + length - 4);
+  }
+  return at + length;
 }
 
 function encodedBytes(fields: LogFields): number {
@@ -145,10 +192,7 @@ function encodedBytes(fields: LogFields): number {
 }
 
 function encodeEntry(fields: LogFields, source: Buffer, target: Buffer, start: number): void {
-  let at = put(packed.start, target, start);
-  fields.writeGoTime(target, at);
-  at = put(packed.data, target, at + goTimeBytes);
-  at = putLength(fields.dataBytes, target, at);
+  let at = putLength(fields.dataBytes, target, put(packed.data, target, start));
   at = copyBytes(source, fields.dataAt, fields.dataBytes, target, at);
   at = putLength(fields.extensionsBytes, target, put(packed.extensions, target, at));
   at = copyBytes(source, fields.extensionsAt, fields.extensionsBytes, target, at);

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 
 import type { ReadOptions } from '../../../contracts.ts';
 import { lastIndexOf, splitBatch, type EntryBatch } from '../../../entry-batch.ts';
+import type { TimeFormat } from '../../../time-format.ts';
 import type { Bucket } from '../bbolt/bolt-file.ts';
 import { createBoltFile, newPageSize } from '../bbolt/bolt-writer.ts';
 import { treeBytes } from '../bbolt/page-writer.ts';
@@ -24,7 +25,7 @@ import {
 import { StableFile } from '../stable-file.ts';
 import { pieceBytes } from '../write-behind.ts';
 import { readBE } from '../words.ts';
-import { decodeEntry, entryItems, indexKey, indexKeyBytes } from './entry-codec.ts';
+import { decodeEntry, entryItems, indexKey, indexKeyBytes, timeFormatOf } from './entry-codec.ts';
 
 const fileName = 'raft.db';
 const logBucket = 'logs';
@@ -40,6 +41,7 @@ export const boltdbFormat: StoreFormat = {
   lockedFile: fileName,
   isLittleEndian: false,
   isGapless: false,
+  needsTimeFormat: true,
   maxPayloadBytes: 64 * 1024 * 1024,
   // An import may cut its batches elsewhere, and each ends a leaf.
   importedBytes: (batch) =>
@@ -115,6 +117,23 @@ class BoltdbStore implements RaftStore {
       }
     }
     return first;
+  }
+
+  async findTimeFormat(): Promise<TimeFormat | null> {
+    const bucket = this.stable.committed.buckets.get(logBucket);
+    if (bucket === undefined) return null;
+    let found: TimeFormat | null = null;
+    for await (const leaves of this.stable.file.leaves(bucket)) {
+      for (const leaf of leaves) {
+        for (let i = 0; i < leaf.count; i += 1) {
+          const value = this.#keyAt(leaf, i) + indexKeyBytes;
+          const format = timeFormatOf(leaf.bytes, value, value + valueBytes(leaf, i));
+          if (format === 'short') return format;
+          if (found !== 'long') found = format ?? found;
+        }
+      }
+    }
+    return found;
   }
 
   async *read(
@@ -207,11 +226,11 @@ class BoltdbStore implements RaftStore {
     this.#next = last < first ? null : { first, last };
   }
 
-  async append(batch: EntryBatch): Promise<void> {
+  async append(batch: EntryBatch, timeFormat?: TimeFormat): Promise<void> {
     const log = (await this.stable.transaction()).bucket(logBucket);
     const bulk = this.#options.mode === 'import';
     for (const piece of splitBatch(batch, pieceBytes))
-      await log.append(entryItems(piece), { bulk });
+      await log.append(entryItems(piece, timeFormat), { bulk });
     this.#next = { first: this.#next?.first ?? batch.firstIndex, last: lastIndexOf(batch) };
   }
 

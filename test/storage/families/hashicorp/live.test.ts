@@ -1,5 +1,5 @@
 /** The two families under a storage host, as a Go service uses them. */
-import { lstat, rename } from 'node:fs/promises';
+import { lstat, readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { describe, expect, onTestFinished, test } from 'vitest';
@@ -47,6 +47,7 @@ describe.skipIf(missing('go'))('a Go service', () => {
     await stream.end();
     await host.end('SIGKILL');
     expect((await lstat(join(target, 'raft.db'))).isSymbolicLink()).toBe(true);
+    expect(await readFile(join(target, 'quorumshift-time-format'), 'utf8')).toBe('none\n');
     const expected = await expectedOf(name);
     const entries = [
       ...expected.entries.filter(({ index }) => Number(index) > 241),
