@@ -122,7 +122,12 @@ export class RaftOpening {
         action: 'open',
         path,
       });
-    const directory = await RaftDirectory.open(this.#place, mode);
+    const directory = await RaftDirectory.open(this.#place, mode, async (snapshots) => {
+      if (mode !== 'peek') return;
+      // The writer may replace its snapshot more often than the log can be scanned.
+      this.#held.add(() => snapshots.close());
+      await snapshots.hold();
+    });
     this.#held.add(() => directory.store.close());
     return directory;
   }

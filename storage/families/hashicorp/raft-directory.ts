@@ -59,7 +59,11 @@ export class RaftDirectory {
   }
 
   /** Opens the directory. The caller holds the locks. Changes nothing. */
-  static async open(place: RaftPlace, mode: StoreMode): Promise<RaftDirectory> {
+  static async open(
+    place: RaftPlace,
+    mode: StoreMode,
+    beforeLog?: (snapshots: FileSnapshots) => Promise<void>,
+  ): Promise<RaftDirectory> {
     const { files, format, uri, skipsStrayFiles = false } = place;
     const { directory, instance } = uri;
     const snapshots = await FileSnapshots.open({
@@ -69,6 +73,7 @@ export class RaftDirectory {
       instance,
       skipsStrayFiles,
     });
+    await beforeLog?.(snapshots);
     const sideFiles = await readSideFiles(files, place);
     const covered = snapshots.meta?.lastIncludedIndex ?? 0n;
     // A writer removes what lies before a gap, so it must know them all.

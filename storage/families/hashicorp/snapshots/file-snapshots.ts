@@ -86,6 +86,7 @@ export class FileSnapshots implements SnapshotStorage {
   readonly #options: FileSnapshotsOptions;
   readonly #found: PreparedDirectory[] = [];
   #newest: StoredSnapshot | null = null;
+  #held: Promise<SnapshotReader | null> | null = null;
   #serial = 0;
   /** Keeps the opening of a snapshot apart from its replacement. */
   readonly #queue = new SerialQueue();
@@ -149,7 +150,22 @@ export class FileSnapshots implements SnapshotStorage {
     await files.syncDirectory(directory);
   }
 
+  /**
+   * Opens the newest snapshot until {@link close}, so that it stays readable if another process
+   * replaces it. A failure is left to {@link latest}.
+   */
+  async hold(): Promise<void> {
+    this.#held = this.latest();
+    await this.#held.catch(() => {});
+  }
+
+  async close(): Promise<void> {
+    await (await this.#held?.catch(() => null))?.close();
+  }
+
   latest(): Promise<SnapshotReader | null> {
+    if (this.#held !== null)
+      return this.#held.then((held) => held && { ...held, close: async () => {} });
     return this.#queue.run(async () => {
       const { files, directory, instance } = this.#options;
       const stored = this.#newest;

@@ -1,9 +1,12 @@
 /** Reading a BoltDB without a lock, while its writer reuses pages. */
+import { rm } from 'node:fs/promises';
+import { buffer } from 'node:stream/consumers';
+
 import { expect, test } from 'vitest';
 
 import { readRunning } from '../../../../activities/preflight/running-checks.ts';
 import { fail } from '../../../../core/errors.ts';
-import { boltdbFamily } from '../../../../storage/families/hashicorp/family.ts';
+import { boltdbFamily, walFamily } from '../../../../storage/families/hashicorp/family.ts';
 import { boltdbFormat } from '../../../../storage/families/hashicorp/boltdb/store.ts';
 import type { FileLayer } from '../../../../storage/files/file-layer.ts';
 import { nodeFileLayer } from '../../../../storage/files/node-file-layer.ts';
@@ -58,6 +61,29 @@ test.for(['peek', 'compactedBytes'] as const)(
     await writing;
     expect(tail.length).toBeLessThan(left);
     await writer.close();
+  },
+);
+
+test.for([
+  ['boltdb-nomad-1.11-killed', boltdbFamily],
+  ['wal-consul-1.16-killed', walFamily],
+] as const)(
+  'the snapshot of %s stays readable if it is replaced while the log is opened [CUT-11]',
+  async ([name, family]) => {
+    const directory = await unpack(name);
+    const files: FileLayer = {
+      ...nodeFileLayer,
+      open: async (path, mode) => {
+        if (path.endsWith('.db')) await rm(`${directory}/snapshots`, { recursive: true });
+        return nodeFileLayer.open(path, mode);
+      },
+    };
+    const uris = family.expand(`${family.name}://${directory}`);
+    const instance = await family.open(uris, 'read-only', { files, peeks: true });
+    const snapshot = await instance.snapshots.latest();
+    const bytes = snapshot && (await buffer(snapshot.read('state.bin')));
+    await instance.close();
+    expect(bytes).toHaveLength(snapshot?.files[0]?.bytes ?? -1);
   },
 );
 
