@@ -14,10 +14,15 @@
  * them the kernel is asked whether any process has a file of the trees open (file-leases.ts). A
  * mere working directory of such a process is not found; but every store keeps a file open once it
  * has an entry.
+ *
+ * The node is down meanwhile, so links in /proc are read synchronously, which the kernel answers
+ * from memory. Following a link, and reading `maps`, can wait for a hung mount. Those calls run on
+ * other threads, so that the agent's heartbeats continue.
  */
-import type { BigIntStats } from 'node:fs';
+import { readlinkSync, type BigIntStats } from 'node:fs';
 import { lstat, opendir, readdir, readFile, readlink, realpath, stat } from 'node:fs/promises';
 import { join, sep } from 'node:path';
+import { setImmediate } from 'node:timers/promises';
 
 import { fail, messageOf } from '../../../core/errors.ts';
 import { isErrno } from '../../files/durable-files.ts';
@@ -42,6 +47,8 @@ interface Sought {
   readonly trees: { readonly path: string; readonly inode: string }[];
   /** The regular files among them. */
   readonly files: string[];
+  /** The mapped files that are known to be none of them, whichever process maps them. */
+  readonly unrelated: Set<string>;
 }
 
 /** Processes that start during the search are searched too, but not forever on a busy machine. */
@@ -142,7 +149,7 @@ function listed(texts: readonly string[]): string {
 }
 
 async function collect(instance: string, paths: readonly string[]): Promise<Sought> {
-  const sought: Sought = { inodes: new Set(), trees: [], files: [] };
+  const sought: Sought = { inodes: new Set(), trees: [], files: [], unrelated: new Set() };
   try {
     for (const path of paths) await collectTree(path, sought);
   } catch (error) {
@@ -184,9 +191,7 @@ async function holdingsOf(pid: number, sought: Sought): Promise<FileHolder[] | n
     }
   } catch (error) {
     if (!isDenied(error)) throw error;
-    return (await stateOf(pid)) === null || (await processStat(pid))?.isOfKernel === true
-      ? []
-      : null;
+    return (await stateOf(pid)) === null ? [] : null;
   }
   if (held.size === 0) return [];
   const command = programOf(pid);
@@ -202,8 +207,9 @@ function isDenied(error: unknown): error is Error {
  * everything.
  */
 async function tasksToLookAt(pid: number): Promise<string[]> {
-  const state = await stateOf(pid);
-  if (state !== 'Z') return state === null ? [] : [`/proc/${pid}`];
+  const found = await processStat(pid);
+  if (found === null || found.isOfKernel) return [];
+  if (found.state !== 'Z') return [`/proc/${pid}`];
   const tasks = (await unlessGone(readdir(`/proc/${pid}/task`))) ?? [];
   return tasks.filter((task) => task !== String(pid)).map((task) => `/proc/${pid}/task/${task}`);
 }
@@ -222,9 +228,9 @@ async function* holdings(
     if (path !== null) yield { what: 'descriptor', path };
   }
   const maps = (await unlessGone(readFile(`${task}/maps`, 'utf8'))) ?? '';
-  // Most mappings have no file, and so no path.
-  for (const line of maps.split('\n').filter((one) => one.includes(sep))) {
-    const path = await mappedTo({ task, line }, sought);
+  for (const file of new Set(maps.match(mappedFiles))) {
+    if (sought.unrelated.has(file)) continue;
+    const path = await mappedTo({ task, file }, sought);
     if (path !== null) yield { what: 'mapping', path };
   }
 }
@@ -237,6 +243,8 @@ async function* inGroups<Item, Result>(
   for (let at = 0; at < items.length; at += lookedAtOnce) {
     const group = items.slice(at, at + lookedAtOnce);
     yield* await Promise.all(group.map(async (item) => [item, await look(item)] as const));
+    // A process may have a million sockets, whose links need no other thread.
+    await setImmediate();
   }
 }
 
@@ -246,7 +254,7 @@ async function linkedTo(
   sought: Sought,
 ): Promise<string | null> {
   const link = `${task}/${name}`;
-  const path = await unlessGone(readlink(link));
+  const path = await unlessGone(linkText(link));
   if (path === null || !path.startsWith(sep)) return null;
   const target = await unlessGone(stat(link, { bigint: true }));
   if (target === null) return null;
@@ -257,17 +265,29 @@ async function linkedTo(
   return present === null || present.dev === target.dev ? path : null;
 }
 
-/** proc(5): address, permissions, offset, `major:minor` in hexadecimal, inode, path. */
+async function linkText(link: string): Promise<string> {
+  return readlinkSync(link);
+}
+
+/**
+ * The end of each line of `maps` that has a path (proc(5)): `major:minor` in hexadecimal, the inode
+ * and the path. A file has several mappings, and most mappings have no file.
+ */
+const mappedFiles = / [0-9a-f]+:[0-9a-f]+ \d+ [^\n/]*\/[^\n]*/g;
+
+/** The mapped file's path if it is something sought. */
 async function mappedTo(
-  { task, line }: { readonly task: string; readonly line: string },
+  { task, file }: { readonly task: string; readonly file: string },
   sought: Sought,
 ): Promise<string | null> {
-  const fields = /^\S+ \S+ \S+ ([0-9a-f]+):([0-9a-f]+) (\d+)\s*(.*)$/.exec(line);
+  const fields = /^ ([0-9a-f]+):([0-9a-f]+) (\d+) *(.*)$/s.exec(file);
   if (fields === null) return null;
   const [, major, minor, inode, path = ''] = fields;
   const key = `${deviceNumber(BigInt(`0x${major}`), BigInt(`0x${minor}`))}:${inode}`;
+  if (sought.inodes.has(key)) return path;
+  if (treeOf(path, sought) === undefined) sought.unrelated.add(file);
   // By path as well: btrfs and overlayfs show another device here than stat does.
-  return sought.inodes.has(key) || (await isWithin({ task, path }, sought)) ? path : null;
+  return (await isWithin({ task, path }, sought)) ? path : null;
 }
 
 /** st_dev of a device, as glibc's makedev. */
@@ -280,13 +300,17 @@ function inodeOf({ dev, ino }: BigIntStats): string {
   return `${dev}:${ino}`;
 }
 
+function treeOf(path: string, { trees }: Sought): Sought['trees'][number] | undefined {
+  const name = path.replace(/ \(deleted\)$/, '');
+  return trees.find((one) => name === one.path || name.startsWith(one.path + sep));
+}
+
 /** Whether a path that /proc shows of the task is in one of the trees. */
 async function isWithin(
   { task, path }: { readonly task: string; readonly path: string },
-  { trees }: Sought,
+  sought: Sought,
 ): Promise<boolean> {
-  const name = path.replace(/ \(deleted\)$/, '');
-  const tree = trees.find((one) => name === one.path || name.startsWith(one.path + sep));
+  const tree = treeOf(path, sought);
   if (tree === undefined) return false;
   // With the same mounts the path is one of ours, also if the task has changed its root.
   const mounts = await unlessGone(readlink(`${task}/ns/mnt`));
