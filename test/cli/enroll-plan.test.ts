@@ -114,7 +114,7 @@ describe('a machine', () => {
     expect(plan('1.10.0')).toMatchObject({ agent: 'restart', files: [{ path: launcher }] });
     expect(changesMachine(plan('1.8.0'))).toBe(false);
     const worker = (version: string) => controlPoller(version, { pid: 1, hostname: 'c' });
-    expect(whyAhead([worker('0.6.0')], packageVersion())).toContain('upgrade and restart');
+    expect(whyAhead([worker('0.9.0')], packageVersion())).toContain('upgrade and restart');
     expect(whyAhead([worker('1.10.0'), worker('2.0.0')], '1.10.0')).toBeNull();
     expect(whyAhead([worker('1.10.0'), worker('1.9.0'), '2@d'], '1.10.0')).toContain(
       'older: 1@c (1.9.0), 2@d;',

@@ -1,7 +1,10 @@
 import { timeLimits } from '../../setup/time-limits.ts';
 
-/** Between two looks; more after one that took long, as a query: what is awaited needs the CPU. */
-const pauseMs = { shortest: 50, longest: 300, perLook: 10 };
+/**
+ * The pause between two looks. It is longer after a look that took long, such as a query, because
+ * the awaited work needs the CPU. Its limit grows with the wait, so a slow machine is asked less.
+ */
+const pauseMs = { shortest: 50, perLook: 10, firstLimit: 300, lastLimit: 2_000, ofWait: 0.2 };
 
 export interface Patience {
   /** How long the wait may last without progress. */
@@ -17,6 +20,7 @@ export async function eventually<T>(
   { limitMs = timeLimits.wait, progress = () => '' }: Patience = {},
 ): Promise<T> {
   const stages = new Set<string>();
+  const since = Date.now();
   let deadline = Infinity;
   for (;;) {
     const begun = Date.now();
@@ -28,7 +32,8 @@ export async function eventually<T>(
     stages.add(stage);
     if (now > deadline) throw new Error(`not seen after ${limitMs} ms without progress: ${what}`);
     const pause = Math.max(pauseMs.shortest, pauseMs.perLook * (now - begun));
-    await new Promise((done) => setTimeout(done, Math.min(pauseMs.longest, pause)));
+    const limit = Math.max(pauseMs.firstLimit, pauseMs.ofWait * (now - since));
+    await new Promise((done) => setTimeout(done, Math.min(pause, limit, pauseMs.lastLimit)));
   }
 }
 

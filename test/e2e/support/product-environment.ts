@@ -119,7 +119,9 @@ export abstract class ProductEnvironment {
   }
 }
 
-/** Lists the phases and states in a status. Its times and counters change even if it is stuck. */
+/** Lists how far a status is. Its times and its other counters change even if it is stuck. */
 function stagesIn(status: unknown): string {
-  return String(JSON.stringify(status).match(/"(?:phase|state|outcome)":"[^"]*"/g));
+  return String(
+    JSON.stringify(status).match(/"(?:phase|stage|state|outcome|moved)":(?:"[^"]*"|\d+)/g),
+  );
 }

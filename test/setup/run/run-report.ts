@@ -55,7 +55,7 @@ export class RunReport implements Reporter {
       file,
       hasPassed,
       outcomes,
-      skipped: skippedOf(module),
+      skipped: skippedOf(module, errors.length > 0),
       cost: module.meta().cost ?? null,
     });
   }
@@ -80,9 +80,9 @@ export class RunReport implements Reporter {
   }
 }
 
-function skippedOf({ children, moduleId }: TestModule): string | null {
+function skippedOf({ children, moduleId }: TestModule, hasSetUpFailed: boolean): string | null {
   const names = new Set([...children.allTests('skipped')].map(({ name }) => name));
   if (names.size === 0) return null;
-  const reason = skipReason(readFileSync(moduleId, 'utf8'));
+  const reason = skipReason(readFileSync(moduleId, 'utf8'), hasSetUpFailed);
   return [`${sourceOf(moduleId)} (${reason})`, ...names].join('\n    ');
 }

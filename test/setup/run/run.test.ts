@@ -10,6 +10,7 @@ import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest';
 
 import { eventually } from '../../e2e/support/eventually.ts';
 import { appendResult, failuresIn, passedFiles, readResults, type FileEnd } from './run-results.ts';
+import { skipReason } from './skip-reasons.ts';
 import { serveSlots, slotCount, takeSlots } from './slots.ts';
 import { lastSeed, resultsOfSeed, runsOfCommit } from './stored-runs.ts';
 
@@ -94,4 +95,11 @@ test('a wait outlasts its limit while it sees new stages, but not in a loop of o
   await eventually('the end', fifth, { limitMs: 1, progress: () => `${looks}` });
   const inLoop = eventually('the end', fifth, { limitMs: 1, progress: () => `${looks % 2}` });
   await expect(inLoop).rejects.toThrow('without progress: the end');
+});
+
+test('a skipped test is blamed on its set-up only if that has failed', () => {
+  expect([skipReason('', false), skipReason('', true)]).toEqual([
+    'not selected',
+    'its set-up has failed',
+  ]);
 });

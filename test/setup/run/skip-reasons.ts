@@ -21,7 +21,8 @@ const conditions: readonly (readonly [RegExp, isMet: () => boolean, need: string
   [/runIf\(isWanted/, () => false, 'npm run screenshots'],
 ];
 
-export function skipReason(source: string): string {
+export function skipReason(source: string, hasSetUpFailed: boolean): string {
+  if (hasSetUpFailed) return 'its set-up has failed';
   const needs = [
     ...toolchainsIn(source).filter((toolchain) => !isPresent(toolchain)),
     ...conditions
@@ -30,5 +31,5 @@ export function skipReason(source: string): string {
   ];
   if (needs.length > 0) return `needs ${[...new Set(needs)].join(', ')}`;
   const others = new Set(source.match(/(?:run|skip)If\((?!missing).*?\)(?=[.(])/g));
-  return others.size > 0 ? [...others].join(', ') : 'not selected, or its set-up has failed';
+  return others.size > 0 ? [...others].join(', ') : 'not selected';
 }
