@@ -80,7 +80,9 @@ export interface ControlActivities {
   listJournal(request: ListJournalRequest): Promise<JournalPage>;
   /** Null if no storage host serves the replica. */
   readLatency(request: LatencyRequest): Promise<ReplicaLatency | null>;
-  readBinding(request: Addressee): Promise<BindingView | null>;
+  readBinding(
+    request: Addressee & { readonly withAlarms?: true },
+  ): Promise<(BindingView & Pick<SoakAnswer, 'alarms'>) | null>;
   setControl(request: ControlRequest): Promise<void>;
   keepAlive(request: KeepAliveRequest): Promise<void>;
   /** Queries the member itself, through the adapter of the agent's configuration. */

@@ -32,6 +32,7 @@ import { servedService } from './protocol/read-responses.ts';
 import { findReplica } from './replicas/find-replica.ts';
 import { HostedReplicas, type HostedReplica } from './replicas/hosted-replicas.ts';
 import { readRegistrations, type Registration } from './replicas/registration.ts';
+import { replicaAlarms } from './replicas/replica-status.ts';
 import type { ServedReplicaOptions } from './replicas/served-replica-options.ts';
 import { ServedReplica } from './replicas/served-replica.ts';
 
@@ -129,7 +130,11 @@ export class StorageHost {
       storageHostAdminCalls({ hosted, processes, families, activity, appendGuard }),
     );
     if (config.metrics !== null)
-      await metrics?.listen(config.metrics, { replicas: hosted.all, activity });
+      await metrics?.listen(config.metrics, {
+        replicas: hosted.all,
+        activity,
+        alarmsOf: (name) => replicaAlarms(hosted, name),
+      });
     const clients = new ClientListener(clientCalls, {
       find: (replica) => findReplica(hosted.all, replica),
       maxMessageBytes,

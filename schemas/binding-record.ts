@@ -155,3 +155,6 @@ export type StepResult = z.infer<typeof stepResultSchema>;
 export type StepInfo = StepResult['info'];
 export type MigrationState = z.infer<typeof migrationStateSchema>;
 export type BindingRecord = z.infer<typeof bindingRecordSchema>;
+
+/** The `why` of a former mirror that a rollback has parked, and that has not failed. It is data. */
+export const parkedByRollback = 'rolled back';

@@ -24,9 +24,11 @@ import type {
   RequestedControl,
   OwnActivityRequest,
   OwnAnswer,
+  SoakAnswer,
 } from '../contract.ts';
 import { includedVaultDb } from '../preflight/compaction-checks.ts';
-import { modeOf } from '../steps/live/storage-host-calls.ts';
+import { alarmsOf } from '../steps/live/host-reports.ts';
+import { modeOf, sharedStatus } from '../steps/live/storage-host-calls.ts';
 
 /**
  * @throws `migration.conflict`, `record.conflict`, `record.superseded`, `record.stamp-newer`,
@@ -101,12 +103,13 @@ export async function requireFree(context: AgentContext, input: MigrationInput):
 
 export async function readBinding(
   context: AgentContext,
-  request: Addressee,
-): Promise<BindingView | null> {
+  request: Addressee & { readonly withAlarms?: true },
+): Promise<(BindingView & Pick<SoakAnswer, 'alarms'>) | null> {
   checkAddressee(context, request);
   const store = recordStore(context, request);
   const record = await store.read();
   if (record === null) return null;
   const recovery = await recoveryOf(store, record);
-  return { ...presentView(record), ...(recovery && { recovery }) };
+  const alarms = request.withAlarms && (await alarmsOf(sharedStatus(context, request.replica)));
+  return { ...presentView(record), ...(recovery && { recovery }), ...alarms };
 }

@@ -18,6 +18,7 @@ import { revertedSetting } from '../server/site-steps.ts';
 import { checkDisk } from '../space/watch-space.ts';
 import { inspectionOf } from '../steps/checks/copy-findings.ts';
 import { changedByHand, signOfRepair } from '../steps/checks/repair-checks.ts';
+import { alarmsOf } from '../steps/live/host-reports.ts';
 import { sharedStatus, type StatusSource } from '../steps/live/storage-host-calls.ts';
 
 /**
@@ -44,7 +45,8 @@ export async function checkSoak(
   const failure =
     (await probeTarget(context, migration, signal)) ?? (await slowness(migration, status));
   const disk = await checkDisk(context, migration, { status });
-  return { failure, ...(setting && { setting }), ...disk };
+  const alarms = migration.mode === 'live' && (await alarmsOf(status));
+  return { failure, ...(setting && { setting }), ...disk, ...alarms };
 }
 
 /** Describes appends that exceed their latency limit; null if they do not, or there is none. */

@@ -207,6 +207,8 @@ export interface SoakAnswer extends Pick<SpaceAnswer, 'space' | 'writes'>, Marke
   readonly isRepair?: true;
   /** The setting of the store was reverted. Unless it is `ok`, that blocks finalize (SITE-7). */
   readonly setting?: Finding;
+  /** The storage host's alarms. Absent if there is none to answer, and before 0.10.0. */
+  readonly alarms?: readonly string[];
 }
 
 /** A step's result and the record after it. */

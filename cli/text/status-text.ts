@@ -3,6 +3,7 @@ import pc from 'picocolors';
 
 import type { MigrationReport } from '../../client/migrations.ts';
 import { replicaText } from '../../core/ids.ts';
+import { alarmCheck } from '../../core/migration/host-alarms.ts';
 import { writesCheck } from '../../core/migration/live-remedies.ts';
 import { isWarning } from '../../core/migration/warnings.ts';
 import type { MigrationMode } from '../../core/phases.ts';
@@ -109,6 +110,7 @@ function stepText({ phase, state, startedMs, endedMs, outcome }: StepView): stri
 function warningLines({ findings }: MigrationStatus, { outcome }: ReplicaView): string[] {
   const current = findings.filter(({ check }) => outcome === null || check === 'discard');
   return current.filter(isWarning).map(({ check, measured, remedy }) => {
+    if (check === alarmCheck) return `${pc.red('ALARM')}    ${measured} (${remedy})`;
     const todo = check === writesCheck ? ` (${remedy})` : '';
     return `${pc.yellow('warning')}  ${measured}${todo}`;
   });

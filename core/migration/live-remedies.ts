@@ -5,6 +5,7 @@ export const writesCheck = 'writes in the soak';
 
 interface Found {
   readonly check: string;
+  readonly measured?: string;
   readonly remedy: string;
   readonly code?: string;
 }

@@ -21,6 +21,8 @@ interface CommonFacts {
   /** Live: since when the storage host counts the pauses of the replica, and their sum. */
   hostSince: string;
   hostHeldMs: number;
+  /** Live: the storage host's alarms after the step, one on each line. */
+  alarms: string;
 }
 
 interface Range {

@@ -1,5 +1,6 @@
 /** The view of a cluster's rollout (run-view.ts). */
 import { isSpared, type Effect, type WithEffect } from '../migration/compaction.ts';
+import { alarmName, alarmsIn } from '../migration/host-alarms.ts';
 import { isNodeDown, type Phase } from '../phases.ts';
 import { giveUpCommand } from '../raft/departure.ts';
 import { instanceText, type Places } from '../text/instance-text.ts';
@@ -131,13 +132,25 @@ function downMembers({ migrations }: ClusterReport): string[] {
     .map(({ replica }) => replica.member);
 }
 
+/** Names the members' alarms in the rollout's wait, which otherwise says that all sources are kept. */
+function withAlarms(waiting: Wait | null, { migrations }: ClusterReport): Wait | null {
+  const alarms = migrations.flatMap(({ replica, status }) =>
+    alarmsIn(status?.findings).map(
+      ({ measured = '' }) => `; alarm on ${replica.member}: ${alarmName(measured)}`,
+    ),
+  );
+  if (waiting === null || alarms.length === 0) return waiting;
+  const reason = waiting.reason.replace('; the sources are kept until finalize', '');
+  return { ...waiting, reason: reason + alarms.join('') };
+}
+
 function whileOpen(status: ReportedCluster, report: ClusterReport) {
   const { stage, rollout } = status;
   const down = downMembers(report);
   const waiting =
     stage === 'rolling-back' && status.waiting?.kind === 'paused'
       ? heldRollback(status.waiting)
-      : namedWait(waitOf(status), rollout);
+      : withAlarms(namedWait(waitOf(status), rollout), report);
   const isThrough = countAt(status, 'pending', 'moving', 'failed', 'rolled-back') === 0;
   const [isFinalizing, isBack] = [stage === 'finalizing', stage === 'rolling-back'];
   // A staged rollout has its second step before it.

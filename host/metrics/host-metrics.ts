@@ -16,6 +16,7 @@ import {
 } from 'prom-client';
 
 import { hasCode } from '../../core/errors.ts';
+import { alarmName } from '../../core/migration/host-alarms.ts';
 import type { HostConfig } from '../../schemas/host-config.ts';
 import { listenFailure } from '../../storage/files/system-errors.ts';
 import type { PauseTotal } from '../../storage/replication/writer-pauses.ts';
@@ -32,6 +33,7 @@ export type MetricsPlace = NonNullable<HostConfig['metrics']>;
 interface Measured {
   readonly replicas: ServedReplicas;
   readonly activity: HostActivity;
+  readonly alarmsOf?: (replica: string) => Promise<readonly string[]>;
 }
 
 export class HostMetrics {
@@ -130,7 +132,7 @@ function summary<Label extends string>(options: GaugeConfiguration<Label>): void
 }
 
 /** Registers the metrics. The values are read at each scrape. */
-function describe(registry: Registry, { replicas, activity }: Measured): void {
+function describe(registry: Registry, { replicas, activity, alarmsOf }: Measured): void {
   const registers = [registry];
   const served = () =>
     [...replicas].filter((entry): entry is [string, ServedReplica] => {
@@ -181,7 +183,7 @@ function describe(registry: Registry, { replicas, activity }: Measured): void {
       }
     },
   });
-  describeReplicas(registers, { replicas, served });
+  describeReplicas(registers, { replicas, served, alarmsOf });
   describePauses(registers, served);
 }
 
@@ -220,6 +222,7 @@ function describeReplicas(
   of: {
     readonly replicas: ServedReplicas;
     readonly served: () => readonly [string, ServedReplica][];
+    readonly alarmsOf: Measured['alarmsOf'];
   },
 ): void {
   gauge({
@@ -238,14 +241,14 @@ function describeReplicas(
   });
   gauge({
     name: 'quorumshift_host_alarm',
-    help: '1 while the replica has this alarm: rollback target lost, primary lost',
+    help: '1 while the replica has this alarm, such as rollback target lost or primary damaged',
     labelNames: ['replica', 'alarm'],
     registers,
     async collect() {
       this.reset();
-      for (const [replica, found] of of.served()) {
-        const alarm = (await found.store.read())?.former?.alarm;
-        if (alarm !== undefined) this.set({ replica, alarm }, 1);
+      for (const replica of of.replicas.keys()) {
+        for (const alarm of (await of.alarmsOf?.(replica)) ?? [])
+          this.set({ replica, alarm: alarmName(alarm) }, 1);
       }
     },
   });

@@ -4,7 +4,12 @@
  */
 import { fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
-import type { BindingRecord, FormerMirror, MirrorState } from '../../schemas/binding-record.ts';
+import {
+  parkedByRollback,
+  type BindingRecord,
+  type FormerMirror,
+  type MirrorState,
+} from '../../schemas/binding-record.ts';
 import { ownPaths, urisNow } from '../../storage/binding/fences/parking.ts';
 import { requireRecognised } from '../../storage/binding/locations/former-location.ts';
 import {
@@ -64,7 +69,7 @@ export class MirrorRemoval {
       if (!wasPrimary) {
         throw conflict(store, 'finalize', 'it has not been cut over; "drop" removes a mirror');
       }
-      if (parks) return { next: 'keep', why: 'rolled back' };
+      if (parks) return { next: 'keep', why: parkedByRollback };
       return { next: isKept ? 'retire' : 'delete', why: 'finalized' };
     });
     if (isKept) await keepFormer(store, { by: caller.by, why: 'finalized' });

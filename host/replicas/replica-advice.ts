@@ -5,7 +5,11 @@
 import { hasCode, QuorumshiftError } from '../../core/errors.ts';
 import { slowMirrorRemedy } from '../../core/migration/live-remedies.ts';
 import { deleteCommand } from '../../core/raft/departure.ts';
-import type { BindingRecord, InstanceRef } from '../../schemas/binding-record.ts';
+import {
+  parkedByRollback,
+  type BindingRecord,
+  type InstanceRef,
+} from '../../schemas/binding-record.ts';
 import { isOutOfSpace } from '../../storage/files/system-errors.ts';
 import { isLoss } from '../disk-checks/lost-state.ts';
 
@@ -50,7 +54,7 @@ export function adviceFor(advised: Advised): Advice {
 
 function adviceOnState(advised: Advised): Advice {
   const { record, refusal } = advised;
-  const alarms = alarmsOf(record);
+  const alarms = alarmsOf(advised);
   if (advised.hasTombstone === true) return halfDeleted(advised);
   if (advised.isUnwanted === true) return { ...unwanted(advised), alarms };
   if (hasCode(refusal, 'replica.with-process') && hasCode(refusal.cause, 'replica.storage-lost'))
@@ -59,9 +63,7 @@ function adviceOnState(advised: Advised): Advice {
   if (record && failure && isOutOfSpace(failure))
     return { ...diskFull(advised, record, failure), alarms };
   if (refusal !== null) return { ...refusedAdvice(advised, refusal), alarms };
-  if (advised.loss) {
-    return { ...damaged(advised), alarms: [`primary damaged: ${advised.loss}`, ...alarms] };
-  }
+  if (advised.loss) return { ...damaged(advised), alarms };
   if (record?.migration) return { ...owned(advised, record.migration), alarms };
   if (record?.mirror) return { ...mirrored(advised, record.mirror), alarms };
   if (record?.former) return { ...left(advised, record.former), alarms };
@@ -71,9 +73,17 @@ function adviceOnState(advised: Advised): Advice {
 
 type Told = Omit<Advice, 'alarms'>;
 
-function alarmsOf(record: BindingRecord | null): string[] {
+/** Lists the alarms about the replica's two sides. */
+export function alarmsOf({ record, loss }: Pick<Advised, 'record' | 'loss'>): string[] {
   const former = record?.former;
-  return former?.alarm ? [`${former.alarm}: ${former.ref.uris.log}: ${former.why}`] : [];
+  // Earlier releases refuse a record with other alarms than their own, so this one is derived.
+  const detached = former?.wasPrimary === true ? 'rollback target lost' : 'mirror detached';
+  const hasFailed = former?.next === 'keep' && former.why !== parkedByRollback;
+  const name = former?.alarm ?? (hasFailed ? detached : null);
+  return [
+    ...(loss ? [`primary damaged: ${loss}`] : []),
+    ...(former && name ? [`${name}: ${former.ref.uris.log}: ${former.why}`] : []),
+  ];
 }
 
 function command({ name }: Advised, verb: string, rest = ''): string {

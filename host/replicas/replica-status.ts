@@ -8,7 +8,7 @@ import type { HostStatus, ReplicaStatus } from '../proto/gen/storage_host_admin.
 import { isDeletionRequested } from './deletion-request.ts';
 import type { HostedReplicas } from './hosted-replicas.ts';
 import { knownLocation } from './registered-location.ts';
-import { adviceFor, type Advice } from './replica-advice.ts';
+import { adviceFor, alarmsOf, type Advice } from './replica-advice.ts';
 import type { ServedReplica } from './served-replica.ts';
 
 /** A mirror is reported as slow if it doubles the time of most appends, and adds this much. */
@@ -26,6 +26,15 @@ export function replicaStatuses(hosted: HostedReplicas, only = ''): Promise<Repl
       return servedStatus(name, served);
     }),
   );
+}
+
+/** Lists a replica's alarms, without the measurements that its whole status takes. */
+export async function replicaAlarms(hosted: HostedReplicas, name: string): Promise<string[]> {
+  const served = hosted.all.get(name);
+  if (served === undefined) return [];
+  if (served instanceof Error) return (await refusedStatus(hosted, name, served)).alarms;
+  if (served.refusal !== null) return (await refusedStatus(hosted, name, served.refusal)).alarms;
+  return alarmsOf({ record: await served.store.read(), loss: served.mirror.knownLoss });
 }
 
 /** The status of a refused replica, from its record if that is readable. */

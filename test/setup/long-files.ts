@@ -210,6 +210,7 @@ export const gateAndAll: readonly string[] = [
   'storage/replication/crash.test.ts',
   'storage/replication/prepared-snapshots.test.ts',
   'storage/replication/random.test.ts',
+  'web/host-alarms.test.ts',
   'web/many-clusters.test.ts',
   'web/overview.test.ts',
   'web/starting.test.ts',

@@ -1,4 +1,5 @@
 /** The migration of a replica: its steps, its performance, its proof, and what may be done. */
+import { alarmsIn } from '../../core/migration/host-alarms.ts';
 import { instanceAt, instanceText } from '../../core/text/instance-text.ts';
 import { writerPauses } from '../../core/view/replica-steps.ts';
 import { Actions } from '../actions/actions.tsx';
@@ -69,6 +70,11 @@ function Status({
   return (
     <>
       <ReplicaWaiting migration={migration} />
+      {alarmsIn(findings).map(({ measured, remedy }) => (
+        <p class="callout tone-failed" role="alert" key={measured}>
+          The storage host reports: {measured} ({remedy})
+        </p>
+      ))}
       {attempt?.lastFailure != null && (
         <p class="callout tone-failed">
           Attempt {attempt.number} of {attempt.step}. The last one failed: {attempt.lastFailure}

@@ -17,6 +17,7 @@ import { signedOf } from '../shared/signed-orders.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
 import { probeUnlessSkipped } from './excused-probe.ts';
 import { findGroups, releaseLocks, requestLock, type LockRun } from './group-locks.ts';
+import { expectAlarms, noteAlarms, noteAlarmsOfStep } from './host-alarms.ts';
 import { nextAction, type ReplicaAction, type ReplicaActions } from './next-action.ts';
 import { checkStop, readNode } from './node-checks.ts';
 import {
@@ -221,7 +222,10 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       ...(state.node.roster && machine.mode === 'stopped' && { isApproved: true }),
       ...signedOf(state),
     });
-    if (answer.kind === 'owned') return afterOwn(state, answer, Date.now());
+    if (answer.kind === 'owned') {
+      afterOwn(state, answer, Date.now());
+      return expectAlarms(state);
+    }
     afterEnd(state, answer.result);
     if (answer.isRescued && state.rollback === null) {
       state.isRescued = true;
@@ -289,6 +293,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       const answer = await running;
       afterStep(state, answer, Date.now());
       noteFreeSpaceOfStep(state, answer.result);
+      noteAlarmsOfStep(state, answer.result);
     } finally {
       hasEnded = true;
       noteEnd(state, { phase, outcome: null }, Date.now());
@@ -303,13 +308,14 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     const request = { ...addresseeOf(state), migrationId, lease: view?.lease ?? 0 };
     try {
       const site = addOverrides(state);
-      const { failure, isRepair, setting, lastSeen, ...disk } = await probeUnlessSkipped(
+      const { failure, isRepair, setting, lastSeen, alarms, ...disk } = await probeUnlessSkipped(
         state,
         () => calls.probe.checkSoak({ ...request, site }),
       );
       delete soak.isUnanswered;
       state.lastSeen ??= lastSeen;
       noteFreeSpace(state, disk);
+      noteAlarms(state, alarms);
       soak.setting = setting && rules.reportsSetting() ? setting : undefined;
       if (isRepair && rules.yieldsToRepair(state)) afterRepairFound(state, failure ?? '');
       else afterProbe(state, failure);
@@ -322,6 +328,8 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       }
       if (isOfReversion(state, failureOf(error))) throw error;
       if (kind === 'superseded' && phaseOf(state) === 'soak') throw error;
+      // A failed comparison keeps probes out, and its own reason says more.
+      if (kind === 'superseded' && rules.keepsSoakReports(state)) return;
       // The machine does not respond, which says nothing about how the replica serves.
       soak.problem = reason;
       if (kind === 'agent-away' && rules.reportsUnansweredProbe()) soak.isUnanswered = true;

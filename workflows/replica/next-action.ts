@@ -11,6 +11,7 @@
  * soak, and for an operator: to approve, to resume, to finalize, or to repair what has failed.
  */
 import type { BindingView } from '../../activities/contract.ts';
+import { alarmName } from '../../core/migration/host-alarms.ts';
 import { decisionIn } from '../../core/migration/step-facts.ts';
 import { durationText } from '../../core/text/amount-text.ts';
 import {
@@ -285,13 +286,14 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
     nowMs < endsMs ? endsMs : Infinity,
   );
   const problem = soakProblemOf(state) ?? soak.setting?.measured ?? null;
+  const alarms = (state.alarms ?? []).map((alarm) => `; alarm: ${alarmName(alarm)}`).join('');
   const but = problem === null ? '' : `; but: ${problem}`;
   if (nowMs < endsMs) {
-    const reason = `the replica runs on the target for ${durationText(policy.soakSeconds * 1000)}${but}`;
+    const reason = `the replica runs on the target for ${durationText(policy.soakSeconds * 1000)}${alarms}${but}`;
     return waitFor({ kind: 'soak', reason, remedy: 'wait, finalize or roll back' }, untilMs);
   }
   if (isWell) return finalize;
-  const reason = `the soak has ended; the source is kept until finalize${but}`;
+  const reason = `the soak has ended${alarms || '; the source is kept until finalize'}${but}`;
   return waitFor({ kind: 'finalize', reason, remedy: 'finalize or roll back' }, untilMs);
 }
 

@@ -1,4 +1,4 @@
-/** What a migration notifies. In a running rollout, that is only its downtime and a low disk. */
+/** What a migration notifies. In a running rollout, only its downtime, a low disk and alarms. */
 import { condition } from '@temporalio/workflow';
 
 import { replicaWorkflowId } from '../../core/ids.ts';
@@ -8,9 +8,10 @@ import { isNodeDown, isNodeStopped } from '../../core/phases.ts';
 import { whileDown } from '../../core/view/run-view.ts';
 import { keepNotifying, waitEvent, type NoticeEvent } from '../shared/notices.ts';
 import { effectOf } from './effect.ts';
+import { alarmEvent } from './host-alarms.ts';
 import { rules } from './rules.ts';
 import { spaceEvent } from './space-watch.ts';
-import { modeOf, phaseOf, type ReplicaState } from './state.ts';
+import { isSoaking, modeOf, phaseOf, type ReplicaState } from './state.ts';
 
 /** A store that is away does not keep the replica from its next migration for longer. */
 const lastNoticeMs = 30_000;
@@ -23,7 +24,13 @@ export function notifyAbout(state: ReplicaState): () => Promise<unknown> {
   keepNotifying(notified, { topic: 'downtime', subject, event: () => downtimeEvent(state) });
   keepNotifying(notified, { topic: 'space', subject, event: () => spaceEvent(state) });
   const isTold = keepNotifying(notified, { topic: 'run', subject, event: () => runEvent(state) });
-  return async () => isTold() || condition(isTold, lastNoticeMs);
+  const isAlarmTold = keepNotifying(notified, {
+    topic: 'alarm',
+    subject,
+    event: () => alarmEvent(state),
+  });
+  const areTold = () => isTold() && isAlarmTold();
+  return async () => areTold() || condition(areTold, lastNoticeMs);
 }
 
 function runEvent(state: ReplicaState): NoticeEvent | null {
@@ -38,10 +45,22 @@ function runEvent(state: ReplicaState): NoticeEvent | null {
 
 function notifiedWait(state: ReplicaState): Parameters<typeof waitEvent>[0] {
   const { waiting } = state;
-  if (waiting === null) return null;
+  if (waiting === null) return isComparingAfterSoak(state) ? endedSoak : null;
   const isForHealth = waiting.kind === 'lease' || (waiting.kind === 'soak' && state.node.seal);
   if (isForHealth && rules.notifiesOfGroupWait(state)) return { ...waiting, kind: 'health' };
   return isNodeDown(modeOf(state), phaseOf(state)) ? whileDown(waiting) : waiting;
+}
+
+const endedSoak = {
+  kind: 'finalize',
+  reason: 'the soak has ended',
+  remedy: 'finalize or roll back',
+};
+
+/** Whether the wait for finalize was notified, and only a periodic comparison interrupts it. */
+function isComparingAfterSoak(state: ReplicaState): boolean {
+  const isUndecided = isSoaking(state) && state.rollback === null && state.complete === null;
+  return isUndecided && state.notified?.['run'] === 'finalize' && rules.keepsSoakReports(state);
 }
 
 function downtimeEvent(state: ReplicaState): NoticeEvent | null {

@@ -62,6 +62,10 @@ export const rules = {
   keepsLaterFailure: (): boolean => patched('later-failure-is-kept'),
   /** Before 0.9.0, a probe without an answer caused no report. */
   reportsUnansweredProbe: (): boolean => patched('unanswered-probe'),
+  /** Before 0.10.0, the storage host's alarms were neither shown nor notified. */
+  reportsAlarms: (): boolean => patched('host-alarms'),
+  /** Before 0.10.0, a comparison in the soak repeated a notification, or lost its reason. */
+  keepsSoakReports: ({ alarms }: { readonly alarms?: unknown }): boolean => alarms !== undefined,
 };
 
 /** Sets the stored fields. Call it before each decision, because a replay may have ended. */

@@ -118,6 +118,8 @@ export class ReplicaState extends ReplayedRules {
 
   node: NodeState = {};
   soak = new SoakState();
+  /** The storage host's last known alarms. Absent unless the migration is live. */
+  alarms?: readonly string[];
   locks = new LockState();
   /** Only while the disk is nearly full (space-watch.ts). */
   space?: WatchedSpace;

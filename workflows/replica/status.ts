@@ -5,6 +5,7 @@ import { rollbackPlan } from '../../core/phases.ts';
 import type { StepResult } from '../../schemas/binding-record.ts';
 import type { MigrationStatus, Waiting } from '../messages.ts';
 import { effectOf } from './effect.ts';
+import { alarmFindings } from './host-alarms.ts';
 import { isReverted } from './reversion.ts';
 import { spaceFindings } from './space-watch.ts';
 import {
@@ -38,7 +39,12 @@ export function replicaStatus(state: ReplicaState): MigrationStatus {
     paused,
     bytesPerSecond,
     approved: approval && { digest: approval.digest, generation: approval.generation },
-    findings: [...findings, ...laterWarnings(state), ...spaceFindings(state)],
+    findings: [
+      ...findings,
+      ...laterWarnings(state),
+      ...spaceFindings(state),
+      ...alarmFindings(state),
+    ],
     results: [...results],
     compensations: view && phase ? [...rollbackPlan(positionOf(view))] : [],
     actions: actionsOf(state),

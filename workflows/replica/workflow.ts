@@ -18,6 +18,7 @@ import { attempt } from './actions.ts';
 import { MigrationLog } from './audit-lines.ts';
 import { keepControlled } from './control.ts';
 import { keepLocks, releaseLocks } from './group-locks.ts';
+import { keepAlarmsRead } from './host-alarms.ts';
 import { keepAlive, mayBeRescued, tellAgent } from './keep-alive.ts';
 import { nextAction, type ReplicaAction } from './next-action.ts';
 import { notifyAbout } from './notices.ts';
@@ -57,6 +58,7 @@ async function migrate(state: ReplicaState, log: MigrationLog): Promise<MigrateR
   keepControlled(state);
   void keepAlive(state);
   void keepLocks(run);
+  void keepAlarmsRead(state);
 
   let refusal: unknown = null;
   while (state.outcome === null && refusal === null) {

@@ -29,10 +29,12 @@ export function reportingPauses(body: StepBody): StepBody {
     if (hostSince === undefined) return ending;
     const heldMs = hostHeldMs - (before.hostSince === hostSince ? (before.hostHeldMs ?? 0) : 0);
     const slow = step.phase === 'validate' ? slowMirrorOf(status) : null;
+    const alarms = alarmLines(status).join('\n');
     const facts = {
       heldMs,
       hostSince,
       hostHeldMs,
+      ...(alarms !== '' && { alarms }),
       ...(slow && { warning: `before the cutover, ${slow.warning} (${slow.remedy})` }),
     } satisfies StepFacts['mirror'];
     return { ...ending, info: { ...facts, ...ending.info } };
@@ -58,6 +60,16 @@ export async function writesOf(
   const remedy = `${canRollBack ? rollback : ''}free some space there`;
   const code = canRollBack ? 'replica.disk-full' : 'disk.full';
   return { writes: { ...findingOf({ warning, remedy }), code } };
+}
+
+/** Asks for the storage host's alarms. The result is empty if it does not answer. */
+export async function alarmsOf(ask: StatusSource): Promise<Pick<SoakAnswer, 'alarms'>> {
+  const status = await ask().catch(() => null);
+  return status === null ? {} : { alarms: alarmLines(status) };
+}
+
+function alarmLines(status: ReplicaStatus | null): string[] {
+  return (status?.alarms ?? []).map((alarm) => alarm.replaceAll('\n', ' ').slice(0, 500));
 }
 
 function findingOf({ warning: measured, remedy }: Warning): Finding {

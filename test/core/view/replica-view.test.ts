@@ -190,3 +190,19 @@ test('a paused migration says that its rollback waits', () => {
   const state = at('soak', { paused: true, rollback: asked, ...waits('paused') });
   expect(seen(state).waiting?.reason).toContain('nothing moves until you resume');
 });
+
+test('a rollout does not say that its sources are kept if a member has an alarm [DUAL-8]', () => {
+  const state = member(at('soak', { alarms: ['rollback target lost: local:///a: it is full'] }));
+  const run = 'running';
+  const migrations = [
+    { replica: state.input.replica, run, status: replicaStatus(state), progress: null },
+  ] as const;
+  const reason = 'all members have soaked; the sources are kept until finalize';
+  const status = {
+    ...clusterStatus(cluster(), nowMs),
+    waiting: { ...waits('finalize').waiting, reason },
+  };
+  expect(clusterView({ run, status, migrations }).waiting?.reason).toBe(
+    'all members have soaked; alarm on n1: rollback target lost',
+  );
+});

@@ -212,7 +212,7 @@ describe('a mirror that is not what it was', () => {
     expect((await replica(place, 'promote', 'kv/n1', ...args)).code).toBe(0);
     expect(await entriesUpTo(refusing, 20n)).toEqual(entriesOf(1n, 20n));
     const left = (await replica(place, 'show', 'kv/n1')).answer;
-    expect(left['alarms']).toEqual([]);
+    expect(left['alarms']).toEqual([expect.stringMatching(/^mirror detached: /)]);
     expect(left['next']).toEqual([
       'quorumshift replica drop kv/n1',
       'quorumshift replica mirror kv/n1 <uri>',

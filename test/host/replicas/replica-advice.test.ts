@@ -58,8 +58,17 @@ describe('what may be done about a replica', () => {
   ])('%s', (_, parts, holdsProof, next) => {
     const record = recordWith(parts);
     const advice = adviceFor({ name: 'kv/n1', record, refusal: null, holdsProof });
-    expect([advice.next, advice.alarms]).toEqual([next, []]);
+    const alarms =
+      record.former?.next === 'keep' ? ['mirror detached: rocksdb:///data/b: it failed'] : [];
+    expect([advice.next, advice.alarms]).toEqual([next, alarms]);
     expect(advice.situation).not.toBe('');
+  });
+
+  test('a target that a rollback has parked is no alarm', () => {
+    const record = recordWith({ former: { ...kept, wasPrimary: true, why: 'rolled back' } });
+    expect(adviceFor({ name: 'kv/n1', record, refusal: null, holdsProof: false }).alarms).toEqual(
+      [],
+    );
   });
 
   test('the rollback target is lost: alarmed beside what may be done', () => {
