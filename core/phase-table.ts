@@ -1,4 +1,4 @@
-/** What is true of each phase, in every mode that has it. `phases.ts` has their order. */
+/** The facts of each phase, in every mode that has it. `migration-steps.ts` has their order. */
 
 export interface PhaseDefinition {
   /** The description that an operator reads. */

@@ -1,47 +1,29 @@
 /**
- * The phases of a replica's migration and the legal transitions between them.
+ * The state machine of a replica's migration. A phase names the step that is to be done next, and
+ * the binding record holds it. The compensations follow from the phase, so they are durable before
+ * the step has any effect.
  *
- * A phase names the step that is to be done next; the binding record holds it. What a rollback
- * would do follows from the phase, so it is durable before the step has any effect. Its steps undo
- * the others in the order that CUT-6 demands.
+ * `migration-steps.ts` has the order in which steps and compensations run if each succeeds. This
+ * file adds the turns. A failed validation leads to `discard`, and so to the rollback.
  *
  * A stopped replica:
  *
- *     stop → fence → stop-again ⇄ look → copy → publish → validate → digest-again
- *          → SWAP → repoint → admit → start → probe → soak → finalize → ended
- *
- *     rollback before the swap:
- *       discard → repoint-back → unfence → start-back → probe-back → ended
- *     rollback after the swap:
- *       rollback-stop → rollback-fence → rollback-stop-again ⇄ rollback-look → rollback-digest
- *         equal to the proof:  → rollback-swap → discard → repoint-back → … → ended
- *         written to since:    → copy → … → swap → … → probe → ended, in a fresh instance
- *
- *     a step of a rollback finds the copy that it relies on damaged or gone:
- *       → rollback-fence → … → rollback-digest, which decides again
- *
- *     forward again, before rollback-swap:  → repoint → admit → start → probe → soak
- *     forward again, before a reversal's swap:
- *       forward-digest → forward-restore → repoint → admit → start → probe → soak
- *         changed since it was fenced:  → copy → …, the reversal continues
+ *     a process still holds files:       look → stop-again
+ *     the target was written to:         rollback-digest → copy → … → probe → ended
+ *       (a reversal, which copies the target back into a fresh instance)
+ *     a rollback finds a copy damaged:   → rollback-fence → … → rollback-digest decides again
+ *     a rollback is cancelled:           → repoint → …
+ *     a reversal is cancelled:           forward-digest → forward-restore → repoint → …
+ *       but the target has changed:      forward-digest → copy, and the reversal continues
  *
  * A live replica, which its storage host migrates (host/mirror/live-mirror.ts):
  *
- *     mirror → validate → SWAP → probe → soak → finalize → ended
- *       the proof no longer covers what was written:  swap → validate
- *       the mirror has failed and was detached:       validate, swap → mirror
- *       periodically during the soak:                 soak → soak-validate → soak
- *
- *     rollback before the swap:   discard → probe-back → ended
- *     rollback after the swap:    rollback-validate → rollback-swap → discard → probe-back → ended
- *       the source has failed and was detached, or differs:
- *         → mirror → validate → swap → discard → …, back into a fresh instance at its paths
- *
- * A replica whose program is replaced (ROLL-1), while its storage and the record's primary stay:
- *
- *     stop → replace → start → probe → soak → finalize → ended
- *     rollback:  rollback-stop → replace-back → start-back → probe-back → ended
+ *     the proof is too old:              swap → validate
+ *     the mirror was detached:           validate, swap → mirror
+ *     periodically during the soak:      soak → soak-validate → soak
+ *     the source is lost, or differs:    rollback-validate → mirror → validate → swap → discard → …
  */
+import { compensationOrder, migrationSteps, type MigrationStep } from './migration-steps.ts';
 import { phases, type PhaseDefinition } from './phase-table.ts';
 
 export { phases };
@@ -72,65 +54,26 @@ export type Phase = keyof typeof phases;
 /** Phases that are steps of the machine: each is one activity. */
 export type StepPhase = Exclude<Phase, 'soak' | 'ended'>;
 
-const stopped: Partial<Record<Phase, Phase>> = {
-  stop: 'fence',
-  fence: 'stop-again',
-  'stop-again': 'look',
-  look: 'copy',
-  copy: 'publish',
-  publish: 'validate',
-  validate: 'digest-again',
-  'digest-again': 'swap',
-  swap: 'repoint',
-  repoint: 'admit',
-  admit: 'start',
-  start: 'probe',
-  probe: 'soak',
-  soak: 'finalize',
-  finalize: 'ended',
-  'rollback-stop': 'rollback-fence',
-  'rollback-fence': 'rollback-stop-again',
-  'rollback-stop-again': 'rollback-look',
-  'rollback-look': 'rollback-digest',
-  'rollback-digest': 'rollback-swap',
-  'rollback-swap': 'discard',
-  discard: 'repoint-back',
-  'repoint-back': 'unfence',
-  unfence: 'start-back',
-  'start-back': 'probe-back',
-  'probe-back': 'ended',
-  'forward-digest': 'forward-restore',
-  'forward-restore': 'repoint',
-};
+type Successors = Partial<Record<Phase, Phase>>;
 
-const live: Partial<Record<Phase, Phase>> = {
-  mirror: 'validate',
-  validate: 'swap',
-  swap: 'probe',
-  probe: 'soak',
-  soak: 'finalize',
-  'soak-validate': 'soak',
-  finalize: 'ended',
-  'rollback-validate': 'rollback-swap',
-  'rollback-swap': 'discard',
-  discard: 'probe-back',
-  'probe-back': 'ended',
-};
+/** Links a mode's steps, its compensations, and a side path that leads back into the steps. */
+function successors(steps: readonly MigrationStep[], sidePath: readonly Phase[] = []): Successors {
+  const undone = steps.flatMap(({ undo = [] }) => undo);
+  const paths: (readonly Phase[])[] = [
+    [...steps.map(({ step }) => step), 'ended'],
+    [...compensationOrder.filter((phase) => undone.includes(phase)), 'ended'],
+    sidePath,
+  ];
+  return Object.fromEntries(
+    paths.flatMap((path) => path.slice(0, -1).map((phase, i) => [phase, path[i + 1]])),
+  );
+}
 
-const binary: Partial<Record<Phase, Phase>> = {
-  stop: 'replace',
-  replace: 'start',
-  start: 'probe',
-  probe: 'soak',
-  soak: 'finalize',
-  finalize: 'ended',
-  'rollback-stop': 'replace-back',
-  'replace-back': 'start-back',
-  'start-back': 'probe-back',
-  'probe-back': 'ended',
+const following: Readonly<Record<MigrationMode, Successors>> = {
+  live: successors(migrationSteps.live, ['soak-validate', 'soak']),
+  stopped: successors(migrationSteps.stopped, ['forward-digest', 'forward-restore', 'repoint']),
+  binary: successors(migrationSteps.binary),
 };
-
-const following = { live, stopped, binary } as const;
 
 /** How a step ended, if that affects the next phase. */
 export type StepOutcome =
@@ -158,7 +101,7 @@ export type StepOutcome =
 export function nextPhase({ phase, direction, mode }: Position, outcome: StepOutcome): Phase {
   if (outcome === 'held') return phase === 'look' ? 'stop-again' : 'rollback-stop-again';
   if (mode === 'live') return nextLive(phase, direction, outcome);
-  if (mode === 'binary') return binary[phase] ?? none(phase);
+  if (mode === 'binary') return following.binary[phase] ?? none(phase);
   if (outcome === 'lost' || outcome === 'stale') return 'rollback-fence';
   if (outcome === 'different') {
     return phase === 'rollback-digest' || direction === 'back' ? 'copy' : 'discard';

@@ -1,6 +1,9 @@
-/** The only table that maps each phase to its implementation. */
+/**
+ * The code of each step and compensation, in one table for each mode. The rows follow
+ * `core/migration-steps.ts`, and each row reads in the order in which it runs.
+ */
 import { assert } from '../../core/errors.ts';
-import type { MigrationMode, StepPhase } from '../../core/phases.ts';
+import { isStepPhase, phaseNames, type MigrationMode, type StepPhase } from '../../core/phases.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import { hookStep } from '../hooks/hook-step.ts';
 import { notingDependents, thenDependents } from '../server/site-steps.ts';
@@ -59,84 +62,149 @@ import {
 } from '../steps/vault-db.ts';
 import type { StepBody } from './step.ts';
 
-const stop = hookStep('stop', 'source');
-const startBack = unlessRecovering(
-  ifVaultDbIsThere(thenDependents('start', hookStep('start', 'source'))),
-);
-const start = unlessRecovering(
-  ifVaultDbIsThere(withRoomForSoak(thenDependents('start', hookStep('start', 'target')))),
-);
-const checkedStart = byMode({ stopped: ifPrimaryIsSound(start), binary: ifNothingIsLost(start) });
-const checkedStartBack = byMode({
-  stopped: ifSourceIsThere(startBack),
-  binary: ifNothingIsLost(startBack),
-});
-const probeBack = startingAgain(
-  checkedStartBack,
-  thenDependents('probe', hookStep('probe', 'source')),
-);
+/** Adds a check or more work to a step. It may end the step early, and sees its errors. */
+type Wrapper = (body: StepBody) => StepBody;
 
-export const stepBodies: Readonly<Record<StepPhase, StepBody>> = {
-  stop: unlessRecovering(
-    notingDependents(ifStillAbsent(byMode({ stopped: stop, binary: thenRecordState(stop) }))),
-  ),
-  fence: unlessRecovering(afterFencingVaultDb(fence)),
-  'stop-again': stop,
-  look: lookAtSource,
-  mirror: byMode({ live: beginMirror }),
-  copy: whileCopyingBack(withRoomForCopy(afterCopyingVaultDb(copy))),
-  publish: whileCopyingBack(publish),
-  validate: byMode({ live: validatePair, stopped: whileCopyingBack(validate) }),
-  'digest-again': whileCopyingBack(digestAgain),
-  swap: byMode({ live: cutOver, stopped: whileCopyingBack(swap) }),
-  repoint: repoint('target'),
-  admit: ifPrimaryIsSound(afterUnfencingVaultDb(thenNameVaultDb(admit))),
-  replace: hookStep('replace', 'target'),
-  start: checkedStart,
-  probe: startingAgain(
-    checkedStart,
-    thenMeasureRoom(unlessCopyIsDamaged(thenDependents('probe', hookStep('probe', 'target')))),
-  ),
-  'soak-validate': byMode({ live: validateInSoak }),
-  finalize: byMode({
-    live: thenNameSurvivor(finalizeLive),
-    stopped: thenNameSurvivor(finalize),
-    binary: nothingToRetire,
-  }),
-  'rollback-stop': unlessRecovering(
-    afterLooking(notingDependents(ifStillAbsent(hookStep('stop', 'target')))),
-  ),
-  'rollback-fence': unlessRecovering(fenceTarget),
-  'rollback-stop-again': hookStep('stop', 'target'),
-  'rollback-look': lookAtTarget,
-  'rollback-validate': byMode({ live: unlessTargetIsFull(validateWayBack) }),
-  'rollback-digest': rollbackDigest,
-  'rollback-swap': byMode({ live: unlessTargetIsFull(cutBack), stopped: swapBack }),
-  discard: byMode({ live: dropMirror, stopped: afterReadingSource(discard) }),
-  'repoint-back': repoint('source'),
-  unfence: ifSourceIsWhole(afterUnfencingVaultDb(unfence)),
-  'replace-back': hookStep('replace', 'source'),
-  'start-back': checkedStartBack,
-  'probe-back': byMode({
-    live: thenDeleteMirror(probeBack),
-    stopped: thenDeleteTarget(ifSourceIsThere(probeBack)),
-    binary: probeBack,
-  }),
-  'forward-digest': forwardDigest,
-  'forward-restore': forwardRestore,
+interface Row {
+  /** Each of these decides whether the rest of the row runs. */
+  readonly before?: readonly Wrapper[];
+  readonly run: StepBody;
+  readonly after?: readonly Wrapper[];
+}
+
+type Table = Readonly<Partial<Record<StepPhase, Row>>>;
+
+const live: Table = {
+  mirror: { before: [reportingPauses], run: beginMirror },
+  validate: { before: [reportingPauses], run: validatePair },
+  swap: { before: [reportingPauses], run: cutOver },
+  probe: { run: hookStep('probe', 'target'), after: [thenMeasureRoom] },
+  'soak-validate': { before: [reportingPauses], run: validateInSoak },
+  finalize: { before: [reportingPauses], run: finalizeLive, after: [thenNameSurvivor] },
+
+  'rollback-validate': { before: [reportingPauses, unlessTargetIsFull], run: validateWayBack },
+  'rollback-swap': { before: [reportingPauses, unlessTargetIsFull], run: cutBack },
+  discard: { before: [reportingPauses], run: dropMirror },
+  'probe-back': {
+    before: [reportingPauses],
+    run: hookStep('probe', 'source'),
+    after: [thenDeleteMirror],
+  },
 };
 
-/**
- * Chooses the body by the migration's mode. A phase without a body in a mode is not in that mode's
- * table.
- */
-function byMode(bodies: Readonly<Partial<Record<MigrationMode, StepBody>>>): StepBody {
+const stopped: Table = {
+  stop: {
+    before: [unlessRecovering, notingDependents, ifStillAbsent],
+    run: hookStep('stop', 'source'),
+  },
+  fence: { before: [unlessRecovering, afterFencingVaultDb], run: fence },
+  'stop-again': { run: hookStep('stop', 'source') },
+  look: { run: lookAtSource },
+  copy: { before: [whileCopyingBack, withRoomForCopy, afterCopyingVaultDb], run: copy },
+  publish: { before: [whileCopyingBack], run: publish },
+  validate: { before: [whileCopyingBack], run: validate },
+  'digest-again': { before: [whileCopyingBack], run: digestAgain },
+  swap: { before: [whileCopyingBack], run: swap },
+  repoint: { run: repoint('target') },
+  admit: {
+    before: [ifPrimaryIsSound, afterUnfencingVaultDb],
+    run: admit,
+    after: [thenNameVaultDb],
+  },
+  start: {
+    before: [ifPrimaryIsSound, unlessRecovering, ifVaultDbIsThere, withRoomForSoak],
+    run: withDependents('start', 'target'),
+  },
+  probe: {
+    before: [restarting('start')],
+    run: withDependents('probe', 'target'),
+    after: [unlessCopyIsDamaged, thenMeasureRoom],
+  },
+  finalize: { run: finalize, after: [thenNameSurvivor] },
+
+  'rollback-stop': {
+    before: [unlessRecovering, afterLooking, notingDependents, ifStillAbsent],
+    run: hookStep('stop', 'target'),
+  },
+  'rollback-fence': { before: [unlessRecovering], run: fenceTarget },
+  'rollback-stop-again': { run: hookStep('stop', 'target') },
+  'rollback-look': { run: lookAtTarget },
+  'rollback-digest': { run: rollbackDigest },
+  'rollback-swap': { run: swapBack },
+  discard: { before: [afterReadingSource], run: discard },
+  'repoint-back': { run: repoint('source') },
+  unfence: { before: [ifSourceIsWhole, afterUnfencingVaultDb], run: unfence },
+  'start-back': {
+    before: [ifSourceIsThere, unlessRecovering, ifVaultDbIsThere],
+    run: withDependents('start', 'source'),
+  },
+  'probe-back': {
+    // The check covers only the probe, because the deletion makes its own.
+    run: bodyOf({
+      before: [ifSourceIsThere, restarting('start-back')],
+      run: withDependents('probe', 'source'),
+    }),
+    after: [thenDeleteTarget],
+  },
+
+  'forward-digest': { run: forwardDigest },
+  'forward-restore': { run: forwardRestore },
+};
+
+const binary: Table = {
+  stop: {
+    before: [unlessRecovering, notingDependents, ifStillAbsent],
+    run: hookStep('stop', 'source'),
+    after: [thenRecordState],
+  },
+  replace: { run: hookStep('replace', 'target') },
+  start: {
+    before: [ifNothingIsLost, unlessRecovering, ifVaultDbIsThere],
+    run: withDependents('start', 'target'),
+  },
+  probe: { before: [restarting('start')], run: withDependents('probe', 'target') },
+  finalize: { run: nothingToRetire },
+
+  'rollback-stop': {
+    before: [unlessRecovering, afterLooking, notingDependents, ifStillAbsent],
+    run: hookStep('stop', 'target'),
+  },
+  'replace-back': { run: hookStep('replace', 'source') },
+  'start-back': {
+    before: [ifNothingIsLost, unlessRecovering, ifVaultDbIsThere],
+    run: withDependents('start', 'source'),
+  },
+  'probe-back': { before: [restarting('start-back')], run: withDependents('probe', 'source') },
+};
+
+export const stepTables: Readonly<Record<MigrationMode, Table>> = { live, stopped, binary };
+
+/** The body of each phase, which chooses its row by the migration's mode. */
+export const stepBodies = Object.fromEntries(
+  phaseNames.filter(isStepPhase).map((phase) => [phase, byMode(phase)]),
+) as Readonly<Record<StepPhase, StepBody>>;
+
+function byMode(phase: StepPhase): StepBody {
   return (step) => {
     const { mode } = step.guard.migration;
-    const body = bodies[mode];
-    assert(body !== undefined, `a ${mode} migration has no phase ${step.phase}`);
-    return mode === 'live' ? reportingPauses(body)(step) : body(step);
+    const row = stepTables[mode][phase];
+    assert(row !== undefined, `a ${mode} migration has no phase ${phase}`);
+    return bodyOf(row)(step);
   };
+}
+
+function bodyOf({ before = [], run, after = [] }: Row): StepBody {
+  return [...after, ...before.toReversed()].reduce((body, wrap) => wrap(body), run);
+}
+
+/** Runs the node's hook, and then starts the units that stopped with the node. */
+function withDependents(hook: 'start' | 'probe', side: 'source' | 'target'): StepBody {
+  return thenDependents(hook, hookStep(hook, side));
+}
+
+/** Repeats the start, with its checks, if a resumed probe finds no process. */
+function restarting(start: 'start' | 'start-back'): Wrapper {
+  return (probe) => startingAgain(byMode(start), probe);
 }
 
 /** Finalizes a program upgrade. The storage did not move, so the source is the target. */
