@@ -63,7 +63,10 @@ async function checkAccess(access: ServerAccess, cluster: string): Promise<Findi
   } catch (error) {
     return [unreadable(check, error)];
   }
-  const lasting = kind === 'vault' ? 'a token that has a -period' : 'a token that does not expire';
+  const lasting =
+    kind === 'vault'
+      ? 'a token that has a -period (or a token_period in its role, if it has a role)'
+      : 'a token that does not expire';
   const remedy = `Put ${lasting} into ${tokenFile ?? 'the adapter’s "tokenFile"'}, which "quorumshift enroll" with --token-file does on all servers.`;
   try {
     const [expiry] = await Promise.all([

@@ -92,9 +92,9 @@ test.skipIf(missing('vault'))(
         headers: { 'X-Vault-Token': 'root' },
         body: JSON.stringify(body),
       });
-    const tokenOf = async (role: string, settings: object) => {
+    const tokenOf = async (role: string, settings: object, own: object = { ttl: '1h' }) => {
       await expect.poll(async () => (await post(`roles/${role}`, settings)).ok).toBe(true);
-      const made = await post(`create/${role}`, { policies: ['default'], ttl: '1h' });
+      const made = await post(`create/${role}`, { policies: ['default'], ...own });
       const tokenFile = await writeToken();
       const { auth } = (await made.json()) as { auth: { client_token: string } };
       await writeFile(tokenFile, auth.client_token);
@@ -111,6 +111,17 @@ test.skipIf(missing('vault'))(
     const fixed = await tokenOf('fixed', {});
     expect(fixed).toMatchObject({ lastsMs: null, isChild: true });
     expect(Math.abs((fixed.afterMs ?? 0) - (fixed.beforeMs ?? 0))).toBeLessThan(60_000);
+    const both = await tokenOf('both', { token_period: 900 }, { period: '10m' });
+    expect(both).toMatchObject({ lastsMs: 900_000, afterMs: null });
+    const own = await tokenOf('plain', {}, { period: '10m' });
+    expect([own.lastsMs, await renewToken(own.access)]).toEqual([600_000, 600_000]);
+    // Vault's default maximum is 32 days.
+    expect(((own.afterMs ?? 0) - Date.now()) / 86_400_000).toBeCloseTo(32, 1);
+    await post('roles/plain', { token_explicit_max_ttl: 300 });
+    await renewToken(own.access);
+    expect(await lookUpExpiryMs(own.access)).toSatisfy(
+      (ms: number) => ms > Date.now() && ms < Date.now() + 302_000,
+    );
     await post('roles/periodic', { token_explicit_max_ttl: 300 });
     await renewToken(periodic.access);
     expect(await lookUpExpiryMs(periodic.access)).toBeGreaterThan(Date.now());

@@ -31,6 +31,12 @@ const renewalSchema = z.object({ auth: z.object({ lease_duration: z.number() }) 
  */
 const roleTokens = new Map<string, 'periodic' | 'capped' | 'fixed'>();
 
+/** When Vault stops renewing a role's token that has a period of its own; 0 if that is unknown. */
+const lastMoments = new Map<string, number>();
+
+/** In seconds. Vault answers with the most that it allows. */
+const tenYears = 315_360_000;
+
 /** The token files that this process keeps renewing, unless its last renewal has failed. */
 const renewedFiles = new Set<string | undefined>();
 
@@ -72,9 +78,12 @@ async function askExpiryMs(access: ServerAccess): Promise<number> {
   if (access.kind !== 'vault')
     return Date.parse((await api.get('acl/token/self', aclSchema)).ExpirationTime ?? '');
   const { data } = await api.get('auth/token/lookup-self', vaultSchema);
-  const isPeriodic = data.period > 0 || roleTokens.get(data.accessor) === 'periodic';
+  const isPeriodic =
+    data.role === '' ? data.period > 0 : roleTokens.get(data.accessor) === 'periodic';
   if (!isPeriodic || !data.renewable || !renewedFiles.has(access.tokenFile))
     return Date.parse(data.expire_time ?? '');
+  const lastMs = lastMoments.get(data.accessor) ?? 0;
+  if (lastMs > Date.now()) return lastMs;
   return data.explicit_max_ttl === 0 ? 0 : (data.creation_time + data.explicit_max_ttl) * 1000;
 }
 
@@ -95,13 +104,19 @@ export async function renewToken(access: ServerAccess): Promise<number | null> {
   const { data } = await api.get('auth/token/lookup-self', vaultSchema);
   const mayBePeriodic = data.role !== '' && roleTokens.get(data.accessor) !== 'fixed';
   if (!data.renewable || (data.period === 0 && !mayBePeriodic)) return null;
+  const renew = async (increment: number): Promise<number> =>
+    (await api.get('auth/token/renew-self', renewalSchema, { increment })).auth.lease_duration;
   try {
-    // Vault ignores the increment of a periodic token. This one does not prolong any other.
-    const increment = Math.max(1, data.ttl - 1);
-    const { auth } = await api.get('auth/token/renew-self', renewalSchema, { increment });
-    const seconds = auth.lease_duration;
-    if (data.period > 0) return seconds * 1000;
-    const isFixed = seconds === increment;
+    if (data.role === '') return (await renew(data.period)) * 1000;
+    // Vault renews by the role's period and ignores the token's. If the role has none, the token
+    // has a maximum, which only the answer to a long renewal shows. The next call shortens it again.
+    const most = data.period > 0 && !lastMoments.has(data.accessor) ? await renew(tenYears) : null;
+    // A token without any period is not prolonged.
+    const increment = data.period || Math.max(1, data.ttl - 1);
+    const seconds = await renew(increment);
+    if (most !== null)
+      lastMoments.set(data.accessor, most > seconds ? Date.now() + most * 1000 : 0);
+    const isFixed = data.period === 0 && seconds === increment;
     const kind = seconds < data.creation_ttl ? 'capped' : 'periodic';
     roleTokens.set(data.accessor, isFixed ? 'fixed' : kind);
     return isFixed ? null : seconds * 1000;
