@@ -32,9 +32,9 @@ import { removeDurably } from '../../storage/files/durable-files.ts';
 import { readFence } from '../../storage/files/fence-text.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { isHalfDeleted, whyInUse } from '../handover/handover.ts';
-import { clearDeletionRequest } from './deletion-request.ts';
+import { clearDeletionRequest, isDeletionRequested } from './deletion-request.ts';
 import { knownLocation } from './registered-location.ts';
-import { removeRegistration } from './registration.ts';
+import { lastRegistration, removeRegistration } from './registration.ts';
 import { lockReplica } from './replica-record.ts';
 
 export interface Deletion {
@@ -139,6 +139,7 @@ async function removing(
     const uris = await knownLocation(store);
     if (uris === null) {
       await removeRegistration({ files, stateDir }, replica);
+      await clearDeletionRequest(store);
       await removeTombstone(store);
       return [];
     }
@@ -152,8 +153,9 @@ async function removing(
       }
     }
     if (named) await removeFences(store, families, named);
-    await clearDeletionRequest(store);
     await store.remove();
+    // While the record exists, only the request shows that the member is deleted (CUT-24).
+    await clearDeletionRequest(store);
     await removeTombstone(store);
     return kept;
   } finally {
@@ -163,7 +165,29 @@ async function removing(
 
 /** Whether the state directory has anything that only a deletion removes. */
 export async function hasRemains(store: RecordStore): Promise<boolean> {
-  return (await knownLocation(store)) !== null || (await isHalfDeleted(store));
+  return (
+    (await knownLocation(store)) !== null ||
+    (await isHalfDeleted(store)) ||
+    (await isDeletionRequested(store))
+  );
+}
+
+/**
+ * Removes a replica that the storage host no longer knows. It was released and keeps its data,
+ * unless a crash has interrupted its deletion.
+ */
+export async function removeRemains(
+  store: RecordStore,
+  host: Host,
+  deletion: Deletion,
+): Promise<string[]> {
+  const last = (await readJournal(store.files, store.directory.journal).catch(() => [])).at(-1);
+  const isReleased =
+    (await lastRegistration({ ...host, files: store.files }, store.replica)) !== null;
+  // Without a record, the line may be that of an earlier replica of this name.
+  const wasDeleting = last?.['event'] === 'delete' && !isReleased && (await store.read()) !== null;
+  const wasRequested = await isDeletionRequested(store);
+  return (wasDeleting ? deleteReplica : forgetReplica)(store, host, { ...deletion, wasRequested });
 }
 
 async function removeTombstone(store: RecordStore): Promise<void> {

@@ -19,6 +19,7 @@ import {
   deleteReplica,
   forgetReplica,
   hasRemains,
+  removeRemains,
   requireUnused,
   type Deletion,
 } from './delete-replica.ts';
@@ -248,7 +249,7 @@ export class HostedReplicas {
     return this.inTurn(name, async () => {
       const store = this.storeOf(parseReplica(name));
       if (deletion.isOperator === true && !this.knows(name) && (await hasRemains(store))) {
-        return forgetReplica(store, this.#options, deletion);
+        return removeRemains(store, this.#options, deletion);
       }
       this.#find(name);
       const record = await store.read();
