@@ -39,9 +39,9 @@ export class ApiConnection {
   #reached: Promise<void> | null = null;
 
   constructor(place: ApiPlace) {
-    this.#place = place;
+    this.#place = { ...place, url: place.url.replace(/\/+$/, '') };
     this.calls = createClient<paths>({
-      baseUrl: place.url,
+      baseUrl: this.#place.url,
       headers: authorization(place),
       fetch: async (request) => {
         await this.#reach();
@@ -124,7 +124,7 @@ export class ApiConnection {
       throw this.#unreachable(cause);
     });
     const options = {
-      url: new URL(path, this.#place.url),
+      url: new URL(this.#place.url + path),
       headers: authorization(this.#place),
       ...(signal !== undefined && { signal }),
     };

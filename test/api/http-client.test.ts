@@ -1,7 +1,8 @@
 import { readFile, writeFile } from 'node:fs/promises';
+import { createServer, request } from 'node:http';
 import { join } from 'node:path';
 
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
 import { HttpMigrationClient } from '../../client/http/http-migration-client.ts';
 import type { MigrationReport } from '../../client/migrations.ts';
@@ -137,6 +138,22 @@ describe.skipIf(missing('temporal'))('the typed client of the API', () => {
     await expect(stranger.list({ limit: 1 })).rejects.toMatchObject({ code: 'auth.refused' });
     const away = new HttpMigrationClient({ url: `http://127.0.0.1:${await freePort()}` });
     await expect(away.list({ limit: 1 })).rejects.toMatchObject({ code: 'api.unreachable' });
+  });
+
+  test.each(['/ops/qs', '/ops/qs/'])('watches behind a proxy at %s', async (prefix) => {
+    const proxy = createServer(({ url = '', headers }, reply) => {
+      if (!url.startsWith('/ops/qs/')) return void reply.writeHead(404).end();
+      request(api.url + url.slice('/ops/qs'.length), { headers }, (answer) =>
+        answer.pipe(reply.writeHead(answer.statusCode ?? 502, answer.headers)),
+      ).end();
+    });
+    const port = await freePort();
+    await new Promise<void>((listening) => proxy.listen(port, '127.0.0.1', listening));
+    onTestFinished(() => proxy.close().closeAllConnections());
+    const place = { url: `http://127.0.0.1:${port}${prefix}`, token: await api.token('view') };
+    const watch = new HttpMigrationClient(place).watch(environment.replica, { intervalMs: 1 });
+    expect((await watch.next()).value).toMatchObject({ replica: environment.replica });
+    await watch.return(undefined);
   });
 
   test('commands go through it where QUORUMSHIFT_API names it, with the identity of the token', async () => {
