@@ -303,7 +303,7 @@ export interface ScheduleRequest {
 
 export const scheduleRequests = {
   pause: {
-    description: 'start no further run; a run in progress continues',
+    description: 'start no further run, and drop one that waits; a begun rollout continues',
     send: (schedules, schedule, note) => schedules.pause(schedule, note),
   },
   resume: {

@@ -368,18 +368,23 @@ export interface ScheduledFleetRequest extends Signed {
   readonly searchAttributes?: readonly string[];
   /** The id derived from the scheduled time, which a waiting run hands to the next. */
   readonly rolloutId?: string;
+  readonly isTriggeredInPause?: boolean | undefined;
 }
 
-export type ScheduledFleetResult =
+export type ScheduledFleetResult = {
+  /** When the schedule was paused during this run; for the next run. */
+  readonly stoppedAtMs?: number;
+} & (
   | (MigrateFleetResult & { readonly rolloutId: string; readonly busyUntilMs?: number })
-  /** Skipped, because another rollout of the fleet was in progress, or it began too late. */
+  /** Another rollout was in progress, it was too late, or its schedule was paused or deleted. */
   | {
       readonly outcome: 'skipped';
       readonly rolloutId: string;
       readonly reason: string;
       /** When the last run that did something ended; for the next run. */
       readonly busyUntilMs?: number;
-    };
+    }
+);
 
 export interface WatchScheduleRequest {
   readonly schedule: string;

@@ -106,19 +106,27 @@ async function describeRun(client: Client, workflowId: string): Promise<RunAnswe
 
 async function describeSchedule(client: Client, schedule: string): Promise<ScheduleAnswer> {
   try {
-    const { info, raw } = await client.withDeadline(
+    const { info, raw, state } = await client.withDeadline(
       Date.now() + askTimeoutMs,
       (): Promise<ScheduleDescription> => client.schedule.getHandle(schedule).describe(),
     );
     const [next] = info.nextActionTimes;
+    // Temporal does not mark them, but only a trigger's time has a fraction of a second.
+    const triggeredAtMs = Object.fromEntries(
+      (raw.info?.recentActions ?? []).flatMap(({ scheduleTime: at, startWorkflowResult: run }) =>
+        at?.nanos && run?.workflowId
+          ? [[run.workflowId, Number(at.seconds) * 1000 + at.nanos / 1e6] as const]
+          : [],
+      ),
+    );
     return {
       exists: true,
       missed: info.numActionsMissedCatchupWindow,
       nextAtMs: next === undefined ? null : next.getTime(),
-      // Temporal does not mark them, but only a trigger's time has a fraction of a second.
-      triggered: (raw.info?.recentActions ?? [])
-        .filter(({ scheduleTime }) => (scheduleTime?.nanos ?? 0) > 0)
-        .flatMap(({ startWorkflowResult }) => startWorkflowResult?.workflowId ?? []),
+      triggered: Object.keys(triggeredAtMs),
+      triggeredAtMs,
+      paused: state.paused,
+      createdMs: info.createdAt.getTime(),
     };
   } catch (error) {
     if (!(error instanceof ScheduleNotFoundError)) throw error;

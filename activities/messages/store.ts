@@ -43,6 +43,10 @@ export interface ScheduleAnswer {
   readonly nextAtMs: number | null;
   /** The workflow ids of the recent runs that an operator has triggered. */
   readonly triggered?: readonly string[];
+  /** When each of those was triggered. */
+  readonly triggeredAtMs?: Readonly<Record<string, number>>;
+  readonly paused?: boolean;
+  readonly createdMs?: number;
 }
 
 /** Activities on `quorumshift-store`, which run on the machine that has the control store. */

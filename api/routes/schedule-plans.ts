@@ -6,7 +6,6 @@ import { planWaves } from '../../core/migration/fleet-plan.ts';
 import { clockChangeNotes } from '../../core/time/clock-changes.ts';
 import { parseCron } from '../../core/time/cron.ts';
 import { nextCronRuns, nextIntervalRuns } from '../../core/time/next-runs.ts';
-import { zoneOf } from '../../core/time/time-zone.ts';
 import {
   createScheduleSchema,
   schedulePlanOperationSchema,
@@ -74,12 +73,6 @@ function timesOf(given: CreateSchedule): { next: number[]; notes: string[] } {
   const from = { timeZone, nowMs: Date.now(), count: shownRuns };
   if ('at' in when) return { next: [Date.parse(when.at)], notes: [] };
   if ('everySeconds' in when) return { next: nextIntervalRuns(when, from), notes: [] };
-  try {
-    zoneOf(timeZone);
-  } catch (cause) {
-    const reason = `"${timeZone}" is not a time zone: use a name such as Europe/Berlin`;
-    throw fail('usage.invalid', { reason }, { cause });
-  }
   const crons = when.cron.map(parseCron).filter((cron) => typeof cron !== 'string');
   return { next: nextCronRuns(crons, from), notes: clockChangeNotes(crons, from) };
 }

@@ -208,6 +208,18 @@ async function putSchedule(
   return { schedule, revision, changed: true };
 }
 
+/** Checks the revisions of `If-Match`, if any. @throws `schedule.changed`, `schedule.not-found` */
+async function requireMatch(
+  { clients }: ApiContext,
+  schedule: string,
+  expected: readonly string[] | undefined,
+): Promise<void> {
+  if (expected === undefined || expected.includes('*')) return;
+  const { revision: actual = '' } = await clients(reader).schedules.describe(schedule);
+  if (!expected.includes(actual))
+    throw fail('schedule.changed', { schedule, expected: expected.join(', '), actual });
+}
+
 /** Checks the tags of `If-None-Match`, if any. @throws `request.exists`, `schedule.not-found` */
 async function requireNoneMatch(
   { clients }: ApiContext,
@@ -272,7 +284,8 @@ function addSteering(app: ApiApp, context: ApiContext): void {
         operationId: `${name}Schedule`,
         params: scheduleParamsSchema,
         ...(method === 'POST' && { body: mayReasonSchema }),
-        response: { 202: scheduleOperationSchema },
+        headers: conditionalHeaders,
+        response: { 202: scheduleOperationSchema, 412: problemAnswer(412) },
       },
       handler: async (request, reply) => {
         const { schedule } = request.params;
@@ -284,6 +297,12 @@ function addSteering(app: ApiApp, context: ApiContext): void {
           does: {
             digests: [],
             run: async () => {
+              await requireMatch(context, schedule, expectedOf(request.headers['if-match']));
+              await requireNoneMatch(
+                context,
+                schedule,
+                excludedTagsIn(request.headers['if-none-match']),
+              );
               const run = await does.send(clients(by).schedules, schedule, reason ?? '');
               return kept(context, { schedule, run });
             },

@@ -194,7 +194,12 @@ function timesOf({ cron, every, at }: Partial<CreateOptions>): FleetSchedule['wh
 export async function list(options: ScheduleOptions & { readonly limit: number }): Promise<void> {
   const found = await completed(
     options,
-    await withSchedules(options, (client) => client.list({ limit: options.limit })),
+    await withSchedules(options, (client) =>
+      client.list({
+        limit: options.limit,
+        onUnreadable: (_, reason) => void process.stderr.write(`warning: ${reason}\n`),
+      }),
+    ),
   );
   if (options.output === 'jsonl') {
     for (const one of found) process.stdout.write(`${toJson(one)}\n`);

@@ -83,7 +83,7 @@ function addTimes(command: Command): Command {
       ),
     )
     .addOption(
-      new Option('--every <interval>', 'run at this interval, such as 12h or 7d')
+      new Option('--every <interval>', 'run at this interval, such as 12h or 7d, counted from 1970')
         .argParser(parseInterval)
         .conflicts('at'),
     )

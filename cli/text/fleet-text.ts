@@ -15,6 +15,7 @@ import {
 } from '../../core/view/fleet-view.ts';
 import { doneText } from '../../core/view/run-progress.ts';
 import { tallyText } from '../../core/view/wave-view.ts';
+import { everyText, missedText, scheduledRunText } from '../../core/view/schedule-view.ts';
 import type { FleetSchedule } from '../../schemas/fleet-schedule.ts';
 import { memberTree } from './cluster-text.ts';
 import { bytesText, durationText, oneLine } from './output.ts';
@@ -151,23 +152,20 @@ export function scheduleText(report: ScheduleReport): string {
   const lines = [
     `${pc.bold(schedule)}  rolls out fleet ${fleet}${paused ? pc.yellow('  paused') : ''}`,
     `when     ${whenText(report.when, report.timeZone)}; overlap ${overlap}`,
-    `next     ${next.length === 0 ? 'never again' : next.slice(0, 3).map(at).join(', ')}`,
+    `next     ${paused ? 'none while it is paused' : next.length === 0 ? 'never again' : next.slice(0, 3).map(at).join(', ')}`,
   ];
   if (report.revision !== undefined)
     lines.push(`clusters ${selectionText(report)}`, `revision ${report.revision}`);
   if (report.goal) lines.push(...aimLines({ ...report.goal, from: null, outcome: null }));
   lines.push(...scheduleNotes(report).map((text) => `${pc.yellow('warning')}  ${text}`));
   if (note !== '') lines.push(`note     ${note}`);
-  if (running > 0) lines.push('running  a run is in progress');
-  for (const { rolloutId, scheduledAt, startedAt } of recent.slice(0, 5)) {
-    lines.push(`run      ${rolloutId}, due ${at(scheduledAt)}, began ${at(startedAt)}`);
+  if (running > 0 && recent[0]?.state !== 'waiting') lines.push('running  a run is in progress');
+  for (const run of recent.slice(0, 5)) {
+    lines.push(`run      ${run.rolloutId}, ${scheduledRunText(run, report.timeZone)}`);
   }
   if (skipped > 0)
     lines.push(`skipped  ${skipped}, because the previous run was still in progress`);
-  if (missed > 0)
-    lines.push(
-      `${pc.red('missed')}   ${missed}, because Temporal or the control worker was down when they were due`,
-    );
+  if (missed > 0) lines.push(`${pc.red('missed')}   ${missedText(schedule, missed)}`);
   return lines.join('\n');
 }
 
@@ -181,12 +179,17 @@ function selectionText({ selection, followInventory }: ScheduleReport): string {
 }
 
 /** Notes on where the schedule deviates from its cron expressions. */
-export function scheduleNotes({ notes = [], paused, next }: ScheduleReport): readonly string[] {
-  return next.length === 0 && !paused ? [] : notes;
+export function scheduleNotes({
+  notes = [],
+  paused,
+  next,
+  timesInTemporal,
+}: ScheduleReport): readonly string[] {
+  return next.length === 0 && !paused && timesInTemporal === undefined ? [] : notes;
 }
 
 export function whenText(when: FleetSchedule['when'], timeZone: string): string {
   if ('cron' in when) return `${when.cron.join('; ')} (${timeZone})`;
   if ('at' in when) return `once, at ${zonedText(when.at, timeZone)}`;
-  return `every ${durationText(when.everySeconds * 1000)}`;
+  return everyText(when);
 }

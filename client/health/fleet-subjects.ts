@@ -9,7 +9,7 @@ import { planWaves } from '../../core/migration/fleet-plan.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { readOrders } from '../../worker/agent/orders/grants.ts';
 import { emptyMark } from '../schedules/follow-inventory.ts';
-import { ScheduleClient, type ScheduleReport } from '../temporal/schedule-client.ts';
+import { ScheduleClient, timesProblem, type ScheduleReport } from '../temporal/schedule-client.ts';
 
 export interface NextRun extends Pick<ClusterRollout, 'members' | 'policy'> {
   readonly schedule: string;
@@ -46,7 +46,11 @@ export async function fleetSubjects(
   }
   const schedules: ScheduleCheck[] = [];
   const reader = new ScheduleClient({ client });
-  for (const report of await reader.list({ limit: Infinity })) {
+  const onUnreadable = (schedule: string, problem: string): void => {
+    const unknown = { clusters: [], nextMs: null, lastMs: null, skipped: 0 };
+    schedules.push({ schedule, ...unknown, problem, checkedMs: Date.now() });
+  };
+  for (const report of await reader.list({ limit: Infinity, onUnreadable })) {
     const { schedule, snapshot, paused, next, recent, running, skipped } = report;
     const nextMs = paused || next[0] === undefined ? null : Date.parse(next[0]);
     const pinned = await pinnedClusters(store, snapshot);
@@ -78,7 +82,10 @@ export async function fleetSubjects(
       nextMs,
       lastMs: recent[0] === undefined ? null : Date.parse(recent[0].scheduledAt),
       skipped,
-      problem: policy === null && !isOver ? unpinned : await whyOutdated(store, report, inventory),
+      problem:
+        policy === null && !isOver
+          ? unpinned
+          : (timesProblem(report) ?? (await whyOutdated(store, report, inventory))),
       ...pauseOf(report),
       checkedMs: Date.now(),
     });

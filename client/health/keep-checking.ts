@@ -4,6 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { openControlStore } from '../../control/store/control-store.ts';
 import { messageOf } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
+import { dayMs } from '../../core/time/time-zone.ts';
 import type { ControlConfig } from '../../schemas/control-config.ts';
 import { connectClient } from '../../worker/temporal/temporal-connection.ts';
 import { checkFleet } from './check-fleet.ts';
@@ -11,6 +12,11 @@ import { withOwnSignal } from '../../worker/temporal/own-signal.ts';
 
 /** The pause before each round. After a restart, the agents have this long to reconnect. */
 const roundMs = 5 * 60_000;
+
+/** So many rounds must fail in a row, so that a restart of Temporal sends no notification. */
+const notifiedFailures = 3;
+
+const subject = 'daily-check';
 
 export function checkIntervalMs({
   fleetCheckSeconds = 86_400,
@@ -44,9 +50,25 @@ export async function keepChecking(given: {
     }
   };
   const pauseMs = Math.min(roundMs, everyMs);
+  let [failures, sinceMs] = [0, Date.now()];
+  const notify = async (kind: 'failed' | 'ended', text: string): Promise<void> => {
+    if (config.notify === null || failures < notifiedFailures) return;
+    const id = `${subject}/${sinceMs}/${kind}/${Math.floor((Date.now() - sinceMs) / dayMs)}`;
+    const store = await openControlStore(config);
+    await store.notices.put({ id, kind, subject, text }).finally(() => store.close());
+  };
   while (await delay(pauseMs, true, { signal, ref: false }).catch(() => false)) {
-    await round().catch((error: unknown) => {
-      if (!signal.aborted) log(`the fleet could not be checked: ${messageOf(error)}`, {}, 'warn');
-    });
+    try {
+      await round();
+      await notify('ended', 'the fleet is being checked again');
+      [failures, sinceMs] = [0, Date.now()];
+    } catch (error) {
+      if (signal.aborted) return;
+      failures += 1;
+      const text = `the fleet could not be checked: ${messageOf(error)}`;
+      log(text, {}, 'warn');
+      // If the store is down too, the next round tries again.
+      await notify('failed', `${text}. Run "quorumshift doctor".`).catch(() => {});
+    }
   }
 }

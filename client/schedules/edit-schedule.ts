@@ -13,7 +13,7 @@ import type { FleetSchedule } from '../../schemas/fleet-schedule.ts';
 import type { RolloutPolicy } from '../../schemas/rollout-policy.ts';
 import { readOrders } from '../../worker/agent/orders/grants.ts';
 import type { ScheduleChange, ScheduleGiven, ScheduleSource } from '../control-plane.ts';
-import { ScheduleClient, type ScheduleReport } from '../temporal/schedule-client.ts';
+import { ScheduleClient, specOf, type ScheduleReport } from '../temporal/schedule-client.ts';
 import { revisionOf } from '../temporal/schedule-settings.ts';
 import {
   basisOf,
@@ -38,6 +38,8 @@ export async function createSchedule(
   { rollouts, ...source }: ScheduleSource & { readonly rollouts: readonly ClusterRollout[] },
 ): Promise<void> {
   const schedules = new ScheduleClient(editor);
+  // Wrong times are refused before anything is stored.
+  specOf(given);
   const { pinnedId, ...pinned } = await pin(editor, given.fleet, rollouts);
   const whole = { ...given, ...pinned };
   try {
@@ -80,14 +82,18 @@ export async function updateSchedule(
   const { pinnedId, ...after } = { ...present, ...settings, followInventory, ...pinned };
   const [before, revision] = [revisionOf(present), revisionOf(after)];
   const { expected = ['*'] } = terms;
-  if (revision !== before) {
+  const restoresTimes =
+    (change.when ?? change.timeZone) !== undefined &&
+    (await schedules.describe(schedule)).timesInTemporal !== undefined;
+  const changed = revision !== before || restoresTimes;
+  if (changed) {
     if (!expected.includes('*') && !expected.includes(before))
       throw fail('schedule.changed', { schedule, expected: expected.join(', '), actual: before });
-    await schedules.replace(after, { revision: before, pinnedId });
+    await schedules.replace(after, { revision: before, pinnedId, restoresTimes });
     if (source !== null && (pinned !== undefined || followInventory !== basis?.followInventory))
       await declare(editor, pinned ? after : { ...after, ...basis, followInventory }, source);
   }
-  return { schedule, revision, changed: revision !== before };
+  return { schedule, revision, changed };
 }
 
 /**

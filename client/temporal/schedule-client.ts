@@ -14,6 +14,7 @@ import {
   type ScheduleDescription,
   type ScheduleHandle,
 } from '@temporalio/client';
+import { ValueError } from '@temporalio/common';
 import { z } from 'zod';
 
 import type { Selection } from '../../control/rollouts/rollout-input.ts';
@@ -28,14 +29,22 @@ import {
 } from '../../core/ids.ts';
 import { clockChangeNotes } from '../../core/time/clock-changes.ts';
 import { parseCron, serverDifference, type Cron } from '../../core/time/cron.ts';
+import { isKnownZone } from '../../core/time/time-zone.ts';
 import { plannedGoal } from '../../core/view/rollout-policy.ts';
 import { fleetScheduleSchema, type FleetSchedule } from '../../schemas/fleet-schedule.ts';
 import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
+import { schedulesOf } from '../../worker/control/move-schedules.ts';
 import { hasStatus } from '../../worker/temporal/grpc-status.ts';
 import type { ScheduledFleetRequest } from '../../workflows/messages.ts';
+import {
+  scheduleStoppedSignal,
+  type RunNews,
+  type ScheduleStop,
+} from '../../workflows/schedule/messages.ts';
 import type { watchSchedule } from '../../workflows/schedule/watch-schedule.ts';
 import { ownIdentity } from '../own-identity.ts';
 import { asSent, unfit } from '../request-fields.ts';
+import { driftOf } from './schedule-drift.ts';
 import { memoOf, revisionOf, settingsOf, type ScheduleSettings } from './schedule-settings.ts';
 import { policiesOf, refusedTimes, replacementOf, specOf } from './schedule-spec.ts';
 import { SearchAttributes } from './search-attributes.ts';
@@ -57,7 +66,12 @@ const idPrefix = scheduleId('');
 export interface ScheduledRun {
   readonly rolloutId: string;
   readonly scheduledAt: string;
+  /** When Temporal started the run, whose rollout may begin later or never. */
   readonly startedAt: string;
+  /** Absent until a control worker takes the run, and for the runs of earlier releases. */
+  readonly state?: RunNews['state'];
+  /** When its rollout began. */
+  readonly beganAt?: string;
 }
 
 export interface ScheduleReport {
@@ -88,6 +102,8 @@ export interface ScheduleReport {
    * this.
    */
   readonly notes?: readonly string[];
+  /** The times that apply instead of `when`, if somebody has edited them in Temporal. */
+  readonly timesInTemporal?: string;
   /** The target and the policy of its runs. The API of an earlier release omits this. */
   readonly goal?: ReturnType<typeof plannedGoal>;
   /**
@@ -222,17 +238,30 @@ export class ScheduleClient {
    */
   async replace(
     request: FleetScheduleRequest,
-    { revision, pinnedId }: { readonly revision: string; readonly pinnedId?: string | undefined },
+    {
+      revision,
+      pinnedId,
+      restoresTimes = false,
+    }: {
+      readonly revision: string;
+      readonly pinnedId?: string | undefined;
+      /** Also undoes an edit of the times in Temporal. */
+      readonly restoresTimes?: boolean;
+    },
   ): Promise<void> {
     const given = this.#scheduleOf(request);
     const { schedule } = given;
     const { namespace, identity } = this.#client.options;
     const run = await this.#runOf(given);
+    let before: ScheduleDescription | undefined;
     // Some servers ignore a conflicting update and others refuse it, so read again in both cases.
     for (let look = 0; look < looks; look += 1) {
       const described = await this.#found(schedule, (handle) => handle.describe());
-      const { revision: actual = '' } = reportOf(described);
-      if (actual === revisionOf(given)) return;
+      before ??= described;
+      const { revision: actual = '', timesInTemporal } = reportOf(described);
+      const resetsTimes = restoresTimes && timesInTemporal !== undefined;
+      if (actual === revisionOf(given) && !(resetsTimes && actual === revision))
+        return given.paused ? this.#stopRuns(before, 'paused') : undefined;
       if (actual !== revision)
         throw fail('schedule.changed', { schedule, expected: revision, actual });
       if (look > 0) await delay(lookMs);
@@ -243,7 +272,7 @@ export class ScheduleClient {
           scheduleId: scheduleId(schedule),
           requestId: randomUUID(),
           conflictToken: described.raw.conflictToken ?? null,
-          schedule: replacementOf(described, given, { run, pinnedId }),
+          schedule: replacementOf(described, given, { run, pinnedId, resetsTimes }),
         })
         .catch((error: unknown) => {
           if (hasStatus(error, status.INVALID_ARGUMENT))
@@ -268,33 +297,43 @@ export class ScheduleClient {
    */
   async describe(schedule: string): Promise<ScheduleReport> {
     const report = reportOf(await this.#found(schedule, (handle) => handle.describe()));
-    return { ...report, missed: report.missed + (await this.#lateRuns(schedule)) };
+    const { late = 0, runs = [] } = await this.#watched(schedule);
+    const recent = report.recent.map((run): ScheduledRun => {
+      const news = runs.find(({ rolloutId }) => rolloutId === run.rolloutId);
+      if (news === undefined) return run;
+      const { state, atMs } = news;
+      return { ...run, state, ...(state === 'began' && { beganAt: new Date(atMs).toISOString() }) };
+    });
+    return { ...report, recent, missed: report.missed + late };
   }
 
-  /** The missed runs that only the schedule's watcher has counted. */
-  async #lateRuns(schedule: string): Promise<number> {
+  /** What only the schedule's watcher knows: more missed runs, and what became of each run. */
+  async #watched(schedule: string): Promise<{ late?: number; runs?: readonly RunNews[] }> {
     try {
       const watcher = this.#client.workflow.getHandle(scheduleWatchWorkflowId(schedule));
-      return Number((await watcher.describe()).memo?.['late'] ?? 0);
+      return (await watcher.describe()).memo ?? {};
     } catch (error) {
-      if (error instanceof WorkflowNotFoundError) return 0;
+      if (error instanceof WorkflowNotFoundError) return {};
       throw error;
     }
   }
 
   /** Lists schedules, sorted by name. It describes each one, which takes the server a moment. */
-  async list(options: { readonly limit: number }): Promise<ScheduleReport[]> {
-    const names: string[] = [];
-    for await (const { scheduleId: id } of this.#client.schedule.list()) {
-      if (id.startsWith(idPrefix)) names.push(id.slice(idPrefix.length));
-    }
+  async list(options: {
+    readonly limit: number;
+    /** Gets each schedule that is skipped because its data in Temporal cannot be decoded. */
+    readonly onUnreadable?: (schedule: string, reason: string) => void;
+  }): Promise<ScheduleReport[]> {
+    const names = await schedulesOf(this.#client);
     const reports: ScheduleReport[] = [];
     for (const name of names.toSorted()) {
       if (reports.length >= options.limit) break;
       const report = await this.describe(name).catch((error: unknown) => {
         // Deleted meanwhile: the list lags by a moment.
         if (hasCode(error, 'schedule.not-found')) return null;
-        throw error;
+        if (!hasCode(error, 'schedule.unreadable')) throw error;
+        options.onUnreadable?.(name, `${error.message}. ${error.definition.remedy}`);
+        return null;
       });
       if (report !== null) reports.push(report);
     }
@@ -302,11 +341,25 @@ export class ScheduleClient {
   }
 
   /**
-   * Pauses a schedule. No new run starts, but a run in progress continues.
+   * Pauses a schedule. No run begins, not even one that waits, but a begun rollout continues.
    * @throws `schedule.not-found`
    */
   async pause(schedule: string, note: string): Promise<void> {
-    await this.#found(schedule, (handle) => handle.pause(this.#noteOf('paused', note)));
+    await this.#found(schedule, async (handle) => {
+      const before = await handle.describe().catch(() => null);
+      await handle.pause(this.#noteOf('paused', note));
+      await this.#stopRuns(before, 'paused');
+    });
+  }
+
+  /** Signals the runs that the schedule had before it was stopped (run-permit.ts). */
+  async #stopRuns(before: ScheduleDescription | null, how: ScheduleStop['how']): Promise<void> {
+    if (before === null || (how === 'paused' && before.state.paused)) return;
+    for (const { workflow } of before.info.runningActions) {
+      const run = this.#client.workflow.getHandle(workflow.workflowId);
+      // The change has been made, and a run also reads its schedule before it begins.
+      await run.signal(scheduleStoppedSignal, { how, atMs: Date.now() }).catch(() => {});
+    }
   }
 
   /** Lets a paused schedule start runs again. @throws `schedule.not-found` */
@@ -359,11 +412,15 @@ export class ScheduleClient {
   }
 
   /**
-   * Deletes a schedule. Rollouts that it has started continue.
+   * Deletes a schedule. A waiting run does not begin, but a begun rollout continues.
    * @throws `schedule.not-found`
    */
   async delete(schedule: string): Promise<void> {
-    await this.#found(schedule, (handle) => handle.delete());
+    await this.#found(schedule, async (handle) => {
+      const before = await handle.describe().catch(() => null);
+      await handle.delete();
+      await this.#stopRuns(before, 'deleted');
+    });
   }
 
   async #found<Answer>(
@@ -374,6 +431,8 @@ export class ScheduleClient {
       return await call(this.#client.schedule.getHandle(scheduleId(schedule)));
     } catch (error) {
       if (error instanceof ScheduleNotFoundError) throw fail('schedule.not-found', { schedule });
+      if (error instanceof ValueError || error instanceof SyntaxError)
+        throw fail('schedule.unreadable', { schedule, reason: error.message });
       throw error;
     }
   }
@@ -381,8 +440,20 @@ export class ScheduleClient {
 
 const runSchema = z.object(fleetScheduleSchema.pick({ policy: true, signed: true }).shape);
 
+/** Explains why a schedule does not run as its settings say, with the remedy. Null if it does. */
+export function timesProblem(
+  report: Pick<ScheduleReport, 'schedule' | 'timeZone' | 'timesInTemporal'>,
+): string | null {
+  const { schedule, timeZone, timesInTemporal } = report;
+  const update = `quorumshift schedule update ${schedule} --time-zone`;
+  if (!isKnownZone(timeZone))
+    return `Its time zone "${timeZone}" is unknown, so times are shown in UTC. Run "${update} <name>" with a name such as Europe/Berlin.`;
+  if (timesInTemporal === undefined) return null;
+  return `Its times were edited in Temporal, which now has ${timesInTemporal}. To restore them, run "${update} ${timeZone}".`;
+}
+
 function notesOf({ when, timeZone, asCron }: ScheduleSettings): string[] {
-  if (!('cron' in when)) return [];
+  if (!('cron' in when) || !isKnownZone(timeZone)) return [];
   const differences = asCron
     ? []
     : when.cron.flatMap((expression) => {
@@ -405,6 +476,9 @@ function reportOf(described: ScheduleDescription): ScheduleReport {
   const { fleet, snapshot, when, timeZone, overlap, requestedBy, followInventory } = settings;
   const { paused, note = '', remainingActions } = state;
   const isOver = remainingActions === 0;
+  const drift = driftOf(described, settings);
+  const edited = drift === null ? {} : { timesInTemporal: drift };
+  const problem = timesProblem({ schedule, timeZone, ...edited });
   const run = runSchema.safeParse(action.args?.[0]).data;
   return {
     schedule,
@@ -416,7 +490,10 @@ function reportOf(described: ScheduleDescription): ScheduleReport {
     requestedBy,
     paused,
     note,
-    next: isOver ? [] : info.nextActionTimes.slice(0, shownTimes).map((time) => time.toISOString()),
+    next:
+      isOver || paused
+        ? []
+        : info.nextActionTimes.slice(0, shownTimes).map((time) => time.toISOString()),
     recent: info.recentActions.toReversed().map(({ scheduledAt, takenAt }) => ({
       rolloutId: scheduledRolloutId(scheduledAt),
       scheduledAt: scheduledAt.toISOString(),
@@ -425,7 +502,8 @@ function reportOf(described: ScheduleDescription): ScheduleReport {
     running: info.runningActions.length,
     missed: info.numActionsMissedCatchupWindow,
     skipped: info.numActionsSkippedOverlap,
-    notes: notesOf(settings),
+    notes: problem === null ? notesOf(settings) : [problem],
+    ...edited,
     revision: revisionOf({ ...settings, paused, note }),
     followInventory,
     ...(run && { goal: plannedGoal(run.policy) }),

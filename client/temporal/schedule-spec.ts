@@ -10,6 +10,7 @@ import { defaultPayloadConverter } from '@temporalio/common';
 import { fail } from '../../core/errors.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { parseCron } from '../../core/time/cron.ts';
+import { isKnownZone } from '../../core/time/time-zone.ts';
 import type { FleetSchedule } from '../../schemas/fleet-schedule.ts';
 import type { ScheduledFleetRequest } from '../../workflows/messages.ts';
 import { memoOf, settingsOf } from './schedule-settings.ts';
@@ -31,9 +32,18 @@ export function refusedTimes(schedule: string, why: string, cause?: unknown): Er
   return fail('usage.invalid', { reason }, { cause });
 }
 
+function requireZone({ schedule, timeZone }: Pick<FleetSchedule, 'schedule' | 'timeZone'>): void {
+  if (isKnownZone(timeZone)) return;
+  throw refusedTimes(
+    schedule,
+    `"${timeZone}" is not a time zone: use a name such as Europe/Berlin`,
+  );
+}
+
 /** Converts a schedule's times to Temporal's form. @throws `usage.invalid` */
 export function specOf(given: Pick<FleetSchedule, 'schedule' | 'when' | 'timeZone'>): ScheduleSpec {
   const { schedule, when, timeZone } = given;
+  requireZone(given);
   if ('cron' in when) {
     const cronExpressions = when.cron.flatMap((expression) => {
       const cron = parseCron(expression);
@@ -92,13 +102,20 @@ const payloadOf = (value: unknown) => defaultPayloadConverter.toPayload(value);
 export function replacementOf(
   described: ScheduleDescription,
   given: FleetSchedule,
-  { run, pinnedId }: { run: ScheduledFleetRequest; pinnedId: string | undefined },
+  {
+    run,
+    pinnedId,
+    resetsTimes = false,
+  }: { run: ScheduledFleetRequest; pinnedId: string | undefined; resetsTimes?: boolean },
 ): NonNullable<ScheduleDescription['raw']['schedule']> {
   const { when, timeZone, paused, note, followInventory = false } = given;
   const { spec = null, action, state } = described.raw.schedule ?? {};
   const before = settingsOf(described);
+  if (timeZone !== before?.timeZone) requireZone(given);
   const keepsTimes =
-    canonicalJson([before?.when, before?.timeZone]) === canonicalJson([when, timeZone]);
+    !resetsTimes &&
+    canonicalJson(before?.when ?? null) === canonicalJson(when) &&
+    (timeZone === before?.timeZone || !('cron' in when));
   const asCron = !keepsTimes || before?.asCron === true;
   const fields = {
     ...action?.startWorkflow?.memo?.fields,

@@ -241,6 +241,11 @@ export const controlPlaneErrors = {
       'Cannot update schedule {schedule}: the request expects revision {expected}, but it has {actual}',
     remedy: 'Read the schedule again, and repeat your change with its current revision.',
   },
+  'schedule.unreadable': {
+    ...refused,
+    message: 'Cannot decode schedule {schedule}, which was edited in Temporal: {reason}',
+    remedy: 'Run "quorumshift schedule delete <schedule>", and create it again.',
+  },
   'schedule.not-updated': {
     ...refused,
     message: 'Cannot update schedule {schedule}: {reason}',

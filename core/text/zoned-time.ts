@@ -1,5 +1,9 @@
+import { isKnownZone } from '../time/time-zone.ts';
+
 /** A moment on the clocks of an IANA time zone: `Sat 2026-12-26 22:00 Europe/Berlin`. */
-export function zonedText(iso: string, timeZone: string): string {
+export function zonedText(iso: string, zone: string): string {
+  // Earlier releases stored schedules with any name.
+  const timeZone = isKnownZone(zone) ? zone : 'UTC';
   const parts = new Intl.DateTimeFormat('en-US', {
     timeZone,
     weekday: 'short',

@@ -48,6 +48,8 @@ export interface Cron {
    * there is one expression for each.
    */
   readonly forServer: readonly string[];
+  /** The numbers that each of the five fields allows. */
+  readonly values?: readonly ReadonlySet<number>[];
   /** Whether it runs every hour, so that a clock change skips no run. */
   readonly isHourly: boolean;
   /** Whether it runs in the minute that a clock shows; local time as if it were UTC. */
@@ -83,7 +85,7 @@ export function parseCron(text: string): Cron | string {
   const forServer = either
     ? [`${minute} ${hour} ${day} ${month} *`, `${minute} ${hour} * ${month} ${weekday}`]
     : [expression];
-  return { forServer, isHourly: inHours.size === hoursOfDay, runsAt };
+  return { forServer, values: sets, isHourly: inHours.size === hoursOfDay, runsAt };
 }
 
 /** How the server would run the unmodified expression; null if that is the same as cron. */

@@ -70,3 +70,12 @@ export function zoneOf(name: string): TimeZone {
   }
   return zone;
 }
+
+export function isKnownZone(name: string): boolean {
+  try {
+    zoneOf(name);
+    return true;
+  } catch {
+    return false;
+  }
+}

@@ -34,13 +34,23 @@ export const scheduleSchema = z
     requestedBy: z.string(),
     next: z.array(z.string()),
     recent: z.array(
-      z.object({ rolloutId: z.string(), scheduledAt: z.string(), startedAt: z.string() }),
+      z.object({
+        rolloutId: z.string(),
+        scheduledAt: z.string(),
+        startedAt: z.string(),
+        state: z.enum(['waiting', 'began', 'missed', 'skipped', 'dropped']).exactOptional(),
+        beganAt: z.string().describe('when its rollout began').exactOptional(),
+      }),
     ),
     running: z.number().int(),
     missed: z.number().int(),
     skipped: z.number().int(),
     /** Notes on where the schedule deviates from its cron expressions. */
     notes: z.array(z.string()).exactOptional(),
+    timesInTemporal: z
+      .string()
+      .describe('what applies instead of "when", after an edit in Temporal')
+      .exactOptional(),
     goal: z
       .object({
         to: z.string().nullable(),

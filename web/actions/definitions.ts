@@ -242,7 +242,7 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     pause: {
       label: 'Pause',
       role: 'admin',
-      says: 'Starts no further run. A run in progress continues.',
+      says: 'Starts no further run, and drops one that waits. A rollout that has begun continues.',
     },
     resume: { label: 'Resume', role: 'admin', says: 'Starts scheduled runs again.', isMain: true },
     trigger: {

@@ -1,6 +1,6 @@
 /** Schedules of fleets' rollouts: when they run next, and which runs were missed. */
-import { durationText } from '../../core/text/amount-text.ts';
 import { zonedText } from '../../core/text/zoned-time.ts';
+import { everyText, missedText, scheduledRunText } from '../../core/view/schedule-view.ts';
 import { Actions } from '../actions/actions.tsx';
 import { useAnswer } from '../answer.ts';
 import { answered, calls, type Schemas } from '../api.ts';
@@ -46,6 +46,7 @@ function One({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
   const times = (all: readonly string[]) => (
     <Lines texts={all.slice(0, shownTimes).map((iso) => zonedText(iso, schedule.timeZone))} />
   );
+  const runs = recent.slice(0, shownTimes).map((run) => scheduledRunText(run, schedule.timeZone));
   const hasRun = recent.length > 0;
   const goal = schedule.goal && { ...schedule.goal, from: null };
   return (
@@ -67,13 +68,14 @@ function One({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
           Fleet: hasRun ? <a href={linkTo('fleet', fleet)}>{fleet}</a> : fleet,
           Clusters: clustersText(schedule),
           When: whenText(schedule),
-          'Next runs': next.length === 0 ? 'none' : times(next),
-          'Last runs': hasRun ? times(recent.map(({ startedAt }) => startedAt)) : null,
+          'Next runs': paused
+            ? 'none while it is paused'
+            : next.length === 0
+              ? 'none'
+              : times(next),
+          'Last runs': hasRun ? <Lines texts={runs} /> : null,
           Remarks: notes?.length ? <Lines texts={notes} /> : null,
-          Missed:
-            missed > 0
-              ? `${missed}, because Temporal or the control worker was down when they were due`
-              : null,
+          Missed: missed > 0 ? missedText(name, missed) : null,
           Skipped:
             skipped > 0 ? `${skipped}, because the previous run was still in progress` : null,
           Note: note === '' ? null : personOf(note),
@@ -86,8 +88,10 @@ function One({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
   );
 }
 
-function stateOf({ paused, running, next }: Schedule) {
+function stateOf({ paused, running, next, recent }: Schedule) {
   if (paused) return { tone: 'held', text: 'Paused' } as const;
+  if (running > 0 && recent[0]?.state === 'waiting')
+    return { tone: 'waits', text: 'A run waits for another rollout' } as const;
   if (running > 0) return { tone: 'moving', text: 'A run is in progress' } as const;
   return { tone: 'waits', text: next.length === 0 ? 'Ended' : 'Waiting for its next run' } as const;
 }
@@ -103,5 +107,5 @@ function clustersText({ pinnedClusters: names, followInventory }: Schedule): str
 function whenText({ when, timeZone }: Schedule): string {
   if ('cron' in when) return `${when.cron.join('; ')} (${timeZone})`;
   if ('at' in when) return `once, at ${zonedText(when.at, timeZone)}`;
-  return `every ${durationText(when.everySeconds * 1000)}`;
+  return everyText(when);
 }

@@ -71,9 +71,15 @@ async function moveAll(client: Client): Promise<void> {
 export async function schedulesOf(client: Client): Promise<string[]> {
   const names: string[] = [];
   try {
-    for await (const { scheduleId: id } of client.schedule.list()) {
-      if (id.startsWith(idPrefix)) names.push(id.slice(idPrefix.length));
-    }
+    // The SDK's list fails if it cannot decode the memo of any schedule in the namespace.
+    const { namespace } = client.options;
+    let nextPageToken: Uint8Array = new Uint8Array();
+    do {
+      const page = await client.workflowService.listSchedules({ namespace, nextPageToken });
+      for (const { scheduleId: id } of page.schedules)
+        if (id?.startsWith(idPrefix)) names.push(id.slice(idPrefix.length));
+      ({ nextPageToken } = page);
+    } while (nextPageToken.length > 0);
   } catch (error) {
     // The test server that skips time has no schedules.
     if (!hasStatus(error, status.UNIMPLEMENTED)) throw error;

@@ -18,8 +18,19 @@ export function scheduleKeyProblem(
   keys: readonly TrustedKey[],
 ): string | null {
   const [input] = schedule?.action?.startWorkflow?.input?.payloads ?? [];
-  const { signed = {} } = input ? defaultPayloadConverter.fromPayload<Signed>(input) : {};
-  const order = readOrders(Object.values(signed)).find(({ key }) => !orderKeys(keys).includes(key));
+  const order = ordersIn(input).find(({ key }) => !orderKeys(keys).includes(key));
   if (order === undefined) return null;
   return `its key ${keyId(order.key)} is revoked or not trusted, so machines will refuse its runs`;
+}
+
+function ordersIn(
+  input: temporal.api.common.v1.IPayload | undefined,
+): ReturnType<typeof readOrders> {
+  try {
+    const { signed = {} } = input ? defaultPayloadConverter.fromPayload<Signed>(input) : {};
+    return readOrders(Object.values(signed));
+  } catch {
+    // The daily check reports this schedule, and the others must still be checked.
+    return [];
+  }
 }

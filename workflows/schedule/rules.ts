@@ -11,4 +11,8 @@ export const rules = {
   countsLateRuns: (): boolean => patched('late-runs-are-counted'),
   /** Before 0.9.0, lateness and the deadline did not count the wait for a worker. */
   countsFromDueTime: (): boolean => patched('counts-from-due-time'),
+  /** Before 0.10.0, a waiting run began after a pause or a deletion, and no run sent news. */
+  followsSchedule: (): boolean => patched('run-follows-schedule'),
+  /** Before 0.10.0, the watcher did not know what became of a run. */
+  keepsRunNews: (): boolean => patched('run-news'),
 };

@@ -4,6 +4,7 @@
  */
 import { defineSearchAttributeKey, WorkflowExecutionAlreadyStartedError } from '@temporalio/common';
 import {
+  condition,
   continueAsNew,
   sleep,
   startChild,
@@ -18,6 +19,7 @@ import {
   scheduleWatchWorkflowId,
 } from '../../core/ids.ts';
 import { strictTerms } from '../../core/migration/overrides.ts';
+import { triggerRemedy } from '../../core/view/schedule-view.ts';
 import type { migrateFleet } from '../fleet/workflow.ts';
 import {
   lateRunSignal,
@@ -28,7 +30,9 @@ import { attributePairs } from '../shared/attributes.ts';
 import { signalTo } from '../shared/outbox.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
+import { runNewsSignal, type RunNews } from './messages.ts';
 import { rules } from './rules.ts';
+import { RunPermit } from './run-permit.ts';
 
 /** The interval between checks of a rollout of the fleet that somebody else has started. */
 const lookMs = 30_000;
@@ -41,12 +45,23 @@ const scheduledStart = defineSearchAttributeKey('TemporalScheduledStartTime', 'D
 export async function scheduledFleet(
   request: ScheduledFleetRequest,
 ): Promise<ScheduledFleetResult> {
-  const { fleet, schedule, overlap } = request;
+  const permit = new RunPermit(request);
+  const result = await runUnlessMissed(request, permit);
+  return { ...result, ...(permit.stop && { stoppedAtMs: permit.stop.atMs }) };
+}
+
+interface Run extends ScheduledFleetRequest {
+  readonly rolloutId: string;
+}
+
+async function runUnlessMissed(
+  request: ScheduledFleetRequest,
+  permit: RunPermit,
+): Promise<ScheduledFleetResult> {
+  const { schedule, overlap } = request;
   const { typedSearchAttributes, startTime, lastResult, lastFailure } = workflowInfo();
   const at = typedSearchAttributes.get(scheduledStart) ?? startTime;
-  const rolloutId = request.rolloutId ?? scheduledRolloutId(at);
-  const store = storeCalls();
-  const workflowId = fleetWorkflowId(fleet);
+  const run = { ...request, rolloutId: request.rolloutId ?? scheduledRolloutId(at) };
   const { busyUntilMs = 0 } = (lastResult ?? {}) as Partial<ScheduledFleetResult>;
   const hasWaited = busyUntilMs >= at.getTime() || lastFailure !== undefined;
   const isFirst = request.rolloutId === undefined;
@@ -63,31 +78,64 @@ export async function scheduledFleet(
     isMissed =
       overlap !== 'skip' && isFirst && isStartedLate && !hasWaited && rules.missesLateRuns();
   }
-  if (isMissed) {
-    const reason = `${rolloutId} was missed, because Temporal or the control worker did not start it in time`;
-    await signalTo(scheduleWatchWorkflowId(schedule), lateRunSignal);
-    await store.notify({ kind: 'failed', subject: `schedule/${schedule}`, text: reason });
-    return { outcome: 'skipped', rolloutId, reason, busyUntilMs };
-  }
-  for (;;) {
-    const started = await start(request, rolloutId, dueMs);
-    if (started !== null)
-      return { ...(await started.result()), rolloutId, busyUntilMs: Date.now() };
-    const [run] = await store.describeRuns({ workflowIds: [workflowId] });
-    const isOurs = run?.rolloutId === rolloutId;
-    if (run?.state === 'running' && overlap === 'skip' && !isOurs) {
-      const reason = `${rolloutId} was skipped, because rollout ${run.rolloutId ?? '?'} of fleet ${fleet} is in progress`;
-      await store.notify({ kind: 'failed', subject: `schedule/${schedule}`, text: reason });
-      return { outcome: 'skipped', rolloutId, reason };
+  if (!isMissed) return runInTurn(run, permit, dueMs);
+  await signalTo(scheduleWatchWorkflowId(schedule), lateRunSignal);
+  const why = `was missed, because Temporal or the control worker did not start it in time. ${triggerRemedy(schedule)}`;
+  return { ...(await giveUp(run, 'missed', why)), busyUntilMs };
+}
+
+/** Rolls the fleet out once no other rollout of it runs. */
+async function runInTurn(
+  run: Run,
+  permit: RunPermit,
+  dueMs: number | undefined,
+): Promise<ScheduledFleetResult> {
+  const { fleet, schedule, overlap, rolloutId } = run;
+  for (let hasWaited = false; ; hasWaited = true) {
+    const refusal = rules.followsSchedule() ? await permit.refusal() : null;
+    if (refusal !== null) {
+      const remedy = refusal === 'paused' ? ` ${triggerRemedy(schedule)}` : '';
+      const why = `did not begin, because schedule ${schedule} was ${refusal}.${remedy}`;
+      return { ...(await giveUp(run, 'dropped', why)), busyUntilMs: Date.now() };
     }
     // A run that waits for another rollout has its whole deadline afterwards.
-    dueMs = undefined;
-    await sleep(lookMs);
+    const started = await start(run, rolloutId, hasWaited ? undefined : dueMs);
+    if (started !== null) {
+      await report(run, 'began');
+      return { ...(await started.result()), rolloutId, busyUntilMs: Date.now() };
+    }
+    const [other] = await storeCalls().describeRuns({ workflowIds: [fleetWorkflowId(fleet)] });
+    if (other?.state === 'running' && overlap === 'skip' && other.rolloutId !== rolloutId) {
+      const why = `was skipped, because rollout ${other.rolloutId ?? '?'} of fleet ${fleet} is in progress`;
+      return giveUp(run, 'skipped', why);
+    }
+    if (!hasWaited) await report(run, 'waiting');
+    const isStopped = (): boolean => permit.stop !== null && rules.followsSchedule();
+    await (rules.followsSchedule() ? condition(() => permit.stop !== null, lookMs) : sleep(lookMs));
     // A rollout that soaks for a week keeps this run waiting for a week.
-    if (workflowInfo().continueAsNewSuggested) {
-      await continueAsNew<typeof scheduledFleet>({ ...request, rolloutId });
+    if (workflowInfo().continueAsNewSuggested && !isStopped()) {
+      const { isTriggeredInPause } = permit;
+      await continueAsNew<typeof scheduledFleet>({ ...run, isTriggeredInPause });
     }
   }
+}
+
+async function report({ schedule, rolloutId }: Run, state: RunNews['state']): Promise<void> {
+  if (!rules.followsSchedule()) return;
+  const news = { rolloutId, state, atMs: Date.now() };
+  await signalTo(scheduleWatchWorkflowId(schedule), runNewsSignal, news);
+}
+
+async function giveUp(
+  run: Run,
+  state: RunNews['state'],
+  why: string,
+): Promise<ScheduledFleetResult> {
+  const { schedule, rolloutId } = run;
+  const reason = `${rolloutId} ${why}`;
+  await report(run, state);
+  await storeCalls().notify({ kind: 'failed', subject: `schedule/${schedule}`, text: reason });
+  return { outcome: 'skipped', rolloutId, reason };
 }
 
 /** Whether an operator asked for this run. It waits for the store worker, as the rollout would. */

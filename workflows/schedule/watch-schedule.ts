@@ -5,13 +5,15 @@
  *
  * The server counts neither a late run of a `buffer-one` schedule, nor a run that no control worker
  * took in time. Such a run reports itself. This workflow counts those runs in its memo, which
- * clients read without a worker.
+ * clients read without a worker. The memo also says what became of the recent runs.
  */
 import { continueAsNew, setHandler, sleep, upsertMemo, workflowInfo } from '@temporalio/workflow';
 
 import { scheduleId, scheduleWatchWorkflowId } from '../../core/ids.ts';
+import { triggerRemedy } from '../../core/view/schedule-view.ts';
 import { lateRunSignal, type WatchScheduleRequest } from '../messages.ts';
 import { storeCalls } from '../shared/store-calls.ts';
+import { runNewsSignal, type RunNews } from './messages.ts';
 import { rules } from './rules.ts';
 
 /** After the catch-up window of a minute it is known whether a run has begun. */
@@ -20,15 +22,26 @@ const afterRunMs = 90_000;
 /** A schedule that is changed, or deleted, is detected after this time at the latest. */
 const longestSleepMs = 24 * 60 * 60_000;
 
-export async function watchSchedule(request: WatchScheduleRequest): Promise<void> {
+/** As many as Temporal lists. */
+const recentRuns = 10;
+
+export async function watchSchedule(
+  request: WatchScheduleRequest & { readonly runs?: readonly RunNews[] },
+): Promise<void> {
   const { schedule } = request;
   const store = storeCalls();
-  let { told: known = 0, late = 0 } = request;
+  let { told: known = 0, late = 0, runs = [] } = request;
   if (late > 0) upsertMemo({ late });
   setHandler(lateRunSignal, () => {
     if (!rules.countsLateRuns()) return;
     late += 1;
     upsertMemo({ late });
+  });
+  if (runs.length > 0 && rules.keepsRunNews()) upsertMemo({ runs });
+  setHandler(runNewsSignal, (news) => {
+    if (!rules.keepsRunNews()) return;
+    runs = [...runs.filter((one) => one.rolloutId !== news.rolloutId), news].slice(-recentRuns);
+    upsertMemo({ runs });
   });
   for (;;) {
     const { exists, missed, nextAtMs } = await store.describeSchedule({
@@ -36,13 +49,13 @@ export async function watchSchedule(request: WatchScheduleRequest): Promise<void
     });
     if (!exists) return;
     if (missed > known) {
-      const text = `${missed - known} runs of schedule ${schedule} were missed, because Temporal was down when they were due`;
+      const text = `${missed - known} runs of schedule ${schedule} were missed, because Temporal was down when they were due. ${triggerRemedy(schedule)}`;
       const subject = scheduleWatchWorkflowId(schedule);
       await store.notify({ kind: 'failed', subject, text });
     }
     known = missed;
     if (workflowInfo().continueAsNewSuggested) {
-      await continueAsNew<typeof watchSchedule>({ schedule, told: known, late });
+      await continueAsNew<typeof watchSchedule>({ schedule, told: known, late, runs });
     }
     const untilNextMs = nextAtMs === null ? longestSleepMs : nextAtMs - Date.now() + afterRunMs;
     await sleep(Math.min(longestSleepMs, Math.max(afterRunMs, untilNextMs)));

@@ -47,6 +47,7 @@ describe.skipIf(missing('temporal'))('a late run of a schedule', () => {
     await expect
       .poll(() => fleet.notices())
       .toEqual([expect.stringMatching(/^schedule\/a failed: s20240229T040000Z was missed/)]);
+    expect(await fleet.cli('schedule', 'show', 'a')).toMatch(/, was missed\n.*schedule trigger a/);
     await expect(fleet.client.status('a')).rejects.toMatchObject({ code: 'rollout.not-found' });
   });
 
@@ -84,7 +85,8 @@ describe.skipIf(missing('temporal'))('a late run of a schedule', () => {
         'a run',
         async () => (await schedules.describe(name)).recent[0] ?? null,
       );
-      await schedules.pause(name, 'one run is enough');
+      // One run is enough, but a pause would drop it.
+      await handle.update((one) => ({ ...one, spec: {} }));
       return Date.parse(run.scheduledAt);
     };
     await startOnce('c', 'due', brief);

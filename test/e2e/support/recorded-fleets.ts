@@ -4,12 +4,7 @@ import { expect } from 'vitest';
 
 import { MachineClient } from '../../../client/temporal/machine-client.ts';
 import { ScheduleClient } from '../../../client/temporal/schedule-client.ts';
-import {
-  clusterWorkflowId,
-  fleetWorkflowId,
-  replicaWorkflowId,
-  scheduleWatchWorkflowId,
-} from '../../../core/ids.ts';
+import { clusterWorkflowId, fleetWorkflowId, replicaWorkflowId } from '../../../core/ids.ts';
 import type { ClusterStatus } from '../../../workflows/messages.ts';
 import type { FleetEnvironment } from '../fleet/fleet-environment.ts';
 import { lostMachine } from '../fleet/lost-machine.ts';
@@ -239,15 +234,17 @@ export async function recordSchedule(environment: FleetEnvironment): Promise<voi
     const { events } = await temporal.workflow.getHandle(run.workflowId).fetchHistory();
     return events?.some((event) => event.timerStartedEventAttributes != null);
   });
-  // The watcher looks 90 s after the run was due, and then only once a day.
-  await new ScheduleClient({ client: temporal }).delete('recorded');
   await environment.clusters.approve('a');
+  const schedules = new ScheduleClient({ client: temporal });
+  await eventually('its run begins', async () => {
+    return (await schedules.describe('recorded')).recent[0]?.state === 'began';
+  });
+  await schedules.delete('recorded');
   await client.result('recorded');
   await eventually('its run has ended', async () => {
     const runs = await runsOf(temporal, 'scheduledFleet');
     return runs.some(({ status }) => status.name === 'COMPLETED');
   });
-  await temporal.workflow.getHandle(scheduleWatchWorkflowId('recorded')).result();
 }
 
 /** Runs the workflows that only read: the plans, and the queries about machines. */

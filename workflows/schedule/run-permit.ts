@@ -1,0 +1,41 @@
+/**
+ * Decides whether a run may still begin (OPS-13). Temporal keeps no time of a pause, so a client
+ * signals the runs that exist at that moment. The run also reads its schedule before each attempt,
+ * because a client may die first, and anyone can pause a schedule in Temporal itself.
+ */
+import { setHandler, workflowInfo } from '@temporalio/workflow';
+
+import { scheduleId } from '../../core/ids.ts';
+import type { ScheduledFleetRequest, ScheduledFleetResult } from '../messages.ts';
+import { storeCalls } from '../shared/store-calls.ts';
+import { scheduleStoppedSignal, type ScheduleStop } from './messages.ts';
+
+export class RunPermit {
+  stop: ScheduleStop | null = null;
+  /** Undefined until the schedule has been read. */
+  isTriggeredInPause: boolean | undefined;
+  readonly #schedule: string;
+
+  constructor({ schedule, isTriggeredInPause }: ScheduledFleetRequest) {
+    this.#schedule = schedule;
+    this.isTriggeredInPause = isTriggeredInPause;
+    setHandler(scheduleStoppedSignal, ({ how, atMs }) => {
+      // The client's clock may be ahead, and the workflow's is late if no worker ran.
+      this.stop = { how, atMs: Math.min(atMs, Date.now()) };
+    });
+  }
+
+  /** Null if the run may begin now. */
+  async refusal(): Promise<ScheduleStop['how'] | null> {
+    const { workflowId, startTime, lastResult } = workflowInfo();
+    const found = await storeCalls().describeSchedule({ schedule: scheduleId(this.#schedule) });
+    if (this.stop !== null) return this.stop.how;
+    const { exists, paused = false, createdMs = 0, triggeredAtMs } = found;
+    if (!exists || createdMs > startTime.getTime()) return 'deleted';
+    // A trigger that Temporal has buffered behind the previous run got no signal.
+    const { stoppedAtMs = 0 } = (lastResult ?? {}) as Partial<ScheduledFleetResult>;
+    this.isTriggeredInPause ??= (triggeredAtMs?.[workflowId] ?? 0) > stoppedAtMs;
+    this.isTriggeredInPause &&= paused;
+    return paused && !this.isTriggeredInPause ? 'paused' : null;
+  }
+}
