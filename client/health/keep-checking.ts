@@ -55,7 +55,11 @@ export async function keepChecking(given: {
     if (config.notify === null || failures < notifiedFailures) return;
     const id = `${subject}/${sinceMs}/${kind}/${Math.floor((Date.now() - sinceMs) / dayMs)}`;
     const store = await openControlStore(config);
-    await store.notices.put({ id, kind, subject, text }).finally(() => store.close());
+    try {
+      await store.notices.put({ id, kind, subject, text });
+    } finally {
+      await store.close();
+    }
   };
   while (await delay(pauseMs, true, { signal, ref: false }).catch(() => false)) {
     try {

@@ -142,10 +142,11 @@ describe.skipIf(missing('temporal'))('the typed client of the API', () => {
 
   test.each(['/ops/qs', '/ops/qs/'])('watches behind a proxy at %s', async (prefix) => {
     const proxy = createServer(({ url = '', headers }, reply) => {
-      if (!url.startsWith('/ops/qs/')) return void reply.writeHead(404).end();
-      request(api.url + url.slice('/ops/qs'.length), { headers }, (answer) =>
-        answer.pipe(reply.writeHead(answer.statusCode ?? 502, answer.headers)),
-      ).end();
+      if (!url.startsWith('/ops/qs/')) reply.writeHead(404).end();
+      else
+        request(api.url + url.slice('/ops/qs'.length), { headers }, (answer) =>
+          answer.pipe(reply.writeHead(answer.statusCode ?? 502, answer.headers)),
+        ).end();
     });
     const port = await freePort();
     await new Promise<void>((listening) => proxy.listen(port, '127.0.0.1', listening));

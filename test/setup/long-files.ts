@@ -89,6 +89,7 @@ export const gateAndAll: readonly string[] = [
   'control/fleet-health.test.ts',
   'e2e/fleet/upgrade.test.ts',
   'e2e/fleet/upgraded-schedules.test.ts',
+  'e2e/schedules/commands.test.ts',
   'e2e/fleet/witness.test.ts',
   'e2e/hashicorp/compaction.test.ts',
   'e2e/hashicorp/consul.test.ts',

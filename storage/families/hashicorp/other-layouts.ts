@@ -33,7 +33,11 @@ export async function refuseStoreAsDirectory({ files, format, uri }: Place): Pro
   const { directory: path, instance } = uri;
   if (path.endsWith(`/${format.lockedFile}`) || (await files.stat(path))?.kind !== 'file') return;
   const file = await files.open(path, 'read');
-  if (!isBolt(await readAt(file, Buffer.alloc(headBytes), 0).finally(() => file.close()))) return;
+  try {
+    if (!isBolt(await readAt(file, Buffer.alloc(headBytes), 0))) return;
+  } finally {
+    await file.close();
+  }
   const actual = `it is a BoltDB file, and not a directory with ${format.lockedFile}`;
   throw fail('instance.unknown-layout', { instance, actual });
 }
