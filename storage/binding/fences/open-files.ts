@@ -19,7 +19,7 @@
  * from memory. Following a link, and reading `maps`, can wait for a hung mount. Those calls run on
  * other threads, so that the agent's heartbeats continue.
  */
-import { readlinkSync, type BigIntStats } from 'node:fs';
+import { readdirSync, readlinkSync, type BigIntStats } from 'node:fs';
 import { lstat, opendir, readdir, readFile, readlink, realpath, stat } from 'node:fs/promises';
 import { join, sep } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
@@ -218,14 +218,12 @@ async function* holdings(
   task: string,
   sought: Sought,
 ): AsyncGenerator<Omit<FileHolder, 'pid' | 'command'>> {
-  for (const what of ['cwd', 'root'] as const) {
-    const path = await linkedTo({ task, name: what }, sought);
-    if (path !== null) yield { what, path };
-  }
-  const descriptors = (await unlessGone(readdir(`${task}/fd`))) ?? [];
-  const linked = (descriptor: string) => linkedTo({ task, name: `fd/${descriptor}` }, sought);
-  for await (const [, path] of inGroups(descriptors, linked)) {
-    if (path !== null) yield { what: 'descriptor', path };
+  const descriptors = (await unlessGone(descriptorsOf(task))) ?? [];
+  const names = ['cwd', 'root', ...descriptors.map((descriptor) => `fd/${descriptor}`)];
+  const linked = (name: string) => linkedTo({ task, name }, sought);
+  for await (const [name, path] of inGroups(names, linked)) {
+    if (path !== null)
+      yield { what: name === 'cwd' || name === 'root' ? name : 'descriptor', path };
   }
   const maps = (await unlessGone(readFile(`${task}/maps`, 'utf8'))) ?? '';
   for (const file of new Set(maps.match(mappedFiles))) {
@@ -263,6 +261,10 @@ async function linkedTo(
   // A file system that was mounted over the path since hides another file.
   const present = target.nlink === 0n ? null : await unlessGone(stat(path, { bigint: true }));
   return present === null || present.dev === target.dev ? path : null;
+}
+
+async function descriptorsOf(task: string): Promise<string[]> {
+  return readdirSync(`${task}/fd`);
 }
 
 async function linkText(link: string): Promise<string> {
