@@ -48,7 +48,7 @@ import {
 const histories = resolve('test/histories');
 const releasedHistories = join(histories, 'released');
 /** The commits whose histories today's code must replay. Each has a folder. */
-const releases = ['c969efc', '0764423', 'c10f6d8'];
+const releases = ['c969efc', '0764423', 'c10f6d8', '8c2715e'];
 const update = process.env['QUORUMSHIFT_UPDATE_GOLDEN'] === '1' && !missing('temporal');
 
 /** How each recorded migration goes. */

@@ -36,6 +36,8 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault')).for(
   [1, '0764423', 'rollback', 'rolled-back'],
   [3, 'c10f6d8', 'finalize', 'finalized'],
   [1, 'c10f6d8', 'rollback', 'rolled-back'],
+  [3, '8c2715e', 'finalize', 'finalized'],
+  [1, '8c2715e', 'rollback', 'rolled-back'],
 ] as const)(
   '%i servers continue after %s, and %s',
   { timeout: timeLimits.longJourney },
