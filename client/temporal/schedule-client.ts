@@ -35,12 +35,12 @@ import { fleetScheduleSchema, type FleetSchedule } from '../../schemas/fleet-sch
 import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
 import { schedulesOf } from '../../worker/control/move-schedules.ts';
 import { hasStatus } from '../../worker/temporal/grpc-status.ts';
-import type { ScheduledFleetRequest } from '../../workflows/messages.ts';
 import {
   scheduleStoppedSignal,
   type RunNews,
   type ScheduleStop,
-} from '../../workflows/schedule/messages.ts';
+  type ScheduledFleetRequest,
+} from '../../workflows/messages.ts';
 import type { watchSchedule } from '../../workflows/schedule/watch-schedule.ts';
 import { ownIdentity } from '../own-identity.ts';
 import { asSent, unfit } from '../request-fields.ts';

@@ -1,5 +1,5 @@
 /**
- * Compares a schedule's settings with what Temporal will do, which anyone in the namespace can edit.
+ * Compares a schedule's settings with what Temporal will do, which any of its users can edit.
  * The server turns a cron expression into ranges, so both sides are written in one normal form.
  */
 import type { ScheduleDescription } from '@temporalio/client';

@@ -6,9 +6,13 @@
 import { setHandler, workflowInfo } from '@temporalio/workflow';
 
 import { scheduleId } from '../../core/ids.ts';
-import type { ScheduledFleetRequest, ScheduledFleetResult } from '../messages.ts';
+import {
+  scheduleStoppedSignal,
+  type ScheduleStop,
+  type ScheduledFleetRequest,
+  type ScheduledFleetResult,
+} from '../messages.ts';
 import { storeCalls } from '../shared/store-calls.ts';
-import { scheduleStoppedSignal, type ScheduleStop } from './messages.ts';
 
 export class RunPermit {
   stop: ScheduleStop | null = null;

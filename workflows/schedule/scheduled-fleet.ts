@@ -23,6 +23,8 @@ import { triggerRemedy } from '../../core/view/schedule-view.ts';
 import type { migrateFleet } from '../fleet/workflow.ts';
 import {
   lateRunSignal,
+  runNewsSignal,
+  type RunNews,
   type ScheduledFleetRequest,
   type ScheduledFleetResult,
 } from '../messages.ts';
@@ -30,7 +32,6 @@ import { attributePairs } from '../shared/attributes.ts';
 import { signalTo } from '../shared/outbox.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
-import { runNewsSignal, type RunNews } from './messages.ts';
 import { rules } from './rules.ts';
 import { RunPermit } from './run-permit.ts';
 

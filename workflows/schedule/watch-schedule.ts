@@ -11,9 +11,13 @@ import { continueAsNew, setHandler, sleep, upsertMemo, workflowInfo } from '@tem
 
 import { scheduleId, scheduleWatchWorkflowId } from '../../core/ids.ts';
 import { triggerRemedy } from '../../core/view/schedule-view.ts';
-import { lateRunSignal, type WatchScheduleRequest } from '../messages.ts';
+import {
+  lateRunSignal,
+  runNewsSignal,
+  type RunNews,
+  type WatchScheduleRequest,
+} from '../messages.ts';
 import { storeCalls } from '../shared/store-calls.ts';
-import { runNewsSignal, type RunNews } from './messages.ts';
 import { rules } from './rules.ts';
 
 /** After the catch-up window of a minute it is known whether a run has begun. */

@@ -109,7 +109,7 @@ export async function renewToken(access: ServerAccess): Promise<number | null> {
   try {
     if (data.role === '') return (await renew(data.period)) * 1000;
     // Vault renews by the role's period and ignores the token's. If the role has none, the token
-    // has a maximum, which only the answer to a long renewal shows. The next call shortens it again.
+    // has a maximum, which only the answer to a long renewal shows. The next call shortens it.
     const most = data.period > 0 && !lastMoments.has(data.accessor) ? await renew(tenYears) : null;
     // A token without any period is not prolonged.
     const increment = data.period || Math.max(1, data.ttl - 1);
