@@ -6,6 +6,7 @@
  * rollback. The record then has no proof, so a later rollback copies the state back again.
  */
 import { assert } from '../../core/errors.ts';
+import { factsOf } from '../../core/migration/step-facts.ts';
 import type { LeftAside, MigrationState } from '../../schemas/binding-record.ts';
 import { isRecordedDigest } from '../../storage/equivalence/state-digest.ts';
 import { withFreshTarget } from '../step-runner/fresh-target.ts';
@@ -71,7 +72,7 @@ async function discardCopy(step: Step): Promise<void> {
   if (!isInPlace(migration)) await pointBack(step, kept.uris, kept.tag);
   // The copy has removed the source's data at shared locations. Before the copy, that data is the
   // source's.
-  const copied = sinceFenced(migration).some(({ did }) => did === 'copy');
+  const copied = sinceFenced(migration).some((result) => factsOf(result, 'copy') !== null);
   if (copied) await withdraw(step, migration.target.uris);
   await discardPlace(step, migration.target.uris, migration.targetTag);
 }
