@@ -14,6 +14,7 @@ import { isExhaustive } from './sampling.ts';
  */
 const inMemory = [
   'activities/steps/',
+  'decisions/',
   'e2e/hashicorp/',
   'host/disk-checks/',
   'host/mirror/live-rollback.test.ts',

@@ -144,19 +144,6 @@ test.each([true, false])(
   },
 );
 
-test('the source is kept if the target was damaged at an earlier check [CUT-18]', async () => {
-  const { directory, finalize, ended } = await soaking(['local', 'local']);
-  const segment = await fileIn(directory, /^log\/log_(inprogress|\d)/);
-  await rename(segment, `${directory}.away`);
-  await expect(finalize()).rejects.toThrow(/The target (cannot be read|has gone backwards)/);
-  await rename(`${directory}.away`, segment);
-  await finalize();
-  expect(await ended()).toMatchObject({
-    source: expect.stringContaining('quorumshift-retired-m1'),
-    warning: expect.stringContaining('an earlier check found it damaged'),
-  });
-});
-
 test.for([
   ['ENOSPC', 'finalize.target-damaged', 1],
   ['EIO', 'finalize.damage-unrecorded', 0],
@@ -205,17 +192,6 @@ test('a node that fails its probe needs the override, also where checks only war
   });
   await finalize(excused, failingProbe);
   expect(await ended()).toMatchObject({ source: 'deleted', allowed: 'unhealthy-node' });
-});
-
-test('a new leader’s truncation is not damage [CUT-18]', async () => {
-  const disks = await TwoDisks.soaking({ from: 'local', to: 'local', deleteSource: true });
-  await disks.write(disks.target, [
-    { meta: { term: 3n }, truncate: { lastKept: 5n } },
-    appendOf(5n, 1, 3n),
-    { truncate: { firstKept: 5n } },
-  ]);
-  await disks.runTo('ended');
-  expect((await disks.record()).lastEnded?.last.info).toMatchObject({ source: 'deleted' });
 });
 
 test.each(['local', 'rocksdb', 'sqlite'])(

@@ -5,7 +5,6 @@ import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 
 import type { Phase } from '../../../core/phases.ts';
-import { regression } from '../../../storage/binding/migration/state-outline.ts';
 import { families, planMachine } from '../preflight/plan-machine.ts';
 import { forgetDigestVersion } from './earlier-copy.ts';
 import { MachineDriver, migrationInput, replica } from './machine-driver.ts';
@@ -70,13 +69,6 @@ test('such a migration rolls back to its source, with the unlisted file [CUT-6]'
   expect(await find('first', 'unlisted')).toEqual([expect.stringContaining('/first/snapshot/')]);
 });
 
-test('a target that has lost a listed file is not admitted [CUT-12]', async () => {
-  const { driver, runTo, inSnapshot } = await machineWith({ scheme: 'local' });
-  await runTo('admit');
-  await rm(await inSnapshot('second', 'data'));
-  await expect(driver.drive()).rejects.toMatchObject({ code: 'target.damaged' });
-});
-
 test('plan refuses a symbolic link until it is removed, and warns of an absent file [FAM-10]', async () => {
   const { plan, inSnapshot } = await machineWith({ scheme: 'sqlite' });
   const ofTree = async () => (await plan()).filter(({ check }) => check === 'snapshot tree');
@@ -89,12 +81,4 @@ test('plan refuses a symbolic link until it is removed, and warns of an absent f
   expect(await ofTree()).toMatchObject([
     { ok: true, measured: expect.stringContaining('(empty)') },
   ]);
-});
-
-test('fewer files in the same snapshot are a regression, and in a newer one are not [CUT-12]', () => {
-  const log = { firstIndex: 1n, lastIndex: 9n, lastTerm: 1n, term: 1n, vote: null };
-  const before = { ...log, snapshotIndex: 3n, listedFiles: 4n };
-  expect(regression({ ...before, listedFiles: 3n }, before)).toContain('1 of the files');
-  expect(regression({ ...before, snapshotIndex: 5n, listedFiles: 3n }, before)).toBeNull();
-  expect(regression({ ...log, snapshotIndex: 3n }, before)).toBeNull();
 });

@@ -3,7 +3,6 @@ import { chmod, cp, readFile, rename, rm, stat, symlink, truncate } from 'node:f
 import { describe, expect, it } from 'vitest';
 
 import type { StepProgress } from '../../../activities/contract.ts';
-import { beginStep } from '../../../storage/binding/migration/step-guard.ts';
 import { readProof } from '../../../storage/equivalence/proof.ts';
 import { nodeFileLayer as disk } from '../../../storage/files/node-file-layer.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
@@ -71,22 +70,6 @@ describe(`a compaction with vault.db [CUT-17] (seed ${seed})`, () => {
     expect((await store.read())?.format).toBe('quorumshift-binding/1');
   });
 
-  it('keeps the old file if an interrupted finalize has kept the old log', async () => {
-    const vault = await vaultOnDisk();
-    const driver = await driveTo(vault.driverOn(disk), 'soak');
-    const token = { lease: 1, step: driver.memory.step + 1, attempt: 1 };
-    await beginStep(recordStoreOf(disk, vault.root), {
-      migrationId: 'm1',
-      phase: 'finalize',
-      token,
-    });
-    const log = `${vault.root}/data/raft.quorumshift-retired-m1`;
-    await rename(`${vault.root}/data/raft.quorumshift-m1-source`, log);
-    await driver.perform({ kind: 'step', phase: 'finalize', ...token }, 2);
-    expect(await disk.stat(log)).not.toBeNull();
-    expect(await vault.left(disk)).toEqual(['vault.db.quorumshift-retired-m1']);
-  });
-
   it('writes and reads the golden record of format 2', async () => {
     const files = new CrashFileLayer(seed);
     const vault = vaultAt('');
@@ -97,25 +80,6 @@ describe(`a compaction with vault.db [CUT-17] (seed ${seed})`, () => {
   });
 
   type Vault = Awaited<ReturnType<typeof vaultOnDisk>>;
-  it.each<[string, (vault: Vault) => Promise<void>, string]>([
-    ['the new file is cut', ({ staged }) => truncate(staged, 9000), '1'],
-    ['the new file is deleted', ({ staged }) => rm(staged), '1'],
-    ['the old file is cut', ({ parked }) => truncate(parked, 9000), '1'],
-    ['the old file is deleted', ({ parked }) => rm(parked), '1'],
-    ['the fence is deleted', ({ path }) => rm(path), '1'],
-    ['the old file is moved back', ({ parked, path }) => rename(parked, path), '1'],
-    ['the old file is written to', ({ parked }) => writeSecret(disk, parked, 'later'), 'later'],
-  ])('starts on the current contents if %s after the proof', async (_what, change, secret) => {
-    for (const start of ['start', 'start-back'] as const) {
-      const vault = await vaultOnDisk();
-      const driver = vault.driverOn(disk, start === 'start' ? {} : { rollbackAt: 'swap' });
-      await driveTo(driver, 'swap');
-      await change(vault);
-      await driveTo(driver, start);
-      expect(await readSecret(disk, vault.path)).toBe(secret);
-    }
-  });
-
   it('rolls back if the copy differs', async () => {
     const vault = await vaultOnDisk();
     const before = await readFile(vault.path);
@@ -162,17 +126,6 @@ describe(`a compaction with vault.db [CUT-17] (seed ${seed})`, () => {
     await writeSecret(disk, vault.path, '2');
     await driver.drive();
     expect(await vault.startsOn(disk)).toBe('2');
-  });
-
-  it('knows the new file although the server has written to it before admit ends', async () => {
-    const vault = await vaultOnDisk();
-    const driver = await driveTo(vault.driverOn(disk), 'admit');
-    await rename(vault.parked, vault.retired);
-    await rename(vault.staged, vault.path);
-    await writeSecret(disk, vault.path, 'later');
-    await driveTo(driver, 'start');
-    await cp(vault.retired, vault.path);
-    await expect(driver.perform(await driver.next())).rejects.toThrow('the retired file is there');
   });
 
   it('does not start on a file that Vault has made in place of a deleted fence', async () => {

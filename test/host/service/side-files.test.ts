@@ -106,31 +106,6 @@ describe('a side file [CUT-23]', () => {
     },
   );
 
-  test('is copied again if its copy is removed, and is set aside if its original is', async () => {
-    const machine = await new Machine().soak();
-    await machine.remove('b/id');
-    await machine.mirror.prove();
-    expect(await machine.both('id')).toEqual(['1', '1']);
-    await machine.remove('a/id');
-    await machine.mirror.prove();
-    expect(await machine.both('id')).toEqual([null, null]);
-    expect(await machine.read(`${state}/replaced-files/id`)).toBe('1');
-  });
-
-  test('that has changed on both sides is refused by name, until one is moved away', async () => {
-    const machine = await new Machine().soak();
-    await machine.write('a/id', 'a');
-    await machine.write('b/id', 'b');
-    await machine.restart();
-    const conflict = { code: 'mirror.file-conflict', details: { name: 'id' } };
-    await expect(machine.mirror.prove()).rejects.toMatchObject(conflict);
-    await expect(machine.mirror.finalize({ deletes: true })).rejects.toMatchObject(conflict);
-    expect(await machine.both('id')).toEqual(['a', 'b']);
-    await machine.remove('a/id');
-    await machine.mirror.prove();
-    expect(await machine.both('id')).toEqual(['b', 'b']);
-  });
-
   test('is not overwritten without a ledger, and is carried by one of format 1', async () => {
     const machine = await new Machine().soak();
     await removeDurably(machine.files, `${state}/side-files.json`);
@@ -146,15 +121,6 @@ describe('a side file [CUT-23]', () => {
     expect(await machine.both('id')).toEqual(['2', '2']);
   });
 
-  test('that only the target has comes back with a rollback', async () => {
-    const machine = await new Machine().soak();
-    await machine.cutOver();
-    await machine.write('b/late', 'late');
-    await machine.mirror.drop();
-    expect(await machine.both('late')).toEqual(['late', null]);
-    expect(await readFence(machine.files, '/data/b')).not.toBeNull();
-  });
-
   test('that only a detached source has is carried before that is deleted, and stays there too', async () => {
     const machine = await new Machine().soak();
     await machine.remove('a/raft.db');
@@ -164,16 +130,6 @@ describe('a side file [CUT-23]', () => {
     await machine.mirror.drop();
     expect(await machine.both('id')).toEqual(['2', '2']);
     expect(await machine.both('quorumshift.yaml')).toEqual(['new', 'new']);
-  });
-
-  test('that only an unfinished copy has keeps it from being replaced or deleted', async () => {
-    const machine = await new Machine().restart();
-    await machine.mirror.begin(target);
-    await machine.write('b/id', 'early');
-    await expect(machine.mirror.bootstrap()).rejects.toMatchObject(inTheWay('/data/b/id'));
-    await expect(machine.mirror.drop()).rejects.toMatchObject(inTheWay('/data/b/id'));
-    await machine.remove('b/id');
-    await machine.mirror.bootstrap();
   });
 
   test('is carried after a crash at any point, even if it has changed once more', async () => {
