@@ -77,10 +77,10 @@ export async function measureGoSnapshots({ work, load, quick }: Setting): Promis
     for (const [records, bytes] of [
       [1, 1e6],
       [1e4, 100],
-      [1e6, 100],
+      [2e5, 100],
     ].slice(0, quick ? 2 : 3) as [number, number][]) {
       const times = new Map([host, files].map((store) => [store, [] as SnapshotTimes[]]));
-      for (const { order } of alternating([host, files], quick ? 1 : 21)) {
+      for (const { order } of alternating([host, files], quick ? 1 : 11)) {
         for (const store of order) times.get(store)?.push(await store.snapshot(records, bytes));
       }
       for (const step of ['write', 'read'] as const) {

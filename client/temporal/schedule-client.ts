@@ -35,12 +35,7 @@ import { fleetScheduleSchema, type FleetSchedule } from '../../schemas/fleet-sch
 import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
 import { schedulesOf } from '../../worker/control/move-schedules.ts';
 import { hasStatus } from '../../worker/temporal/grpc-status.ts';
-import {
-  scheduleStoppedSignal,
-  type RunNews,
-  type ScheduleStop,
-  type ScheduledFleetRequest,
-} from '../../workflows/messages.ts';
+import type { RunNews, ScheduledFleetRequest, ScheduleStop } from '../../workflows/messages.ts';
 import type { watchSchedule } from '../../workflows/schedule/watch-schedule.ts';
 import { ownIdentity } from '../own-identity.ts';
 import { asSent, unfit } from '../request-fields.ts';
@@ -358,7 +353,9 @@ export class ScheduleClient {
     for (const { workflow } of before.info.runningActions) {
       const run = this.#client.workflow.getHandle(workflow.workflowId);
       // The change has been made, and a run also reads its schedule before it begins.
-      await run.signal(scheduleStoppedSignal, { how, atMs: Date.now() }).catch(() => {});
+      await run
+        .signal<[ScheduleStop]>('scheduleStopped', { how, atMs: Date.now() })
+        .catch(() => {});
     }
   }
 
