@@ -33,6 +33,7 @@ export type {
 export type MigrationOutcome = NonNullable<MigrationStatus['outcome']>;
 export type ClusterStage = ClusterStatus['stage'];
 export type RolloutOutcome = NonNullable<ClusterStatus['outcome']>;
+export type Attention = NonNullable<ClusterStatus['attention']>;
 export type MemberStage = MemberStatus['stage'];
 export type MemberSize = NonNullable<MemberStatus['size']>;
 export type FleetCounts = FleetStatus['counts'];
@@ -279,6 +280,8 @@ interface OfCancel {
 export interface SentMemberReport extends MemberReport, OfCancel, Marked {
   /** Its agent has rolled it back, under the policy's `rescueAfterSeconds`. */
   readonly isRescued?: true;
+  /** It is paused in the middle of a step, and so has no wait. */
+  readonly isPausedInStep?: true;
 }
 
 /** A report from a member's migration. Each report is complete, and the newest counts. */

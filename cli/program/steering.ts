@@ -47,7 +47,7 @@ const inputs: Readonly<Record<BodyName, readonly (Argument | Option)[]>> = {
     new Argument('<member>'),
     new Option(
       '--departed',
-      'give up a member that has left the Raft configuration, and keep its copies',
+      'give up a member that has left the Raft configuration or was rebuilt, and keep its copies',
     ),
   ],
   memberOrAll: [

@@ -12,6 +12,7 @@ import { progressView } from '../../core/view/progress-view.ts';
 import { isRecordAhead, isRecordOf, primaryOf, unfinishedOf } from '../../core/view/record-view.ts';
 import { writerPauses, type StepView } from '../../core/view/replica-steps.ts';
 import { replicaView, type ReplicaView } from '../../core/view/replica-view.ts';
+import { resumeOrphansCommand } from '../../core/view/waits.ts';
 import type { StepResult } from '../../schemas/binding-record.ts';
 import type { MigrationStatus } from '../../workflows/messages.ts';
 import type { MachineLook } from '../connection/machine-record.ts';
@@ -156,8 +157,10 @@ function problemLines({ problem }: MachineLook): string[] {
 function ownedLines(report: MergedReport): string[] {
   const said = unfinishedOf(report, report.machine.record);
   if (said === null) return [];
-  const resume = `quorumshift resume ${replicaText(report.replica)} --from-record`;
-  return [`${pc.yellow('not finished')} ${said}: ${resume}, there`];
+  const { cluster, member } = report.replica;
+  const host = report.status?.input.host ?? '<machine>';
+  const resume = resumeOrphansCommand(cluster, [{ member, host }]);
+  return [`${pc.yellow('not finished')} ${said}: ${resume}`];
 }
 
 /** Formats the running step, and the last report of its agent. */

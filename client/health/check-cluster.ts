@@ -105,7 +105,7 @@ async function askCluster(
       if (plan !== null) plans.push(plan);
     }
     const moving = subject.members.filter(({ member }) =>
-      present.survey?.inTransition.includes(member),
+      (present.survey?.open ?? present.survey?.inTransition)?.includes(member),
     );
     const own = await failedRun(client, cluster, moving).catch(noteError);
     const failed = own ?? fleets?.failed.get(cluster) ?? null;
@@ -173,17 +173,18 @@ export function judgeCluster(
     );
     problems.set(key, text);
   }
+  const hasFailed = failed !== null && failed.isWaiting !== true;
   // A stopped member is expected only while its migration continues.
   const isExpected = ({ member, kind }: Refusal): boolean =>
     member === null
       ? isMigrating && (kind !== 'not-as-declared' || survey.inTransition.length > 0)
-      : survey.inTransition.includes(member) && (failed === null || kind === 'at-risk');
+      : survey.inTransition.includes(member) && (!hasFailed || kind === 'at-risk');
   const ill = withoutGuesses(refusals.filter((one) => !isExpected(one)));
   const refused = withoutGuesses(isMigrating ? [] : plans.flatMap((plan) => plan.refusals));
   for (const { member, kind, reason } of [...refused, ...ill]) add(member, kind, reason);
   for (const { check, measured, remedy } of ofMachines)
     add(null, check, `${check}: ${measured}. ${remedy}`);
-  if (isMigrating && failed === null && runs.length > 0 && !runs.some(({ isRunning }) => isRunning))
+  if (isMigrating && !hasFailed && runs.length > 0 && !runs.some(({ isRunning }) => isRunning))
     add(null, 'open', 'A migration is open. Finalize it or roll it back before the next run.');
   for (const { member, problem, isSurveyed } of members) {
     if (problem !== null) add(member, 'unreachable', problem);

@@ -12,7 +12,7 @@ import type { ControlStore } from '../../control/store/control-store.ts';
 import { clusterWorkflowId, scheduleId } from '../../core/ids.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
-import { hasFailedRun } from '../../core/view/health-view.ts';
+import { hasFailedRun, waitingKey } from '../../core/view/health-view.ts';
 import { inParallel } from '../in-parallel.ts';
 import { checkCluster, clustersAtOnce, type MachineProblems } from './check-cluster.ts';
 import { fleetFailures, listedAsFailed, type FleetFailures } from './failed-run.ts';
@@ -42,7 +42,7 @@ export async function checkFleet(checker: FleetChecker, { all = false } = {}): P
   const results = await store.health.lastResults();
   const failures = await store.health.openFailures();
   const listed = await listedAsFailed(client);
-  const fleets = await fleetFailures(client);
+  const fleets = await fleetFailures(client, store);
   const machines: MachineProblems = new Map();
   await inParallel(clusters, clustersAtOnce, async (subject) => {
     const before = known.get(subject.cluster);
@@ -89,9 +89,12 @@ async function recordCluster(
   const { health, usage, expiresMs } = found;
   // During a run the checks of a plan are left out, so their absence is no repair.
   const isPartial = runs.some(({ isRunning }) => isRunning) && !(before && hasFailedRun(before));
-  const problems =
-    isPartial && found.problems.length === 0 ? (before?.problems ?? []) : found.problems;
-  const [was, is] = [before?.problems ?? [], problems].map((some) =>
+  // A run notifies of its own wait.
+  const waits = found.problems.filter(({ key }) => key === waitingKey);
+  const present = found.problems.filter(({ key }) => key !== waitingKey);
+  const earlier = before?.problems.filter(({ key }) => key !== waitingKey) ?? [];
+  const problems = isPartial && present.length === 0 ? earlier : present;
+  const [was, is] = [earlier, problems].map((some) =>
     digestOf(some.map(({ key }) => key).toSorted()),
   );
   const isFine = problems.length === 0;
@@ -114,11 +117,13 @@ async function recordCluster(
   await store.health.putCluster({
     cluster,
     health,
-    problems,
+    problems: [...waits, ...problems],
     usage: usage ?? before?.usage ?? null,
     expiresMs: expiresMs ?? (health === 'healthy' ? null : (before?.expiresMs ?? null)),
     checkedMs,
-    dueMs: checkedMs + (isFine && health === 'healthy' ? everyMs : Math.min(everyMs, hourMs)),
+    dueMs:
+      checkedMs +
+      (isFine && waits.length === 0 && health === 'healthy' ? everyMs : Math.min(everyMs, hourMs)),
     firstMs,
     sampledMs: isSampled ? usage.atMs : sampledMs,
     subject: subjectDigest(subject),

@@ -1,8 +1,15 @@
 /** Finds the rollouts and migrations that cannot continue without an operator. */
 import type { Client } from '@temporalio/client';
 
+import type { ControlStore } from '../../control/store/control-store.ts';
 import { clusterWorkflowId, replicaWorkflowId } from '../../core/ids.ts';
-import type { ClusterStatus, FleetStatus, MigrationStatus } from '../../workflows/messages.ts';
+import { lastingMs, resumeOrphansCommand, waitRuleOf } from '../../core/view/waits.ts';
+import type {
+  ClusterStatus,
+  FleetStatus,
+  MigrationStatus,
+  RolloutWaiting,
+} from '../../workflows/messages.ts';
 import { OverviewReader } from '../temporal/overview.ts';
 import { runPage } from '../temporal/run-page.ts';
 import { WorkflowCalls } from '../temporal/workflow-calls.ts';
@@ -18,6 +25,11 @@ export async function listedAsFailed(client: Client): Promise<Set<string>> {
   const failed = [
     ...waiting.filter(({ waits }) => failedWaits.includes(waits)),
     ...runs.filter(({ state }) => failedWaits.includes(state?.replace('waiting-', '') ?? '')),
+    // A fleet's status names its own clusters.
+    ...runs.filter(
+      ({ state, fleet }) =>
+        fleet === null && waitRuleOf(state?.replace('waiting-', '')).person !== 'never',
+    ),
   ];
   return new Set(failed.flatMap(({ kind, name }) => (kind === 'fleet' ? [] : name.split('/', 1))));
 }
@@ -26,6 +38,8 @@ export interface FailedRun {
   readonly reason: string;
   /** Shows what to do. */
   readonly command: string;
+  /** Nothing has failed, but the run needs a person. */
+  readonly isWaiting?: boolean;
 }
 
 export interface FleetFailures {
@@ -36,10 +50,11 @@ export interface FleetFailures {
 }
 
 /**
- * The failed clusters of open fleets, whose own workflows may have ended. A fleet's status names
- * at most 100 clusters, the failed ones first.
+ * The clusters of open fleets that have failed or wait for a person. Their own workflows may have
+ * ended. A fleet's status names at most 100 clusters, these first.
+ * @param store names the cluster that is next, if a fleet waits without an open one
  */
-export async function fleetFailures(client: Client): Promise<FleetFailures> {
+export async function fleetFailures(client: Client, store?: ControlStore): Promise<FleetFailures> {
   const calls = new WorkflowCalls({ client });
   const { items } = await runPage(client, {
     type: 'migrateFleet',
@@ -59,21 +74,45 @@ export async function fleetFailures(client: Client): Promise<FleetFailures> {
       continue;
     }
     const command = `quorumshift fleet status ${status.fleet}`;
+    for (const [cluster, reason] of await waitingClusters(status, store))
+      if (!failed.has(cluster)) failed.set(cluster, { reason, command, isWaiting: true });
     for (const { cluster, stage, reason } of status.clusters)
       if (stage === 'failed') failed.set(cluster, { reason: reason ?? 'a member failed', command });
   }
   return { failed, silent };
 }
 
+/** Each cluster that waits for a person, itself or with its fleet, and the reason. */
+async function waitingClusters(
+  { clusters, waiting, snapshot, counts }: FleetStatus,
+  store?: ControlStore,
+): Promise<(readonly [string, string])[]> {
+  const own = clusters.flatMap(({ cluster, attention }) =>
+    attention ? [[cluster, attention.reason] as const] : [],
+  );
+  if (own.length > 0 || waiting === null || !needsPerson(waiting)) return own;
+  // The missing configuration may be what the fleet waits for.
+  const page =
+    clusters.length > 0
+      ? { clusters }
+      : await store?.snapshots.page({ snapshot, from: counts.begun, limit: 1 }).catch(() => null);
+  return (page?.clusters ?? []).map(({ cluster }) => [cluster, waiting.reason]);
+}
+
+function needsPerson({ kind, sinceMs }: RolloutWaiting): boolean {
+  const { person } = waitRuleOf(kind);
+  return person === 'at-once' || (person === 'if-it-lasts' && Date.now() >= sinceMs + lastingMs);
+}
+
 /**
- * Finds the cluster's run that has failed and waits for an operator. Null if the cluster has no
+ * Finds the cluster's run that has failed or waits for an operator. Null if the cluster has no
  * run, or its run continues.
- * @param inTransition the members whose records need a running migration
+ * @param open the members whose records need a running migration
  */
 export async function failedRun(
   client: Client,
   cluster: string,
-  inTransition: readonly { readonly member: string; readonly host: string }[],
+  open: readonly { readonly member: string; readonly host: string }[],
 ): Promise<FailedRun | null> {
   const calls = new WorkflowCalls({ client });
   const statusOf = async <Status extends ClusterStatus | MigrationStatus>(
@@ -88,19 +127,28 @@ export async function failedRun(
   const rollout = await statusOf<ClusterStatus>(clusterWorkflowId(cluster), 'clusterStatus');
   if (rollout !== null) {
     const reason = whyStuck(rollout);
-    return reason === null ? null : { reason, command: `quorumshift cluster status ${cluster}` };
+    const command = `quorumshift cluster status ${cluster}`;
+    if (reason !== null) return { reason, command };
+    return rollout.attention
+      ? { reason: rollout.attention.reason, command, isWaiting: true }
+      : null;
   }
-  for (const { member, host } of inTransition) {
+  let waits: FailedRun | null = null;
+  for (const { member, host } of open) {
     const own = await statusOf<MigrationStatus>(replicaWorkflowId({ cluster, member }), 'status');
     if (own === null) {
-      const reason = `${member} is in transition, and no migration is running`;
-      return { reason, command: `quorumshift orphans --host ${host}` };
+      const reason = `${member} has an open migration, whose workflow is gone`;
+      return { reason, command: resumeOrphansCommand(cluster, [{ member, host }]) };
     }
-    const { kind = '', reason = '' } = own.waiting ?? {};
-    if (failedWaits.includes(kind))
-      return { reason: `${member}: ${reason}`, command: `quorumshift status ${cluster}/${member}` };
+    if (own.waiting === null) continue;
+    const run = {
+      reason: `${member}: ${own.waiting.reason}`,
+      command: `quorumshift status ${cluster}/${member}`,
+    };
+    if (failedWaits.includes(own.waiting.kind)) return run;
+    if (needsPerson(own.waiting)) waits ??= { ...run, isWaiting: true };
   }
-  return null;
+  return waits;
 }
 
 function whyStuck({ waiting, members, finalizeRefusal, departed }: ClusterStatus): string | null {

@@ -36,7 +36,7 @@ export async function fleetChecks(client: Client, store: ControlStore): Promise<
         }
       : [],
   );
-  const fleets = await fleetFailures(client);
+  const fleets = await fleetFailures(client, store);
   const machines: MachineProblems = new Map();
   const ofClusters = await inParallel(
     clusters,

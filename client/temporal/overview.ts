@@ -250,11 +250,16 @@ export class OverviewReader {
     const now = Date.now();
     if (known !== undefined && known.state === state && now - known.readMs < reasonMs) return known;
     const { prefix, query } = kinds[kind];
-    const status = await this.#calls.query<{ readonly waiting: RolloutWaiting | null }>(
-      `${prefix}${name}`,
-      query,
-    );
-    return { state, readMs: now, waiting: status?.waiting ?? null };
+    const status = await this.#calls.query<{
+      readonly waiting: RolloutWaiting | null;
+      readonly attention?: RolloutWaiting;
+    }>(`${prefix}${name}`, query);
+    const { waiting = null, attention = waiting } = status ?? {};
+    return {
+      state,
+      readMs: now,
+      waiting: urgency(waiting?.kind ?? '') === -1 ? attention : waiting,
+    };
   }
 }
 

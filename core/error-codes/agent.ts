@@ -9,7 +9,7 @@ export const agentErrors = {
     ...advising(
       'Two agents use the same machine name. Give each machine its own "host" and "stateDir" in agent.json, restart the agents, and ',
       retry('run "quorumshift resume <replica>"'),
-      '. "quorumshift doctor" lists both agents. If the machine was rebuilt, run "quorumshift abandon <replica> --machine-lost <machine>".',
+      '. "quorumshift doctor" lists both agents. If the machine was rebuilt, run "quorumshift abandon <replica> --machine-lost <machine>", or in a rollout follow "quorumshift cluster status <cluster>".',
     ),
   },
   'agent.other-computer': {

@@ -249,7 +249,7 @@ export const migrationErrors = {
     message:
       'Cannot approve the cutover of {replica} directly: {coordinator} coordinates it, and checks the group before each cutover',
     remedy:
-      'Run "quorumshift cluster approve <cluster>". If the rollout is gone, start it again, or abandon this migration and resume it with --from-record.',
+      'Run "quorumshift cluster approve <cluster>". If the rollout is gone, start it again, or abandon this migration and resume it with "quorumshift orphans <replica> --host <machine> --resume".',
   },
   'recovery.needs-standalone': {
     ...refused,

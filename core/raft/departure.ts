@@ -1,6 +1,7 @@
-/** Whether a member has left its group's Raft configuration (ROLL-9). Pure. */
+/** Whether a member has left its group's Raft configuration, or was rebuilt (ROLL-9). Pure. */
 import { withDeclaredViews } from './declared-views.ts';
 import type { SeenMember } from './quorum.ts';
+import { whyNotServing } from './stop-verdict.ts';
 
 /**
  * Why the member may still belong to its group; null if it has left. The leader may be a server
@@ -24,6 +25,25 @@ export function whyNotDeparted(given: readonly SeenMember[], name: string): stri
   return isConfirmed || isDeleted
     ? null
     : 'neither the leader nor a majority of the voters answers';
+}
+
+/**
+ * Why the member does not serve in its group; null if it does. A server that was wiped may have
+ * formed a group of its own, so another member must confirm it.
+ */
+export function whyNotRejoined(given: readonly SeenMember[], name: string): string | null {
+  const members = withDeclaredViews(given);
+  const own = members.find(({ member }) => member === name);
+  if (own === undefined) return 'it was not asked';
+  const { raft, raftId } = own;
+  if ((raft?.raftId ?? raftId) !== raftId) return 'another node answers in its place';
+  const isConfirmed = members.some(
+    (other) =>
+      other !== own &&
+      other.raft?.leader === raft?.leader &&
+      other.raft?.members.some((peer) => peer.raftId === raftId),
+  );
+  return whyNotServing(own) ?? (isConfirmed ? null : 'no other member is in a group with it');
 }
 
 export function giveUpCommand(cluster: string, member: string): string {

@@ -24,6 +24,7 @@ import {
   shownDown,
   usefulActions,
   waitOf,
+  type Attention,
   type ReportedRun,
   type ReportedStatus,
   type RunView,
@@ -58,6 +59,7 @@ export interface ReportedCluster extends ReportedStatus {
   /** The order of the members that have not begun. */
   readonly order: readonly string[];
   readonly departed?: readonly string[];
+  readonly attention?: Attention;
   readonly bytesPerSecond?: number | null;
 }
 
@@ -144,13 +146,22 @@ function withAlarms(waiting: Wait | null, { migrations }: ClusterReport): Wait |
   return { ...waiting, reason: reason + alarms.join('') };
 }
 
+/** A soak keeps its kind, because it can still be finalized or rolled back. */
+function withAttention(own: Wait, { kind, reason, remedy }: Attention): Wait {
+  return { ...own, ...(own.kind === 'member' && { kind }), reason, remedy };
+}
+
 function whileOpen(status: ReportedCluster, report: ClusterReport) {
   const { stage, rollout } = status;
   const down = downMembers(report);
+  const own = waitOf(status);
+  const isHidden = ['member', 'soak', 'finalize'].includes(own?.kind ?? '');
+  const attention = isHidden && status.attention?.kind !== own?.kind ? status.attention : undefined;
+  const said = own && attention ? withAttention(own, attention) : own;
   const waiting =
     stage === 'rolling-back' && status.waiting?.kind === 'paused'
       ? heldRollback(status.waiting)
-      : withAlarms(namedWait(waitOf(status), rollout), report);
+      : withAlarms(namedWait(said, rollout), report);
   const isThrough = countAt(status, 'pending', 'moving', 'failed', 'rolled-back') === 0;
   const [isFinalizing, isBack] = [stage === 'finalizing', stage === 'rolling-back'];
   // A staged rollout has its second step before it.
@@ -165,10 +176,11 @@ function whileOpen(status: ReportedCluster, report: ClusterReport) {
   const answer = answerTo(waiting, actions);
   const [left] = status.departed ?? [];
   const next =
-    (left && giveUpCommand(rollout.cluster, left)) ??
+    (left && (status.attention?.next ?? giveUpCommand(rollout.cluster, left))) ??
     choiceCommand(report.migrations) ??
+    attention?.next ??
     (answer && `quorumshift cluster ${answer} ${rollout.cluster}`);
-  const shown = { headline: openHeadline(stage, waiting), waiting };
+  const shown = { headline: openHeadline(stage, attention ?? waiting), waiting };
   const hasFailed = report.migrations.some(
     (one) => down.includes(one.replica.member) && one.status?.waiting?.kind === 'failed',
   );

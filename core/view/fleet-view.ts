@@ -1,5 +1,6 @@
 /** The view of a fleet's rollout (run-view.ts): its waves, their clusters, and their members. */
 import { giveUpCommand } from '../raft/departure.ts';
+import { countText } from '../text/amount-text.ts';
 import type { Places } from '../text/instance-text.ts';
 import { clusterView, type ClusterReport } from './cluster-view.ts';
 import { headlineOf, type Headline } from './headlines.ts';
@@ -13,11 +14,13 @@ import {
   openHeadline,
   usefulActions,
   waitOf,
+  type Attention,
   type ReportedRun,
   type ReportedStatus,
   type RunView,
   type Wait,
 } from './run-view.ts';
+import { waitRuleOf } from './waits.ts';
 import { fleetTally, waveHeadline, type ReportedWaves, type Tally } from './wave-view.ts';
 
 /** A cluster that has begun and not ended, by its last report to the fleet. */
@@ -34,6 +37,7 @@ interface OpenCluster {
   readonly wave?: number;
   readonly isBlocked?: boolean;
   readonly departed?: readonly string[];
+  readonly attention?: Attention;
 }
 
 interface ReportedFleet extends ReportedStatus, ReportedWaves {
@@ -157,11 +161,46 @@ function whileOpen(
   const answer = answerTo(shown, actions);
   const hasFailed = shown?.kind === 'failed' || shown?.kind === 'budget';
   const choice = hasFailed ? choiceCommand(reports.flatMap((one) => one.migrations)) : null;
-  const [giveUp] = clusters.flatMap(({ cluster, departed = [] }) =>
-    departed.map((member) => giveUpCommand(cluster, member)),
+  // Clusters of earlier releases report a departure without advice.
+  const [giveUp] = clusters.flatMap(({ cluster, attention, departed = [] }) =>
+    attention ? [] : departed.map((member) => giveUpCommand(cluster, member)),
   );
   const next = giveUp ?? choice ?? (answer && `quorumshift fleet ${answer} ${fleet}`);
-  return { headline: openHeadline(stage, shown), waiting: shown, actions, next };
+  return {
+    headline: openHeadline(stage, shown),
+    waiting: shown,
+    actions,
+    next,
+    ...forAttention(clusters, shown, reports),
+  };
+}
+
+/** Shows the first cluster that needs a person, unless the fleet's own wait comes first. */
+function forAttention(
+  clusters: readonly OpenCluster[],
+  own: Wait | null,
+  reports: readonly ClusterReport[],
+): Pick<RunView, 'headline' | 'waiting' | 'next'> | null {
+  const needy = clusters.filter(({ attention }) => attention !== undefined);
+  const first = needy.find(({ departed }) => departed !== undefined) ?? needy[0];
+  if (first?.attention === undefined) return null;
+  const {
+    cluster,
+    departed,
+    attention: { next, ...wait },
+  } = first;
+  // Neither a finalize nor a resume would get past a member that is gone.
+  const yielding = departed === undefined ? ['finalize'] : ['finalize', 'failed', 'budget'];
+  if (own !== null && waitRuleOf(own.kind).person !== 'never' && !yielding.includes(own.kind))
+    return null;
+  const { state, tone } = headlineOf(`waiting-${wait.kind}`);
+  const text = `${countText(needy.length, 'cluster needs', 'clusters need')} attention`;
+  const isFailure = wait.kind === 'failed' && departed === undefined;
+  return {
+    headline: { state, text, tone: tone === 'waits' || tone === 'moving' ? 'asks' : tone },
+    waiting: { ...wait, reason: `${cluster}: ${wait.reason}` },
+    next: (isFailure ? choiceCommand(reports.flatMap((one) => one.migrations)) : null) ?? next,
+  };
 }
 
 /**
@@ -229,7 +268,8 @@ function openCluster(
     const headline = headlineOf('independent');
     return { cluster, headline, reason: null, moved: null, members, canSkip: false };
   }
-  const waiting = waitOf({ waiting: reported.waiting, paused });
+  const isHidden = ['member', 'soak', 'finalize'].includes(reported.waiting?.kind ?? '');
+  const waiting = waitOf({ waiting: (isHidden && reported.attention) || reported.waiting, paused });
   const report = reports.find((one) => one.cluster === cluster && one.status !== null);
   const own = report === undefined ? null : clusterView(report);
   const areAllSoaking = stage === 'soaking' && total > 0 && moved === total;

@@ -3,17 +3,24 @@
 /** The key of the problem of a cluster whose run waits for an operator. */
 const failedKey = '/failed';
 
+/** The same if nothing has failed. The run has notified of its wait itself. */
+export const waitingKey = '/waiting';
+
 /**
- * Describes a failed run as a problem of its cluster.
+ * Describes a run that needs a person as a problem of its cluster.
  * @param schedules those whose next run it blocks
  */
 export function failedProblem(
-  { reason, command }: { readonly reason: string; readonly command: string },
+  {
+    reason,
+    command,
+    isWaiting = false,
+  }: { readonly reason: string; readonly command: string; readonly isWaiting?: boolean },
   schedules: readonly string[],
 ): { key: string; text: string } {
   const next = schedules.length === 0 ? 'rollout' : `run of ${schedules.join(', ')}`;
-  const text = `A run has failed, and blocks the next ${next} (see "${command}"): ${reason}`;
-  return { key: failedKey, text: text.slice(0, 800) };
+  const text = `A run ${isWaiting ? 'waits for you' : 'has failed'}, and blocks the next ${next} (see "${command}"): ${reason}`;
+  return { key: isWaiting ? waitingKey : failedKey, text: text.slice(0, 800) };
 }
 
 export function hasFailedRun({ problems }: { readonly problems: readonly unknown[] }): boolean {

@@ -12,6 +12,7 @@ import { lossNames } from '../migration/losses.ts';
 import { withNames } from '../text/advice.ts';
 import { durationText } from '../text/amount-text.ts';
 import { headlineOf, type Headline } from './headlines.ts';
+import { waitRuleOf } from './waits.ts';
 
 export const unansweredKinds = ['no-worker', 'timed-out', 'failed'] as const;
 
@@ -41,6 +42,12 @@ export interface Wait {
   readonly code?: string;
   /** The start of the wait. Null if the workflow does not record when it began. */
   readonly sinceMs: number | null;
+}
+
+/** What a cluster needs a person for, which its own wait may not show. */
+export interface Attention extends Wait {
+  /** The command to begin with. */
+  readonly next: string;
 }
 
 export interface ReportedStatus extends WithEffect {
@@ -200,22 +207,10 @@ export function choiceCommand(
   return null;
 }
 
-/** The request that ends each kind of wait. */
-const answers: Readonly<Record<string, string>> = {
-  approval: 'approve',
-  'wave-approval': 'approve',
-  finalize: 'complete',
-  paused: 'resume',
-  stopped: 'resume',
-  failed: 'resume',
-  held: 'resume',
-  budget: 'resume',
-  cancelled: 'resume',
-};
-
 /** The command's name for the request that ends the wait; null if none is possible or needed. */
 export function answerTo(waiting: Wait | null, actions: readonly string[]): string | null {
-  const action = answers[waiting?.kind ?? ''];
+  const { answer: action, person } = waitRuleOf(waiting?.kind);
+  if (person === 'without-fleet') return null;
   return action !== undefined && actions.includes(action) ? commandName(action) : null;
 }
 

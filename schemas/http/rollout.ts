@@ -68,13 +68,15 @@ export const startFleetSchema = z
 
 const departedSchema = z
   .array(z.string())
-  .describe('the members that have left the Raft configuration; absent if none')
+  .describe('the members that have left the Raft configuration or were rebuilt; absent if none')
   .exactOptional();
 
 export const skipMemberSchema = z.strictObject({
   departed: z
     .boolean()
-    .describe('give up a member that has left the Raft configuration, and keep its copies')
+    .describe(
+      'give up a member that has left the Raft configuration or was rebuilt, and keep its copies',
+    )
     .exactOptional(),
   member: nameSchema,
   reason: reasonSchema.exactOptional(),
@@ -157,6 +159,10 @@ const rolloutWaitingSchema = z
   })
   .meta({ id: 'RolloutWaiting' });
 
+const attentionSchema = z
+  .object({ ...rolloutWaitingSchema.shape, next: z.string().describe('the command to begin with') })
+  .meta({ id: 'Attention', description: 'what a cluster needs a person for' });
+
 const rolloutOutcome = z.enum(['finalized', 'rolled-back', 'partly', 'abandoned']);
 
 const clusterStage = z.enum([
@@ -217,6 +223,7 @@ const clusterStatusSchema = z
     outcome: rolloutOutcome.nullable(),
     effect: effectSchema.exactOptional(),
     departed: departedSchema,
+    attention: attentionSchema.exactOptional(),
     finalizeRefusal: z
       .object({ reason: z.string(), remedy: z.string(), code: z.string(), atMs: z.number() })
       .describe('why the last finalize has finalized no member')
@@ -332,6 +339,7 @@ const fleetStatusSchema = z
         /** It cannot begin and has touched no member, so it may be skipped. */
         isBlocked: z.literal(true).exactOptional(),
         departed: departedSchema,
+        attention: attentionSchema.exactOptional(),
       }),
     ),
     skippedClusters: z

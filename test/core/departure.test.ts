@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { whyNotDeparted } from '../../core/raft/departure.ts';
+import { whyNotDeparted, whyNotRejoined } from '../../core/raft/departure.ts';
 import { refusalsOf, undeclaredNames, type SeenMember } from '../../core/raft/quorum.ts';
 import type { RaftView } from '../../core/raft/raft-view.ts';
 
@@ -49,4 +49,13 @@ test.each(['abcd', 'dabc'])('a group that has grown to %s names its new server',
   expect(refusals[0]?.reason).toMatch(/server-d .* enroll/);
   expect(refusals[1]?.kind).toMatch(/no-quorum|no-leader/);
   expect(JSON.stringify(refusals)).not.toContain('healthy voters');
+});
+
+test.each<[string, SeenMember, boolean]>([
+  ['it follows the leader', seen('c', 'abc'), true],
+  ['it does not answer', seen('c', ''), false],
+  ['it leads a group of its own', seen('c', 'c'), false],
+  ['it has another id', seen('c', 'abc', { raftId: 'd' }), false],
+])('a rebuilt member has rejoined or not if %s [ROLL-9]', (_case, own, hasRejoined) => {
+  expect(whyNotRejoined([seen('a', 'abc'), own], 'c') === null).toBe(hasRejoined);
 });

@@ -148,8 +148,8 @@ describe('the workflow of today', () => {
   test.runIf(update).each(Object.entries(recordedFleets))(
     'writes the histories of %s anew',
     { timeout: timeLimits.journey },
-    async (_, { clusters, withPrograms, record, runs: kept }) => {
-      const environment = await FleetEnvironment.create({ machines: 3, clusters, withPrograms });
+    async (_, { record, runs: kept, ...shape }) => {
+      const environment = await FleetEnvironment.create({ machines: 3, ...shape });
       try {
         await environment.run();
         await record(environment);

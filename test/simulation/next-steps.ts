@@ -49,7 +49,10 @@ function unconditionalRemedy(wait: Wait | null): string {
 }
 
 /** The view that the status command prints, and the waits in its tree. */
-function printed(server: Server, status: Status): { view: RunView; ofMembers: (Wait | null)[] } {
+export function printed(
+  server: Server,
+  status: Status,
+): { view: RunView; ofMembers: (Wait | null)[] } {
   if ('input' in status) return { view: replicaView(migrationReport(status)), ofMembers: [] };
   if ('waves' in status) return { view: fleetView({ run: 'running', status }), ofMembers: [] };
   const migrations = status.members
@@ -78,11 +81,20 @@ function choicesOf(line: string): string[] {
 
 /** Runs the validators of the updates that the command would send. */
 function validate(server: Server, line: string): void {
+  const { workflowId, messages } = updatesOf(server, line);
+  if (!server.isRunning(workflowId)) return;
+  for (const message of messages) server.runOf(workflowId)?.validate(message);
+}
+
+/** The updates that a command sends. */
+export function updatesOf(
+  server: Server,
+  line: string,
+): { workflowId: string; messages: Message[] } {
   const { name, args, options } = parseCommand(line);
   const [request = '', kind = 'replica'] = name.split(' ').toReversed();
   const [subject, named = null] = args;
   const workflowId = `${kind}/${subject}`;
-  if (!server.isRunning(workflowId)) return;
   const proof = migrationOf(server, workflowId)?.view?.proof;
   const given = {
     member: named,
@@ -99,5 +111,5 @@ function validate(server: Server, line: string): void {
   };
   const messages: Message[] = [{ name: updates[request] ?? request, given }];
   if ('allow' in options) messages.push({ name: 'allow', given });
-  for (const message of messages) server.runOf(workflowId)?.validate(message);
+  return { workflowId, messages };
 }

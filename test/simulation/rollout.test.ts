@@ -32,3 +32,15 @@ test(
     });
   },
 );
+
+test(
+  'an operator who looks only when notified ends every wait with the printed commands [OPS-14] [ROLL-7] [ROLL-9]',
+  { timeout: timeLimits.journey },
+  async () => {
+    expect(await search('servers', { first: seed, count: 10 })).toEqual({
+      code: 0,
+      failures: '',
+      unreached: [],
+    });
+  },
+);

@@ -6,6 +6,7 @@ import { simulateReplica } from './replica/simulate-replica.ts';
 import * as rollout from './rollout/plan.ts';
 import { simulateRollout } from './rollout/simulate-rollout.ts';
 import { year } from './rollout/year.ts';
+import { servers } from './servers/scenario.ts';
 import type { World } from './world.ts';
 
 export interface Scenario<Plan extends { readonly seed: number }> {
@@ -21,6 +22,7 @@ export type AnyScenario = Scenario<{ readonly seed: number }>;
 export const scenarios: Readonly<Record<string, AnyScenario>> = {
   availability,
   live,
+  servers,
   year,
   stopped: {
     planOf,

@@ -14,5 +14,6 @@ test('a rollout that has stopped for a failed member notifies at once', () => {
 
 test('a wait that may pass notifies later, and one that needs nobody never', () => {
   expect(waiting('health')?.afterMs).toBe(300_000);
-  expect(['member', 'soak', 'window', 'paused'].map(waiting)).toEqual([null, null, null, null]);
+  expect(waiting('paused')?.afterMs).toBe(300_000);
+  expect(['member', 'soak', 'window'].map(waiting)).toEqual([null, null, null]);
 });

@@ -163,7 +163,7 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
       label: 'Give up a member',
       isDangerous: true,
       role: 'approve',
-      says: 'The rollout continues without a member that has left the Raft configuration. Its copies are not deleted.',
+      says: 'The rollout continues without a member that has left the Raft configuration or was rebuilt. Its copies are not deleted.',
       asks: 'part',
     },
     rollback: {

@@ -150,7 +150,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
   },
 
   attach: ({ state, migrations }, { member }) => migrations.attach(theMember(state, member)),
-  preflight: ({ state }) => preflight(state),
+  preflight: ({ state, migrations }) => preflight(state, (member) => migrations.hasOther(member)),
   'check-group': ({ state }) => checkNext(state),
 
   /** Reads the window outside the loop, so that a rollback does not wait for the store. */
@@ -288,7 +288,12 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
       return;
     }
     const { members } = await checkMembers(state);
-    if (members.some(({ binding }) => binding?.migrationId != null) || !isUntouched(state)) {
+    const isTouching = (id: string): boolean =>
+      memberAttemptOf(id, request.rolloutId) !== null || !rules.isBlockedByOthers(state);
+    if (
+      members.flatMap(({ binding }) => binding?.migrationId ?? []).some(isTouching) ||
+      !isUntouched(state)
+    ) {
       state.giveUpAfterMs = Date.now() + openMigrationMs;
       return;
     }

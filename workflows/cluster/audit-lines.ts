@@ -12,7 +12,13 @@ import type { PendingRequest } from '../shared/requests.ts';
 import { sha256Text } from '../shared/sha256-text.ts';
 import { memberInput, memberInputDigest, memberMigrationId } from './member-input.ts';
 import type { Member, Rollback } from './members.ts';
-import { rolloutOf, unreadRollout, type ClusterRequests, type ClusterState } from './state.ts';
+import {
+  memberNamed,
+  rolloutOf,
+  unreadRollout,
+  type ClusterRequests,
+  type ClusterState,
+} from './state.ts';
 
 interface Line {
   /** Defaults to the rollout itself. */
@@ -60,14 +66,17 @@ export function requestLine(
     | { readonly name: 'next-step'; readonly given: Operation },
 ): AuditEntry {
   const { by, operationId: key } = request.given;
-  return clusterLine(state, { by, action: request.name, reason: reasonOf(request), key });
+  return clusterLine(state, { by, action: request.name, reason: reasonOf(state, request), key });
 }
 
-function reasonOf(request: Parameters<typeof requestLine>[1]): string {
+function reasonOf(state: ClusterState, request: Parameters<typeof requestLine>[1]): string {
   if (request.name === 'throttle') return `${request.given.bytesPerSecond ?? 'no limit'}`;
   if (request.name === 'allow') return request.given.allow.join(', ');
-  if (request.name === 'skip')
-    return `${request.given.member}${request.given.departed ? ', which has left the group' : ''}`;
+  if (request.name === 'skip') {
+    const { member, departed } = request.given;
+    if (departed !== true) return member;
+    return `${member}, which ${memberNamed(state, member)?.isRebuilt ? 'was rebuilt' : 'has left the group'}`;
+  }
   if (request.name === 'abandon') return request.given.reason;
   if (request.name === 'amend') {
     return request.given.members.map(({ member, host }) => `${member} on ${host}`).join(', ');

@@ -2,16 +2,11 @@
  * A rollout that cannot begin ends without having changed anything, so that it stalls neither its
  * fleet nor the next run of a schedule (ROLL-7). Pure.
  */
+import { waitRuleOf } from '../../core/view/waits.ts';
 import { waitFor } from '../shared/actions.ts';
 import type { ClusterAction } from './action.ts';
 import { rules } from './rules.ts';
 import { deadlineMsOf, type ClusterState, type Reason } from './state.ts';
-
-const blockingWaits: ReadonlySet<Reason['kind']> = new Set([
-  'health',
-  'host-unreachable',
-  'failed',
-]);
 
 /** As far as this chain of runs knows. The action asks the store and the machines too. */
 export function isUntouched({ isTouched, members, transfer }: ClusterState): boolean {
@@ -27,7 +22,8 @@ export function isBlocked(state: ClusterState): boolean {
 
 /** The time counts on when one obstacle follows another. */
 export function noteWait(state: ClusterState, { kind, reason }: Reason, nowMs: number): void {
-  if (blockingWaits.has(kind)) state.blocked = { sinceMs: nowMs, ...state.blocked, reason };
+  if (waitRuleOf(kind).deadline === 'skips-untouched')
+    state.blocked = { sinceMs: nowMs, ...state.blocked, reason };
   else delete state.blocked;
 }
 

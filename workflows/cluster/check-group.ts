@@ -37,8 +37,18 @@ export function checkGroup(roster: GroupRoster, options: CheckOptions = {}): Pro
   if (givenUp === undefined) return checkAll(roster, options);
   const members = roster.members.filter(({ member }) => !givenUp.includes(member));
   return checkAll({ ...roster, members }, options).then((check) =>
-    undeclaredNames(check.members).length === 0 ? check : checkAll(roster, options),
+    undeclaredNames(check.members).length === 0
+      ? check
+      : checkAll(unpinned(roster, givenUp), options),
   );
+}
+
+/** Lets any agent of their machines answer for these members, because a rebuilt one has a new id. */
+export function unpinned(roster: GroupRoster, names: readonly string[]): GroupRoster {
+  const members = roster.members.map((one) =>
+    names.includes(one.member) ? { ...one, agentId: null } : one,
+  );
+  return { ...roster, members };
 }
 
 async function checkAll(

@@ -1,14 +1,16 @@
 /**
- * Finds the members that have left their Raft group or were deleted during a rollout, and gives
- * them up at an operator's request (ROLL-9). Nothing changes on their machines.
+ * Finds the members that have left their Raft group, or were deleted or rebuilt during a rollout,
+ * and gives them up at an operator's request (ROLL-9). Nothing changes on their machines.
  */
 import { condition } from '@temporalio/workflow';
 
-import { whyNotDeparted } from '../../core/raft/departure.ts';
+import { whyNotDeparted, whyNotRejoined } from '../../core/raft/departure.ts';
+import { askAgents } from '../replica/second-agent.ts';
+import { agentCalls } from '../shared/agent-calls.ts';
 import { isUntouched } from './blocked.ts';
 import type { GroupHealth } from '../../core/raft/quorum.ts';
-import { checkGroup, type GroupCheck } from './check-group.ts';
-import { isTroubled, type Member } from './members.ts';
+import { checkGroup, unpinned, type GroupCheck } from './check-group.ts';
+import { isSpent, isTroubled, type Member } from './members.ts';
 import { rules } from './rules.ts';
 import { membersAt, rolloutOf, type ClusterState, remainingMembers } from './state.ts';
 import { cleanupText, deletionText } from './status.ts';
@@ -17,6 +19,9 @@ import { soakingText } from './unsealing.ts';
 /** The pause between two checks is a quarter of the trouble's age, within these limits. */
 const shortestPauseMs = 10_000;
 const longestPauseMs = 60 * 60_000;
+
+/** An operator's request waits this long for a machine that may be gone. */
+const pingMs = 4_000;
 
 /** Looks for such members while one has trouble. It changes only what the rollout shows. */
 export async function watchDepartures(state: ClusterState): Promise<never> {
@@ -38,8 +43,58 @@ export async function watchDepartures(state: ClusterState): Promise<never> {
       .filter((one) => whyKept(group, one) === null)
       .map(({ spec }) => spec.member);
     const deleted = deletedMembers(state, group).map(({ spec }) => spec.member);
-    state.departures = { sinceMs, members: [...new Set([...members, ...deleted])], deleted };
+    const rebuilt: string[] = [];
+    for (const one of suspects().filter((suspect) => mayBeRebuilt(group, suspect))) {
+      if (rules.knowsRebuilt() && (await whyNotRebuilt(state, one)) === null)
+        rebuilt.push(one.spec.member);
+    }
+    state.departures = {
+      sinceMs,
+      members: [...new Set([...members, ...deleted, ...rebuilt])],
+      deleted,
+      rebuilt,
+      hasNewServer: group.undeclared !== undefined,
+    };
   }
+}
+
+/**
+ * Whether a closer look is worthwhile. A migration without a phase has read the record from the
+ * agent that it knows, so that machine was reverted, and the migration can continue (CUT-20).
+ */
+function mayBeRebuilt(group: GroupCheck, member: Member): boolean {
+  const { report, spec } = member;
+  if (report?.phase == null || isSpent(report)) return false;
+  return isAway(group, member) ? spec.agentId !== null : !hasRecord(group, member);
+}
+
+function hasRecord({ members }: GroupCheck, { spec, migrationId }: Member): boolean {
+  const { binding } = members.find(({ member }) => member === spec.member) ?? {};
+  return binding?.migrationId === migrationId || binding?.lastEnded === migrationId;
+}
+
+/** Null if the member serves again, and its only agent has no record of the migration. */
+export async function whyNotRebuilt(state: ClusterState, member: Member): Promise<string | null> {
+  const { spec, stage, migrationId, isRecorded, wasReverted } = member;
+  if (migrationId === null || (isRecorded !== 'yes' && wasReverted !== true))
+    return 'its migration has not begun';
+  if (stage === 'moving' && !isTroubled(member)) return 'its migration is in progress';
+  const calls = agentCalls(spec.host);
+  const silence = `the agent of machine ${spec.host} does not answer`;
+  let hasAnswered = false;
+  calls.ask.ping().then(
+    () => (hasAnswered = true),
+    () => {},
+  );
+  if (!(await condition(() => hasAnswered, pingMs))) return silence;
+  const roster = unpinned(rolloutOf(state), [spec.member]);
+  const group = await checkGroup(roster, { isSigned: state.signed !== undefined });
+  if (hasRecord(group, member)) return 'its agent has the record of the migration';
+  const absence = whyNotRejoined(group.members, spec.member);
+  if (absence !== null) return `it does not serve (${absence})`;
+  const { length } = await askAgents(calls).catch(() => []);
+  if (length > 1) return `two agents answer for machine ${spec.host}`;
+  return length === 0 ? silence : null;
 }
 
 /** Whether the loop's last check found a deleted member. An untouched rollout ends by ROLL-7. */
@@ -93,7 +148,7 @@ function isAway({ members }: GroupCheck, { spec }: Member): boolean {
   return members.some((seen) => seen.member === spec.member && seen.isAway);
 }
 
-/** Skips a given-up member, and forgets a refused finalize so that the next one checks again. */
+/** Skips a given-up member. */
 export function dropMember(state: ClusterState, member: Member): void {
   const wereUnsealed = state.unsealed === soakingText(state);
   const ended = { migrationId: null, report: null, foreign: null, back: null, final: null };
@@ -102,6 +157,12 @@ export function dropMember(state: ClusterState, member: Member): void {
   if (wereUnsealed) state.unsealed = soakingText(state);
   state.problem = null;
   state.away = [];
+  state.refusals = state.refusals.filter((one) => one.member !== member.spec.member);
+  forgetRefusal(state, member);
+}
+
+/** Forgets a refused finalize after a member was skipped, so that the next one checks again. */
+export function forgetRefusal(state: ClusterState, member: Member): void {
   const { finalizeRefusal: refusal, fleet } = state;
   delete state.finalizeRefusal;
   // A fleet repeats the finalize of a wave only while the cluster reports a refusal.

@@ -57,6 +57,10 @@ export class Member {
   wasReverted?: boolean;
   /** It has left its group, and an operator has skipped it (departures.ts). */
   givenUp?: Decision;
+  /** The last request to give it up has found it rebuilt, and still in its group. */
+  isRebuilt?: boolean;
+  /** The number of its last report that named a pause during a step. */
+  pausedSeq?: number;
   /** The failure policy has been applied to this member's failure. */
   isHandled = false;
   /** To be tried again once its run has ended. */
@@ -120,8 +124,8 @@ export function isBeginning({ stage, migrationId }: Member): boolean {
 /**
  * Whether it was paused by anyone, including its own operators or an earlier run of the rollout.
  */
-export function isWaitingPaused({ report }: Member): boolean {
-  return report?.waiting?.kind === 'paused';
+export function isWaitingPaused({ report, pausedSeq }: Member): boolean {
+  return report?.waiting?.kind === 'paused' || (report !== null && report.seq === pausedSeq);
 }
 
 /** Whether it rolls back now, and will report its outcome. */

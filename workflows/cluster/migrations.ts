@@ -61,6 +61,13 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     Object.assign(contact, { state, sinceMs: Date.now(), tries: contact.tries + 1 });
   }
 
+  /** Whether a workflow runs for a member that has not begun here. It only answers with a report. */
+  async hasOther(member: Member): Promise<boolean> {
+    const { workflowId: asker } = workflowInfo();
+    const request = { coordinator: null, migrationId: '', asker };
+    return this.outbox.send(this.#workflowIdOf(member), coordinateSignal, request);
+  }
+
   /** Detaches the migration from the rollout. From now on its operators decide. */
   async release(member: Member): Promise<void> {
     const { migrationId } = member;

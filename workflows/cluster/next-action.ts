@@ -189,7 +189,11 @@ function toFinalize(state: ClusterState, nowMs: number): ClusterAction | null {
   if (final.length === 0) return null;
   const untilMs = Math.min(...final.map((one) => (one.final?.sentMs ?? 0) + silenceMs));
   // The checks may take long, and a stopped member would wait for them (AVAIL-5).
-  const isOneDown = !state.paused && membersAt(state, 'moving').some(isDown);
+  const isOneDown =
+    !state.paused &&
+    membersAt(state, 'moving').some(
+      (one) => isDown(one) || (rules.expectsStop(state) && mayBeDown(one, nowMs)),
+    );
   if (nowMs >= untilMs)
     return isOneDown && rules.finalizesAfterCutover(state) ? null : { do: 'finalize' };
   const standing = untilResumed(state, final);
@@ -197,6 +201,13 @@ function toFinalize(state: ClusterState, nowMs: number): ClusterAction | null {
   const names = final.map(({ spec }) => spec.member).join(', ');
   const reason = `${names}: finalizing${soakProblemsText(final)}`;
   return waitFor({ kind: 'member', reason, remedy: 'wait' }, untilMs);
+}
+
+/** A member does not report each step, so it may be down from its permission to its soak. */
+function mayBeDown(member: Member, nowMs: number): boolean {
+  const { report, granted } = member;
+  const isPermitted = granted !== null && nowMs < granted.atMs + silenceMs;
+  return !candidateOf(member).staysUp && (report?.phase != null || isPermitted);
 }
 
 /** Runs the preflight of all pending members before one begins. */

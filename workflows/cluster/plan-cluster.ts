@@ -47,6 +47,8 @@ export interface SurveyedPlan extends ClusterPlan {
     readonly refusals: readonly Refusal[];
     readonly isMigrating: boolean;
     readonly inTransition: readonly string[];
+    /** The members whose records have an open migration. Absent before 0.10.0. */
+    readonly open?: readonly string[];
   };
 }
 
@@ -83,6 +85,7 @@ function surveyOf(group: GroupCheck): Pick<SurveyedPlan, 'survey'> {
     refusals: refusalsOf(group, candidate),
     isMigrating: members.some(({ binding }) => binding?.migrationId != null),
     inTransition: members.flatMap(({ member, halfWay }) => (halfWay === null ? [] : member)),
+    open: members.flatMap(({ member, binding }) => (binding?.migrationId == null ? [] : member)),
   };
   return { survey };
 }

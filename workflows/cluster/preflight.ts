@@ -3,6 +3,7 @@
  */
 import { isMovedAlready } from '../../core/migration/already-migrated.ts';
 import { addOverrides } from '../../core/migration/overrides.ts';
+import { resumeOrphansCommand } from '../../core/view/waits.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { isUntouched } from './blocked.ts';
 import type { GroupCheck } from './check-group.ts';
@@ -17,12 +18,22 @@ import { memberNamed, membersAt, rolloutOf, type ClusterState, type Reason } fro
 /** The checks read the whole log, so a refusal is not checked again any sooner. */
 const refusedMs = 2 * 60_000;
 
-/** Checks the members that are to begin, and stores any obstacle in the state. */
-export async function preflight(state: ClusterState): Promise<void> {
+/**
+ * Checks the members that are to begin, and stores any obstacle in the state.
+ * @param hasWorkflow whether the migration that owns a member is running
+ */
+export async function preflight(
+  state: ClusterState,
+  hasWorkflow: (member: Member) => Promise<boolean> = async () => true,
+): Promise<void> {
   const others = ownedByOthers(state, await checkNext(state));
   if (others.length > 0) {
-    const remedy = 'wait until it has ended; finalize it, or roll it back';
-    return checkLater(state, { kind: 'member', reason: others.join('; '), remedy });
+    const reason = others.map(({ text }) => text).join('; ');
+    if (!rules.isBlockedByOthers(state))
+      return checkLater(state, { kind: 'member', reason, remedy: 'wait until it has ended' });
+    const owned = others.map(({ member }) => member);
+    const running = await Promise.all(owned.map(hasWorkflow));
+    return awaitOthers(state, { reason, owned, orphans: owned.filter((_, n) => !running[n]) });
   }
   const seen = state.news;
   const plans = await Promise.all(
@@ -61,14 +72,44 @@ export async function preflight(state: ClusterState): Promise<void> {
   state.problem = { waiting: { kind: 'failed', reason, remedy }, untilMs: null };
 }
 
-function ownedByOthers(state: ClusterState, { members }: GroupCheck): string[] {
+function ownedByOthers(
+  state: ClusterState,
+  { members }: GroupCheck,
+): { member: Member; text: string }[] {
   return members.flatMap(({ member, binding }) => {
     const { migrationId = null, phase = null } = binding ?? {};
     const isOurs = memberAttemptOf(migrationId, rolloutOf(state).rolloutId) !== null;
-    const isPending = memberNamed(state, member)?.stage === 'pending';
-    if (migrationId === null || isOurs || !isPending) return [];
-    return [`migration ${migrationId} owns ${member}, in phase ${phase ?? 'ended'}`];
+    const own = memberNamed(state, member);
+    if (migrationId === null || isOurs || own?.stage !== 'pending') return [];
+    return {
+      member: own,
+      text: `migration ${migrationId} owns ${member}, in phase ${phase ?? 'ended'}`,
+    };
   });
+}
+
+/** The reason has the command, because only the reason remains once the cluster is skipped. */
+function awaitOthers(
+  state: ClusterState,
+  { reason, owned, orphans }: { reason: string; owned: Member[]; orphans: Member[] },
+): void {
+  const { cluster } = rolloutOf(state);
+  const next =
+    orphans.length > 0
+      ? resumeOrphansCommand(
+          cluster,
+          orphans.map(({ spec }) => spec),
+        )
+      : `quorumshift status ${cluster}/${owned[0]?.spec.member}`;
+  const advice =
+    orphans.length > 0 ? `its workflow is gone, so resume it with "${next}"` : `see "${next}"`;
+  const waiting = {
+    kind: 'health',
+    code: 'preflight.failed',
+    reason: `another migration must end first (${advice}): ${reason}`,
+    remedy: 'once that migration is finalized or rolled back, this rollout continues',
+  } as const;
+  state.problem = { waiting, next, untilMs: checkAgainMs(state, waiting, Date.now()) };
 }
 
 function checkLater(state: ClusterState, waiting: Reason): void {

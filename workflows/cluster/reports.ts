@@ -2,8 +2,8 @@
 import { clusterReportSignal, type RolloutWaiting, type SentClusterReport } from '../messages.ts';
 import type { Outbox } from '../shared/outbox.ts';
 import { keepSent } from '../shared/send-latest-value.ts';
+import { attentionOf, hasPause } from './attention.ts';
 import { isBlocked } from './blocked.ts';
-import { isWaitingPaused } from './members.ts';
 import { rules } from './rules.ts';
 import {
   membersAt,
@@ -26,7 +26,15 @@ export function reportToFleet(state: ClusterState, outbox: Outbox): () => boolea
     const stands = [stageOf(state, Date.now()), whyOf(waitingOf(state)), movedCount(state)];
     const undecided = membersAt(state, 'failed', 'rolled-back');
     const failed = undecided.map(({ spec, reason }) => [spec.member, reason]);
-    return JSON.stringify([coordinator, asked, stands, failed, state.outcome, departedOf(state)]);
+    return JSON.stringify([
+      coordinator,
+      asked,
+      stands,
+      failed,
+      state.outcome,
+      departedOf(state),
+      ...needsOf(state),
+    ]);
   };
   const hasNews = () => state.rollout !== null || state.log.missing !== undefined || state.isOver;
   const isHeard = () => fleet.coordinator !== null && hasNews();
@@ -75,6 +83,12 @@ function whyOf(waiting: RolloutWaiting | null): readonly string[] | null {
   return code === 'preflight.failed' ? [kind, code] : [kind];
 }
 
+function needsOf(state: ClusterState): unknown[] {
+  if (!rules.showsWaits(state)) return [];
+  const { attention = null } = attentionOf(state);
+  return [hasPause(state), whyOf(attention), attention?.next];
+}
+
 /** Everything that a fleet knows about the rollout. @param seq raised with each report */
 function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClusterReport {
   const { cluster, rolloutId, members } = state.rollout ?? unreadRollout(state);
@@ -93,7 +107,8 @@ function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClu
     outcome: state.outcome,
     reason: state.reason ?? departureOf(state)?.reason ?? undecided?.reason ?? null,
     ...(departedOf(state).length > 0 && { departed: departedOf(state) }),
-    ...((state.paused || state.members.some(isWaitingPaused)) && { paused: true }),
+    ...(hasPause(state) && { paused: true }),
+    ...attentionOf(state),
     ...(state.outcome !== null && clusterEffect(state)),
     ...(isBlocked(state) && { isBlocked: true }),
     ...(state.gaveUp !== undefined && { hasGivenUp: true }),

@@ -22,7 +22,7 @@ import {
 import { takeSigned } from '../shared/signed-orders.ts';
 import { unfinishedBesides } from './amendment.ts';
 import { requestLine } from './audit-lines.ts';
-import { askGroup, whyKept } from './departures.ts';
+import { askGroup, forgetRefusal, whyKept, whyNotRebuilt } from './departures.ts';
 import {
   canBeSkipped,
   canGoBack,
@@ -35,7 +35,13 @@ import {
   type Member,
 } from './members.ts';
 import { noteUnfollowed } from './reports.ts';
-import { receiveCancel, receiveMark, receiveReport, receiveRescue } from './results.ts';
+import {
+  receiveCancel,
+  receiveMark,
+  receivePause,
+  receiveReport,
+  receiveRescue,
+} from './results.ts';
 import { chooseReportRules, chooseRules, rules } from './rules.ts';
 import {
   clusterNameOf,
@@ -135,13 +141,14 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       const required =
         member.stage === 'finalized'
           ? 'the member must not be finalized'
-          : 'the member must not be in progress, or must have left its group (--departed)';
+          : 'the member must not be in progress, or must have left its group or been rebuilt (--departed)';
       refuseIn(state, `skip ${name} in`, required, `${name} is ${member.stage}`);
     },
     apply: (state, { member: name, departed, by }) => {
       const member = memberNamed(state, name);
       if (member && departed === true && rules.knowsDepartures()) {
-        const reason = `${name} has left the group and was given up; its copies were not deleted`;
+        const fate = member.isRebuilt === true ? 'was rebuilt' : 'has left the group';
+        const reason = `${name} ${fate} and was given up; its copies were not deleted`;
         if (deletedOf(state).includes(name)) state.dropsDeletedFor = by;
         else if (member.stage !== 'finalized') member.givenUp = { by, reason };
         return;
@@ -150,6 +157,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       member.reason ??= 'an operator skipped it';
       Object.assign(member, { stage: 'skipped', migrationId: null, foreign: null });
       state.problem = null;
+      if (rules.forgetsRefusalAtSkip(state)) forgetRefusal(state, member);
     },
   },
   rollback: {
@@ -203,18 +211,22 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
 
 export function serveCluster(state: ClusterState, log: ClusterLog): void {
   setHandler(clusterStatusQuery, () => clusterStatus(state, Date.now()));
-  setHandler(memberReportSignal, ({ cancelledMs, lastSeen, isRescued, ...report }) => {
-    // No member is known before the pinned configuration is read. Each is asked for a report later.
-    if (state.rollout === null) return;
-    chooseReportRules(state);
-    if (report.lowSpace !== undefined && !rules.waitsForRoom()) delete report.lowSpace;
-    if (cancelledMs !== undefined && rules.receivesCancel(state))
-      receiveCancel(state, report, cancelledMs);
-    if (isRescued === true) receiveRescue(state, report);
-    // An older run may have treated such a member as continuing, and keeps to that.
-    receiveReport(state, report, Date.now(), rules.awaitsRecalledMember);
-    receiveMark(state, report, { lastSeen });
-  });
+  setHandler(
+    memberReportSignal,
+    ({ cancelledMs, lastSeen, isRescued, isPausedInStep, ...report }) => {
+      // No member is known before the pinned configuration is read. Each is asked for a report later.
+      if (state.rollout === null) return;
+      chooseReportRules(state);
+      if (report.lowSpace !== undefined && !rules.waitsForRoom()) delete report.lowSpace;
+      if (cancelledMs !== undefined && rules.receivesCancel(state))
+        receiveCancel(state, report, cancelledMs);
+      if (isRescued === true) receiveRescue(state, report);
+      // An older run may have treated such a member as continuing, and keeps to that.
+      receiveReport(state, report, Date.now(), rules.awaitsRecalledMember);
+      receiveMark(state, report, { lastSeen });
+      if (isPausedInStep === true && rules.showsWaits(state)) receivePause(state, report);
+    },
+  );
   setHandler(coordinateClusterSignal, ({ coordinator }) => {
     state.fleet.coordinator = coordinator;
     delete state.fleet.isUnfollowed;
@@ -251,9 +263,14 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
 
 async function requireDeparted(state: ClusterState, name: string): Promise<void> {
   const unasked = deletedOf(state).includes(name) ? undefined : name;
-  const actual = whyKept(await askGroup(state, unasked), knownMember(state, name));
-  if (actual !== null)
-    refuseIn(state, `give up ${name} in`, 'it must have left the Raft configuration', actual);
+  const kept = whyKept(await askGroup(state, unasked), knownMember(state, name));
+  const member = knownMember(state, name);
+  member.isRebuilt = false;
+  if (kept === null) return;
+  const doubt = rules.knowsRebuilt() ? await whyNotRebuilt(state, member) : 'it was not asked';
+  member.isRebuilt = doubt === null;
+  const required = 'it must have left the Raft configuration, or serve again after it was rebuilt';
+  if (doubt !== null) refuseIn(state, `give up ${name} in`, required, `${kept}, and ${doubt}`);
 }
 
 /** Handles the cancellation of the workflow, whoever requested it. */

@@ -96,6 +96,12 @@ export function receiveRescue(state: ClusterState, report: MemberReport): void {
   member.back = { by: 'quorumshift', reason: report.reason ?? '', next: 'again', sentMs: null };
 }
 
+/** Notes that a member's newest report names a pause during a step. Runs after that report. */
+export function receivePause(state: ClusterState, { member: name, seq }: MemberReport): void {
+  const member = memberNamed(state, name);
+  if (member?.report?.seq === seq) member.pausedSeq = seq;
+}
+
 /** Keeps the last step that a member has reported. Runs after the report itself. */
 export function receiveMark(state: ClusterState, report: MemberReport, { lastSeen }: Marked): void {
   const member = memberNamed(state, report.member);

@@ -24,6 +24,7 @@ export class ReplayedRules {
   awaitsFailedMember = false;
   staysBlocked = false;
   soaksAfterLastMember = false;
+  hidesWaits = false;
 }
 
 const second = (state: ReplayedRules): boolean => !state.hasOldRules;
@@ -92,6 +93,14 @@ export const rules = {
   finalizesAfterCutover: (state: ReplayedRules): boolean => !state.staysBlocked,
   /** Before 0.9.0, a rollout briefly reported a soak after its last member was finalized. */
   endsAsFinalizing: (state: ReplayedRules): boolean => !state.soaksAfterLastMember,
+  /** Before 0.10.0, a pause and a member's trouble were neither notified nor sent to the fleet. */
+  showsWaits: (state: ReplayedRules): boolean => !state.hidesWaits,
+  /** Before 0.10.0, another migration's open record kept a rollout waiting past its deadline. */
+  isBlockedByOthers: (state: ReplayedRules): boolean => !state.hidesWaits,
+  /** Before 0.10.0, a finalize overlooked a stop that its member had not reported yet. */
+  expectsStop: (state: ReplayedRules): boolean => !state.hidesWaits,
+  /** Before 0.10.0, a refused finalize was still shown after its member was skipped. */
+  forgetsRefusalAtSkip: (state: ReplayedRules): boolean => !state.hidesWaits,
 
   /** Before 0.5.0, a fleet's approval and machines also applied to amended members. */
   marksAmendmentInFleet: (): boolean => patched('amended-in-fleet'),
@@ -141,6 +150,8 @@ export const rules = {
   namesUndeclared: (): boolean => patched('undeclared-are-named'),
   /** Before 0.9.0, departed and deleted members were neither found nor given up. */
   knowsDepartures: (): boolean => patched('departed-members'),
+  /** Before 0.10.0, a rebuilt member was neither found nor given up. */
+  knowsRebuilt: (): boolean => patched('visible-waits'),
 };
 
 /** Sets the stored fields. Call it before each decision, because a replay may have ended. */
@@ -152,6 +163,7 @@ export function chooseRules(state: ReplayedRules): void {
   state.awaitsFailedMember = !patched('failed-member-is-found');
   state.staysBlocked = !patched('blocked-rollout-ends');
   state.soaksAfterLastMember = !patched('ends-as-finalizing');
+  state.hidesWaits = !patched('visible-waits');
 }
 
 /**

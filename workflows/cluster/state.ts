@@ -98,7 +98,11 @@ export class ClusterState extends ReplayedRules {
    * The obstacle to beginning. It is checked again at that time or, if null, after the next
    * request.
    */
-  problem: { readonly waiting: Reason; readonly untilMs: number | null } | null = null;
+  problem: {
+    readonly waiting: Reason;
+    readonly untilMs: number | null;
+    readonly next?: string;
+  } | null = null;
   /** Members that are needed now, but whose machines do not report their state. */
   away: readonly { readonly host: string; readonly reason: string }[] = [];
 
@@ -141,6 +145,10 @@ export class ClusterState extends ReplayedRules {
     readonly members: readonly string[];
     /** Those of the members whose replicas were deleted. */
     readonly deleted?: readonly string[];
+    /** Those that serve without a record of their migrations. */
+    readonly rebuilt?: readonly string[];
+    /** The group has a server that the rollout does not know, as after a replacement. */
+    readonly hasNewServer?: boolean;
   };
   /** Who has requested that the deleted members are given up. */
   dropsDeletedFor?: string;

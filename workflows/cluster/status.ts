@@ -1,18 +1,19 @@
 /** Builds a rollout's status: its state, and the requests that are possible now. */
 import { totalEffect, type WithEffect } from '../../core/migration/compaction.ts';
-import { deleteCommand, giveUpCommand } from '../../core/raft/departure.ts';
 import type { ClusterStanding, ClusterStatus, RolloutWaiting } from '../messages.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
+import { attentionOf } from './attention.ts';
+import { departedOf, departureAdvice } from './departure-advice.ts';
 import { canBeSkipped, canGoBack, isRetrying, isWaitingPaused, memberStatus } from './members.ts';
-import {
-  goingBack,
-  isChecked,
-  membersAt,
-  rolloutOf,
-  stageOf,
-  type ClusterState,
-  remainingMembers,
-} from './state.ts';
+import { goingBack, isChecked, membersAt, rolloutOf, stageOf, type ClusterState } from './state.ts';
+
+export {
+  cleanupText,
+  deletedOf,
+  deletionText,
+  departedOf,
+  isGroupDeleted,
+} from './departure-advice.ts';
 
 export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus {
   const { members, order, refusals, paused, outcome, bytesPerSecond } = state;
@@ -31,62 +32,22 @@ export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus
     outcome,
     ...clusterEffect(state),
     ...refusalOf(state),
+    ...attentionOf(state),
     ...(departedOf(state).length > 0 && { departed: departedOf(state) }),
   };
 }
 
-/** The members that have left the group, and that an operator can give up. */
-export function departedOf(state: ClusterState): string[] {
-  if (state.isOver || state.departures === undefined) return [];
-  const { members } = state.departures;
-  return remainingMembers(state)
-    .map(({ spec }) => spec.member)
-    .filter((name) => members.includes(name));
-}
-
-/** The departed members whose replicas were deleted. */
-export function deletedOf(state: ClusterState): string[] {
-  return departedOf(state).filter((name) => state.departures?.deleted?.includes(name));
-}
-
-/** Whether only deleted members remain, or the rollout ends for that reason. */
-export function isGroupDeleted(state: ClusterState): boolean {
-  if (state.gaveUp !== undefined) return state.members.some(({ givenUp }) => givenUp);
-  const { length } = deletedOf(state);
-  return length > 0 && length === remainingMembers(state).length;
-}
-
-export function deletionText({ members }: ClusterState, names: readonly string[]): string {
-  if (names.length === members.length) return 'the group was deleted';
-  return `${names.join(', ')} ${names.length === 1 ? 'was' : 'were'} deleted`;
-}
-
-export function cleanupText(state: ClusterState): string {
-  const command = deleteCommand(`${rolloutOf(state).cluster}/<member>`);
-  return `delete the remaining copies with "${command}" on their machines`;
-}
-
 /** Says who has left the group, and what to do about it; null if no member has. */
 export function departureOf(state: ClusterState): Pick<RolloutWaiting, 'reason' | 'remedy'> | null {
-  const deleted = deletedOf(state);
-  if (deleted[0] !== undefined) {
-    const command = giveUpCommand(rolloutOf(state).cluster, deleted[0]);
-    return {
-      reason: deletionText(state, deleted),
-      remedy: `give up every deleted member with "${command}", then ${cleanupText(state)}`,
-    };
-  }
-  const [name] = departedOf(state);
-  if (name === undefined) return null;
-  return {
-    reason: `${name} has left the Raft configuration`,
-    remedy: `bring it back, or give it up with "${giveUpCommand(rolloutOf(state).cluster, name)}", which deletes none of its copies`,
-  };
+  const advice = departureAdvice(state);
+  return advice && { reason: advice.reason, remedy: advice.remedy };
 }
 
 /** The wait with a current remedy, because a request may have arrived since the loop decided. */
 function shownWait(state: ClusterState): RolloutWaiting | null {
   const waiting = waitingOf(state);
+  const isOfSoak = waiting?.kind === 'soak' || waiting?.kind === 'finalize';
+  if (isOfSoak && goingBack(state).length > 0 && departureOf(state) === null) return null;
   if (waiting?.kind !== 'stopped' || departureOf(state) !== null) return waiting;
   return { ...waiting, remedy: stoppedRemedy(state) };
 }

@@ -28,6 +28,7 @@ import { applyRequest } from '../shared/requests.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
 import type { ClusterAction } from './action.ts';
 import { clusterActions } from './actions.ts';
+import { attentionOf, isFollowed, needBehindWait, ownWaits } from './attention.ts';
 import { clusterLine, startLine } from './audit-lines.ts';
 import { noteWait } from './blocked.ts';
 import { watchDepartures } from './departures.ts';
@@ -119,32 +120,25 @@ function show(state: ClusterState, action: ClusterAction, nowMs: number): void {
   state.waiting = { ...waiting, sinceMs: waitingSince(state.waiting, waiting, nowMs) };
 }
 
-/** A fleet notifies of its clusters' failures and ends, but not of these waits. */
-const ownWaits = ['approval', 'health', 'host-unreachable'];
-
 /** @returns whether the present event has been notified */
 function notifyAbout(state: ClusterState): () => boolean {
   if (!rules.notifies()) return () => true;
   const event = (): NoticeEvent | null => {
-    const { outcome, reason, fleet } = state;
+    const { outcome, reason } = state;
     const down = state.members.filter(isDown).map(({ spec }) => spec.member);
     const waiting =
       state.waiting && down.length > 0 ? whileDown(state.waiting, down) : state.waiting;
-    const left = departureOf(state);
-    if (left) return { key: 'departed', kind: 'failed', text: `${left.reason} (${left.remedy})` };
-    // Its fleet does not notify of this either. An automatic finalize may pass at its next try.
-    if (state.finalizeRefusal && waiting?.code === state.finalizeRefusal.code) {
-      return {
-        key: 'unfinalized',
-        kind: 'failed',
-        text: `${waiting.reason} (${waiting.remedy})`,
-        afterMs: 60_000,
-      };
+    const need = needBehindWait(state);
+    if (need !== null) {
+      const said = down.length > 0 && need.notice.key !== 'departed' ? whileDown(need, down) : need;
+      return { ...need.notice, text: `${said.reason} (${said.remedy})` };
     }
-    if (fleet.coordinator !== null && fleet.isUnfollowed !== true) {
+    if (isFollowed(state)) {
       const isOwn = ownWaits.includes(waiting?.kind ?? '') && rules.notifiesInFleet();
       return isOwn ? waitEvent(waiting) : null;
     }
+    if (!rules.showsWaits(state) && ['paused', 'wave-approval'].includes(waiting?.kind ?? ''))
+      return null;
     if (outcome === null) return waitEvent(waiting);
     const { rolloutId } = state.rollout ?? unreadRollout(state);
     const why = reason === null ? '' : ` (${reason})`;
@@ -172,7 +166,9 @@ function showCluster(state: ClusterState): () => boolean {
     const waiting = waitingOf(state);
     const stage = stageOf(state, Date.now());
     const isPaused = state.paused && waiting?.kind === 'member' && rules.listsPause();
-    const kind = isPaused ? 'paused' : waiting?.kind;
+    const { attention } =
+      rules.showsWaits(state) && state.log.problem === null ? attentionOf(state) : {};
+    const kind = isPaused ? 'paused' : (attention ?? waiting)?.kind;
     return { QuorumshiftState: kind === undefined ? stage : `waiting-${kind}` };
   };
   const { searchAttributes = [] } = state.request;

@@ -10,7 +10,7 @@ import { fleetLine } from './audit-lines.ts';
 import { FleetCluster } from './clusters.ts';
 import type { FleetActions } from './next-action.ts';
 import type { FleetLog } from './requests.ts';
-import { countEnded, endCluster, startAgain } from './results.ts';
+import { countEnded, endCluster, skipBlocked, startAgain } from './results.ts';
 import type { ClusterRollouts } from './rollouts.ts';
 import { rules } from './rules.ts';
 import {
@@ -130,6 +130,15 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
   },
 
   ask: ({ state, rollouts }, { clusters }) => rollouts.ask(named(state, clusters)),
+
+  'give-up'({ state }, { clusters }) {
+    for (const member of named(state, clusters))
+      skipBlocked(
+        state,
+        member,
+        `${member.reason} (see "quorumshift cluster status ${member.cluster}")`,
+      );
+  },
 
   /** Resumes the clusters, or starts those whose workflows do not run. */
   async retry({ state, rollouts }, { clusters }) {

@@ -25,6 +25,12 @@ export type Order =
   /** Sent as a signal of its own, which workers of earlier releases ignore. */
   | { readonly order: 'unfollowed'; readonly rolloutId: string };
 
+/** A pause, or a wait for another rollout (attention.ts). */
+export interface Stall {
+  readonly sinceMs: number;
+  readonly isNotified?: true;
+}
+
 export class FleetCluster {
   readonly position: number;
   readonly cluster: string;
@@ -52,6 +58,7 @@ export class FleetCluster {
   isBlocked?: true | undefined;
   /** It has reported that its group was deleted. */
   isDeleted?: true | undefined;
+  stall?: Stall | undefined;
   /** How often its workflow was gone without a report. */
   lost = 0;
   report: ClusterReport | null = null;
@@ -86,12 +93,19 @@ export type PackedCluster =
  * queried again instead, a few hundred failed clusters would fill each new run with their answers.
 
  * @param letters the maximum length of each reason in a report
+ * @param isNeedy it keeps its report even in its soak, because it needs a person
  */
-export function pack(member: FleetCluster, letters: number): PackedCluster {
+export function pack(member: FleetCluster, letters: number, isNeedy = false): PackedCluster {
   const { report, ...kept } = member;
   const { position, cluster, begun, standing, rollingBack, finalizes, counts } = member;
-  if (report !== null && (standing === 'under-way' || standing === 'failed' || report.departed)) {
-    return { ...kept, report: shortened(report, letters) };
+  if (
+    report !== null &&
+    (standing === 'under-way' || standing === 'failed' || report.departed || isNeedy)
+  ) {
+    const { attention, ...plain } = report;
+    const need = isNeedy &&
+      attention && { attention: { ...attention, reason: cut(attention.reason, 1_000) } };
+    return { ...kept, report: { ...shortened(plain, letters), ...need } };
   }
   const isIdle = standing === 'soaking' || standing === 'soaked';
   return isIdle && !rollingBack && !finalizes && !counts && !member.hasRefused

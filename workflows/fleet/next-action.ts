@@ -10,6 +10,7 @@
 import { Slots, whoBegins, type PlannedWave } from '../../core/migration/fleet-plan.ts';
 import type { RolloutOutcome } from '../messages.ts';
 import type { ActionOf } from '../shared/actions.ts';
+import { skipMs, stallTimes } from './attention.ts';
 import { silenceMs, type FleetCluster } from './clusters.ts';
 import { rules } from './rules.ts';
 import {
@@ -43,6 +44,8 @@ export interface FleetActions {
   'read-window': object;
   /** Checks whether the workflows of silent clusters are still running. */
   ask: { readonly clusters: readonly string[] };
+  /** Skips clusters that another rollout has kept for too long. */
+  'give-up': { readonly clusters: readonly string[] };
   /** Started again, or resumed. */
   retry: { readonly clusters: readonly string[] };
   'begin-second-step': { readonly clusters: readonly string[] };
@@ -125,6 +128,8 @@ function silentUntilMs({ standing, heardMs, absent }: FleetCluster): number {
 
 function toGoOn(state: FleetState, nowMs: number): FleetAction | null {
   if (state.rollback !== null) return toRollBack(state);
+  const blocked = clustersAt(state, 'foreign').filter((one) => nowMs >= skipMs(state, one));
+  if (blocked.length > 0) return { do: 'give-up', clusters: namesOf(blocked) };
   const finalize = toFinalize(state, nowMs);
   if (finalize !== null) return finalize;
   // A failed cluster may have a member out of service, which rolls back when it is resumed.
@@ -241,6 +246,7 @@ function alarmMs(state: FleetState, nowMs: number): number {
     deadlineMsOf(state),
     state.window?.untilMs ?? Infinity,
     ...state.clusters.map(finalizeAgainMs),
+    ...stallTimes(state),
   ];
   return Math.min(...times.filter((ms) => ms > nowMs), ...state.clusters.map(silentUntilMs));
 }

@@ -19,6 +19,12 @@ export function endCluster(
   state.news += 1;
 }
 
+/** Ends a cluster that could not begin, and notifies (ROLL-7). */
+export function skipBlocked(state: FleetState, member: FleetCluster, reason: string | null): void {
+  endCluster(state, member, { outcome: 'skipped', reason });
+  notify(state, 'failed', `${member.cluster} was skipped, and is unchanged: ${reason ?? ''}`);
+}
+
 export function countEnded(state: FleetState, outcome: ClusterResult['outcome']): void {
   const { ended } = state;
   if (outcome === 'partly') state.hasPartlyMoved = true;
@@ -89,9 +95,8 @@ function receiveEnd(
   const { outcome, reason } = report;
   if (outcome === null) return;
   if (report.hasGivenUp === true) {
-    endCluster(state, member, { outcome: 'skipped', reason });
-    if (report.isDeleted === true) return;
-    notify(state, 'failed', `${member.cluster} was skipped, and is unchanged: ${reason ?? ''}`);
+    if (report.isDeleted === true) endCluster(state, member, { outcome: 'skipped', reason });
+    else skipBlocked(state, member, reason);
     return;
   }
   const isBack =

@@ -17,6 +17,7 @@ export class ReplayedRules {
   overlooksLostClusters = false;
   finalizesOverBudget = false;
   countsLaterSkips = false;
+  hidesWaits = false;
 }
 
 const second = (state: ReplayedRules): boolean => !state.hasOldRules;
@@ -47,6 +48,8 @@ export const rules = {
   holdsWaveOverBudget: (state: ReplayedRules): boolean => !state.finalizesOverBudget,
   /** Before 0.9.0, skipped clusters of later waves counted as begun in this one. */
   ignoresLaterSkips: (state: ReplayedRules): boolean => !state.countsLaterSkips,
+  /** Before 0.10.0, pauses, other rollouts and a full soak kept a fleet waiting in silence. */
+  showsWaits: (state: ReplayedRules): boolean => !state.hidesWaits,
 
   /** Before 0.2.0, a run that continued as new asked for all reports again. */
   handsReportsOver: (): boolean => patched('reports-handed-over'),
@@ -85,6 +88,7 @@ export function chooseRules(state: ReplayedRules): void {
   state.overlooksLostClusters = !patched('lost-clusters-are-adopted');
   state.finalizesOverBudget = !patched('spent-budget-holds-wave');
   state.countsLaterSkips = !patched('later-skips-are-ignored');
+  state.hidesWaits = !patched('visible-waits');
 }
 
 /**

@@ -26,6 +26,7 @@ import {
   type FleetCluster,
   type Order,
   type PackedCluster,
+  type Stall,
   type Standing,
 } from './clusters.ts';
 import { ReplayedRules, rules } from './rules.ts';
@@ -125,6 +126,7 @@ export class FleetState extends ReplayedRules {
   paused = false;
   /** Raised by each pause and stop. */
   pauses = 0;
+  stall?: Stall | undefined;
   stopped: Decision | null = null;
   rollback: Decision | null = null;
   abandon?: Decision;
@@ -165,10 +167,22 @@ export interface PackedFleet extends Omit<FleetState, 'clusters' | 'candidates'>
 /** Shared among the reports that are handed over: Temporal allows 2 MB for all of the state. */
 const reasonLetters = 100_000;
 
+/** A status names no more clusters than this. */
+const mostNeedy = 100;
+
 export function packFleet(state: FleetState): PackedFleet {
   const { candidates: _again, clusters, ...kept } = state;
-  const letters = Math.ceil(reasonLetters / clustersAt(state, 'under-way', 'failed').length);
-  return { ...kept, nextPage: kept.cursor, clusters: clusters.map((one) => pack(one, letters)) };
+  const needy = new Set(
+    clusters.filter((one) => one.stall ?? one.report?.attention).slice(0, mostNeedy),
+  );
+  const letters = Math.ceil(
+    reasonLetters / (clustersAt(state, 'under-way', 'failed').length + needy.size),
+  );
+  return {
+    ...kept,
+    nextPage: kept.cursor,
+    clusters: clusters.map((one) => pack(one, letters, needy.has(one))),
+  };
 }
 
 export function unpackFleet(packed: PackedFleet, nowMs: number, takesReports = true): FleetState {

@@ -2,9 +2,10 @@
 import type { PlannedWave } from '../../core/migration/fleet-plan.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import type { Tally } from '../../core/view/wave-view.ts';
-import type { FleetStatus, RolloutWaiting, WaveStatus } from '../messages.ts';
+import type { ClusterReport, FleetStatus, RolloutWaiting, WaveStatus } from '../messages.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
 import { windowWaiting } from '../shared/windows.ts';
+import { attentionOf } from './attention.ts';
 import { isPaused, isUnread, reportOf, type FleetCluster, type Standing } from './clusters.ts';
 import { rules } from './rules.ts';
 import {
@@ -50,7 +51,7 @@ export function fleetStatus(state: FleetState, nowMs: number): FleetStatus {
       .toSorted((a, b) => rank(a) - rank(b) || a.position - b.position)
       .slice(0, namedClusters)
       .map((member) => ({
-        ...reportOf(member, rolloutId),
+        ...shownReport(state, member),
         wave: waves.findIndex(({ to }) => member.position < to),
         ...((member.isBlocked === true || isUnread(member)) && { isBlocked: true as const }),
       })),
@@ -60,9 +61,16 @@ export function fleetStatus(state: FleetState, nowMs: number): FleetStatus {
   };
 }
 
+function shownReport(state: FleetState, member: FleetCluster): ClusterReport {
+  const { attention: _, ...report } = reportOf(member, state.request.rolloutId);
+  const attention = attentionOf(state, member);
+  return { ...report, ...(attention && { attention }) };
+}
+
 /** Ranks a cluster for the status. Clusters that need an operator come first. */
-function rank({ standing, hasRefused, report }: FleetCluster): number {
+function rank({ standing, hasRefused, report, stall }: FleetCluster): number {
   if (hasRefused || report?.departed) return 0;
+  if (stall ?? report?.attention) return 1;
   return ['failed', 'foreign', 'under-way', 'between-steps', 'ended'].indexOf(standing) >>> 0;
 }
 
@@ -177,6 +185,8 @@ function ofNextWave(state: FleetState, nowMs: number): Reason | null | undefined
     const { soaking: limit } = request.policy.concurrency;
     if (limit !== null && soaking >= limit && moving === 0) {
       const reason = `${countText(soaking, 'cluster is', 'clusters are')} soaking, which is the limit`;
+      if (awaitsFinalize(state, wave))
+        return { kind: 'finalize', reason, remedy: 'finalize, or roll back' };
       return { kind: 'soak', reason, remedy: resumeRemedy(state) ?? 'wait, or finalize' };
     }
     if (lacksCanary(state) && soaking > 0 && moving === 0) {
@@ -189,6 +199,16 @@ function ofNextWave(state: FleetState, nowMs: number): Reason | null | undefined
   }
   const between = clustersAt(state, 'between-steps').length;
   return between > 0 && between === moving ? closed : undefined;
+}
+
+/** Whether all have soaked, and the policy finalizes none of them before more have begun. */
+function awaitsFinalize(state: FleetState, { from, to }: PlannedWave): boolean {
+  const { finalize } = state.request.policy;
+  const isKept = ({ standing, position, report }: FleetCluster): boolean =>
+    standing === 'soaked' &&
+    report?.stage !== 'finalizing' &&
+    (finalize === 'manual' || (finalize === 'per-wave' && position >= from && state.cursor < to));
+  return rules.showsWaits(state) && clustersAt(state, 'soaking', 'soaked').every(isKept);
 }
 
 function ofSoak(state: FleetState): Reason | null {

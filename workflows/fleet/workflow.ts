@@ -15,6 +15,7 @@ import {
 
 import { fleetWorkflowId } from '../../core/ids.ts';
 import { totalEffectText } from '../../core/migration/compaction.ts';
+import { waitRuleOf } from '../../core/view/waits.ts';
 import {
   signedOrdersSignal,
   type MigrateFleetRequest,
@@ -29,6 +30,7 @@ import { applyRequest } from '../shared/requests.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import { fleetActions, type FleetRun } from './actions.ts';
+import { noteStalls } from './attention.ts';
 import { fleetLine } from './audit-lines.ts';
 import { nextAction } from './next-action.ts';
 import { fleetRequests, cancelFleet, serveFleet, type FleetLog } from './requests.ts';
@@ -54,9 +56,6 @@ import { stageOf, waitingOf } from './status.ts';
  * one workflow task (10 s). For a run of 4,100 events, that takes 5 to 9 s on a busy worker.
  */
 const longestRunEvents = 1_500;
-
-/** The reasons to wait that trigger a notification. */
-const notifiedWaits = ['stopped', 'budget', 'wave-approval', 'failed', 'finalize'];
 
 export async function migrateFleet(
   request: MigrateFleetRequest | { readonly state: PackedFleet },
@@ -107,6 +106,7 @@ async function untilEnd(run: FleetRun): Promise<RolloutOutcome> {
   const { state, rollouts, log } = run;
   for (;;) {
     chooseRules(state);
+    noteStalls(state, Date.now());
     const action = nextAction(state, Date.now());
     show(state, log, Date.now());
     if (action.do === 'end') return action.outcome;
@@ -156,7 +156,7 @@ function show(state: FleetState, log: FleetLog, nowMs: number): void {
     if ((state.hasAskedToFinalize === true || isOrdered) && rules.asksOnceToFinalize()) return;
     state.hasAskedToFinalize = true;
   }
-  if (notifiedWaits.includes(kind)) notify(state, 'waiting', `${reason} (${remedy})`);
+  if (waitRuleOf(kind).person === 'at-once') notify(state, 'waiting', `${reason} (${remedy})`);
   if (kind === 'budget') log.add(fleetLine(state, { action: 'budget-spent', reason }));
 }
 

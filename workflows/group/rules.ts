@@ -9,4 +9,6 @@ export const rules = {
   awaitsRejoining: (): boolean => patched('rejoining-members'),
   /** Before 0.9.0, the lost machine of a given-up member held the lock for ever. */
   releasesDeparted: (): boolean => patched('departed-holder'),
+  /** Before 0.10.0, the advice for a holder without a workflow worked only on its machine. */
+  advisesOrphans: (): boolean => patched('visible-waits'),
 };

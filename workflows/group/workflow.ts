@@ -8,6 +8,7 @@ import { continueAsNew, setHandler, workflowInfo } from '@temporalio/workflow';
 import { contractVersion, replicaText } from '../../core/ids.ts';
 import { isInTransition } from '../../core/phases.ts';
 import { whyNotServing } from '../../core/raft/stop-verdict.ts';
+import { resumeOrphansCommand } from '../../core/view/waits.ts';
 import {
   acquireLeaseSignal,
   holderLeftSignal,
@@ -143,7 +144,10 @@ async function whyHeld(state: GroupState, holder: Holder): Promise<string | null
   try {
     const view = await agentCalls(host).ask.readBinding({ contractVersion, agentId, replica });
     if (view === null || view.migrationId === null || !isInTransition(view.phase)) return null;
-    return `${gone} is in transition, in phase ${view.phase ?? ''}: resume it with --from-record`;
+    const command = rules.advisesOrphans()
+      ? `"${resumeOrphansCommand(replica.cluster, [{ ...replica, host }])}"`
+      : '--from-record';
+    return `${gone} is in transition, in phase ${view.phase ?? ''}: resume it with ${command}`;
   } catch {
     return `${gone} cannot be checked, because machine ${host} does not answer`;
   }

@@ -5,10 +5,11 @@ import { replicaWorkflowId } from '../../core/ids.ts';
 import { effectText } from '../../core/migration/compaction.ts';
 import { defaultPlannedStopSeconds } from '../../core/migration/migration-defaults.ts';
 import { isNodeDown, isNodeStopped } from '../../core/phases.ts';
-import { whileDown } from '../../core/view/run-view.ts';
+import { waitOf, whileDown } from '../../core/view/run-view.ts';
 import { keepNotifying, waitEvent, type NoticeEvent } from '../shared/notices.ts';
 import { effectOf } from './effect.ts';
 import { alarmEvent } from './host-alarms.ts';
+import { isPausedInStep } from './reports.ts';
 import { rules } from './rules.ts';
 import { spaceEvent } from './space-watch.ts';
 import { isSoaking, modeOf, phaseOf, type ReplicaState } from './state.ts';
@@ -45,9 +46,12 @@ function runEvent(state: ReplicaState): NoticeEvent | null {
 
 function notifiedWait(state: ReplicaState): Parameters<typeof waitEvent>[0] {
   const { waiting } = state;
+  if (waiting?.kind === 'paused' && !rules.showsPause()) return null;
+  if (isPausedInStep(state)) return waitOf({ waiting, paused: true });
   if (waiting === null) return isComparingAfterSoak(state) ? endedSoak : null;
   const isForHealth = waiting.kind === 'lease' || (waiting.kind === 'soak' && state.node.seal);
   if (isForHealth && rules.notifiesOfGroupWait(state)) return { ...waiting, kind: 'health' };
+  if (waiting.kind === 'lease') return null;
   return isNodeDown(modeOf(state), phaseOf(state)) ? whileDown(waiting) : waiting;
 }
 

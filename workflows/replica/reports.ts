@@ -3,6 +3,7 @@ import { memberReportSignal, type SentMemberReport } from '../messages.ts';
 import type { Outbox } from '../shared/outbox.ts';
 import { keepSent } from '../shared/send-latest-value.ts';
 import { effectOf } from './effect.ts';
+import { rules } from './rules.ts';
 import { lowSpaceOf } from './space-watch.ts';
 import { isSoaking, phaseOf, rollbackReasonOf, soakProblemOf, type ReplicaState } from './state.ts';
 import { endedByResume } from './status.ts';
@@ -49,7 +50,13 @@ function whatMatters(state: ReplicaState): readonly unknown[] {
     lowSpaceOf(state),
     // Probes that time out follow each other without a wait, whose reason would show them.
     state.soak.isUnanswered,
+    isPausedInStep(state),
   ];
+}
+
+/** A paused copy is still a running step, so the workflow has no wait to show for it. */
+export function isPausedInStep({ paused, waiting, stage }: ReplicaState): boolean {
+  return paused && waiting === null && stage === 'running' && rules.showsPause();
 }
 
 /** Whether the only change is that a wait is over. */
@@ -79,6 +86,7 @@ function nextReport(state: ReplicaState): SentMemberReport {
     reason: state.reason ?? rollbackReasonOf(state),
     failed: hasFailed,
     lastSeen: state.lastSeen,
+    ...(isPausedInStep(state) && { isPausedInStep: true }),
     ...(state.isRescued && { isRescued: true }),
     ...effectOf(state),
     ...(rollout.cancelledMs !== undefined && { cancelledMs: rollout.cancelledMs }),

@@ -135,6 +135,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
     },
     apply: (state, given) => {
       state.forward = decisionOf(given);
+      if (state.hasTurned === true && rules.restartsAfterCancel()) delete state.hasTurned;
       goOn(state);
     },
   },

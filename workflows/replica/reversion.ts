@@ -7,6 +7,7 @@ import { errorRegistry } from '../../core/error-registry.ts';
 import { fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import { isNodeDown } from '../../core/phases.ts';
+import { giveUpCommand } from '../../core/raft/departure.ts';
 import { waitFor } from '../shared/actions.ts';
 import type { Failure } from '../shared/failures.ts';
 import type { ReplicaAction } from './action.ts';
@@ -80,11 +81,15 @@ export function whileReverted(state: ReplicaState): ReplicaAction | null {
   const start = isNodeDown(modeOf(state), phase)
     ? ` The node then stays down until you run "quorumshift recover ${name}" on its machine.`
     : '';
+  const rebuilt =
+    state.rollout.coordinator === null
+      ? ''
+      : ` If the server was rebuilt and serves again, run "${giveUpCommand(input.replica.cluster, input.replica.member)}".`;
   return waitFor({
     kind: 'failed',
     code,
     reason: `${reversion.reason}. ${now}${but}`,
-    remedy: `${errorRegistry[code].remedy} To end the migration and leave the machine as it is, run "quorumshift abandon ${name}".${start}`,
+    remedy: `${errorRegistry[code].remedy} To end the migration and leave the machine as it is, run "quorumshift abandon ${name}".${start}${rebuilt}`,
   });
 }
 

@@ -64,6 +64,10 @@ export const rules = {
   reportsUnansweredProbe: (): boolean => patched('unanswered-probe'),
   /** Before 0.10.0, the storage host's alarms were neither shown nor notified. */
   reportsAlarms: (): boolean => patched('host-alarms'),
+  /** Before 0.10.0, a pause was not notified, nor reported during a step. */
+  showsPause: (): boolean => patched('visible-waits'),
+  /** Before 0.10.0, a node stayed down if a step failed again after a cancelled rollback. */
+  restartsAfterCancel: (): boolean => patched('visible-waits'),
   /** Before 0.10.0, a comparison in the soak repeated a notification, or lost its reason. */
   keepsSoakReports: ({ alarms }: { readonly alarms?: unknown }): boolean => alarms !== undefined,
 };

@@ -5,6 +5,7 @@
 import { condition } from '@temporalio/workflow';
 
 import type { Notice } from '../../activities/contract.ts';
+import { lastingMs, waitRuleOf } from '../../core/view/waits.ts';
 import { storeCalls } from './store-calls.ts';
 
 export interface NoticeEvent extends Omit<Notice, 'subject'> {
@@ -17,29 +18,18 @@ export interface NoticeEvent extends Omit<Notice, 'subject'> {
 /** By topic, the key of the event that was notified last. It is part of a workflow's state. */
 export type Notified = Record<string, string>;
 
-/** A restart, an election or a short outage of an agent takes less. */
-const passingMs = 5 * 60_000;
-
-/** The kind of notification for each reason to wait that needs one, and its delay. */
-const waits: Readonly<Record<string, Pick<NoticeEvent, 'kind' | 'afterMs'>>> = {
-  failed: { kind: 'failed' },
-  stopped: { kind: 'failed' },
-  held: { kind: 'failed' },
-  approval: { kind: 'waiting' },
-  finalize: { kind: 'waiting' },
-  cancelled: { kind: 'waiting' },
-  // Only once its fleet no longer follows the cluster.
-  slot: { kind: 'waiting' },
-  'host-unreachable': { kind: 'waiting', afterMs: passingMs },
-  health: { kind: 'waiting', afterMs: passingMs },
-};
-
+/** Null if the wait needs nobody. */
 export function waitEvent(
   waiting: { readonly kind: string; readonly reason: string; readonly remedy: string } | null,
 ): NoticeEvent | null {
-  const how = waiting && waits[waiting.kind];
-  if (waiting === null || !how) return null;
-  return { ...how, key: waiting.kind, text: `${waiting.reason} (${waiting.remedy})` };
+  const { person, isFailure } = waitRuleOf(waiting?.kind);
+  if (waiting === null || person === 'never') return null;
+  return {
+    key: waiting.kind,
+    kind: isFailure ? 'failed' : 'waiting',
+    text: `${waiting.reason} (${waiting.remedy})`,
+    ...(person === 'if-it-lasts' && { afterMs: lastingMs }),
+  };
 }
 
 /** Runs alongside a workflow until it ends. @returns whether the present event has been notified */

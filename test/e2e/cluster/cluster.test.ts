@@ -138,7 +138,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
       await client.start(rollout);
       const held = await environment.until(
         'another migration is waited for',
-        ({ waiting }) => waiting?.kind === 'member' && waiting.reason.includes('elsewhere'),
+        ({ waiting }) => waiting?.kind === 'health' && waiting.reason.includes('elsewhere'),
       );
       expect(held.refusals).toContainEqual(
         expect.objectContaining({ kind: 'at-risk', member: second }),

@@ -2,10 +2,11 @@ import { readFile, writeFile } from 'node:fs/promises';
 
 import { expect, onTestFinished, test } from 'vitest';
 
+import { isExhaustive } from '../../setup/sampling.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
-import { lostMachine } from './lost-machine.ts';
+import { lostMachine, returningMachine } from './lost-machine.ts';
 
 test.skipIf(missing('temporal'))(
   'a rollout whose group has another member continues with a corrected inventory [ROLL-3]',
@@ -90,5 +91,16 @@ test.skipIf(missing('temporal'))(
     await start({ n1, n2, old, n3 });
     await fleet.untilCluster('kv', 'it has ended', ({ outcome }) => outcome === 'partly');
     expect(await fleet.primaries('kv')).toEqual(fleet.targets('kv'));
+  },
+);
+
+test.skipIf(missing('temporal') || !isExhaustive)(
+  'the printed commands get past a server that is off, returns or is rebuilt [ROLL-7] [ROLL-9] [OPS-14]',
+  { timeout: timeLimits.journey },
+  async () => {
+    const environment = await FleetEnvironment.create({ machines: 3, ...returningMachine });
+    onTestFinished(() => environment.close());
+    await environment.run();
+    await returningMachine.record(environment);
   },
 );

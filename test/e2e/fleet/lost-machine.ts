@@ -1,8 +1,10 @@
-/** A machine is replaced while one of its members soaks, and another holds its group's lock. */
-import { readdir } from 'node:fs/promises';
+/** Machines that are lost, return or are rebuilt while their members soak. */
+import { readdir, rm } from 'node:fs/promises';
 
 import { expect } from 'vitest';
 
+import { fleetFailures } from '../../../client/health/failed-run.ts';
+import { fleetView, type FleetView } from '../../../core/view/fleet-view.ts';
 import { runCli } from '../../cli/run-cli.ts';
 import type { FleetEnvironment } from './fleet-environment.ts';
 
@@ -18,10 +20,24 @@ export const lostMachine = {
   record: replaceMachine,
 };
 
+/** For three machines, of which m2 has a/n2, and m3 has b/n2. */
+export const returningMachine = {
+  clusters: ['a', 'b'],
+  withPrograms: [],
+  withOneLeft: ['a'],
+  runs: {
+    'cluster-blocked-by-record': 'cluster/a',
+    'cluster-rebuilt': 'cluster/b',
+    'fleet-with-attention': 'fleet/f',
+  },
+  record: returnAndRebuild,
+};
+
 const voters = (...ids: string[]): object => ({
   members: ids.map((raftId) => ({ raftId, voter: true })),
 });
 
+/** One of the machine's members soaks, and another holds its group's lock. */
 async function replaceMachine(fleet: FleetEnvironment): Promise<void> {
   const cli = (line: string): Promise<string> => fleet.cli(...line.split(' '));
   const policy = { finalize: 'manual', replica: { probeEverySeconds: 20, probeFailures: 10 } };
@@ -78,4 +94,76 @@ async function replaceMachine(fleet: FleetEnvironment): Promise<void> {
   expect(await fleet.outcome('f')).toBe('partly');
   expect(await fleet.primaries('a')).toEqual([...fleet.targets('a').slice(0, 2), null]);
   expect(await files()).toEqual(before);
+}
+
+async function returnAndRebuild(fleet: FleetEnvironment): Promise<void> {
+  const cli = (line: string): Promise<string> => fleet.cli(...line.split(' '));
+  const typeQuoted = (text = ''): Promise<string> =>
+    cli(/"quorumshift ([^"]+)"/.exec(text)?.[1] ?? text);
+  const untilDeparture = async (): Promise<FleetView> => {
+    const status = await fleet.until('f', 'a member is gone', ({ clusters }) =>
+      clusters.some(({ departed }) => departed !== undefined),
+    );
+    return fleetView({ run: 'running', status });
+  };
+  const policy = {
+    finalize: 'manual',
+    skipBlockedAfterSeconds: 20,
+    replica: { probeEverySeconds: 15 },
+  };
+  const files = await fleet.files(policy);
+  const replica = { cluster: 'a', member: 'n2' };
+  await fleet.cli('fleet', 'start', 'f', '--id', 'r1', '--clusters', 'a', ...files);
+  await fleet.until('f', 'a has soaked', ({ waiting }) => waiting?.kind === 'finalize');
+  await fleet.kill('m2');
+  await fleet.changeViews('a', voters('n1', 'n3'));
+  await fleet.untilCluster('a', 'a probe fails', ({ members }) =>
+    members.some(({ report }) => report?.soakProblem != null),
+  );
+  const off = await untilDeparture();
+  expect(off).toMatchObject({
+    headline: { text: '1 cluster needs attention' },
+    next: 'quorumshift doctor --host m2',
+  });
+  expect(off.waiting?.remedy).toMatch(/^start the server.*If it is gone for good/);
+  await typeQuoted(off.waiting?.remedy);
+  expect(await fleet.outcome('f')).toBe('partly');
+
+  await fleet.run(['m2']);
+  await fleet.changeViews('a', voters('n1', 'n2', 'n3'));
+  const record = await fleet.storeOf('a', 'n2').read();
+  await fleet.cli('fleet', 'start', 'f', '--id', 'r2', ...files);
+  await fleet.untilNotified(/a was skipped.*r1-s1 owns n2/);
+  expect(await fleet.storeOf('a', 'n2').read()).toEqual(record);
+  await typeQuoted((await fleet.notices()).find((text) => text.includes('a was skipped')));
+  await fleet.untilReplica(replica, 'it has soaked', ({ waiting }) => waiting?.kind === 'finalize');
+  await fleet.migrations.finalize(replica);
+  expect(await fleet.migrations.result(replica)).toMatchObject({ outcome: 'finalized' });
+
+  await fleet.untilCluster('b', 'the soak', ({ stage }) => stage === 'soaking');
+  await fleet.until('f', 'b has soaked', ({ waiting }) => waiting?.kind === 'finalize');
+  expect((await fleetFailures(fleet.temporal)).failed.get('b')).toMatchObject({ isWaiting: true });
+  await expect(fleet.clusters.skip('b', 'n2', { departed: true })).rejects.toThrow(
+    'still lists n2, and',
+  );
+  await fleet.kill('m3');
+  await rm(fleet.path('state', 'm3'), { recursive: true });
+  await fleet.run(['m3']);
+  await fleet.clusters.finalize('b');
+  const { waiting } = await untilDeparture();
+  expect(waiting?.remedy).toContain('an unmounted disk');
+  expect(await fleet.primaries('b')).toEqual([null, null, null]);
+  const before = await readdir(fleet.path('data', 'm3'), { recursive: true });
+  await typeQuoted(waiting?.remedy);
+  await fleet.until('f', 'no refusal is left', (status) =>
+    /has soaked/.test(status.waiting?.reason ?? ''),
+  );
+  await fleet.client.finalize('f');
+  expect(await fleet.outcome('f')).toBe('partly');
+  expect(await fleet.primaries('b')).toEqual([
+    fleet.target('b', 'n1'),
+    null,
+    fleet.target('b', 'n3'),
+  ]);
+  expect(await readdir(fleet.path('data', 'm3'), { recursive: true })).toEqual(before);
 }

@@ -262,7 +262,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     expect((await cli(status)).stdout.toString()).toContain(`quorumshift ${resume.join(' ')}`);
     const env = { QUORUMSHIFT_STATE_DIR: environment.stateDir };
     expect((await cli(status, env)).stdout.toString()).toMatch(
-      /not finished .* migration abandoned open, in phase swap: quorumshift resume/,
+      /not finished .* migration abandoned open, in phase swap: quorumshift orphans/,
     );
     expect(await cli(resume, env)).toMatchObject({ code: 0 });
     await waiting('approval');

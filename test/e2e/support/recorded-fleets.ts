@@ -7,7 +7,7 @@ import { ScheduleClient } from '../../../client/temporal/schedule-client.ts';
 import { clusterWorkflowId, fleetWorkflowId, replicaWorkflowId } from '../../../core/ids.ts';
 import type { ClusterStatus } from '../../../workflows/messages.ts';
 import type { FleetEnvironment } from '../fleet/fleet-environment.ts';
-import { lostMachine } from '../fleet/lost-machine.ts';
+import { lostMachine, returningMachine } from '../fleet/lost-machine.ts';
 import { eventually } from './migration-environment.ts';
 
 /** A fleet whose canary fails and is mended, and whose waves are approved. */
@@ -202,6 +202,7 @@ export const recordedFleets: Readonly<Record<string, RecordedFleet>> = {
   'a window': { clusters: ['a', 'b'], withPrograms: [], record: recordWindow, runs: windowRuns },
   'what was gone': { clusters: ['a'], withPrograms: ['a'], record: recordGone, runs: goneRuns },
   'a lost machine': lostMachine,
+  'a returning machine': returningMachine,
   'two steps': { clusters: ['a'], withPrograms: ['a'], record: recordStaged, runs: stagedRuns },
 };
 

@@ -4,7 +4,7 @@
  */
 import { ApplicationFailure } from '@temporalio/common';
 
-import type { AgentContext } from '../../../activities/agent-context.ts';
+import { recordStore, type AgentContext } from '../../../activities/agent-context.ts';
 import {
   createControlActivities,
   createHostActivities,
@@ -13,6 +13,7 @@ import type { HookRun } from '../../../activities/hooks/hook-runner.ts';
 import { hostControlTaskQueue, hostTaskQueue, type ReplicaName } from '../../../core/ids.ts';
 import { quiet } from '../../../core/log.ts';
 import { agentConfigSchema } from '../../../schemas/agent-config.ts';
+import type { BindingRecord } from '../../../schemas/binding-record.ts';
 import { batchOf, EntryType } from '../../../storage/entry-batch.ts';
 import { memoryFamily } from '../../../storage/families/memory/family.ts';
 import { FamilyRegistry } from '../../../storage/family-registry.ts';
@@ -46,6 +47,7 @@ export class Agents {
   readonly #world: World;
   readonly #groups: ReadonlyMap<string, RaftGroup>;
   readonly #observer: AgentObserver;
+  readonly #contexts = new Map<string, AgentContext>();
   readonly #lastHooks = new Map<string, Promise<unknown>>();
 
   constructor(server: Server, groups: ReadonlyMap<string, RaftGroup>, observer: AgentObserver) {
@@ -65,16 +67,31 @@ export class Agents {
     for (const host of new Set(nodes.map((node) => node.host))) this.#startAgent(host);
   }
 
+  /**
+   * Wipes the node's machine, and gives it a new agent.
+   * @param reboots the new agent runs on another computer, as far as a workflow can tell
+   */
+  async rebuild(node: RaftNode, reboots: boolean): Promise<void> {
+    await createReplica(node);
+    this.#startAgent(node.host, reboots ? 'second boot' : 'first boot');
+  }
+
+  async recordOf({ cluster, member, host }: RaftNode): Promise<BindingRecord | null> {
+    const context = this.#contexts.get(host);
+    return context ? recordStore(context, { replica: { cluster, member } }).read() : null;
+  }
+
   nodeOf({ cluster, member }: ReplicaName): RaftNode {
     const node = this.#groups.get(cluster)?.nodes.find((one) => one.member === member);
     if (node === undefined) throw new Error(`there is no node ${cluster}/${member}`);
     return node;
   }
 
-  #startAgent(host: string): void {
+  #startAgent(host: string, computer = 'first boot'): void {
     const context: AgentContext = {
       config: agentConfigSchema.parse({ host, stateDir: '/state', roots: ['/data'], hooks }),
       agentId: this.#server.newId(),
+      runsOn: { computer, process: host },
       files: new CrashFileLayer(),
       families,
       findHolders: async () => [],
@@ -82,6 +99,7 @@ export class Agents {
       memberAdapter: (name) => this.#groups.get(name.cluster)?.adapter(this.nodeOf(name)) ?? null,
       log: quiet,
     };
+    this.#contexts.set(host, context);
     shells.set(context.files, (run) => this.#queueHook(run));
     const steps: Activities = { ...allowingMemory(createHostActivities(context)) };
     const controls: Activities = { ...createControlActivities(context) };

@@ -216,7 +216,9 @@ export class Model {
     if (answer === null) seen.failedMs = this.#world.nowMs;
     // If the cancelled rollback was the member's own, the policy applies to its next failure.
     const isUndone = this.#policy.onFailure !== 'hold' && !this.#orderedBack.has(node);
-    if (answer === null && isForward(name) && isUndone) seen.isKept = false;
+    // A step that fails while the node is down always leads back to the source (AVAIL-3).
+    const isWhileDown = node.isStopped && !['stop', 'start', 'probe'].includes(name);
+    if (answer === null && isForward(name) && (isUndone || isWhileDown)) seen.isKept = false;
     if (answer === null || name.startsWith('probe')) seen.moves = null;
     const isFree = this.#bypassed.has(node.cluster);
     if (name === 'swap' && answer !== null && !isFree && !this.#isInWindow(this.#world.nowMs)) {

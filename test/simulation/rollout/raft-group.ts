@@ -17,11 +17,14 @@ export class RaftNode {
   lagsUntilMs = 0;
   /** Until then it may vote, but does not answer its adapter. */
   silentUntilMs = 0;
+  /** Its id in the Raft configuration: another once it is replaced, and null once it is dropped. */
+  listedAs: string | null;
 
   constructor({ cluster, member, host }: Pick<RaftNode, 'cluster' | 'member' | 'host'>) {
     this.cluster = cluster;
     this.member = member;
     this.host = host;
+    this.listedAs = member;
   }
 
   get name(): string {
@@ -108,7 +111,9 @@ export class RaftGroup {
           commitIndex: '5000',
           appliedIndex: index,
           lastIndex: index,
-          members: this.nodes.map(({ member: raftId }) => ({ raftId, voter: true })),
+          members: this.nodes.flatMap(({ listedAs: raftId }) =>
+            raftId === null ? [] : { raftId, voter: true },
+          ),
           changePending: false,
         };
       },

@@ -1,0 +1,55 @@
+/** Every kind of wait: whether it needs a person, and what a deadline does to it (OPS-14). Pure. */
+
+export interface WaitRule {
+  /**
+   * When it needs a person. A wait of `if-it-lasts` may pass by itself, and one of `without-fleet`
+   * is ended by the cluster's fleet, as long as that follows the cluster.
+   */
+  readonly person: 'at-once' | 'if-it-lasts' | 'without-fleet' | 'never';
+  /**
+   * What a rollout's deadline does. `ends` skips what has not begun, and rolls back a member that
+   * is not cut over. `skips-untouched` is certain to end only an untouched cluster (ROLL-7).
+   */
+  readonly deadline: 'ends' | 'skips-untouched' | 'nothing';
+  /** The request that ends it. */
+  readonly answer?: 'approve' | 'complete' | 'resume';
+  readonly isFailure?: true;
+}
+
+export const waitRules = {
+  approval: { person: 'at-once', deadline: 'ends', answer: 'approve' },
+  'wave-approval': { person: 'at-once', deadline: 'ends', answer: 'approve' },
+  finalize: { person: 'at-once', deadline: 'nothing', answer: 'complete' },
+  failed: { person: 'at-once', deadline: 'skips-untouched', answer: 'resume', isFailure: true },
+  stopped: { person: 'at-once', deadline: 'nothing', answer: 'resume', isFailure: true },
+  held: { person: 'at-once', deadline: 'nothing', answer: 'resume', isFailure: true },
+  budget: { person: 'at-once', deadline: 'nothing', answer: 'resume', isFailure: true },
+  cancelled: { person: 'at-once', deadline: 'nothing', answer: 'resume' },
+  paused: { person: 'if-it-lasts', deadline: 'nothing', answer: 'resume' },
+  'host-unreachable': { person: 'if-it-lasts', deadline: 'skips-untouched' },
+  health: { person: 'if-it-lasts', deadline: 'skips-untouched' },
+  lease: { person: 'if-it-lasts', deadline: 'ends' },
+  slot: { person: 'without-fleet', deadline: 'ends', answer: 'resume' },
+  window: { person: 'never', deadline: 'ends' },
+  member: { person: 'never', deadline: 'ends' },
+  soak: { person: 'never', deadline: 'nothing' },
+} as const satisfies Record<string, WaitRule>;
+
+/** A restart, an election or a short outage of an agent takes less. */
+export const lastingMs = 5 * 60_000;
+
+/** A kind of a later release needs nobody. */
+export function waitRuleOf(kind: string | undefined): WaitRule {
+  const known: Readonly<Record<string, WaitRule>> = waitRules;
+  return known[kind ?? ''] ?? { person: 'never', deadline: 'nothing' };
+}
+
+/** The command that gives open records their workflows back, from the control machine. */
+export function resumeOrphansCommand(
+  cluster: string,
+  members: readonly { readonly member: string; readonly host: string }[],
+): string {
+  const replicas = members.map(({ member }) => `${cluster}/${member}`).join(' ');
+  const hosts = [...new Set(members.map(({ host }) => host))].join(',');
+  return `quorumshift orphans ${replicas} --host ${hosts} --resume`;
+}

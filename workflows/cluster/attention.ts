@@ -1,0 +1,100 @@
+/**
+ * Finds what a rollout needs a person for (OPS-14). Its own wait may not tell, because it only
+ * says that members soak or move, while one of them cannot. Pure.
+ */
+import { withNames } from '../../core/text/advice.ts';
+import { commandName, waitOf } from '../../core/view/run-view.ts';
+import { lastingMs, waitRuleOf } from '../../core/view/waits.ts';
+import type { Attention } from '../messages.ts';
+import { waitEvent, type NoticeEvent } from '../shared/notices.ts';
+import { departureAdvice } from './departure-advice.ts';
+import { isOpen, isWaitingPaused, type Member } from './members.ts';
+import { rules } from './rules.ts';
+import { clusterNameOf, type ClusterState } from './state.ts';
+
+export interface Need extends Omit<Attention, 'sinceMs'> {
+  readonly notice: Omit<NoticeEvent, 'text'>;
+}
+
+/** A fleet notifies of its clusters' failures, pauses and ends, but not of these waits. */
+export const ownWaits: readonly string[] = ['approval', 'health', 'host-unreachable'];
+
+export function isFollowed({ fleet }: ClusterState): boolean {
+  return fleet.coordinator !== null && fleet.isUnfollowed !== true;
+}
+
+export function hasPause({ paused, members }: ClusterState): boolean {
+  return paused || members.some(isWaitingPaused);
+}
+
+/** A need that may pass by itself appears once it has been notified. */
+export function attentionOf(state: ClusterState): { attention?: Attention } {
+  const found = needBehindWait(state) ?? needOfWait(state);
+  if (found === null || state.waiting === null) return {};
+  const { notice, ...need } = found;
+  if (notice.afterMs !== undefined && state.notified?.['run'] !== notice.key) return {};
+  const remedy = withNames(need.remedy, { cluster: clusterNameOf(state) });
+  return { attention: { ...need, remedy, sinceMs: state.waiting.sinceMs } };
+}
+
+/** The need that the kind of the rollout's wait does not show; null if there is none. */
+export function needBehindWait(state: ClusterState): Need | null {
+  const { waiting, finalizeRefusal } = state;
+  const cluster = clusterNameOf(state);
+  const left = departureAdvice(state);
+  if (left !== null) return { ...left, notice: { key: 'departed', kind: 'failed' } };
+  if (waiting === null) return null;
+  if (finalizeRefusal && waiting.code === finalizeRefusal.code) {
+    // An automatic finalize may pass at its next try.
+    const notice = { key: 'unfinalized', kind: 'failed', afterMs: 60_000 } as const;
+    return {
+      ...waiting,
+      kind: 'finalize',
+      next: `quorumshift cluster finalize ${cluster}`,
+      notice,
+    };
+  }
+  if (!rules.showsWaits(state)) return null;
+  const pause = waitOf({ waiting, paused: hasPause(state) });
+  if (pause?.kind === 'paused') {
+    const next = `quorumshift cluster resume ${cluster}`;
+    const need = { kind: 'paused', reason: pause.reason, remedy: `run "${next}"`, next } as const;
+    return isFollowed(state) ? null : ifItLasts('paused', need);
+  }
+  if (!['member', 'soak', 'finalize'].includes(waiting.kind)) return null;
+  return state.members.filter(isOpen).flatMap((one) => needOfMember(cluster, one) ?? [])[0] ?? null;
+}
+
+function needOfMember(cluster: string, { spec, report, foreign }: Member): Need | null {
+  const { member, host } = spec;
+  const { waiting, soakProblem } = report ?? {};
+  const next = `quorumshift status ${cluster}/${member}`;
+  const need = (kind: Need['kind'], reason: string, remedy: string): Need =>
+    ifItLasts(`member/${member}`, { kind, reason: `${member}: ${reason}`, remedy, next });
+  if (foreign !== null)
+    return need(
+      'health',
+      `migration ${foreign.migrationId} is in the way`,
+      `end it; see "${next}"`,
+    );
+  if (waiting && waitRuleOf(waiting.kind).person === 'if-it-lasts')
+    return need(waiting.kind, waiting.reason, withNames(waiting.remedy, { cluster, member }));
+  if (soakProblem == null) return null;
+  const remedy = `start or repair the server and the agent on ${host}. If that machine is gone for good, remove the server from the Raft configuration.`;
+  return need('health', `its checks in the soak do not pass: ${soakProblem}`, remedy);
+}
+
+function ifItLasts(key: string, need: Omit<Need, 'notice'>): Need {
+  return { ...need, notice: { key, kind: 'waiting', afterMs: lastingMs } };
+}
+
+function needOfWait(state: ClusterState): Need | null {
+  const { waiting, problem } = state;
+  const notice = waitEvent(waiting);
+  if (waiting === null || notice === null) return null;
+  if (isFollowed(state) && !ownWaits.includes(waiting.kind)) return null;
+  const { answer = 'status' } = waitRuleOf(waiting.kind);
+  const next =
+    problem?.next ?? `quorumshift cluster ${commandName(answer)} ${clusterNameOf(state)}`;
+  return { ...waiting, next, notice };
+}

@@ -1,0 +1,64 @@
+/** What a rollout says about the members that departures.ts has found. Pure. */
+import { deleteCommand, giveUpCommand } from '../../core/raft/departure.ts';
+import type { Attention } from '../messages.ts';
+import { memberNamed, remainingMembers, rolloutOf, type ClusterState } from './state.ts';
+
+/** The members that have left the group or were rebuilt, and that an operator can give up. */
+export function departedOf(state: ClusterState): string[] {
+  if (state.isOver || state.departures === undefined) return [];
+  const { members } = state.departures;
+  return remainingMembers(state)
+    .map(({ spec }) => spec.member)
+    .filter((name) => members.includes(name));
+}
+
+/** The departed members whose replicas were deleted. */
+export function deletedOf(state: ClusterState): string[] {
+  return departedOf(state).filter((name) => state.departures?.deleted?.includes(name));
+}
+
+/** Whether only deleted members remain, or the rollout ends for that reason. */
+export function isGroupDeleted(state: ClusterState): boolean {
+  if (state.gaveUp !== undefined) return state.members.some(({ givenUp }) => givenUp);
+  const { length } = deletedOf(state);
+  return length > 0 && length === remainingMembers(state).length;
+}
+
+export function deletionText({ members }: ClusterState, names: readonly string[]): string {
+  if (names.length === members.length) return 'the group was deleted';
+  return `${names.join(', ')} ${names.length === 1 ? 'was' : 'were'} deleted`;
+}
+
+export function cleanupText(state: ClusterState): string {
+  const command = deleteCommand(`${rolloutOf(state).cluster}/<member>`);
+  return `delete the remaining copies with "${command}" on their machines`;
+}
+
+/** Says what has happened to the first of them, and what to do about it; null if there is none. */
+export function departureAdvice(state: ClusterState): Omit<Attention, 'sinceMs'> | null {
+  const deleted = deletedOf(state);
+  const name = deleted[0] ?? departedOf(state)[0];
+  if (name === undefined) return null;
+  const next = giveUpCommand(rolloutOf(state).cluster, name);
+  if (deleted.length > 0) {
+    const remedy = `give up every deleted member with "${next}", then ${cleanupText(state)}`;
+    return { kind: 'failed', reason: deletionText(state, deleted), remedy, next };
+  }
+  const host = memberNamed(state, name)?.spec.host ?? '';
+  const giveUp = `give it up with "${next}", which deletes none of its copies`;
+  if (state.departures?.rebuilt?.includes(name) === true) {
+    return {
+      kind: 'failed',
+      reason: `${name} serves, but its agent has no record of the migration`,
+      remedy: `check ${host} first, because an unmounted disk or a revert to an early snapshot looks the same. If the server was rebuilt, ${giveUp}.`,
+      next,
+    };
+  }
+  return {
+    kind: 'host-unreachable',
+    reason: `${name} has left the Raft configuration`,
+    remedy: `start the server and the agent on ${host}, so that it can rejoin. If it is gone for good, ${giveUp}.`,
+    // Autopilot also drops a server that is only switched off.
+    next: state.departures?.hasNewServer === true ? next : `quorumshift doctor --host ${host}`,
+  };
+}

@@ -1,0 +1,88 @@
+/**
+ * What a fleet's clusters need a person for (OPS-14). A cluster reports and notifies of its own
+ * needs. Only the fleet knows whether a pause is its own, and that another rollout is in its way.
+ */
+import { lastingMs } from '../../core/view/waits.ts';
+import type { Attention } from '../messages.ts';
+import { isPaused, type FleetCluster, type Stall } from './clusters.ts';
+import { rules } from './rules.ts';
+import { clustersAt, deadlineMsOf, isHeld, notify, type FleetState } from './state.ts';
+
+export function attentionOf(state: FleetState, member: FleetCluster): Attention | undefined {
+  const { cluster, standing, report, retry, stall, heardMs } = member;
+  const { fleet } = state.request;
+  if (standing === 'ended') return undefined;
+  if (member.isDeleted && report?.attention) {
+    return {
+      ...report.attention,
+      remedy: `run "quorumshift fleet skip ${fleet} ${cluster}", or ${report.attention.remedy}`,
+    };
+  }
+  if (report?.departed !== undefined) return report.attention;
+  if (standing === 'failed') {
+    if (retry || (state.rollback !== null && !member.rollingBack)) return undefined;
+    return {
+      kind: 'failed',
+      reason: member.reason ?? report?.reason ?? report?.waiting?.reason ?? 'a member failed',
+      remedy: 'fix the cause and resume, or skip the cluster',
+      next: `quorumshift fleet resume ${fleet}`,
+      sinceMs: report?.waiting?.sinceMs ?? heardMs,
+    };
+  }
+  if (standing === 'foreign' && stall?.isNotified !== true) return undefined;
+  return stallOf(state, member) ?? report?.attention;
+}
+
+function stallOf(state: FleetState, member: FleetCluster): Attention | null {
+  const { cluster, standing, reason, rollingBack, stall, heardMs } = member;
+  const { fleet } = state.request;
+  const sinceMs = stall?.sinceMs ?? heardMs;
+  // A rollback pauses the clusters until their turn.
+  if (isHeld(state) || (state.rollback !== null && !rollingBack)) return null;
+  if (standing === 'foreign' && reason !== null) {
+    const next = `quorumshift cluster status ${cluster}`;
+    const remedy = `end that rollout, which "${next}" shows, or run "quorumshift fleet skip ${fleet} ${cluster}"`;
+    return { kind: 'health', reason, remedy, next, sinceMs };
+  }
+  if (standing === 'failed' || standing === 'ended' || !isPaused(member)) return null;
+  const next = `quorumshift fleet resume ${fleet}`;
+  const remedy = `end the pause with "${next}"`;
+  return { kind: 'paused', reason: 'an operator paused it', remedy, next, sinceMs };
+}
+
+/** Notifies once of each pause, and each wait for another rollout, that has lasted. */
+export function noteStalls(state: FleetState, nowMs: number): void {
+  if (!rules.showsWaits(state)) return;
+  const note = (subject: { stall?: Stall | undefined }, text: string | null): void => {
+    subject.stall = text === null ? undefined : (subject.stall ?? { sinceMs: nowMs });
+    if (text === null || subject.stall === undefined || nowMs < noticeMs(subject)) return;
+    subject.stall = { ...subject.stall, isNotified: true };
+    notify(state, 'waiting', text);
+  };
+  const pause = `an operator paused it (run "quorumshift fleet resume ${state.request.fleet}")`;
+  note(state, state.paused && state.stopped === null ? pause : null);
+  for (const member of state.clusters) {
+    // Its skip is notified instead.
+    if (member.standing === 'foreign' && nowMs >= skipMs(state, member) && !isHeld(state)) continue;
+    const wait = stallOf(state, member);
+    note(member, wait && `${member.cluster}: ${wait.reason} (${wait.remedy})`);
+  }
+}
+
+function noticeMs({ stall }: { readonly stall?: Stall | undefined }): number {
+  return stall === undefined || stall.isNotified ? Infinity : stall.sinceMs + lastingMs;
+}
+
+/** When a cluster that another rollout has is skipped, like any that cannot begin (ROLL-7). */
+export function skipMs(state: FleetState, { stall, report }: FleetCluster): number {
+  // One that has reported to this rollout may have been touched by it.
+  if (stall === undefined || report !== null) return Infinity;
+  const patienceMs = (state.request.policy.skipBlockedAfterSeconds ?? Infinity) * 1000;
+  return Math.min(stall.sinceMs + patienceMs, deadlineMsOf(state));
+}
+
+/** The times at which a stall is notified or ended. */
+export function stallTimes(state: FleetState): number[] {
+  const skips = clustersAt(state, 'foreign').map((one) => skipMs(state, one));
+  return [noticeMs(state), ...state.clusters.map(noticeMs), ...skips].filter(Number.isFinite);
+}
