@@ -43,7 +43,7 @@ export function checkGroup(roster: GroupRoster, options: CheckOptions = {}): Pro
   );
 }
 
-/** Lets any agent of their machines answer for these members, because a rebuilt one has a new id. */
+/** Lets any agent answer for these members, because a rebuilt machine has a new id. */
 export function unpinned(roster: GroupRoster, names: readonly string[]): GroupRoster {
   const members = roster.members.map((one) =>
     names.includes(one.member) ? { ...one, agentId: null } : one,

@@ -61,7 +61,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     Object.assign(contact, { state, sinceMs: Date.now(), tries: contact.tries + 1 });
   }
 
-  /** Whether a workflow runs for a member that has not begun here. It only answers with a report. */
+  /** Whether a workflow runs for a member that has not begun here. It only sends a report. */
   async hasOther(member: Member): Promise<boolean> {
     const { workflowId: asker } = workflowInfo();
     const request = { coordinator: null, migrationId: '', asker };

@@ -214,7 +214,7 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
   setHandler(
     memberReportSignal,
     ({ cancelledMs, lastSeen, isRescued, isPausedInStep, ...report }) => {
-      // No member is known before the pinned configuration is read. Each is asked for a report later.
+      // No member is known before the pinned configuration is read. Each is asked later.
       if (state.rollout === null) return;
       chooseReportRules(state);
       if (report.lowSpace !== undefined && !rules.waitsForRoom()) delete report.lowSpace;

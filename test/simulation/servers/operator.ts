@@ -1,4 +1,4 @@
-/** An operator at the control machine, who looks only when notified and types only what is printed. */
+/** An operator who looks only when notified and types only what is printed. */
 import type { Notice } from '../../../activities/contract.ts';
 import { lastSeenIn } from '../../../client/temporal/last-seen.ts';
 import { messageOf } from '../../../core/errors.ts';
