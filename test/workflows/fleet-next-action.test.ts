@@ -1,16 +1,12 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 
-import { fleetView } from '../../core/view/fleet-view.ts';
-import { lastingMs } from '../../core/view/waits.ts';
-import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
-import { noteStalls } from '../../workflows/fleet/attention.ts';
-import { FleetCluster } from '../../workflows/fleet/clusters.ts';
+import type { FleetCluster } from '../../workflows/fleet/clusters.ts';
 import { nextAction } from '../../workflows/fleet/next-action.ts';
 import { fleetRequests } from '../../workflows/fleet/requests.ts';
 import { failCluster, receiveReport, loseCluster } from '../../workflows/fleet/results.ts';
 import {
-  FleetState,
+  type FleetState,
   countsOf,
   hasBegun,
   packFleet,
@@ -19,57 +15,7 @@ import {
 } from '../../workflows/fleet/state.ts';
 import { fleetStatus, waitingOf } from '../../workflows/fleet/status.ts';
 import type { SentClusterReport } from '../../workflows/messages.ts';
-
-const nowMs = 1_000_000;
-const total = 10;
-
-/** A fleet of ten clusters on three machines, of which none has begun. */
-function fleet(policy: object, more: (state: FleetState) => void): FleetState {
-  const state = new FleetState(
-    {
-      fleet: 'f',
-      rolloutId: 'r',
-      snapshot: 's',
-      policy: rolloutPolicySchema.parse({ target: 'rocksdb:///{member}', ...policy }),
-      requestedBy: 'test',
-    },
-    nowMs,
-  );
-  Object.assign(state, { isOpened: true, total, nextPage: null, announcedWaves: 9 });
-  state.candidates = Array.from({ length: total }, (_, position) => candidate(position));
-  more(state);
-  return state;
-}
-
-function candidate(position: number) {
-  return { cluster: `c${position}`, hosts: [`m${position % 3}`], position };
-}
-
-/** Makes the fleet's first clusters begin, one with each of these standings, and returns them. */
-function begin(state: FleetState, ...standings: FleetCluster['standing'][]): FleetCluster[] {
-  const members = standings.map((standing, position) => {
-    passPosition(state, position);
-    const given = { ...candidate(position), begun: position + 1 };
-    return Object.assign(new FleetCluster(given, nowMs), { standing });
-  });
-  state.clusters = members;
-  return members;
-}
-
-function report(position: number, more: Partial<SentClusterReport>): SentClusterReport {
-  return {
-    cluster: `c${position}`,
-    rolloutId: 'r',
-    seq: 5,
-    stage: 'moving',
-    waiting: null,
-    moved: 0,
-    total: 3,
-    outcome: null,
-    reason: null,
-    ...more,
-  };
-}
+import { begin, candidate, fleet, nowMs, report, total } from './fleet-rows.ts';
 
 const asked = { by: 'test', reason: 'a test' };
 const named = (...positions: number[]) => positions.map((position) => `c${position}`);
@@ -404,41 +350,6 @@ test('a fleet advises a resume, not a wait, for the soak of a paused cluster [OP
     'end the pause of c0 with "quorumshift fleet resume f"',
   );
 });
-
-test('a paused cluster is in the headline and in one notification, across runs [OPS-14]', () => {
-  let state = fleet({}, (one) => begin(one, 'soaking'));
-  receiveReport(state, report(0, { stage: 'soaking', paused: true }), nowMs);
-  for (const [n, notices] of [0, 1, 1].entries()) {
-    noteStalls(state, nowMs + n * lastingMs);
-    state = unpackFleet(packFleet(state), nowMs);
-    expect(state.notices).toHaveLength(notices);
-    expect(fleetView({ run: 'running', status: fleetStatus(state, nowMs) })).toMatchObject({
-      headline: { state: 'waiting-paused', text: '1 cluster needs attention' },
-      next: 'quorumshift fleet resume f',
-    });
-  }
-});
-
-test('a paused fleet notifies once for all its clusters [OPS-14]', () => {
-  const state = fleet({}, (one) => begin(one, 'soaking', 'soaking'));
-  state.paused = true;
-  for (const n of [0, 1])
-    receiveReport(state, report(n, { stage: 'soaking', paused: true }), nowMs);
-  for (const n of [0, 1, 2]) noteStalls(state, nowMs + n * lastingMs);
-  expect(state.notices).toHaveLength(1);
-});
-
-test.each([{ deadlineSeconds: 9 }, { skipBlockedAfterSeconds: 9 }])(
-  'a cluster that another rollout keeps is skipped under %o [ROLL-7]',
-  (policy) => {
-    const state = fleet(policy, (one) => {
-      for (const member of begin(one, 'foreign')) member.reason = 'another rollout has it';
-    });
-    noteStalls(state, nowMs);
-    expect(nextAction(state, nowMs)).toEqual({ do: 'wait', untilMs: nowMs + 9_000 });
-    expect(nextAction(state, nowMs + 9_000)).toEqual({ do: 'give-up', clusters: ['c0'] });
-  },
-);
 
 test('a fleet names the cluster that has refused to finalize [CUT-19]', () => {
   const state = fleet({ waves: [{ clusters: 2 }] }, (one) => {
