@@ -26,7 +26,7 @@ import {
 import { readHolder, writeHolder } from '../../storage/binding/record/holder-file.ts';
 import { lastMark, requireMark } from '../../storage/binding/record/journal-mark.ts';
 import { journalSummary } from '../../storage/binding/record/journal-summary.ts';
-import { appendJournal } from '../../storage/binding/record/journal.ts';
+import { appendJournal, verifyJournal } from '../../storage/binding/record/journal.ts';
 import { requireUnnamed } from '../../storage/binding/record/named-instances.ts';
 import { requireFamilies } from '../../storage/binding/record/record-families.ts';
 import { readLedger, writeLedger } from '../../storage/binding/record/side-file-ledger.ts';
@@ -276,6 +276,16 @@ describe('the record', () => {
       await expectRefusal(m, 'data.corrupt', () => begin(m, claim('1.1.1')));
     },
   );
+
+  test('leaves nothing of a torn journal line that is longer than the next [I18]', async () => {
+    const m = await owned();
+    appendFileSync(m.store.directory.journal, 'x'.repeat(10_000));
+    await begin(m, claim('1.1.1'));
+    expect(await verifyJournal(files, m.store.directory.journal)).toMatchObject({
+      lines: 2,
+      tornBytes: 0,
+    });
+  });
 
   test('is written in its reserve on a full disk, and refused without one [SPACE-2]', async () => {
     const m = await owned();

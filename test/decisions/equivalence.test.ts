@@ -108,6 +108,7 @@ test.for<[string, Partial<ModelFile>]>([
     new ReadBack(),
   ];
   expect(await compareInstances(a, b, { readBack })).toHaveProperty('equal', true);
+  expect(readBack.knownFile({ path: 'a', bytes: 3, userMeta: null })).not.toBeNull();
   await applyToInstance(b, snapshot(change));
   expect(await compareInstances(a, b, { readBack })).toHaveProperty('equal', false);
 });

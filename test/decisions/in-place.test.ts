@@ -214,7 +214,7 @@ on({ to: 'sqlite' })('the enclosing directory moves, with guards and without a l
 });
 
 on({ from: 'wal', to: 'local' })('a node that is still set to wal finds guards [CUT-15]', {
-  admit: [guards('wal', 'raft.db'), holds('target', 9n)],
+  'admit is killed, admit': [guards('wal', 'raft.db'), holds('target', 9n)],
 });
 
 on({ from: 'boltdb', to: 'wal' })(

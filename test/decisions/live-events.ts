@@ -16,8 +16,8 @@ import { LiveMachine } from './live-machine.ts';
 import type { Setting } from './machine.ts';
 import { storiesOn, type Events } from './stories.ts';
 
-function snapshotAt(index: bigint, label: string): ModelMutation {
-  const { meta, files } = snapshotOf(index, label);
+function snapshotAt(index: bigint, label: string, content = label): ModelMutation {
+  const [{ meta }, { files }] = [snapshotOf(index, label), snapshotOf(index, content)];
   return { snapshot: { files, meta: { ...meta, lastIncludedTerm: 2n } } };
 }
 
@@ -88,6 +88,7 @@ const liveEvents: Events<LiveMachine> = {
   }),
   bootstrap: (m) => m.served.mirror.bootstrap(),
   'bootstrap under a snapshot': (m) => onceDuringCopy(m, snapshotAt(6n, 'six')),
+  'bootstrap under a rewritten snapshot': (m) => onceDuringCopy(m, snapshotAt(4n, 'four', 'FOUR')),
   'bootstrap under a new leader': (m) =>
     onceDuringCopy(m, { meta: { term: 3n }, truncate: { lastKept: 5n }, ...appendOf(5n, 2, 3n) }),
   'the copy will differ': (m) => (m.beforeReadBack = () => events['target is altered']?.(m)),
@@ -99,6 +100,7 @@ const liveEvents: Events<LiveMachine> = {
   prove: (m) => m.served.mirror.prove(),
   'cut over': (m) => m.served.mirror.cutOver(),
   'cut over to another digest': (m) => m.served.mirror.cutOver('0'.repeat(64)),
+  park: (m) => m.served.mirror.finalize({ deletes: false, parks: true }),
   retire: (m) => m.served.mirror.finalize({ deletes: false }),
   delete: (m) => m.served.mirror.finalize({ deletes: true }),
   drop: (m) => m.served.mirror.drop(),

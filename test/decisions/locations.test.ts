@@ -3,6 +3,7 @@ import { mkdirSync, readFileSync, symlinkSync } from 'node:fs';
 
 import { describe, expect, test } from 'vitest';
 
+import { fail } from '../../core/errors.ts';
 import { writeFence } from '../../storage/binding/fences/fence-file.ts';
 import { urisBehindFences } from '../../storage/binding/fences/find-fenced-instance.ts';
 import {
@@ -99,6 +100,12 @@ describe('a fence never replaces data, or another owner’s fence [CUT-7]', () =
     for (let run = 0; run < 2; run += 1) await calls[call](files, place, owner);
     expect(`${await lies(files, place.path)}, ${await lies(files, place.parked)}`).toBe(expected);
     expect(await isUntouched(files, place)).toBe(expected === 'absent, absent');
+  });
+
+  test('a parked name must be beside its path', async () => {
+    const { path } = await arrange(emptyMachine(), 'data');
+    for (const parked of [path, `${path}/inner`])
+      await expect(fencePath(files, { path, parked }, owner)).rejects.toThrow('beside its path');
   });
 
   test('only a directory is moved to the trash', async () => {
@@ -204,6 +211,17 @@ describe('a location', () => {
     remove(other);
     symlinkSync(m.vaultDb, other);
     expect(await snapshotLeftBehind(where, m)).toBeNull();
+  });
+
+  test('on a file system without ACLs is refused by its own name', async () => {
+    const { root, source, target } = emptyMachine();
+    const giveAccess = (instance: string): Promise<void> =>
+      Promise.reject(fail('instance.acl-not-carried', { instance, reason: 'ENOTSUP' }));
+    const access = { uid: 0, gid: 0, mode: 0o700, named: {} };
+    await expect(
+      checkCarried({ families, files: { ...files, giveAccess } }, { source, target, access }),
+    ).rejects.toThrow(`the file system of ${root} refuses them`);
+    expect(await files.list(root)).toEqual([]);
   });
 
   test('must carry the source’s ACLs, and should carry its attributes', async () => {

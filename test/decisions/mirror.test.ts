@@ -19,6 +19,7 @@ import {
   type Check,
 } from './outcomes.ts';
 import { liveStories } from './live-events.ts';
+import { LiveMachine } from './live-machine.ts';
 
 const stories = liveStories({});
 const doesNothing = all(succeeds, touchesNothing, recordsNothing);
@@ -41,6 +42,7 @@ stories('a mirror takes only free paths, and joins only if it reads back equal [
   [`${differs}, source is deleted, drop`]: refuses('replica.storage-lost'),
   [`${differs}, drop`]: [journals({ event: 'mirror-deleted' }), leaves('old')],
   'target is named, bootstrap under a snapshot, prove': isDual,
+  'target is named, bootstrap under a rewritten snapshot, prove': isDual,
   'target is named, bootstrap under a new leader, prove': isDual,
   'source links live data, dual write, prove': [
     isDual,
@@ -55,8 +57,15 @@ stories('a mirror takes only free paths, and joins only if it reads back equal [
   'dual write, target is detached, target is named': refuses('record.conflict', 'drop it first'),
 });
 
+const holdsProof: Check = ({ machine: m }) =>
+  expect(m instanceof LiveMachine && m.record && m.served.mirror.holdsProof(m.record)).toBe(true);
+
 stories('a cutover needs a proof that still holds [EQ-3] [EQ-5] [CUT-11]', {
-  'dual write, prove': doesNothing,
+  'dual write, prove': [
+    doesNothing,
+    holdsProof,
+    hasFile('../state/replicas/c1/m1/side-files.json', null),
+  ],
   'dual write, target is altered, prove': refuses('state.different', 'report: '),
   'dual write, target is deleted, prove': refuses('state.different', 'has lost data'),
   'dual write, target rots, prove': refuses('data.corrupt'),
@@ -84,6 +93,7 @@ stories('a cutover needs a proof that still holds [EQ-3] [EQ-5] [CUT-11]', {
 const detached = 'dual write, target is detached';
 
 stories('a side is given up only if the other has everything [CUT-8] [CUT-11] [CUT-13] [CUT-18]', {
+  park: doesNothing,
   drop: doesNothing,
   'dual write, drop': [
     records({ mirror: null, former: null }),
@@ -230,6 +240,10 @@ service('the newer version of a side file is carried, and none is lost [CUT-23]'
   [`${carried}, source rewrites id, host restarts`]: bothHave('new on the source'),
   [`${carried}, target rewrites id, host restarts`]: bothHave('new on the target'),
   [`${carried}, source rewrites id, prove, source writes id, prove`]: bothHave('of the source'),
+  [`${carried}, source rewrites id, target removes id, prove`]: hasFile(
+    '../state/replicas/c1/m1/replaced-files/id',
+    'of the source',
+  ),
   [`${carried}, target removes id, prove`]: bothHave('of the source'),
   [`${carried}, source removes id, prove`]: [
     bothHave(null),

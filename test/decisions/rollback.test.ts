@@ -194,6 +194,8 @@ stories('the target stays until the node has passed its probe on the source [CUT
     looksAgain(/has written/),
   [`${returning}, target is unfenced by hand, target is written, repoint-back, target rots, rollback-digest`]:
     asks('target-lost'),
+  [`${deciding}, source loses an entry, target loses its stamp, accept target-lost, accept source-behind, discard, target is unfenced by hand, repoint-back`]:
+    looksAgain(/has written/),
   [`${returning}, source loses an entry, unfence`]: looksAgain(/gone backwards/),
   [`${returning}, source gets a foreign fence, unfence`]: looksAgain(/theirs/),
   [`${back}, source loses an entry, start-back`]: looksAgain(/gone backwards/),

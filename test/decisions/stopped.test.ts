@@ -56,7 +56,7 @@ stories('a node is stopped and fenced only as agreed [AVAIL-2] [CUT-7]', {
     hasFile('new/raft/log', 'theirs'),
   ],
   'at fence, target starts empty, fence': [
-    fails('fence.unexpected'),
+    fails('fence.unexpected', 'a directory is at the path, nothing at'),
     leaves('old:m1-source', 'new'),
   ],
   'at fence, source gets a newer stamp, fence': refuses('record.stamp-newer'),
@@ -138,6 +138,7 @@ const sourceRan = `${repointing}, source is unfenced by hand, source is written`
 
 stories('no node starts on a target that is not the proven one [CUT-12] [CUT-13] [CUT-14]', {
   'at swap, target loses an entry, swap': refuses('target.damaged', 'ends at index 8'),
+  'at swap, target is written, admit': refuses('target.damaged', 'has no stamp'),
   'at swap, target is unreadable, swap': refuses('target.damaged', 'cannot be read'),
   'at swap, target gets a gap, swap': refuses('target.damaged', 'cannot be read'),
   'at swap, node runs, target loses an entry, swap': refuses('target.damaged'),

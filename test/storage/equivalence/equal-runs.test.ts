@@ -21,6 +21,8 @@ import { afterAll, expect, test } from 'vitest';
 import { nativePart } from '../../../storage/bulk/native-addon.ts';
 import type { Instance } from '../../../storage/contracts.ts';
 import { compareInstances } from '../../../storage/equivalence/compare.ts';
+import { readEqualLeaves } from '../../../storage/equivalence/equal-leaves.ts';
+import { ReadBack } from '../../../storage/equivalence/read-back.ts';
 import { localFamily } from '../../../storage/families/local/family.ts';
 import { nodeFileLayer as files } from '../../../storage/files/node-file-layer.ts';
 import { StateJudge } from '../../../storage/state-judge.ts';
@@ -180,4 +182,24 @@ test.skipIf(nativePart === null)('equal logs are read ahead to their ends', asyn
     expect(next).toBe(3001n);
   }
   for (const instance of opened) await instance.close();
+});
+
+test('it stops as soon as the comparison is throttled', async () => {
+  const shape = {
+    records: Array.from({ length: 30 }, () => recordOf()),
+    perSegment: 10,
+    firstIndex: 1,
+  };
+  const open = (): Promise<Instance> =>
+    localFamily.open(localFamily.expand(logAt(shape)), 'read-only', { files, readsAll: true });
+  const sides = [await open(), await open()] as const;
+  const rateLimit: { bytesPerSecond: number | null } = { bytesPerSecond: null };
+  const onProgress = (): void => void (rateLimit.bytesPerSecond = 1);
+  const { entries } = await readEqualLeaves(sides, {
+    readBack: new ReadBack(),
+    rateLimit,
+    onProgress,
+  });
+  for (const side of sides) await side.close();
+  expect(entries).toBeLessThanOrEqual(10);
 });
