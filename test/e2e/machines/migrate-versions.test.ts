@@ -5,7 +5,9 @@ import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually } from '../support/eventually.ts';
 import { InstalledCluster } from './installed-cluster.ts';
-import { startMigrate } from './migrate-journey.ts';
+import { onTerminal } from './migrate-journey.ts';
+
+const question = '[finalize/rollback/later]';
 
 describe.skipIf(missing('machines') || missing('temporal') || missing('vault'))('migrate', () => {
   test.for([
@@ -17,22 +19,27 @@ describe.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
     'compacts %s %s, rolls back after writes, and finalizes [FAM-15]',
     { timeout: timeLimits.longJourney },
     async ([program, version]) => {
-      const cluster = await InstalledCluster.start(program, { version });
+      // A single server has no peer that could send it what it cannot read.
+      const cluster = await InstalledCluster.start(program, { version, size: 1 });
       onTestFinished(() => cluster.network.close());
-      const command = `${program} --compact --ssh admin@${program}-1 --soak 1 --yes`;
-      for (const [words, outcome] of [
-        [command, 'soaked'],
-        [`${command} --rollback`, 'rolled-back'],
-        [`${command} --finalize`, 'finalized'],
+      for (const [decision, outcome] of [
+        ['rollback', 'Rolled back'],
+        ['finalize', 'Finalized'],
       ] as const) {
-        const migrate = startMigrate(cluster, words);
-        expect((await migrate.result()).outcome).toBe(outcome);
-        expect(migrate.said.text).not.toMatch(/is tested with|encodes times/);
-        await cluster.untilHealthy();
-        await eventually('a write', () => cluster.write());
+        const migrate = onTerminal(
+          cluster,
+          `${program} --compact --ssh admin@${program}-1 --soak 1`,
+        );
+        await migrate.answer('[yes/no]', 'yes');
+        await migrate.until(question);
+        await eventually('a write in the soak', () => cluster.write());
+        await migrate.answer(question, decision);
+        const { code, out } = await migrate.ended;
+        expect([code, out]).toEqual([0, expect.stringContaining(outcome)]);
+        expect(out).not.toMatch(/is tested with|encodes times/);
+        await eventually('a write afterwards', () => cluster.write());
       }
       await cluster.servers[0]?.run(`systemctl reset-failed; systemctl restart ${program}`);
-      await cluster.untilHealthy();
       await expect.poll(() => cluster.lostKeys()).toEqual([]);
     },
   );
