@@ -2,9 +2,12 @@
  * A migration as a program requests it. Fields that are left out have the defaults of the schema
  * (schemas/migration.ts), as for `quorumshift start` and the HTTP API.
  */
+import type { z } from 'zod';
+
 import { contractVersion, type ReplicaName } from '../core/ids.ts';
 import { migrationInputSchema, type MigrationInput } from '../schemas/migration.ts';
 import { inPlainWords } from '../schemas/parsing/plain-issue.ts';
+import { requestMigrationPolicySchema } from '../schemas/policy-file.ts';
 import type { InstanceUris } from '../storage/contracts.ts';
 import { controlPlaneFamilies as families } from '../storage/families/registry.ts';
 import { requestedUris } from '../storage/uris/absolute-uris.ts';
@@ -27,7 +30,8 @@ export interface MigrationRequest {
    * generated.
    */
   readonly migrationId?: string;
-  readonly policy?: Partial<MigrationInput['policy']>;
+  /** Times and sizes are numbers, or texts such as `1h` and `50MiB`. */
+  readonly policy?: NonNullable<z.input<typeof requestMigrationPolicySchema>>;
   /**
    * How to migrate. If null, the mode is live if the machine's storage host serves the replica, and
    * otherwise stopped.
@@ -48,6 +52,14 @@ export interface MigrationRequest {
  */
 export function migrationInput(request: MigrationRequest, identity: string): MigrationInput {
   const { requestedBy = identity, standalone = null } = request;
+  const converted = requestMigrationPolicySchema.safeParse(
+    asSent(request.policy ?? {}),
+    inPlainWords,
+  );
+  if (!converted.success) {
+    const issues = converted.error.issues.map((one) => ({ ...one, path: ['policy', ...one.path] }));
+    throw unfit('migration', { issues });
+  }
   const parsed = migrationInputSchema.safeParse(
     asSent({
       ...request,
@@ -55,7 +67,7 @@ export function migrationInput(request: MigrationRequest, identity: string): Mig
       migrationId: request.migrationId ?? newId('m'),
       source: requestedUris(families, request.source),
       target: requestedUris(families, request.target),
-      policy: request.policy ?? {},
+      policy: converted.data,
       standalone: standalone && { ...standalone, by: standalone.by ?? requestedBy },
       requestedBy,
     }),

@@ -8,14 +8,15 @@ import { memberTarget } from '../control/rollouts/rollout-input.ts';
 import { contractVersion } from '../core/ids.ts';
 import { clusterRolloutSchema, type ClusterRollout } from '../schemas/cluster-rollout.ts';
 import { inPlainWords } from '../schemas/parsing/plain-issue.ts';
-import { rolloutPolicySchema, type RolloutPolicy } from '../schemas/rollout-policy.ts';
+import { policyFileSchema, type describedPolicySchema } from '../schemas/policy-file.ts';
+import type { RolloutPolicy } from '../schemas/rollout-policy.ts';
 import type { InstanceUris } from '../storage/contracts.ts';
 import { controlPlaneFamilies as families } from '../storage/families/registry.ts';
 import { requestedUris } from '../storage/uris/absolute-uris.ts';
 import { asSent, newId, unfit } from './request-fields.ts';
 
 /** A policy as written in a file, with only the fields that differ from the defaults. */
-export type RolloutPolicyRequest = z.input<typeof rolloutPolicySchema>;
+export type RolloutPolicyRequest = z.input<typeof describedPolicySchema>;
 
 export interface RolloutMemberRequest {
   readonly member: string;
@@ -100,7 +101,7 @@ export function fleetRollout(request: FleetStart, identity: string) {
 
 /** Validates a policy, and fills in its defaults. @throws `usage.invalid` naming the field */
 function rolloutPolicy(request: RolloutPolicyRequest): RolloutPolicy {
-  const parsed = rolloutPolicySchema.safeParse(asSent(request), inPlainWords);
+  const parsed = policyFileSchema.safeParse(asSent(request), inPlainWords);
   if (parsed.success) return parsed.data;
   throw unfit('policy', parsed.error);
 }

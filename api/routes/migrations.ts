@@ -10,6 +10,8 @@ import {
   migrationSchema,
   planOperationSchema,
   replicaParamsSchema,
+  resumeFromRecordSchema,
+  resumeOperationSchema,
   startMigrationSchema,
   startOperationSchema,
   type StartMigration,
@@ -21,6 +23,7 @@ import { requireApprover } from '../auth/start-needs-approval.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
 import type { Asker, Change } from '../requests/idempotent-changes.ts';
 import { migrationInput } from '../requests/migration-input.ts';
+import { hostOf } from '../requests/replica-machine.ts';
 import { runsPage } from '../requests/runs-page.ts';
 import { addEvents, seenOf } from './events.ts';
 import { addSteering } from './steering.ts';
@@ -33,6 +36,7 @@ const comparing = new Set(['validate', 'soak-validate', 'rollback-validate', 'ro
 export function addMigrations(app: ApiApp, context: ApiContext): void {
   addReads(app, context);
   addStarts(app, context);
+  addResumeFromRecord(app, context);
   addSteering(app, context, {
     url: '/v1/migrations/:cluster/:member',
     kind: 'migration',
@@ -188,4 +192,38 @@ function addStarts(app: ApiApp, { clients, changes }: ApiContext): void {
       },
     };
   }
+}
+
+function addResumeFromRecord(app: ApiApp, context: ApiContext): void {
+  app.post(
+    '/v1/migrations/:cluster/:member/resume-from-record',
+    {
+      // It undoes an abandon, which takes this role.
+      config: { role: 'approve' },
+      schema: {
+        tags,
+        summary:
+          'Continue the migration in the machine’s record with a new workflow, unless one is running',
+        operationId: 'resumeMigrationFromRecord',
+        params: replicaParamsSchema,
+        body: resumeFromRecordSchema,
+        response: { 202: resumeOperationSchema },
+      },
+    },
+    async (request, reply) => {
+      const { params: replica, body } = request;
+      return context.changes.take(request, reply, ({ by }) => ({
+        action: 'migration.resume-from-record',
+        subject: replicaWorkflowId(replica),
+        reason: body.reason,
+        does: {
+          digests: [],
+          run: async () => {
+            const host = body.host ?? (await hostOf(context, replica));
+            return context.clients(by).migrations.resumeFromRecord(replica, { host });
+          },
+        },
+      }));
+    },
+  );
 }

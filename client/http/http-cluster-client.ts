@@ -1,7 +1,7 @@
 /** Plans, starts, watches and steers clusters' rollouts through the HTTP API. */
 import type { Override } from '../../core/migration/overrides.ts';
 import type { ClusterPlan } from '../../workflows/cluster/plan-cluster.ts';
-import type { Accepted } from '../../workflows/messages.ts';
+import type { Accepted, MigrateClusterResult } from '../../workflows/messages.ts';
 import type { Clusters } from '../control-plane.ts';
 import type { ClusterRolloutRequest } from '../rollout-request.ts';
 import type {
@@ -13,6 +13,7 @@ import type { SkipOptions } from '../temporal/cluster-client.ts';
 import type { OperationOptions } from '../temporal/workflow-calls.ts';
 import type { WatchOptions } from '../watch-runs.ts';
 import { ApiConnection, keyHeader, type ApiPlace } from './api-connection.ts';
+import { finalStatus } from './final-status.ts';
 import type { components } from './gen/paths.ts';
 
 /**
@@ -57,6 +58,14 @@ export class HttpClusterClient implements Clusters {
   /** Yields the rollout's state whenever the server sees a change. It ignores `intervalMs`. */
   watch(cluster: string, { signal }: WatchOptions = {}): AsyncGenerator<ClusterReportSeen> {
     return this.#api.events(`/v1/clusters/${cluster}/events`, signal);
+  }
+
+  /** Waits for the end of the rollout. @throws `run.failed`, `run.interrupted` */
+  async result(cluster: string): Promise<MigrateClusterResult> {
+    const run = { status: () => this.status(cluster), watch: () => this.watch(cluster) };
+    const { outcome, members, reason } = await finalStatus(`cluster ${cluster}`, run);
+    const stages = Object.fromEntries(members.map(({ member, stage }) => [member, stage]));
+    return { outcome, members: stages, reason };
   }
 
   async list({ limit }: { readonly limit: number }): Promise<ClusterListing[]> {

@@ -6,11 +6,10 @@ import type { AuditLine } from '../../control/audit/audit-chain.ts';
 import type { AuditFilter } from '../../control/audit/audit-table.ts';
 import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
 import type { Selection } from '../../control/rollouts/rollout-input.ts';
-import { assert } from '../../core/errors.ts';
-import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
+import { assert, fail } from '../../core/errors.ts';
 import type { Inventory } from '../../schemas/inventory.ts';
 import type { Asked } from '../../workflows/questions/read-machines.ts';
-import type { ControlPlane, ScheduleGiven, ScheduleSource } from '../control-plane.ts';
+import type { ControlPlane, ScheduleSource } from '../control-plane.ts';
 import { inParallel } from '../in-parallel.ts';
 import type { StartedFleet } from '../temporal/fleet-client.ts';
 import { ApiConnection, keyHeader, type ApiPlace } from './api-connection.ts';
@@ -18,7 +17,7 @@ import type { components } from './gen/paths.ts';
 import { HttpClusterClient, type PresentClusterRollout } from './http-cluster-client.ts';
 import { HttpFleetClient } from './http-fleet-client.ts';
 import { HttpMigrationClient } from './http-migration-client.ts';
-import { HttpScheduleClient } from './http-schedule-client.ts';
+import { HttpScheduleClient, type CreateScheduleRequest } from './http-schedule-client.ts';
 
 /** How many machines are asked for their replicas at once. */
 const askedAtOnce = 8;
@@ -36,6 +35,16 @@ export class HttpControlPlane implements ControlPlane {
     this.clusters = new HttpClusterClient(place);
     this.fleets = new HttpFleetClient(place);
     this.schedules = new HttpScheduleClient(place);
+  }
+
+  /** Connects as the commands do, by `QUORUMSHIFT_API` and `QUORUMSHIFT_API_TOKEN`. */
+  static fromEnvironment(): HttpControlPlane {
+    const { QUORUMSHIFT_API: url = '', QUORUMSHIFT_API_TOKEN: token = '' } = process.env;
+    if (!URL.canParse(url) || !/^https?:/.test(url)) {
+      const reason = 'set QUORUMSHIFT_API to the API’s URL, such as http://127.0.0.1:8240';
+      throw fail('usage.invalid', { reason });
+    }
+    return new HttpControlPlane({ url: url.replace(/\/+$/, ''), ...(token !== '' && { token }) });
   }
 
   async inventory(): Promise<DeclaredInventory> {
@@ -114,9 +123,7 @@ export class HttpControlPlane implements ControlPlane {
     fleet: string,
     rollouts: readonly PresentClusterRollout[],
   ): Promise<StartedFleet & { readonly snapshot: string }> {
-    const body = startOf(fleet, rollouts);
-    const asked = this.#api.calls.POST('/v1/fleets', { params: { header: keyHeader() }, body });
-    return (await this.#api.done(asked)) as StartedFleet & { readonly snapshot: string };
+    return this.fleets.start(startOf(fleet, rollouts));
   }
 
   async checkFleet(fleet: string, rollouts: readonly PresentClusterRollout[]): Promise<void> {
@@ -126,17 +133,15 @@ export class HttpControlPlane implements ControlPlane {
   }
 
   async createSchedule(
-    given: ScheduleGiven,
-    rollouts: readonly ClusterRollout[],
+    given: Omit<CreateScheduleRequest, 'policy' | 'selection'>,
+    rollouts: readonly PresentClusterRollout[],
     source?: ScheduleSource,
   ): Promise<void> {
     const { policy } = firstOf(rollouts);
     const selection = (source?.isFromFile === false ? source.selection : selectionOf(rollouts)) as {
       clusters?: string[];
     };
-    const body = { ...given, policy, selection };
-    const params = { header: keyHeader() };
-    await this.#api.done(this.#api.calls.POST('/v1/schedules', { params, body }));
+    await this.schedules.create({ ...given, policy, selection });
   }
 }
 

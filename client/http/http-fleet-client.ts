@@ -1,17 +1,39 @@
-/** Watches and steers fleets' rollouts through the HTTP API. */
+/** Starts, watches and steers fleets' rollouts through the HTTP API. */
+import type { z } from 'zod';
+
 import type { Override } from '../../core/migration/overrides.ts';
-import type { Accepted } from '../../workflows/messages.ts';
+import type { startFleetSchema } from '../../schemas/http/rollout.ts';
+import type { Accepted, MigrateFleetResult } from '../../workflows/messages.ts';
 import type { Fleets } from '../control-plane.ts';
-import type { FleetListing, FleetReport } from '../temporal/fleet-client.ts';
+import type { FleetListing, FleetReport, StartedFleet } from '../temporal/fleet-client.ts';
 import type { OperationOptions } from '../temporal/workflow-calls.ts';
 import type { WatchOptions } from '../watch-runs.ts';
-import { ApiConnection, type ApiPlace } from './api-connection.ts';
+import { ApiConnection, keyHeader, type ApiPlace } from './api-connection.ts';
+import { finalStatus } from './final-status.ts';
+import type { components } from './gen/paths.ts';
+
+/** The body of `POST /v1/fleets`. It selects the clusters from the stored inventory. */
+export type StartFleetRequest = z.input<typeof startFleetSchema>;
 
 export class HttpFleetClient implements Fleets {
   readonly #api: ApiConnection;
 
   constructor(place: ApiPlace) {
     this.#api = new ApiConnection(place);
+  }
+
+  /** Pins the selected clusters with the policy, and starts their rollout. */
+  async start(
+    request: StartFleetRequest,
+    options?: OperationOptions,
+  ): Promise<StartedFleet & { readonly snapshot: string }> {
+    // The document's types describe the body with its defaults filled in.
+    const body = request as components['schemas']['StartFleetInput'];
+    const asked = this.#api.calls.POST('/v1/fleets', {
+      params: { header: keyHeader(options) },
+      body,
+    });
+    return (await this.#api.done(asked)) as StartedFleet & { readonly snapshot: string };
   }
 
   async status(fleet: string): Promise<FleetReport> {
@@ -24,6 +46,13 @@ export class HttpFleetClient implements Fleets {
   /** Yields the rollout's state whenever the server sees a change. It ignores `intervalMs`. */
   watch(fleet: string, { signal }: WatchOptions = {}): AsyncGenerator<FleetReport> {
     return this.#api.events(`/v1/fleets/${fleet}/events`, signal);
+  }
+
+  /** Waits for the end of the rollout. @throws `run.failed`, `run.interrupted` */
+  async result(fleet: string): Promise<MigrateFleetResult> {
+    const run = { status: () => this.status(fleet), watch: () => this.watch(fleet) };
+    const { outcome, counts, reason } = await finalStatus(`fleet ${fleet}`, run);
+    return { outcome, counts, reason };
   }
 
   async list({ limit }: { readonly limit: number }): Promise<FleetListing[]> {

@@ -2,7 +2,7 @@
 import type { ProofName } from '../../activities/contract.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import type { Override } from '../../core/migration/overrides.ts';
-import type { Accepted } from '../../workflows/messages.ts';
+import type { Accepted, MigrateReplicaResult } from '../../workflows/messages.ts';
 import type { PlanAnswer } from '../../workflows/replica/plan-replica.ts';
 import type { MigrationRequest } from '../migration-request.ts';
 import type {
@@ -15,6 +15,7 @@ import type {
 import type { OperationOptions } from '../temporal/workflow-calls.ts';
 import type { WatchOptions } from '../watch-runs.ts';
 import { ApiConnection, keyHeader, type ApiPlace } from './api-connection.ts';
+import { finalStatus } from './final-status.ts';
 import type { components } from './gen/paths.ts';
 
 type StartMigration = components['schemas']['StartMigrationInput'];
@@ -33,6 +34,20 @@ export class HttpMigrationClient implements Migrations {
     return (await this.#api.done(asked)) as StartedMigration;
   }
 
+  /**
+   * Continues the migration in the machine's record with a new workflow, unless one is running.
+   * @param options.host the replica's machine; by default from its last workflow, or the inventory
+   */
+  async resumeFromRecord(
+    path: ReplicaName,
+    { host, ...options }: OperationOptions & { readonly host?: string } = {},
+  ): Promise<StartedMigration> {
+    const params = { path, header: keyHeader(options) };
+    const body = host === undefined ? {} : { host };
+    const resource = '/v1/migrations/{cluster}/{member}/resume-from-record';
+    return this.#api.done(this.#api.calls.POST(resource, { params, body }));
+  }
+
   async plan(request: MigrationRequest): Promise<PlanAnswer> {
     const params = { header: keyHeader() };
     const { calls } = this.#api;
@@ -48,6 +63,13 @@ export class HttpMigrationClient implements Migrations {
   /** Yields the migration's state whenever the server sees a change. It ignores `intervalMs`. */
   watch(replica: ReplicaName, { signal }: WatchOptions = {}): AsyncGenerator<MigrationReport> {
     return this.#api.events(`/v1/migrations/${replicaText(replica)}/events`, signal);
+  }
+
+  /** Waits for the end of the migration. @throws `run.failed`, `run.interrupted` */
+  async result(replica: ReplicaName): Promise<MigrateReplicaResult> {
+    const run = { status: () => this.status(replica), watch: () => this.watch(replica) };
+    const { outcome, reason } = await finalStatus(replicaText(replica), run);
+    return { outcome, reason };
   }
 
   async list({ limit }: { readonly limit: number }): Promise<MigrationListing[]> {

@@ -1,17 +1,31 @@
-/** Shows and steers schedules through the HTTP API. */
+/** Creates, shows and steers schedules through the HTTP API. */
+import type { z } from 'zod';
+
+import type { createScheduleSchema } from '../../schemas/http/schedule.ts';
 import type { ScheduleChange, Schedules } from '../control-plane.ts';
 import type { ScheduleReport, TriggeredRun } from '../temporal/schedule-client.ts';
+import type { OperationOptions } from '../temporal/workflow-calls.ts';
 import { ApiConnection, keyHeader, type ApiPlace } from './api-connection.ts';
 import type { components } from './gen/paths.ts';
 
 /** The maximum number of schedules in one response. */
 const mostSchedules = 1000;
 
+/** The body of `POST /v1/schedules`. It selects the clusters from the stored inventory. */
+export type CreateScheduleRequest = z.input<typeof createScheduleSchema>;
+
 export class HttpScheduleClient implements Schedules {
   readonly #api: ApiConnection;
 
   constructor(place: ApiPlace) {
     this.#api = new ApiConnection(place);
+  }
+
+  /** Pins the selected clusters with the policy, and schedules them. @throws `schedule.exists` */
+  async create(request: CreateScheduleRequest, options?: OperationOptions): Promise<void> {
+    const body = request as components['schemas']['CreateScheduleInput'];
+    const params = { header: keyHeader(options) };
+    await this.#api.done(this.#api.calls.POST('/v1/schedules', { params, body }));
   }
 
   async describe(schedule: string): Promise<ScheduleReport> {

@@ -295,11 +295,10 @@ export class ClusterClient {
     return watchRuns(() => this.status(cluster), options);
   }
 
-  /** Resolves when the rollout has ended; rejects when its run failed. */
+  /** Waits for the end of the rollout. @throws `run.failed`, `run.interrupted` */
   async result(cluster: string): Promise<MigrateClusterResult> {
-    return this.#client.workflow
-      .getHandle<typeof migrateCluster>(clusterWorkflowId(cluster))
-      .result();
+    const subject = subjectOf(cluster);
+    return this.#calls.result(subject, fail('rollout.not-found', { subject: subject.text }));
   }
 
   pause(cluster: string, options?: OperationOptions): Promise<Accepted> {

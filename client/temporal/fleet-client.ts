@@ -135,9 +135,10 @@ export class FleetClient {
     return watchRuns(() => this.status(fleet), options);
   }
 
-  /** Resolves when the rollout has ended; rejects when its run failed. */
+  /** Waits for the end of the rollout. @throws `run.failed`, `run.interrupted` */
   async result(fleet: string): Promise<MigrateFleetResult> {
-    return this.#handle(fleet).result();
+    const subject = subjectOf(fleet);
+    return this.#calls.result(subject, fail('rollout.not-found', { subject: subject.text }));
   }
 
   pause(fleet: string, options?: OperationOptions): Promise<Accepted> {
@@ -224,10 +225,6 @@ export class FleetClient {
    */
   signSchedule(fleet: string, rollouts: readonly ClusterRollout[]): Promise<Signed> {
     return this.#calls.signed((signer) => signer.fleet({ fleet, rolloutId: null }, rollouts));
-  }
-
-  #handle(fleet: string): WorkflowHandle<typeof migrateFleet> {
-    return this.#client.workflow.getHandle<typeof migrateFleet>(fleetWorkflowId(fleet));
   }
 
   #update(

@@ -39,6 +39,7 @@ import { attemptReport } from './attempt-report.ts';
 import { missingAgent } from './connected-machines.ts';
 import { lastSeenBy } from './last-seen.ts';
 import { MachineClient } from './machine-client.ts';
+import { recordedInput } from './orphaned-migrations.ts';
 import { allOf, listedPage, type Page, type Run, type RunPageRequest } from './run-page.ts';
 import { runPlan } from './run-plan.ts';
 import { hasStore } from './recent-pollers.ts';
@@ -128,6 +129,27 @@ export class MigrationClient implements Migrations {
       },
     });
     return { replica, migrationId, workflowId, fresh };
+  }
+
+  /**
+   * Continues the migration in the machine's record with a new workflow, unless one is running.
+   * @param options.host the replica's machine; by default that of its last workflow
+   * @throws `migration.not-found`, `migration.illegal-action`, `agent.unreachable`
+   */
+  async resumeFromRecord(
+    replica: ReplicaName,
+    options: { readonly host?: string } = {},
+  ): Promise<StartedMigration> {
+    const workflowId = replicaWorkflowId(replica);
+    const run = await this.#calls.describe(workflowId);
+    if (run !== null && runState(run.status.name) === 'running')
+      return { replica, migrationId: String(run.memo?.['migrationId']), workflowId, fresh: false };
+    const host = options.host ?? (await this.status(replica)).status?.input.host;
+    if (host === undefined) {
+      const reason = `the last workflow of ${replicaText(replica)} does not answer, so name its machine with "host"`;
+      throw fail('usage.invalid', { reason });
+    }
+    return this.start(await recordedInput(this.#client, host, replica), { isFromRecord: true });
   }
 
   /**
@@ -233,9 +255,11 @@ export class MigrationClient implements Migrations {
     return watchRuns(() => this.status(replica), options);
   }
 
-  /** Resolves when the migration has ended; rejects when its run failed. */
+  /** Waits for the end of the migration. @throws `run.failed`, `run.interrupted` */
   async result(replica: ReplicaName): Promise<MigrateReplicaResult> {
-    return this.#handle(replica).result();
+    const text = replicaText(replica);
+    const notFound = fail('migration.not-found', { replica: text });
+    return this.#calls.result({ workflowId: replicaWorkflowId(replica), text }, notFound);
   }
 
   pause(replica: ReplicaName, options?: OperationOptions): Promise<Accepted> {

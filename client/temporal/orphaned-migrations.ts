@@ -1,4 +1,8 @@
 /** Finds the migrations that machines have open and no workflow runs. Changes nothing. */
+import type { Client } from '@temporalio/client';
+
+import type { HostedReplica } from '../../activities/contract.ts';
+import { fail } from '../../core/errors.ts';
 import { replicaText, replicaWorkflowId, type ReplicaName } from '../../core/ids.ts';
 import type { Phase } from '../../core/phases.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
@@ -35,18 +39,13 @@ export async function orphanedMigrations(
   const asked = await new MachineClient(options.client).replicas(hosts, { withInputs: true });
   const all = asked.flatMap(({ host, answer }) => (answer ?? []).map((one) => ({ ...one, host })));
   const found = await inParallel(all, describedAtOnce, async (one): Promise<Orphan[]> => {
-    const { host, replica, migrationId, phase, input } = one;
+    const { host, replica, migrationId, phase } = one;
     if (migrationId === null) return [];
     const run = await calls.describe(replicaWorkflowId(replica));
     const isIts = run !== null && run.memo?.['migrationId'] === migrationId;
     const workflow = isIts ? runState(run.status.name) : 'unknown';
     if (workflow === 'running') return [];
-    // A machine speaks only for itself.
-    const isOwn =
-      input?.host === host &&
-      input.migrationId === migrationId &&
-      replicaText(input.replica) === replicaText(replica);
-    return [{ host, replica, migrationId, phase, workflow, input: isOwn ? input : null }];
+    return [{ host, replica, migrationId, phase, workflow, input: ownInput(host, one) }];
   });
   const problems = [
     ...asked.flatMap(({ host, problem }) => (problem === null ? [] : `${host}: ${problem}`)),
@@ -55,4 +54,38 @@ export async function orphanedMigrations(
     ),
   ];
   return { orphans: found.flat(), problems };
+}
+
+/**
+ * Asks a machine for the input of a replica's open migration.
+ * @throws `agent.unreachable`, `control.no-worker`, `migration.illegal-action`
+ */
+export async function recordedInput(
+  client: Client,
+  host: string,
+  replica: ReplicaName,
+): Promise<MigrationInput> {
+  const [asked] = await new MachineClient(client).replicas([host], { withInputs: true });
+  if (!asked?.answer) throw fail('agent.unreachable', { host, reason: asked?.problem ?? '' });
+  const name = replicaText(replica);
+  const found = asked.answer.find((one) => replicaText(one.replica) === name);
+  const input = found && ownInput(host, found);
+  if (input) return input;
+  const actual = found?.migrationId
+    ? `its agent does not report the input, so run "resume ${name} --from-record" there`
+    : (found?.problem ?? 'it has none');
+  const required = `machine ${host} must have an open migration of it`;
+  throw fail('migration.illegal-action', { action: 'resume', replica: name, required, actual });
+}
+
+/** Returns the input if it is that of this record, because a machine speaks only for itself. */
+function ownInput(
+  host: string,
+  { input, migrationId, replica }: HostedReplica,
+): MigrationInput | null {
+  const isOwn =
+    input?.host === host &&
+    input.migrationId === migrationId &&
+    replicaText(input.replica) === replicaText(replica);
+  return isOwn ? input : null;
 }

@@ -33,12 +33,15 @@ import { isKnownZone } from '../../core/time/time-zone.ts';
 import { plannedGoal } from '../../core/view/rollout-policy.ts';
 import { fleetScheduleSchema, type FleetSchedule } from '../../schemas/fleet-schedule.ts';
 import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
+import { policyFileSchema } from '../../schemas/policy-file.ts';
 import { schedulesOf } from '../../worker/control/move-schedules.ts';
 import { hasStatus } from '../../worker/temporal/grpc-status.ts';
 import type { RunNews, ScheduledFleetRequest, ScheduleStop } from '../../workflows/messages.ts';
 import type { watchSchedule } from '../../workflows/schedule/watch-schedule.ts';
 import { ownIdentity } from '../own-identity.ts';
 import { asSent, unfit } from '../request-fields.ts';
+import type { RolloutPolicyRequest } from '../rollout-request.ts';
+import { requirePinned } from './require-pinned.ts';
 import { driftOf } from './schedule-drift.ts';
 import { memoOf, revisionOf, settingsOf, type ScheduleSettings } from './schedule-settings.ts';
 import { policiesOf, refusedTimes, replacementOf, specOf } from './schedule-spec.ts';
@@ -128,8 +131,10 @@ export type TriggeredRun = 'triggered' | 'skipped' | 'waiting';
  */
 export interface FleetScheduleRequest extends Omit<
   z.input<typeof fleetScheduleSchema>,
-  'requestedBy'
+  'requestedBy' | 'policy'
 > {
+  /** The policy of the pinned configuration. */
+  readonly policy: RolloutPolicyRequest;
   /** Who requests the schedule. Defaults to the client's identity. */
   readonly requestedBy?: string;
 }
@@ -160,6 +165,7 @@ export class ScheduleClient {
     const given = this.#scheduleOf(request);
     const { schedule, when, followInventory } = given;
     const spec = specOf(given);
+    if (pinnedId === undefined) await requirePinned(this.#client, given.snapshot);
     const run = await this.#runOf(given);
     try {
       await this.#client.schedule.create({
@@ -281,7 +287,9 @@ export class ScheduleClient {
   #scheduleOf(request: FleetScheduleRequest): FleetSchedule {
     const { requestedBy = this.#identity } = request;
     const given = asSent({ ...request, requestedBy });
-    const parsed = fleetScheduleSchema.safeParse(given, inPlainWords);
+    const parsed = fleetScheduleSchema
+      .extend({ policy: policyFileSchema })
+      .safeParse(given, inPlainWords);
     if (parsed.success) return parsed.data;
     throw unfit('schedule', parsed.error);
   }

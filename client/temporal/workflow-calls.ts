@@ -6,6 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 
 import {
+  Connection,
   WorkflowExecutionAlreadyStartedError,
   WorkflowFailedError,
   WorkflowNotFoundError,
@@ -14,7 +15,7 @@ import {
   type Client,
   type WorkflowExecutionDescription,
 } from '@temporalio/client';
-import { ApplicationFailure } from '@temporalio/common';
+import { ApplicationFailure, CancelledFailure, TerminatedFailure } from '@temporalio/common';
 
 import { OrderSigner, type Decided } from '../../control/signing/order-signer.ts';
 import { fail, isErrorCode, messageOf, QuorumshiftError } from '../../core/errors.ts';
@@ -237,10 +238,30 @@ export class WorkflowCalls {
       return null;
     } catch (error) {
       if (!(error instanceof WorkflowFailedError)) throw error;
-      // The agent's error is wrapped in the failures of the run and of the activity.
-      let cause: Error = error;
-      while (cause.cause instanceof Error) cause = cause.cause;
-      return messageOf(cause);
+      return rootCauseOf(error);
+    }
+  }
+
+  /**
+   * Waits for the result of the subject's latest run. Temporal's own error is each error's cause.
+   * @throws `run.failed`, `run.interrupted`, `temporal.unavailable`, and `notFound`
+   */
+  async result<Result>({ workflowId, text: subject }: Subject, notFound: Error): Promise<Result> {
+    try {
+      return (await this.client.workflow.getHandle(workflowId).result()) as Result;
+    } catch (cause) {
+      if (cause instanceof WorkflowNotFoundError) throw notFound;
+      if (!(cause instanceof WorkflowFailedError)) {
+        const { connection } = this.client;
+        const address =
+          connection instanceof Connection ? connection.options.address : 'its address';
+        throw fail('temporal.unavailable', { address, reason: rootCauseOf(cause) }, { cause });
+      }
+      const isCancelled = cause.cause instanceof CancelledFailure;
+      if (!isCancelled && !(cause.cause instanceof TerminatedFailure))
+        throw fail('run.failed', { subject, reason: rootCauseOf(cause) }, { cause });
+      const state = isCancelled ? 'cancelled' : 'terminated';
+      throw fail('run.interrupted', { subject, state }, { cause });
     }
   }
 
@@ -287,6 +308,12 @@ export class WorkflowCalls {
 export function controlUnreachable(action: string, subject: string, cause?: unknown): Error {
   const details = { action, replica: subject, waitedMs: controlTimeoutMs };
   return fail('control.unreachable', details, { cause });
+}
+
+/** Returns the innermost message. An agent's error is inside those of its run and its activity. */
+function rootCauseOf(error: unknown): string {
+  const isWrapper = error instanceof Error && error.cause instanceof Error;
+  return isWrapper ? rootCauseOf(error.cause) : messageOf(error);
 }
 
 /** The error with which the workflow refused an update. */

@@ -212,6 +212,17 @@ export const migrationErrors = {
       ' on the replica’s machine.',
     ),
   },
+  'run.failed': {
+    ...refused,
+    message: 'The workflow of {subject} has failed: {reason}',
+    remedy: 'Fix the cause, and start it again.',
+  },
+  'run.interrupted': {
+    ...refused,
+    message: 'The workflow of {subject} has no result, because its state is "{state}"',
+    remedy:
+      'Its machines keep their records. Continue a migration with the client’s resumeFromRecord, or start a rollout again with the same id.',
+  },
   'watch.timed-out': {
     retryable: true,
     httpStatus: 504,

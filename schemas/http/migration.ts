@@ -304,6 +304,15 @@ export const startOperationSchema = operationOf(
   'StartMigrationOperation',
   z.union([startedSchema, planSchema]),
 );
+export const resumeFromRecordSchema = z
+  .strictObject({
+    host: nameSchema
+      .describe('machine of the replica; by default from its last workflow, or the inventory')
+      .exactOptional(),
+    reason: reasonSchema.exactOptional(),
+  })
+  .meta({ id: 'ResumeFromRecord' });
+export const resumeOperationSchema = operationOf('ResumeFromRecordOperation', startedSchema);
 export const planOperationSchema = operationOf('PlanOperation', planSchema);
 
 export type StartMigration = z.infer<typeof startMigrationSchema>;

@@ -70,3 +70,11 @@ export class InstalledPackage {
     await rm(this.root, { recursive: true });
   }
 }
+
+/** Returns the program with the names and paths of a test. */
+export function at(program: string, places: Readonly<Record<string, string>>): string {
+  return Object.entries(places).reduce((text, [written, place]) => {
+    if (!text.includes(written)) throw new Error(`the program does not name ${written}`);
+    return text.replaceAll(written, place);
+  }, program);
+}

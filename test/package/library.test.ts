@@ -11,7 +11,7 @@ import { MigrationEnvironment } from '../e2e/support/migration-environment.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { missing } from '../setup/toolchain.ts';
 import { brokenLinks } from '../tidy/page-links.ts';
-import { InstalledPackage } from './installed-package.ts';
+import { at, InstalledPackage } from './installed-package.ts';
 
 /** The programs of docs/integrate/library.md, by what they import from the package. */
 async function programOf(name: string): Promise<string> {
@@ -20,14 +20,6 @@ async function programOf(name: string): Promise<string> {
   const [found, ...others] = programs.filter((text) => text.includes(name));
   if (found === undefined || others.length > 0) throw new Error(`not one program has ${name}`);
   return found;
-}
-
-/** The program at the places of a test. */
-function at(program: string, places: Readonly<Record<string, string>>): string {
-  return Object.entries(places).reduce((text, [written, place]) => {
-    if (!text.includes(written)) throw new Error(`the program does not name ${written}`);
-    return text.replaceAll(written, place);
-  }, program);
 }
 
 /** Moved modules that run as a process or a thread when they are loaded. */
@@ -164,7 +156,7 @@ describe('an installed package', () => {
       const environment = await MigrationEnvironment.create(shared);
       try {
         const { replica, host } = environment;
-        const program = at(await programOf('migrations.start'), {
+        const program = at(await programOf('connectClient'), {
           // Other tests of this run lock the group that most of them name.
           "'kv'": "'library'",
           "'n1'": `'${replica.member}'`,

@@ -166,6 +166,7 @@ export const gateAndAll: readonly string[] = [
   'integrations/go/go-integration.test.ts',
   'integrations/go/members.test.ts',
   'integrations/go/replacement.test.ts',
+  'package/examples.test.ts',
   'package/library.test.ts',
   'package/native-parts.test.ts',
   'simulation/availability.test.ts',

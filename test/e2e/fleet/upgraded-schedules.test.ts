@@ -53,7 +53,10 @@ describe.skipIf(missing('temporal'))('schedules of an earlier release', () => {
     const schedules = new ScheduleClient({ client: earlierClient(environment.temporal) });
     const policy = { target: 'rocksdb:///data/{cluster}-{member}' };
     const when = { cron: ['30 4 * * sat', '0 4 1 * mon'] };
-    await schedules.create({ schedule, fleet: 'f', snapshot: 's', policy, when, ...more });
+    await schedules.create(
+      { schedule, fleet: 'f', snapshot: 's', policy, when, ...more },
+      { pinnedId: 'r' },
+    );
   }
 
   /** Returns every part of the schedule that a user has specified. */

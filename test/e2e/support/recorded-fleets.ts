@@ -3,6 +3,7 @@ import type { Client, WorkflowExecutionInfo } from '@temporalio/client';
 import { expect } from 'vitest';
 
 import { MachineClient } from '../../../client/temporal/machine-client.ts';
+import { requirePinned } from '../../../client/temporal/require-pinned.ts';
 import { ScheduleClient } from '../../../client/temporal/schedule-client.ts';
 import { clusterWorkflowId, fleetWorkflowId, replicaWorkflowId } from '../../../core/ids.ts';
 import type { ClusterStatus } from '../../../workflows/messages.ts';
@@ -212,6 +213,7 @@ export const othersByType = {
   'watch-schedule': 'watchSchedule',
   'plan-replica': 'planReplica',
   'plan-cluster': 'planCluster',
+  'check-pinned': 'checkPinned',
   'read-machines': 'readMachines',
   'list-machine-replicas': 'listMachineReplicas',
   'list-replica-proofs': 'listReplicaProofs',
@@ -266,6 +268,7 @@ export async function recordQuestions(environment: FleetEnvironment): Promise<vo
   await expect(machines.proof(host, replica, 'none.json')).rejects.toThrow(/none\.json/);
   expect((await machines.journal(host, { replica, before: null })).lines).toEqual([]);
   expect(await machines.latency(host, replica)).toBe(null);
+  await expect(requirePinned(environment.temporal, '0'.repeat(64))).rejects.toThrow('snapshot');
 }
 
 export async function runsOf(temporal: Client, type: string) {
