@@ -15,7 +15,13 @@ import {
 } from './prepare.mjs';
 
 const made = join(root, '.cache', 'screenshots');
-const shown = ['fleet-light.png', 'inventory-light.png', 'plan-light.png', 'charts-dark.png'];
+const shown = [
+  'replica-light.png',
+  'fleet-light.png',
+  'inventory-light.png',
+  'plan-light.png',
+  'charts-dark.png',
+];
 
 await launch(async () => {
   await build();

@@ -31,6 +31,7 @@ import { alarmsOf } from '../steps/live/host-reports.ts';
 import { modeOf, sharedStatus } from '../steps/live/storage-host-calls.ts';
 
 /**
+ * Makes the record name this migration, or takes it over from an earlier run.
  * @throws `migration.conflict`, `record.conflict`, `record.superseded`, `record.stamp-newer`,
  *   `path.not-allowed`
  */

@@ -144,7 +144,7 @@ function decisionOf(phase: StepPhase, { approved, decidedBy }: StepRequest): Ste
   return { by: decidedBy, ...(phase === 'swap' && approved) };
 }
 
-/** The result with the record as it is now. */
+/** Builds the activity's answer from the step's result and the current record. */
 export async function answer(
   store: RecordStore,
   request: StepRequest,

@@ -4,7 +4,10 @@ import type { BindingRecord } from '../../schemas/binding-record.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { requireSoundTarget } from './checks/target-checks.ts';
 
-/** @throws the errors of `checkProof`; `target.damaged`, since an approval may have taken days */
+/**
+ * Makes the target the record's primary.
+ * @throws the errors of `checkProof`; `target.damaged`, since an approval may have taken days
+ */
 export const swap: StepBody = async (step) => {
   checkProof(step);
   if (step.guard.migration.direction === 'forward') await requireSoundTarget(step);

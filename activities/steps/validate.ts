@@ -61,7 +61,7 @@ async function readInTurn(step: Step) {
   return { equal: true, a: source.digest, b: target.digest, facts: { sourceReadMs } } as const;
 }
 
-/** @throws the codes of unreadable state, among others */
+/** Compares source and target side by side. @throws the codes of unreadable state */
 async function compareBoth(step: Step): Promise<Comparison> {
   const { files, families } = step.context;
   const { source, target } = step.guard.migration;
@@ -154,7 +154,7 @@ async function removeUnfinished({ context, store }: Step): Promise<void> {
   }
 }
 
-/** In characters: the reason is in the record, the journal and the workflow's result. */
+/** The limit of a reason in characters, because the record, journal and result all hold it. */
 const longestReason = 1000;
 
 /** Ends the step with the decision to roll back or, during a rollback, to copy again. */

@@ -2,7 +2,7 @@
  * Starts, watches and steers rollouts of fleets. A second start with the same rollout id finds the
  * first rollout. If its workflow was terminated or abandoned, it continues.
  */
-import { type Client, type WorkflowHandle } from '@temporalio/client';
+import type { Client } from '@temporalio/client';
 
 import { fail } from '../../core/errors.ts';
 import { controlTaskQueue, fleetWorkflowId, isName } from '../../core/ids.ts';

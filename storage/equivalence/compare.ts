@@ -45,7 +45,7 @@ export interface CompareOptions extends JudgedOptions {
    * What is known about these two instances. Known parts are not read, and equal parts are added.
    */
   readonly readBack?: ReadBack;
-  /** The rule to compare by, if it is not the newest. */
+  /** The version of the digest to compare by, if it is not the newest. */
   readonly digestVersion?: DigestVersion;
 }
 
@@ -182,7 +182,7 @@ async function firstDifferentEntry(
   }
 }
 
-/** Compares and passes what both hold. */
+/** Compares the entries that both sides have at hand, and moves past them. */
 async function passBoth(
   { a, b, left, right }: { a: Side; b: Side; left: EntryBatch; right: EntryBatch },
   found: EntryPair | null,

@@ -22,7 +22,7 @@ export interface CopyOptions extends TransferOptions, Pick<ReadStateOptions, 'on
   readonly digester?: StateDigester;
   /** Replaces the time format of the source (FAM-15). */
   readonly timeFormat?: TimeFormat | undefined;
-  /** For tests: smaller steps. */
+  /** The bytes between two checkpoints. Tests make it smaller. */
   readonly checkpointBytes?: number;
 }
 

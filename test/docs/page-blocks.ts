@@ -7,8 +7,8 @@ export interface ShellBlock {
   readonly script: string;
 }
 
-/** Languages of blocks that show output or a file. */
-const notCommands = ['text', 'json', 'yaml'];
+/** Languages of blocks that show output, a file, or a program that test/package/ runs. */
+const notCommands = ['text', 'json', 'yaml', 'ts'];
 
 /**
  * The gate itself runs these (.ci/run), and a test must not: they would replace `node_modules` and

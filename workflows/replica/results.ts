@@ -46,7 +46,7 @@ const longestRetryMs = 60_000;
 /** Results that a status shows. */
 const shownResults = 200;
 
-/** The record, as the machine has it now. */
+/** Stores the machine's current record, and begins the soak if the record has reached it. */
 export function takeView(state: ReplicaState, view: BindingView, nowMs: number): void {
   // The record of a migration that has ended no longer has its mode.
   const mode = view.phase === 'ended' ? state.view?.mode : undefined;
@@ -64,7 +64,7 @@ export function takeView(state: ReplicaState, view: BindingView, nowMs: number):
   noteBeginning(state, 'soak', nowMs);
 }
 
-/** This migration owns the replica. What an earlier run requested of the machine still holds. */
+/** Notes that the migration owns the replica, and keeps an earlier run's pause and throttle. */
 export function afterOwn(
   state: ReplicaState,
   {
@@ -91,7 +91,7 @@ export function afterOwn(
   state.isRequested = { pause: true, limit: true };
 }
 
-/** The machine says that the migration has ended. Only an adoption ends one as abandoned. */
+/** Notes the outcome that the machine reports. Only an adoption ends one as abandoned. */
 export function afterEnd(state: ReplicaState, outcome: MigrationOutcome): void {
   const { view, machine } = state;
   state.outcome = outcome;
@@ -159,20 +159,20 @@ function askAfter(
   state.problem = problem;
 }
 
-/** @param reason null: both instances are equal */
+/** Notes a comparison in the soak. @param reason null if both instances are equal */
 function afterComparison({ soak }: ReplicaState, reason: string | null, nowMs: number): void {
   soak.validatedMs = nowMs;
   soak.problem = reason === null ? null : `the comparison with the source failed: ${reason}`;
 }
 
 /**
- * Its rollback is cancelled: the soak starts again, and requests about the previous soak expire.
+ * Restarts the soak after a cancelled rollback. Requests about the previous soak expire.
  */
 export function afterRollbackCancelled(state: ReplicaState): void {
   Object.assign(state, { forward: null, rollback: null, complete: null, soak: new SoakState() });
 }
 
-/** Neither probes nor a rollback follow before the operator says so (AVAIL-4). */
+/** Stops probes and rollbacks after a repair by hand, until the operator resumes (AVAIL-4). */
 export function afterRepairFound(state: ReplicaState, reason: string): void {
   const { remedy } = errorRegistry['replica.changed-by-hand'];
   state.soak.failures = 0;
@@ -180,7 +180,7 @@ export function afterRepairFound(state: ReplicaState, reason: string): void {
   state.problem = { kind: 'failed', reason, remedy, code: 'replica.changed-by-hand' };
 }
 
-/** @param failure null if the replica serves correctly */
+/** Counts failed probes, and rolls back at the limit. @param failure null if the probe passed */
 export function afterProbe(state: ReplicaState, failure: string | null): void {
   const { soak, input } = state;
   soak.problem = failure;
@@ -209,7 +209,7 @@ export function afterSilence(
 }
 
 /**
- * A step, or a change of direction, has failed; the record has been read again.
+ * Decides what follows a failed step or change of direction, once the record was read again.
  * @param isResumed an operator has resumed since it began, so it is tried again
  */
 export function afterFailure(

@@ -32,11 +32,11 @@ import type { LogState } from '../shared/audit-log.ts';
 import type { Notified } from '../shared/notices.ts';
 import { ReplayedRules } from './rules.ts';
 
-/** Later than any time: unlike Infinity it survives JSON. */
+/** A time that never comes. Unlike Infinity, it survives JSON. */
 export const never = Number.MAX_SAFE_INTEGER;
 
 export class ReplicaState extends ReplayedRules {
-  /** Raised by any change that a running workflow could not read. */
+  /** The state's version. Raise it for any change that a running workflow could not read. */
   readonly version = 1;
   readonly input: MigrationInput;
   readonly inputDigest: string;
@@ -44,76 +44,76 @@ export class ReplicaState extends ReplayedRules {
   readonly searchAttributes: readonly string[];
   stage: MigrationStatus['stage'] = 'preflight';
   outcome: MigrationOutcome | null = null;
-  /** The reason for its outcome, or why its run failed. */
+  /** The reason for the migration's outcome, or why its run failed. */
   reason: string | null = null;
   hasFailed = false;
-  /** Its agent has rolled it back, and nobody had asked for that. */
+  /** Whether the agent has rolled the migration back by itself (AVAIL-6). */
   isRescued?: true;
   /** See {@link MigrateReplicaRequest}. */
   readonly holdsForWindow?: boolean | undefined;
-  /** What the status shows. */
+  /** The wait that the status shows. */
   waiting: Waiting | null = null;
   news = 0;
-  /** Absent if the migration sends no notifications. */
+  /** The events that were notified last. Absent if the migration sends no notifications. */
   notified?: Notified;
 
   machine = new MachineState();
   /** The record, once this migration owns the replica. */
   view: BindingView | null = null;
-  /** The journal line of the last step that it saw. Agents before 0.8.0 name none. */
+  /** The journal line of the last step that the workflow saw. Agents before 0.8.0 name none. */
   lastSeen?: Marked['lastSeen'];
   /** The machine has lost that step, and has not been taken again since (reversion.ts). */
   reversion?: Reversion;
   findings: readonly Finding[] = [];
   results: readonly StepResult[] = [];
-  /** See timeline.ts. Absent before the first step, and in state from earlier releases. */
+  /** The steps with their times. Absent before the first step, and in state from earlier releases. */
   timeline?: readonly TimedStep[];
   /** The number of consecutive unsuccessful steps, by outcome. */
   repeated = { held: 0, copied: 0, mirrored: 0 };
-  /** Nothing moves before an operator has decided. */
+  /** The failure that stops the migration until an operator has decided. */
   problem: Problem | null = null;
   /** The losses that an operator may accept to end `problem`. */
   choices?: readonly Loss[];
   /** When the record was last read during `problem`, which an adoption on the machine ends. */
   recordReadMs?: number;
-  /** It has changed direction by itself after a refusal, which it does once for each request. */
+  /** Whether the migration has turned by itself after a refusal. It does so once per request. */
   hasTurned?: boolean;
   /** The phase whose failure an operator has resumed, until its step has answered. */
   resumedIn?: Phase | null;
   /** A rollback that failed halfway, and is cancelled so that the node runs while it waits. */
   suspended?: { readonly rollback: Decision; readonly problem: Problem };
-  /** Why it rolls back, according to the record. The machine may have decided before a request. */
+  /** The record's reason for the rollback. The machine may have decided before a request. */
   recordedReason?: string | undefined;
 
   operationIds: readonly string[] = [];
-  /** To be passed on (shared/signed-orders.ts). */
+  /** The signed orders to pass on to the machine (shared/signed-orders.ts). */
   signed?: SignedOrders;
-  /** Absent in state from earlier releases. */
+  /** The overrides of the site's checks. Absent in state from earlier releases. */
   site?: SiteTerms;
   paused = false;
   bytesPerSecond: number | null;
-  /** Raised by each pause and throttle: the machine is sent the newest. */
+  /** Counts the pauses and throttles, so that the machine is sent the newest. */
   controlVersion = 0;
   /**
    * Whether a pause, or a throttle, was requested of this workflow; otherwise the machine's own
    * counts.
    */
   isRequested = { pause: false, limit: false };
-  /** Raised by each resume: a step that fails after one is tried again. */
+  /** Counts the resumes. A step that fails after one is tried again. */
   resumes = 0;
   approval: Approval | null = null;
   /** Why the last approval expired unused. */
   expired: string | null = null;
   rollback: Decision | null;
   forward: Decision | null = null;
-  /** Until the machine has recorded it. */
+  /** The loss that an operator has accepted, until the machine has recorded it. */
   acceptance?: Acceptance;
   complete: Decision | null = null;
   abandon: Decision | null = null;
   /** The workflow was cancelled after the cutover. */
   cancelled = false;
 
-  /** Only if the migration writes to the audit log (audit-lines.ts). */
+  /** The pending audit lines, if the migration writes to the audit log (audit-lines.ts). */
   log?: LogState<never>;
 
   node: NodeState = {};
@@ -121,7 +121,7 @@ export class ReplicaState extends ReplayedRules {
   /** The storage host's last known alarms. Absent unless the migration is live. */
   alarms?: readonly string[];
   locks = new LockState();
-  /** Only while the disk is nearly full (space-watch.ts). */
+  /** The last check of free space, while the disk is nearly full (space-watch.ts). */
   space?: WatchedSpace;
   rollout: RolloutLink;
 
@@ -148,13 +148,13 @@ export class ReplicaState extends ReplayedRules {
 }
 
 export class MachineState {
-  /** Its agent; null if none has answered yet. */
+  /** The id of the machine's agent; null if none has answered yet. */
   agentId: string | null = null;
-  /** Where its agent runs; absent if the agent, or the run, is of an earlier release. */
+  /** The agent's computer; absent if the agent, or the run, is of an earlier release. */
   computer?: string;
   /** Another computer has answered for the machine (second-agent.ts). */
   doubt?: {
-    /** Null until the first roll call has ended. */
+    /** The wait to show. Null until the first roll call has ended. */
     readonly waiting: Problem | null;
     /** When the next roll call is due, and how long that is after the last one. */
     readonly atMs: number;
@@ -175,7 +175,7 @@ export class MachineState {
   isChecked = false;
   /** When the preflight ended. */
   checkedMs?: number;
-  /** As the preflight, or the record, says. */
+  /** The migration's mode, from the preflight or the record. */
   mode: MigrationMode = 'stopped';
   plannedStopSeconds?: number | undefined;
   /** Number of the newest step. */
@@ -192,11 +192,11 @@ export interface NodeState {
   voters?: number;
   /** When the node was last asked. */
   readMs?: number;
-  /** It was found sealed, and has not served since. */
+  /** The node was found sealed, and has not served since. */
   seal?: {
     readonly reason: string;
     readonly sinceMs: number;
-    /** It was still sealed when it was last asked. */
+    /** Whether the node was still sealed when it was last asked. */
     readonly isCurrent?: boolean;
   };
   verdict?: StopVerdict & { readonly atMs: number };
@@ -220,7 +220,7 @@ export interface Acceptance extends Decision {
 
 export interface Approval extends ProofName {
   readonly by: string;
-  /** End of the window that it was given for. */
+  /** The end of the window for which the approval was given. */
   readonly untilMs: number;
   /** Set by a rollout. After this time, the cutover needs another check of the group. */
   readonly checkedUntilMs?: number;
@@ -247,7 +247,7 @@ export class SoakState {
 
 interface WatchedSpace extends TightSpace {
   readonly checkedMs: number;
-  /** With the count of resumes at that time. */
+  /** The last trim that failed, with the count of resumes at that time. */
   failedTrim?: { readonly reason: string; readonly resumes: number };
 }
 
@@ -256,9 +256,9 @@ export class LockState {
   /** Groups in the replica's process; null if unknown. */
   groups: readonly string[] | null = null;
   held: readonly GroupLock[] = [];
-  /** Granted to an earlier run, which was terminated before it released them. */
+  /** The locks of an earlier run, which was terminated before it released them. */
   stale: readonly Pick<GroupLock, 'group' | 'requestId'>[] = [];
-  /** Raised by each request: part of its id. */
+  /** Counts the requests for locks, and is part of each request's id. */
   requests = 0;
 }
 
@@ -266,7 +266,7 @@ export interface GroupLock {
   readonly group: string;
   readonly requestId: string;
   readonly requestedMs: number;
-  /** It was requested for a node that does not vote, and may have been granted beside others. */
+  /** The lock is for a node that does not vote, and may have been granted beside others. */
   readonly isForAbsent?: true;
   readonly isGranted: boolean;
   /** Why the lock is not granted yet; null if there is no response so far. */
@@ -275,19 +275,19 @@ export interface GroupLock {
 
 /** The rollout that the migration reports to. */
 export class RolloutLink {
-  /** Its workflow id; null if there is none, or it has released this migration. */
+  /** The rollout's workflow id; null if there is none, or it has released this migration. */
   coordinator: string | null;
-  /** A rollout began it, so it does not continue by itself before its member has been stopped. */
+  /** Whether a rollout began the migration, which then never stops its member by itself. */
   readonly isMember: boolean;
   /** No workflow ran under the id at the last report. */
   isGone = false;
-  /** Raised whenever it asks for a report. */
+  /** Counts the rollout's requests for a report. */
   asked = 0;
   /** Another rollout, which gets one report. */
   asker: string | null = null;
   /** Number of the newest report: above those of every earlier run. */
   reports: number;
-  /** It has allowed the replica to be stopped, until then. */
+  /** The time until which the rollout allows the replica to be stopped. */
   mayStopUntilMs = 0;
   /**
    * When an operator last cancelled a rollback; absent if that has not happened in this chain of
@@ -359,7 +359,7 @@ export function requestedDirection(state: ReplicaState): 'forward' | 'rollback' 
   return state.rollback !== null && canRollBack(state) ? 'rollback' : null;
 }
 
-/** Whether its Raft group may not lose another voter now. */
+/** Whether the replica's Raft group may not lose another voter now. */
 export function isAtRisk(state: ReplicaState): boolean {
   return isInTransition(phaseOf(state)) || requestedDirection(state) !== null;
 }

@@ -10,7 +10,7 @@ export function addresseeOf({ machine, input, lastSeen, reversion }: ReplicaStat
   return { contractVersion, agentId: agentId ?? '', ...on, ...seen, replica: input.replica };
 }
 
-/** Each request is a step of its own. */
+/** Builds the next request. Each one gets a new step number, and so a higher fencing token. */
 export function nextStepRequest(state: ReplicaState): StepRequest {
   const { machine, input, view, approval } = state;
   machine.step += 1;

@@ -130,7 +130,7 @@ function listedState({ waiting, paused, stage }: ReplicaState): string {
   return paused && stage === 'running' && rules.listsPause() ? 'waiting-paused' : stage;
 }
 
-/** Why it ended as it did: a warning of finalize, a request, or where the instances differed. */
+/** Explains the outcome by a warning of finalize, a request, or the difference that was found. */
 function reasonOf(state: ReplicaState): string | null {
   const { abandon, results } = state;
   const difference = results.findLast(({ outcome }) => outcome === 'different');

@@ -4,7 +4,7 @@ import { condition } from '@temporalio/workflow';
 export interface Informed {
   /** The current value as text; null while there is no recipient. */
   readonly value: () => string | null;
-  /** Sends what `value` stands for. It must not throw. */
+  /** Sends the current state to the recipient. It must not throw. */
   readonly send: () => Promise<unknown>;
   /** How long a new value may wait for one that replaces it; 0 sends it at once. */
   readonly delayMs?: (sent: string | null) => number;

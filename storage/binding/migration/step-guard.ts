@@ -29,7 +29,7 @@ export interface StepClaim {
   readonly migrationId: string;
   readonly phase: Phase;
   readonly token: StepToken;
-  /** The operator's decision that it follows, for the journal; absent if there was none. */
+  /** The operator's decision behind the step, for the journal; absent if there was none. */
   readonly decision?: StepDecision;
 }
 
@@ -45,7 +45,7 @@ export type AnyClaim = Omit<StepClaim, 'phase'> & { readonly phase?: Phase };
 
 /** The interface through which a step makes changes. {@link beginStep} creates it. */
 export interface StepGuard {
-  /** As of the beginning of the step. */
+  /** The record as of the beginning of the step. */
   readonly record: BindingRecord;
   readonly migration: MigrationState;
   /**
@@ -61,7 +61,7 @@ export interface StepGuard {
 export interface StepEnding {
   readonly outcome: StepOutcome;
   readonly info: StepInfo;
-  /** What else changes in the same write. */
+  /** Makes the step's other changes to the record, in the same write. */
   readonly change?: (record: BindingRecord, migration: MigrationState) => BindingRecord;
 }
 
