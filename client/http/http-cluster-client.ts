@@ -61,11 +61,11 @@ export class HttpClusterClient implements Clusters {
   }
 
   /** Waits for the end of the rollout. @throws `run.failed`, `run.interrupted` */
-  async result(cluster: string): Promise<MigrateClusterResult> {
+  async result(cluster: string): Promise<Omit<MigrateClusterResult, 'reason'>> {
     const run = { status: () => this.status(cluster), watch: () => this.watch(cluster) };
-    const { outcome, members, reason } = await finalStatus(`cluster ${cluster}`, run);
+    const { outcome, members } = await finalStatus(`cluster ${cluster}`, run);
     const stages = Object.fromEntries(members.map(({ member, stage }) => [member, stage]));
-    return { outcome, members: stages, reason };
+    return { outcome, members: stages };
   }
 
   async list({ limit }: { readonly limit: number }): Promise<ClusterListing[]> {

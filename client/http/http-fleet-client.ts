@@ -49,10 +49,10 @@ export class HttpFleetClient implements Fleets {
   }
 
   /** Waits for the end of the rollout. @throws `run.failed`, `run.interrupted` */
-  async result(fleet: string): Promise<MigrateFleetResult> {
+  async result(fleet: string): Promise<Omit<MigrateFleetResult, 'reason'>> {
     const run = { status: () => this.status(fleet), watch: () => this.watch(fleet) };
-    const { outcome, counts, reason } = await finalStatus(`fleet ${fleet}`, run);
-    return { outcome, counts, reason };
+    const { outcome, counts } = await finalStatus(`fleet ${fleet}`, run);
+    return { outcome, counts };
   }
 
   async list({ limit }: { readonly limit: number }): Promise<FleetListing[]> {

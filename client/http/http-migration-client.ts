@@ -68,7 +68,7 @@ export class HttpMigrationClient implements Migrations {
   /** Waits for the end of the migration. @throws `run.failed`, `run.interrupted` */
   async result(replica: ReplicaName): Promise<MigrateReplicaResult> {
     const run = { status: () => this.status(replica), watch: () => this.watch(replica) };
-    const { outcome, reason } = await finalStatus(replicaText(replica), run);
+    const { outcome, reason = null } = await finalStatus(replicaText(replica), run);
     return { outcome, reason };
   }
 

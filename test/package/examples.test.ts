@@ -125,7 +125,11 @@ describe.skipIf(missing('temporal'))('a program', () => {
     };
     await plane.fleets.start({ fleet: 'now', selection: { clusters: ['b'] }, policy });
     const result = await plane.fleets.result('now');
-    expect(result).toEqual({ ...(await fleet.client.result('now')), outcome: 'finalized' });
-    expect(await plane.clusters.result('b')).toEqual(await fleet.clusters.result('b'));
+    expect(result).toEqual({
+      outcome: 'finalized',
+      counts: (await fleet.client.result('now')).counts,
+    });
+    const { members } = await fleet.clusters.result('b');
+    expect(await plane.clusters.result('b')).toEqual({ outcome: 'finalized', members });
   });
 });
