@@ -12,10 +12,7 @@ export const gateAndAll: readonly string[] = [
   'activities/steps/engines.test.ts',
   'activities/steps/full-disk.test.ts',
   'activities/steps/in-place-crash.test.ts',
-  'activities/steps/in-place.test.ts',
   'activities/steps/last-copy.test.ts',
-  'activities/steps/lost-source.test.ts',
-  'activities/steps/lost-target.test.ts',
   'activities/steps/owners.test.ts',
   'activities/steps/refusals.test.ts',
   'activities/steps/repair-by-hand.test.ts',
@@ -23,7 +20,6 @@ export const gateAndAll: readonly string[] = [
   'activities/steps/snapshot-tree.test.ts',
   'activities/steps/unused-target.test.ts',
   'activities/steps/vault-db.test.ts',
-  'api/busy-server.test.ts',
   'api/changes.test.ts',
   'api/events.test.ts',
   'api/http-client.test.ts',
@@ -64,8 +60,6 @@ export const gateAndAll: readonly string[] = [
   'control/windows.test.ts',
   'docs/api-example.test.ts',
   'docs/tutorials.test.ts',
-  'e2e/cluster/cluster-shapes.test.ts',
-  'e2e/cluster/cluster.test.ts',
   'e2e/demo.test.ts',
   'e2e/failures/interrupted-copy.test.ts',
   'e2e/failures/interrupted-start.test.ts',
@@ -73,54 +67,26 @@ export const gateAndAll: readonly string[] = [
   'e2e/failures/lost-disk.test.ts',
   'e2e/failures/process-start.test.ts',
   'e2e/failures/recover.test.ts',
-  'e2e/fleet/audit-trail.test.ts',
-  'e2e/fleet/commands-through-api.test.ts',
-  'e2e/fleet/discovery.test.ts',
-  'e2e/fleet/fleet.test.ts',
-  'e2e/fleet/hand-over.test.ts',
-  'e2e/fleet/last-report.test.ts',
   'e2e/fleet/late-runs.test.ts',
-  'e2e/fleet/lost-databases.test.ts',
-  'e2e/fleet/request-timing.test.ts',
   'e2e/fleet/schedules.test.ts',
-  'e2e/fleet/unattended.test.ts',
-  'e2e/fleet/daily-check.test.ts',
   'control/fleet-health.test.ts',
   'e2e/fleet/upgrade.test.ts',
   'e2e/fleet/upgraded-schedules.test.ts',
   'e2e/schedules/commands.test.ts',
-  'e2e/fleet/witness.test.ts',
-  'e2e/hashicorp/compaction.test.ts',
-  'e2e/hashicorp/consul.test.ts',
-  'e2e/hashicorp/vault.test.ts',
-  'e2e/in-place/',
+  'e2e/in-place/verify-proof.test.ts',
   'e2e/machines/enroll.test.ts',
   'e2e/machines/migrate.test.ts',
-  'e2e/machines/sites.test.ts',
   'e2e/replay.test.ts',
-  'e2e/replica/adopt.test.ts',
   'e2e/replica/agent-log.test.ts',
   'e2e/replica/continued-as-new.test.ts',
-  'e2e/replica/group-lease.test.ts',
-  'e2e/replica/hooks.test.ts',
-  'e2e/replica/late-requests.test.ts',
   'e2e/replica/live.test.ts',
   'e2e/replica/long-failure.test.ts',
-  'e2e/replica/low-space.test.ts',
   'e2e/replica/operator.test.ts',
   'e2e/replica/refused-fence.test.ts',
-  'e2e/replica/replacement.test.ts',
   'e2e/replica/torn-tail.test.ts',
   'e2e/replica/validation-failure.test.ts',
-  'e2e/replica/watched-end.test.ts',
-  'e2e/signing/changed-rollouts.test.ts',
   'e2e/signing/followed-inventory.test.ts',
-  'e2e/signing/second-agent.test.ts',
   'e2e/signing/signed-migrations.test.ts',
-  'e2e/signing/signed-recovery.test.ts',
-  'e2e/signing/signed-rollouts.test.ts',
-  'e2e/time-skipping/clusters.test.ts',
-  'e2e/time-skipping/fleets.test.ts',
   'host/disk-checks/lost-disks.test.ts',
   'host/disk-checks/restart-check.test.ts',
   'host/faults/full-disk.test.ts',
@@ -132,7 +98,6 @@ export const gateAndAll: readonly string[] = [
   'host/mirror/live-interleaved.test.ts',
   'host/mirror/live-migration.test.ts',
   'host/mirror/live-random-faults.test.ts',
-  'host/mirror/live-rollback.test.ts',
   'host/mirror/live-writes.test.ts',
   'host/mirror/pair-validation.test.ts',
   'host/mirror/prepared-snapshot-kill.test.ts',
@@ -149,7 +114,8 @@ export const gateAndAll: readonly string[] = [
   'host/replicas/moved-parts.test.ts',
   'host/replicas/never-empty.test.ts',
   'host/replicas/other-writer.test.ts',
-  'host/service/',
+  'host/service/busy-pair.test.ts',
+  'host/service/side-files.test.ts',
   'host/replicas/refused-state.test.ts',
   'host/replicas/registered-replicas.test.ts',
   'host/storage-host.test.ts',
@@ -209,7 +175,6 @@ export const gateAndAll: readonly string[] = [
   'web/host-alarms.test.ts',
   'web/many-clusters.test.ts',
   'web/overview.test.ts',
-  'web/starting.test.ts',
   'web/steering.test.ts',
   'worker/rescue.test.ts',
   'worker/restricted-server.test.ts',
@@ -224,17 +189,29 @@ export const gateAndAll: readonly string[] = [
 
 /** Run only by `npm test -- --all`, each for this reason. */
 export const onlyAll: Readonly<Record<string, string>> = {
+  'activities/steps/in-place.test.ts': 'decisions/in-place has its decisions',
   'activities/steps/late-attempts.test.ts':
     'Stalls at every operation. The simulator has late attempts at random',
+  'activities/steps/lost-source.test.ts':
+    'decisions/rollback and decisions/stopped have its decisions',
+  'activities/steps/lost-target.test.ts':
+    'decisions/rollback and decisions/stopped have its decisions',
+  'api/busy-server.test.ts':
+    'Loads the server for a while. api/requests and api/changes have its limits',
   'api/generated-clients/clients.test.ts':
     'Generates and compiles two clients. api/openapi checks the forms that they need',
   'control/machines-down.test.ts': 'Needs QUORUMSHIFT_LONG=1 and an idle machine',
   'docs/family-tutorial.test.ts':
     'Installs two packages, and checks LMDB. storage/families/modules/ loads and checks a family too',
-  'docs/hashicorp-tutorials.test.ts': 'e2e/hashicorp/ rolls out the same real servers',
-  'docs/rollout-tutorials.test.ts': 'e2e/cluster/ and e2e/fleet/fleet make the same journeys',
+  'docs/hashicorp-tutorials.test.ts': 'e2e/machines/enroll rolls out real servers too',
+  'docs/rollout-tutorials.test.ts': 'e2e/demo and web/steering roll out clusters and a fleet too',
   'e2e/alerts.test.ts': 'Waits minutes for the scrapes of Prometheus and for a missed schedule',
-  'e2e/cluster/five-nodes.test.ts': 'Needs QUORUMSHIFT_LONG=1. e2e/cluster/cluster has three nodes',
+  'e2e/cluster/cluster-shapes.test.ts':
+    'workflows/cluster-next-action and simulation/rollout have the shapes and failure policies',
+  'e2e/cluster/cluster.test.ts':
+    'workflows/cluster-next-action has its decisions, and e2e/machines/migrate rolls out real servers',
+  'e2e/cluster/five-nodes.test.ts':
+    'Needs QUORUMSHIFT_LONG=1. simulation/availability has five voters too',
   'e2e/dev-status.test.ts': 'Checks texts of dev, which docs/tutorials runs',
   'e2e/dev.test.ts': 'Starts dev again for each of its failures. docs/tutorials runs dev too',
   'e2e/failures/busy-processes.test.ts': 'Waits for the time-outs of stopped processes',
@@ -242,30 +219,52 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'e2e/failures/kill kills in every phase, and the simulator at random',
   'e2e/failures/machine-down.test.ts':
     'Waits out absences in real time. e2e/replica/operator has an absent agent',
-  'e2e/fleet/changed-members.test.ts':
-    'e2e/signing/changed-rollouts makes the same journey with keys',
+  'e2e/fleet/audit-trail.test.ts':
+    'control/audit tests the log, and web/steering reads that of a real rollout',
+  'e2e/fleet/changed-members.test.ts': 'workflows/cluster-amendment has the rules',
   'e2e/fleet/cloned-machine.test.ts': 'workflows/second-agent and the simulator clone machines too',
+  'e2e/fleet/commands-through-api.test.ts':
+    'api/rollouts and api/http-client send these requests too',
+  'e2e/fleet/daily-check.test.ts': 'control/fleet-health has its findings and notifications',
+  'e2e/fleet/discovery.test.ts': 'control/discovered-groups assembles the groups',
   'e2e/fleet/fleet-simulation.test.ts':
     'Migrates 24 replicas. simulation/rollout checks the same limits',
-  'e2e/fleet/gone-workflows.test.ts':
-    'e2e/cluster/cluster and simulation/rollout terminate runs too',
+  'e2e/fleet/fleet.test.ts':
+    'workflows/fleet-next-action and simulation/rollout have its decisions, and e2e/demo runs a fleet',
+  'e2e/fleet/gone-workflows.test.ts': 'simulation/rollout terminates runs too',
+  'e2e/fleet/hand-over.test.ts':
+    'e2e/replica/continued-as-new continues a run too, and e2e/replay has the histories',
+  'e2e/fleet/last-report.test.ts': 'simulation/rollout delays reports too',
   'e2e/fleet/late-orders.test.ts':
     'Waits for the time-outs of lost orders, which simulation/rollout loses too',
   'e2e/fleet/long-waits.test.ts':
-    'Soaks in real time. e2e/fleet/hand-over and e2e/replica/continued-as-new continue runs too',
+    'Soaks in real time. e2e/replica/continued-as-new continues a run too',
+  'e2e/fleet/lost-databases.test.ts':
+    'control/store-copies restores the store, and package/examples resumes from a record',
   'e2e/fleet/mixed-releases.test.ts': 'Needs QUORUMSHIFT_LONG=1, and builds an earlier release',
   'e2e/fleet/production-temporal.test.ts': 'Needs QUORUMSHIFT_LONG=1, and builds a Temporal server',
+  'e2e/fleet/request-timing.test.ts':
+    'workflows/early-events and simulation/rollout send requests at such moments',
   'e2e/fleet/shared-store.test.ts': 'Waits for failovers. control/ tests the store on PostgreSQL',
+  'e2e/fleet/unattended.test.ts':
+    'workflows/fleet-next-action and simulation/rollout have deadlines and blocked clusters',
   'e2e/fleet/unfollowed-runs.test.ts':
-    'Needs five failing rollouts. e2e/signing/signed-recovery has one that notifies by itself',
-  'e2e/hashicorp/outages.test.ts':
-    'e2e/hashicorp/vault and simulation/availability have sealed servers too',
+    'Needs five failing rollouts. workflows/notices has the rules',
+  'e2e/fleet/witness.test.ts': 'core/witnesses has the rules',
+  'e2e/hashicorp/compaction.test.ts':
+    'e2e/machines/enroll compacts real servers, and storage/families/hashicorp/ the files of Nomad',
+  'e2e/hashicorp/consul.test.ts': 'e2e/machines/enroll compacts Consul by a schedule too',
+  'e2e/hashicorp/outages.test.ts': 'simulation/availability has sealed servers too',
+  'e2e/hashicorp/vault.test.ts':
+    'e2e/machines/migrate and e2e/machines/enroll migrate and compact Vault too',
+  'e2e/in-place/recover.test.ts':
+    'decisions/in-place and activities/steps/in-place-crash have the steps, and e2e/failures/recover the command',
   'e2e/machines/enroll-again.test.ts':
     'Runs enroll some thirty times. cli/enroll-plan has the rules',
   'e2e/machines/migrate-faults.test.ts':
     'Waits out a cut connection and a reboot. e2e/machines/migrate has a rescue too',
   'e2e/machines/migrate-full-disk.test.ts':
-    'Fills the disks of five clusters. activities/steps/full-disk and e2e/replica/low-space have the rules',
+    'Fills the disks of five clusters. activities/steps/full-disk and workflows/low-space have the rules',
   'e2e/machines/migrate-nomad.test.ts': 'Needs machines of its own. remote/first-run has the rules',
   'e2e/machines/migrate-troubles.test.ts':
     'Waits out step-downs and probes. cli/migrate-next-move and the simulator have the rules',
@@ -273,11 +272,38 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/machines/migrate-versions.test.ts':
     'Boots four clusters of older servers. storage/families/hashicorp/msgpack-versions runs their libraries',
   'e2e/machines/production.test.ts': 'Deploys by hand what e2e/machines/enroll installs',
+  'e2e/machines/sites.test.ts':
+    'activities/preflight/ and simulation/availability have the checks of a site',
+  'e2e/replica/adopt.test.ts':
+    'simulation/stopped loses workflows in any phase, and e2e/replica/operator resumes from a record',
+  'e2e/replica/group-lease.test.ts': 'workflows/group-next-action has its decisions',
+  'e2e/replica/hooks.test.ts': 'docs/tutorials migrates and rolls back a node with hooks',
+  'e2e/replica/late-requests.test.ts':
+    'workflows/cancel and simulation/stopped send requests at such moments',
+  'e2e/replica/low-space.test.ts':
+    'workflows/low-space and activities/steps/full-disk have the rules',
+  'e2e/replica/replacement.test.ts': 'activities/steps/replacement has the steps',
+  'e2e/replica/watched-end.test.ts': 'cli/watch has the exit codes',
+  'e2e/signing/changed-rollouts.test.ts':
+    'workflows/cluster-amendment and worker/signed-orders have the rules',
+  'e2e/signing/second-agent.test.ts':
+    'workflows/second-agent and core/clone-detection have the rules',
+  'e2e/signing/signed-recovery.test.ts': 'e2e/signing/signed-migrations resumes signed runs too',
+  'e2e/signing/signed-rollouts.test.ts':
+    'worker/signed-orders has the rules, and e2e/machines/enroll runs a signed fleet',
+  'e2e/time-skipping/clusters.test.ts': 'simulation/rollout also waits for days on a virtual clock',
+  'e2e/time-skipping/fleets.test.ts': 'simulation/rollout also waits for days on a virtual clock',
+  'host/mirror/live-rollback.test.ts': 'decisions/live and simulation/live have the rollbacks',
+  'host/service/every-pair.test.ts':
+    'storage/replication/conformance pairs the families, and the rest of host/service/ runs the service',
+  'host/service/full-target.test.ts':
+    'decisions/live has its decisions, and e2e/replica/live fills a real disk',
   'integrations/braft/braft-live.test.ts': 'Needs braft (BRAFT_ROOT), which no package source has',
   'integrations/cpp/earlier-host.test.ts':
     'Needs QUORUMSHIFT_LONG=1, and builds an earlier release',
   'package/release.test.ts':
     'Installs and compresses every dependency. package/library tests the packed package',
   'simulation/reach.test.ts': 'Runs 600 seeds. The other files of simulation/ run a sample',
+  'web/starting.test.ts': 'web/steering plans and starts a rollout too',
   'worker/certificate-rotation.test.ts': 'Waits for each process to read its certificates again',
 };

@@ -16,7 +16,7 @@ export const kinds = {
   'live migration': /^e2e\/replica\/live/,
   'in place': /^e2e\/in-place\//,
   signing: /^e2e\/signing\/signed/,
-  'Consul, Nomad and Vault': /^e2e\/hashicorp\//,
+  'files of Consul, Nomad and Vault': /^storage\/families\/hashicorp\/fixtures/,
   schedule: /^e2e\/fleet\/schedules/,
   'own family': /^storage\/families\/modules\/family-modules/,
   demo: /^e2e\/demo/,

@@ -22,7 +22,7 @@ describe(`short campaigns of random kills beside live migrations (seed ${seed})`
     timeLimits.journey,
   );
 
-  test.skipIf(missing('go'))(
+  test.runIf(isLong && !missing('go'))(
     "of a hashicorp/raft cluster's nodes, hosts and operators: the clients' history is linearizable, every acknowledged write is there, all nodes end equal, no cutover causes an election [I1] [I8] [I17] [CUT-1] [CUT-4] [ROLL-4] [ROLL-5]",
     async () => {
       const { finalized, history } = await runLiveCampaign(options);

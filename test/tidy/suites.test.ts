@@ -35,6 +35,21 @@ test.for(Object.entries(kinds))('the gate has a test of this kind: %s', ([, kind
   expect(filesOf('gate')).toContainEqual(expect.stringMatching(kind));
 });
 
+test('the gate has the real runs, which a machine without namespaces skips', () => {
+  expect(filesOf('gate')).toEqual(
+    expect.arrayContaining(['e2e/machines/migrate.test.ts', 'e2e/machines/enroll.test.ts']),
+  );
+});
+
+test('CONTRIBUTING.md says when to run each file outside the gate', () => {
+  const [, table = ''] =
+    /### Journeys outside the gate([^#]*)/.exec(readFileSync('CONTRIBUTING.md', 'utf8')) ?? [];
+  const named = table.match(/(?<=`test\/)[^`]+/g) ?? [];
+  const outside = Object.keys(onlyAll);
+  expect(outside.filter((file) => !named.some((start) => file.startsWith(start)))).toEqual([]);
+  expect(named.filter((start) => !outside.some((file) => file.startsWith(start)))).toEqual([]);
+});
+
 test('a skipped test proves neither its clause nor its kind', () => {
   const passed = filesOf('gate').map((file) => ({ file, name: '[I1]', hasPassed: true }));
   expect(unproven(passed)).toEqual([]);
