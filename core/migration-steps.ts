@@ -7,8 +7,8 @@ import type { phases } from './phase-table.ts';
 
 /**
  * The order in which a rollback runs its mode's compensations (CUT-6). It is not the reverse of the
- * steps: both copies are read before anything is undone, and the target is discarded before the node
- * is pointed back. A rollback before the cutover begins at `discard`.
+ * steps: both copies are read before anything is undone, and the target is discarded before the
+ * node is pointed back. A rollback before the cutover begins at `discard`.
  */
 export const compensationOrder = [
   'rollback-stop',

@@ -252,7 +252,7 @@ export interface Instance {
    * part of the state, because all copies of the replica share that snapshot.
    */
   readonly externalIndex?: bigint | undefined;
-  /** Finds the time format of its program (FAM-15), which may read the log. Null if it is unknown. */
+  /** Finds the time format of its program (FAM-15), which may read the log. Null if unknown. */
   readonly timeFormat?: (() => Promise<TimeFormat | null>) | undefined;
   /**
    * Makes the state show the side files that {@link Family.otherFiles} has found, and writes

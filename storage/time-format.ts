@@ -15,7 +15,7 @@ export function isTimeFormat(text: string): text is TimeFormat {
   return timeFormats.some((format) => format === text);
 }
 
-/** What a plan and a copy report if the target needs the format, and the source does not show it. */
+/** The warning of a plan or copy whose target needs the format, which the source does not show. */
 export const unknownTimeFormat = {
   warning:
     'the source does not show how its program encodes times, so raft.db gets the long format, which go-msgpack 1.1.5 cannot read',

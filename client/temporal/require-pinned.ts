@@ -11,8 +11,8 @@ import { hasStore } from './recent-pollers.ts';
 import { controlTimeoutMs } from './workflow-calls.ts';
 
 /**
- * Refuses a digest that the control store does not have. A schedule may be created while the control
- * workers are down or of an earlier release, and then only the digest's form is checked.
+ * Refuses a digest that the control store does not have. A schedule may be created while the
+ * control workers are down or of an earlier release, and then only the digest's form is checked.
  * @throws `usage.invalid`
  */
 export async function requirePinned(client: Client, snapshot: string): Promise<void> {

@@ -134,7 +134,7 @@ function downMembers({ migrations }: ClusterReport): string[] {
     .map(({ replica }) => replica.member);
 }
 
-/** Names the members' alarms in the rollout's wait, which otherwise says that all sources are kept. */
+/** Names the members' alarms in the rollout's wait, which would say that all sources are kept. */
 function withAlarms(waiting: Wait | null, { migrations }: ClusterReport): Wait | null {
   const alarms = migrations.flatMap(({ replica, status }) =>
     alarmsIn(status?.findings).map(

@@ -1,6 +1,6 @@
 /**
- * Remembers an instance's time format (FAM-15) in a file of its first directory. The file is outside
- * the state, so digests stay the same, and releases that do not know it ignore its name.
+ * Remembers an instance's time format (FAM-15) in a file of its first directory. The file is
+ * outside the state, so digests stay the same, and releases that do not know it ignore its name.
  */
 import { join } from 'node:path';
 

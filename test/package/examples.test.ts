@@ -1,4 +1,4 @@
-/** The programs of examples/library, compiled against the packed package and run through the API. */
+/** The programs of examples/library, built on the packed package and run through the API. */
 import { readFile } from 'node:fs/promises';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';

@@ -1,6 +1,7 @@
 /**
  * Follows the storage host's alarms during a live migration (DUAL-8). Steps and probes bring them
- * along, and any other wait asks for them. They decide nothing, because each step checks for itself.
+ * along, and any other wait asks for them. They decide nothing, because each step checks for
+ * itself.
  */
 import { condition } from '@temporalio/workflow';
 

@@ -66,7 +66,7 @@ export class ReplicaState extends ReplayedRules {
   reversion?: Reversion;
   findings: readonly Finding[] = [];
   results: readonly StepResult[] = [];
-  /** The steps with their times. Absent before the first step, and in state from earlier releases. */
+  /** The steps with their times. Absent before the first step, and in earlier releases' state. */
   timeline?: readonly TimedStep[];
   /** The number of consecutive unsuccessful steps, by outcome. */
   repeated = { held: 0, copied: 0, mirrored: 0 };

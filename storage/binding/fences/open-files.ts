@@ -321,7 +321,7 @@ async function isWithin(
   return theirs !== null && inodeOf(theirs) === tree.inode;
 }
 
-/** `R`, `S`, `Z`, …; null when the process has gone completely, or only its exit status is left. */
+/** `R`, `S`, `Z`, …; null when the process has gone, or only its exit status is left. */
 async function stateOf(pid: number): Promise<string | null> {
   const state = (await processStat(pid))?.state ?? null;
   if (state !== 'Z') return state;

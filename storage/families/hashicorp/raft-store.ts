@@ -28,7 +28,8 @@ export interface RaftStore {
   read(from: bigint, to: bigint, options: Required<ReadOptions>): AsyncIterable<EntryBatch>;
   /**
    * Finds the time format of the stored entries, before any change. One short time decides, because
-   * releases before 0.10.0 appended long ones for every program. Absent if there is only one format.
+   * releases before 0.10.0 appended long ones for every program. Absent if there is only one
+   * format.
    */
   findTimeFormat?(): Promise<TimeFormat | null>;
   /** Removes all entries outside `range`. If it is empty, the next entry will be its `first`. */

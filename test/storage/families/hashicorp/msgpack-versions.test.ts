@@ -1,4 +1,4 @@
-/** The real libraries, on each version of go-msgpack, read what Quorumshift has written for them. */
+/** The real libraries, on each version of go-msgpack, read what Quorumshift has written. */
 import { execFile } from 'node:child_process';
 import { readFile } from 'node:fs/promises';
 import { resolve } from 'node:path';

@@ -61,7 +61,11 @@ async function staged(
   use: (staging: StagingInstance) => Promise<unknown>,
 ): Promise<void> {
   const staging = await families.stage(families.expand(uri), { files });
-  await use(staging).finally(() => staging.close());
+  try {
+    await use(staging);
+  } finally {
+    await staging.close();
+  }
 }
 
 async function planWarnings(source: string, target: string): Promise<string[]> {
