@@ -55,7 +55,14 @@ function canFollow(stored: StoredVote, found: Pick<EngineState, 'write' | 'meta'
   // hashicorp/raft may save a term's vote again, and the first of its two keys clears the vote.
   const voteTerm = after.auxiliary.get(rawVoteKeys.lastVoteTerm);
   if (voteTerm === undefined || found.write === stored.write) return false;
-  return Buffer.compare(voteTerm, before.auxiliary.get(rawVoteKeys.lastVoteTerm) ?? voteTerm) >= 0;
+  const savedTerm = before.auxiliary.get(rawVoteKeys.lastVoteTerm) ?? voteTerm;
+  const order = Buffer.compare(voteTerm, savedTerm);
+  if (order !== 0) return order > 0;
+  return after.votedFor !== null || sameVote(candidateOf(before), candidateOf(after));
+}
+
+function candidateOf({ auxiliary }: RaftMeta): Uint8Array | null {
+  return auxiliary.get(rawVoteKeys.lastVoteCandidate) ?? null;
 }
 
 export class VoteFile {

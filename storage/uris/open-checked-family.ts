@@ -8,11 +8,18 @@ import { fail, hasCode } from '../../core/errors.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
 import type { Instance, InstanceUris, OpenContext } from '../contracts.ts';
 import type { FamilyRegistry } from '../family-registry.ts';
+import { isBolt } from '../files/bolt-magic.ts';
+import { readWhole } from '../files/durable-files.ts';
+import type { FileLayer } from '../files/file-layer.ts';
+import { rawVoteKeys } from '../meta-rules.ts';
+import { namesIn } from '../side-files.ts';
 import { markedScheme } from '../files/family-marker.ts';
 import { parseUri, withoutOptions } from './instance-uris.ts';
 
 /** The errors that opening under a wrong name produces. */
 const doubtful = ['data.corrupt', 'instance.missing', 'io.failed'] as const;
+
+const maxStableStoreBytes = 1024 * 1024;
 
 /** Read-only. @throws `instance.misnamed`, and what the family throws */
 export async function openNamed(
@@ -30,7 +37,7 @@ export async function openNamed(
   }
 }
 
-/** @throws `instance.misnamed` where another family has its storage at the path */
+/** @throws `instance.misnamed` or `instance.unknown-layout` if other storage is at the path */
 export async function requireOwnName(
   families: FamilyRegistry,
   uris: InstanceUris,
@@ -38,8 +45,25 @@ export async function requireOwnName(
   cause?: unknown,
 ): Promise<void> {
   const actual = await otherName(families, uris, context);
-  if (actual === null) return;
-  throw fail('instance.misnamed', { instance: instanceText(uris), actual }, { cause });
+  const instance = instanceText(uris);
+  if (actual !== null) throw fail('instance.misnamed', { instance, actual }, { cause });
+  if (cause !== undefined && !hasCode(cause, 'instance.missing')) return;
+  const store = await stableStoreIn(context.files, parseUri(withoutOptions(instance)).parameter);
+  if (store === null) return;
+  const found = `a hashicorp/raft service keeps its term and vote in ${store}`;
+  throw fail('instance.unknown-layout', { instance, actual: found }, { cause });
+}
+
+/** Finds a small BoltDB file with hashicorp/raft's term, under a name that no family reads. */
+async function stableStoreIn(files: FileLayer, directory: string): Promise<string | null> {
+  for (const name of await namesIn(files, directory)) {
+    const path = posix.join(directory, name);
+    if (name.startsWith('raft.db') || (await files.stat(path))?.kind !== 'file') continue;
+    // A service's other files may be large or private.
+    const bytes = await readWhole(files, path, maxStableStoreBytes).catch(() => null);
+    if (bytes !== null && isBolt(bytes) && bytes.includes(rawVoteKeys.currentTerm)) return name;
+  }
+  return null;
 }
 
 /**

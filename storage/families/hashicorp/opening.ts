@@ -45,7 +45,7 @@ export class RaftOpening {
       const { state, warnings, hazards, externalIndex } = directory;
       if (!readOnly) {
         // The format is remembered first, because a cut may remove the entries that show it.
-        await directory.setTimeFormat(await directory.timeFormat());
+        await directory.rememberTimeFormat();
         await directory.adopt({ first: state.firstIndex, last: state.lastIndex });
       }
       if (mode === 'create') await this.#held.publish();

@@ -8,20 +8,13 @@ import { fail } from '../../../core/errors.ts';
 import type { SideFiles } from '../../contracts.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
 import { rawVoteKeys } from '../../meta-rules.ts';
-import { magic } from './bbolt/pages.ts';
+import { headBytes, isBolt } from '../../files/bolt-magic.ts';
 import type { RaftStore } from './raft-store.ts';
 import { readAt } from './read-at.ts';
 import { filesBesideStore, recoveryName } from './side-files.ts';
 import type { MetaPlace } from './stable-keys.ts';
 
 type Place = MetaPlace & { readonly files: FileLayer };
-
-const magicOffset = 16;
-const headBytes = magicOffset + 4;
-
-function isBolt(bytes: Buffer): boolean {
-  return bytes.length >= headBytes && bytes.readUInt32LE(magicOffset) === magic;
-}
 
 /** LevelDB, Pebble and Badger have a manifest. */
 function isDatabase([name, bytes]: [string, Buffer]): boolean {

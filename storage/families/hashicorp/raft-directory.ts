@@ -13,6 +13,7 @@ import { fail } from '../../../core/errors.ts';
 import type { DurableState, RaftMeta } from '../../contracts.ts';
 import type { EntryBatch } from '../../entry-batch.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
+import { isOutOfSpace } from '../../files/system-errors.ts';
 import { readTimeFormat, writeTimeFormat } from '../../files/time-format-file.ts';
 import type { TimeFormat } from '../../time-format.ts';
 import { refuseSplitStore } from './other-layouts.ts';
@@ -39,6 +40,7 @@ export class RaftDirectory {
   #sideFiles: SideFiles;
   #wantedFiles: SideFiles;
   #timeFormat: Promise<TimeFormat | null> | undefined;
+  #owesTimeFormat = false;
 
   private constructor(
     place: RaftPlace,
@@ -191,6 +193,17 @@ export class RaftDirectory {
     else await writeTimeFormat(files, uri.directory, format);
   }
 
+  /** Remembers the format that was found. On a full disk, each {@link commit} tries again. */
+  async rememberTimeFormat(): Promise<void> {
+    try {
+      await this.setTimeFormat(await this.timeFormat());
+      this.#owesTimeFormat = false;
+    } catch (error) {
+      if (!isOutOfSpace(error)) throw error;
+      this.#owesTimeFormat = true;
+    }
+  }
+
   async append(batch: EntryBatch): Promise<void> {
     await this.store.append(batch, (await this.timeFormat()) ?? 'long');
   }
@@ -218,6 +231,7 @@ export class RaftDirectory {
 
   async commit(): Promise<void> {
     const { files, uri } = this.#place;
+    if (this.#owesTimeFormat) await this.rememberTimeFormat();
     await this.store.commit();
     const [stored, wanted] = [this.#sideFiles, this.#wantedFiles];
     if (stored !== wanted) await writeSideFiles(files, uri.directory, { stored, wanted });

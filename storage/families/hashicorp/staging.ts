@@ -112,10 +112,12 @@ export class RaftStaging implements StagingInstance {
   }
 
   async publish(): Promise<void> {
-    const { files, uri } = this.#options.place;
+    const { files, format, uri } = this.#options.place;
     await this.#writing('publish', async (directory) => {
       await this.#commit(directory);
-      directory.dropNeedlessNote();
+      // Without the note, guessed times would pass for the program's own (FAM-15).
+      const isGuessed = format.needsTimeFormat === true && (await directory.timeFormat()) === null;
+      if (!isGuessed || directory.store.range === null) directory.dropNeedlessNote();
       await directory.commit();
       await removeStagingMarker(files, uri.directory);
     });

@@ -8,6 +8,7 @@
  * A position counts from its element, and a value follows its key. Pages 0 and 1 are meta pages.
  * Only they have a checksum, so every other number is checked against its bounds before it is used.
  */
+import { magic } from '../../../files/bolt-magic.ts';
 import { readLE, writeLE } from '../words.ts';
 
 export const pageHeaderBytes = 16;
@@ -32,7 +33,6 @@ export interface BoltMeta {
   readonly txid: bigint;
 }
 
-export const magic = 0xed0cdaed;
 const version = 2;
 const noFreelist = 2n ** 64n - 1n;
 const summedBytes = 56;

@@ -27,6 +27,12 @@ function rawVote(term: number, candidate?: Uint8Array): MetaUpdate {
   return { auxiliary: candidate ? auxiliary.set('LastVoteCand', candidate) : auxiliary };
 }
 
+/** The vote's term is saved, and the candidate is still from the save before. */
+const openVote = (candidate: Uint8Array): MetaUpdate => ({
+  ...rawVote(3, candidate),
+  votedFor: null,
+});
+
 describe.each(['rocksdb', 'sqlite'])(
   'a %s database with writes after its vote file’s',
   (scheme) => {
@@ -57,6 +63,8 @@ describe.each(['rocksdb', 'sqlite'])(
       ['no vote', { term: 3n }, vote],
       ['another vote', { term: 3n, votedFor: voteB }, vote],
       ['an older vote of hashicorp/raft', rawVote(2, voteA), rawVote(3, voteA)],
+      ['the previous term’s candidate', openVote(voteB), rawVote(3, voteA)],
+      ['no candidate', rawVote(3), rawVote(3, voteA)],
     ])('is refused with %s [FAM-11]', async (_, database, file) => {
       const refusal = { code: 'data.corrupt' };
       expect(await openedWith(database, file)).toMatchObject([refusal, refusal]);
@@ -65,7 +73,7 @@ describe.each(['rocksdb', 'sqlite'])(
     test.each<[string, MetaUpdate, MetaUpdate]>([
       ['a later term', { term: 4n }, vote],
       ['the term’s first vote', vote, { term: 3n }],
-      ['a vote that hashicorp/raft is saving again', rawVote(3), rawVote(3, voteA)],
+      ['a vote that hashicorp/raft is saving again', openVote(voteA), rawVote(3, voteA)],
     ])('opens with %s', async (_, database, file) => {
       expect(await openedWith(database, file)).not.toContainEqual(expect.any(Error));
     });

@@ -3,6 +3,8 @@ import { dirname, join } from 'node:path';
 
 import { expect, test } from 'vitest';
 
+import { defaultFamilies } from '../../../../storage/families/registry.ts';
+import { openNamed, requireOwnName } from '../../../../storage/uris/open-checked-family.ts';
 import { BoltFile } from '../../../../storage/families/hashicorp/bbolt/bolt-file.ts';
 import {
   BoltWriter,
@@ -70,3 +72,16 @@ test('a backup beside an empty log is a side file, and a lost raft.db is missing
   for (const name of ['raft.db', 'backup']) await rm(join(directory, name));
   await expect(term()).rejects.toMatchObject({ code: 'instance.missing' });
 });
+
+test.each(['local', 'rocksdb', 'sqlite'])(
+  '%s is neither missing nor created beside a stable store [FAM-14]',
+  async (scheme) => {
+    const families = defaultFamilies();
+    const uris = families.expand(`${scheme}://${await directoryWith(twoFiles)}`);
+    const refusal = { code: 'instance.unknown-layout' };
+    await expect(openNamed(families, uris, { files })).rejects.toMatchObject(refusal);
+    await expect(requireOwnName(families, uris, { files })).rejects.toMatchObject(refusal);
+    const own = await directoryWith({ 'data.db': { entries: log.logs } });
+    await requireOwnName(families, families.expand(`${scheme}://${own}`), { files });
+  },
+);

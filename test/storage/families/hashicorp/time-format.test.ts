@@ -1,5 +1,5 @@
 /** Every way into a `raft.db` keeps the time format of the program that wrote the source. */
-import { copyFile, readFile, rm, writeFile } from 'node:fs/promises';
+import { copyFile, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { dirname } from 'node:path';
 
 import { describe, expect, test } from 'vitest';
@@ -106,6 +106,23 @@ describe('the time format [FAM-15]', () => {
     );
   });
 
+  test('needs no free space at the first opening, and is remembered later', async () => {
+    const source = await unpack(nomad);
+    let isFull = true;
+    const noSpace = Object.assign(new Error('no space left on device'), { code: 'ENOSPC' });
+    const open: typeof files.open = (path, mode) =>
+      isFull && mode === 'create' ? Promise.reject(noSpace) : files.open(path, mode);
+    const uris = families.expand(`boltdb://${source}`);
+    const instance = await families.open(uris, 'read-write', { files: { ...files, open } });
+    await appendTo(instance);
+    expect(await readdir(source)).not.toContain(remembered);
+    isFull = false;
+    await appendTo(instance);
+    await instance.close();
+    expect(await readFile(`${source}/${remembered}`, 'utf8')).toBe('short\n');
+    expect(await formatsIn(source)).toEqual(['short']);
+  });
+
   test('is short in the copy of a mixed file, wherever its short time is', async () => {
     const source = `${await scratch()}/raft`;
     await opened(`boltdb://${source}`, appendTo, { mode: 'create' });
@@ -134,6 +151,8 @@ describe('the time format [FAM-15]', () => {
       expect(await planWarnings(source, `boltdb://${root}/b`)).toEqual(advice);
       const guessed = await copyBetween(source, `boltdb://${root}/b`);
       expect([guessed.warnings, await formatsIn(`${root}/b`)]).toEqual([advice, ['long']]);
+      await append(`boltdb://${root}/b`);
+      expect(await planWarnings(`boltdb://${root}/b`, `boltdb://${root}/c`)).toEqual(advice);
 
       const target = `boltdb://${root}/c?time=short`;
       expect(await planWarnings(`${source}?time=short`, target)).toEqual([]);
