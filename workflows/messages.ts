@@ -282,6 +282,8 @@ export interface SentMemberReport extends MemberReport, OfCancel, Marked {
   readonly isRescued?: true;
   /** It is paused in the middle of a step, and so has no wait. */
   readonly isPausedInStep?: true;
+  /** The names of its storage host's alarms (DUAL-8). */
+  readonly alarms?: readonly string[];
 }
 
 /** A report from a member's migration. Each report is complete, and the newest counts. */

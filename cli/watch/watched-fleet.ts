@@ -26,6 +26,7 @@ export function watchedFleet(report: FleetReport): Watched {
   const { outcome, total, counts, waves } = view;
   const { pending, moving, failed, soaking } = counts;
   const isSoaking = pending + moving + failed === 0 && soaking > 0;
+  const kind = isAtSoakLimit(status) ? 'soak' : waiting?.kind;
   const news = [
     ...waves
       .filter(({ headline }) => headline.state !== 'pending')
@@ -42,14 +43,22 @@ export function watchedFleet(report: FleetReport): Watched {
     outcome,
     needsOperator:
       waiting?.kind === 'failed' || waiting?.kind === 'budget' || isLeftUnfinalized(status),
-    awaitsComplete: waiting?.kind === 'finalize',
+    awaitsComplete: kind === 'finalize',
     news,
     hasReached: (state) =>
       state === outcome ||
       state === stage ||
-      state === waiting?.kind ||
+      state === kind ||
       (state === 'soaking' && (isSoaking || outcome === 'finalized')),
   };
+}
+
+/** Whether it waits for a finalize only so that more clusters can begin. */
+function isAtSoakLimit({ waiting, counts, waves, policy, startedMs }: FleetStatus): boolean {
+  const deadlineMs = startedMs + (policy.deadlineSeconds ?? Infinity) * 1000;
+  const hasMore = counts.begun < (waves.at(-1)?.upTo ?? 0) && Date.now() < deadlineMs;
+  const isFull = counts.soaking >= (policy.concurrency.soaking ?? Infinity);
+  return waiting?.kind === 'finalize' && hasMore && isFull;
 }
 
 /** Its members have refused to finalize (CUT-19). */

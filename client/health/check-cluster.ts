@@ -104,11 +104,11 @@ async function askCluster(
       const plan = run.isRunning ? null : await ask('checks', run).catch(noteError);
       if (plan !== null) plans.push(plan);
     }
-    const moving = subject.members.filter(({ member }) =>
-      (present.survey?.open ?? present.survey?.inTransition)?.includes(member),
-    );
-    const own = await failedRun(client, cluster, moving).catch(noteError);
-    const failed = own ?? fleets?.failed.get(cluster) ?? null;
+    const { inTransition = [], open = inTransition } = present.survey ?? {};
+    const moving = subject.members.filter(({ member }) => open.includes(member));
+    const settled = inTransition.length === 0 ? open : [];
+    const own = await failedRun(client, cluster, moving, settled).catch(noteError);
+    const failed = mostUrgent(own, fleets?.failed.get(cluster) ?? null);
     const doctor = new HealthChecks({ client, version: packageVersion() });
     const answering = present.members.filter(({ problem }) => problem === null);
     const asked = answering.map(({ host }) => {
@@ -128,6 +128,11 @@ async function askCluster(
     if (hasCode(error, 'control.unreachable')) throw error;
     return notChecked(messageOf(error));
   }
+}
+
+/** A failure comes before a wait, and then the cluster's own run before its fleet's. */
+export function mostUrgent(own: FailedRun | null, ofFleet: FailedRun | null): FailedRun | null {
+  return [own, ofFleet].find((run) => run !== null && run.isWaiting !== true) ?? own ?? ofFleet;
 }
 
 /** Keeps what the survey found, but does not vouch for the cluster. */

@@ -108,11 +108,13 @@ function needsPerson({ kind, sinceMs }: RolloutWaiting): boolean {
  * Finds the cluster's run that has failed or waits for an operator. Null if the cluster has no
  * run, or its run continues.
  * @param open the members whose records need a running migration
+ * @param settled those that can be resumed without their rollout
  */
 export async function failedRun(
   client: Client,
   cluster: string,
   open: readonly { readonly member: string; readonly host: string }[],
+  settled: readonly string[] = [],
 ): Promise<FailedRun | null> {
   const calls = new WorkflowCalls({ client });
   const statusOf = async <Status extends ClusterStatus | MigrationStatus>(
@@ -138,7 +140,10 @@ export async function failedRun(
     const own = await statusOf<MigrationStatus>(replicaWorkflowId({ cluster, member }), 'status');
     if (own === null) {
       const reason = `${member} has an open migration, whose workflow is gone`;
-      return { reason, command: resumeOrphansCommand(cluster, [{ member, host }]) };
+      const command = settled.includes(member)
+        ? resumeOrphansCommand(cluster, [{ member, host }])
+        : `quorumshift orphans --host ${host}`;
+      return { reason, command };
     }
     if (own.waiting === null) continue;
     const run = {

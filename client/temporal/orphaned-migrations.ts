@@ -4,8 +4,9 @@ import type { Client } from '@temporalio/client';
 import type { HostedReplica } from '../../activities/contract.ts';
 import { fail } from '../../core/errors.ts';
 import { replicaText, replicaWorkflowId, type ReplicaName } from '../../core/ids.ts';
-import type { Phase } from '../../core/phases.ts';
+import { isInTransition, type Phase } from '../../core/phases.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
+import { rolloutIdOf } from '../../workflows/cluster/member-input.ts';
 import { inParallel } from '../in-parallel.ts';
 import { MachineClient } from './machine-client.ts';
 import { runState, WorkflowCalls, type ClientOptions } from './workflow-calls.ts';
@@ -69,6 +70,16 @@ export async function recordedInput(
   if (!asked?.answer) throw fail('agent.unreachable', { host, reason: asked?.problem ?? '' });
   const name = replicaText(replica);
   const found = asked.answer.find((one) => replicaText(one.replica) === name);
+  const rolloutId = rolloutIdOf(found?.migrationId ?? '');
+  // Alone, it could wait for its rollout's approval while its node is down (AVAIL-5).
+  if (rolloutId !== null && isInTransition(found?.phase ?? null)) {
+    throw fail('migration.illegal-action', {
+      action: 'resume',
+      replica: name,
+      required: 'a member in transition needs its rollout',
+      actual: `it has no workflow, so resume its cluster or fleet, or start that again with the id ${rolloutId}`,
+    });
+  }
   const input = found && ownInput(host, found);
   if (input) return input;
   const actual = found?.migrationId

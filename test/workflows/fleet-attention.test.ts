@@ -1,5 +1,9 @@
 import { expect, test } from 'vitest';
 
+import { watchedFleet } from '../../cli/watch/watched-fleet.ts';
+import { mostUrgent } from '../../client/health/check-cluster.ts';
+import { attentionOf, needBehindWait, receiveAlarms } from '../../workflows/cluster/attention.ts';
+import { cluster, report as memberReport } from './situations.ts';
 import { fleetView } from '../../core/view/fleet-view.ts';
 import { lastingMs } from '../../core/view/waits.ts';
 import { noteStalls } from '../../workflows/fleet/attention.ts';
@@ -41,5 +45,51 @@ test.each([{ deadlineSeconds: 9 }, { skipBlockedAfterSeconds: 9 }])(
     noteStalls(state, nowMs);
     expect(nextAction(state, nowMs)).toEqual({ do: 'wait', untilMs: nowMs + 9_000 });
     expect(nextAction(state, nowMs + 9_000)).toEqual({ do: 'give-up', clusters: ['c0'] });
+    // Its lost workflow may have touched the cluster.
+    Object.assign(state, { isResumed: true, lostFrom: null });
+    expect(nextAction(state, nowMs + 9_000).do).toBe('wait');
   },
 );
+
+test('a member’s alarm replaces the claim that the sources are kept [DUAL-8]', () => {
+  const latest = memberReport('n1', { seq: 2, phase: 'soak' });
+  const waiting = { kind: 'finalize', reason: 'all are kept', remedy: '', sinceMs: nowMs } as const;
+  const own = cluster({}, (one) => {
+    Object.assign(one.members[0] ?? {}, { stage: 'soaking', migrationId: 'r-s1', report: latest });
+    one.fleet.coordinator = 'fleet/f';
+    one.waiting = waiting;
+  });
+  receiveAlarms(own, latest, ['rollback target lost']);
+  receiveAlarms(own, { ...latest, seq: 1 }, undefined);
+  // The migration has notified.
+  expect(needBehindWait(own)).toBeNull();
+  const state = fleet({}, (one) => begin(one, 'soaked'));
+  receiveReport(state, report(0, { stage: 'soaking', waiting, ...attentionOf(own) }), nowMs);
+  expect(fleetView({ run: 'running', status: fleetStatus(state, nowMs) })).toMatchObject({
+    headline: { text: '1 cluster needs attention' },
+    waiting: { reason: 'c0: alarm on n1: rollback target lost' },
+    next: 'quorumshift status kv/n1',
+  });
+  receiveAlarms(own, latest, undefined);
+  expect(attentionOf(own)).toEqual({});
+});
+
+test.each([
+  ['goes on while more clusters will begin', null, false],
+  ['ends once the deadline has passed', 1, true],
+])('at the limit of soaking clusters, a watch %s', (_, deadlineSeconds, isOver) => {
+  const policy = { finalize: 'manual', concurrency: { soaking: 1 }, deadlineSeconds };
+  const state = fleet(policy, (one) => begin(one, 'soaked'));
+  state.approvedWaves = 9;
+  const status = fleetStatus(state, nowMs + 1000);
+  expect(status.waiting?.kind).toBe('finalize');
+  const run = { fleet: 'f', rolloutId: 'r', startedAt: '', closedAt: null, failure: null };
+  const seen = watchedFleet({ ...run, run: 'running', status });
+  expect([seen.awaitsComplete, seen.hasReached('finalize')]).toEqual([isOver, isOver]);
+});
+
+test('a wait does not hide a failure in a cluster’s health [OPS-12]', () => {
+  const failed = { reason: 'abandoned', command: 'quorumshift fleet status f' };
+  const waits = { reason: 'soaked', command: 'quorumshift status kv/n1', isWaiting: true };
+  expect([mostUrgent(waits, failed), mostUrgent(waits, null)]).toEqual([failed, waits]);
+});

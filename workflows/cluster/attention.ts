@@ -1,11 +1,11 @@
 /**
  * Finds what a rollout needs a person for (OPS-14). Its own wait may not tell, because it only
- * says that members soak or move, while one of them cannot. Pure.
+ * says that members soak or move, while one of them cannot.
  */
 import { withNames } from '../../core/text/advice.ts';
 import { commandName, waitOf } from '../../core/view/run-view.ts';
 import { lastingMs, waitRuleOf } from '../../core/view/waits.ts';
-import type { Attention } from '../messages.ts';
+import type { Attention, MemberReport } from '../messages.ts';
 import { waitEvent, type NoticeEvent } from '../shared/notices.ts';
 import { departureAdvice } from './departure-advice.ts';
 import { isOpen, isWaitingPaused, type Member } from './members.ts';
@@ -19,6 +19,9 @@ export interface Need extends Omit<Attention, 'sinceMs'> {
 /** A fleet notifies of its clusters' failures, pauses and ends, but not of these waits. */
 export const ownWaits: readonly string[] = ['approval', 'health', 'host-unreachable'];
 
+/** These only say that members move or soak. */
+const memberWaits: readonly string[] = ['member', 'soak', 'finalize'];
+
 export function isFollowed({ fleet }: ClusterState): boolean {
   return fleet.coordinator !== null && fleet.isUnfollowed !== true;
 }
@@ -29,7 +32,7 @@ export function hasPause({ paused, members }: ClusterState): boolean {
 
 /** A need that may pass by itself appears once it has been notified. */
 export function attentionOf(state: ClusterState): { attention?: Attention } {
-  const found = needBehindWait(state) ?? needOfWait(state);
+  const found = needBehindWait(state) ?? needOfAlarm(state) ?? needOfWait(state);
   if (found === null || state.waiting === null) return {};
   const { notice, ...need } = found;
   if (notice.afterMs !== undefined && state.notified?.['run'] !== notice.key) return {};
@@ -61,7 +64,7 @@ export function needBehindWait(state: ClusterState): Need | null {
     const need = { kind: 'paused', reason: pause.reason, remedy: `run "${next}"`, next } as const;
     return isFollowed(state) ? null : ifItLasts('paused', need);
   }
-  if (!['member', 'soak', 'finalize'].includes(waiting.kind)) return null;
+  if (!memberWaits.includes(waiting.kind)) return null;
   return state.members.filter(isOpen).flatMap((one) => needOfMember(cluster, one) ?? [])[0] ?? null;
 }
 
@@ -82,6 +85,28 @@ function needOfMember(cluster: string, { spec, report, foreign }: Member): Need 
   if (soakProblem == null) return null;
   const remedy = `start or repair the server and the agent on ${host}. If that machine is gone for good, remove the server from the Raft configuration.`;
   return need('health', `its checks in the soak do not pass: ${soakProblem}`, remedy);
+}
+
+/** Keeps the alarms of a report, if the rollout has accepted that report. */
+export function receiveAlarms(
+  { members }: ClusterState,
+  { member, migrationId, seq }: MemberReport,
+  alarms: readonly string[] | undefined,
+): void {
+  const found = members.find(({ spec }) => spec.member === member);
+  if (found?.report?.seq === seq && found.migrationId === migrationId) found.alarms = alarms;
+}
+
+/** An alarm is only shown, because the member's migration notifies of it (DUAL-8). */
+function needOfAlarm(state: ClusterState): Need | null {
+  const { waiting, members } = state;
+  const found = members.find((one) => isOpen(one) && one.alarms !== undefined);
+  if (found?.alarms === undefined || !waiting || !memberWaits.includes(waiting.kind)) return null;
+  const { member } = found.spec;
+  const next = `quorumshift status ${clusterNameOf(state)}/${member}`;
+  const reason = `alarm on ${member}: ${found.alarms.join(', ')}`;
+  const notice = { key: 'alarm', kind: 'failed' } as const;
+  return { kind: waiting.kind, reason, remedy: `follow "${next}"`, next, notice };
 }
 
 function ifItLasts(key: string, need: Omit<Need, 'notice'>): Need {

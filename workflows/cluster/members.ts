@@ -61,6 +61,8 @@ export class Member {
   isRebuilt?: boolean;
   /** The number of its last report that named a pause during a step. */
   pausedSeq?: number;
+  /** The storage host's alarms in its last report. */
+  alarms?: readonly string[] | undefined;
   /** The failure policy has been applied to this member's failure. */
   isHandled = false;
   /** To be tried again once its run has ended. */

@@ -1,4 +1,5 @@
 /** The requests that operators and the rollout's fleet may send to it. */
+import { receiveAlarms } from './attention.ts';
 import { setHandler } from '@temporalio/workflow';
 
 import { addOverrides, isStanding } from '../../core/migration/overrides.ts';
@@ -213,7 +214,7 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
   setHandler(clusterStatusQuery, () => clusterStatus(state, Date.now()));
   setHandler(
     memberReportSignal,
-    ({ cancelledMs, lastSeen, isRescued, isPausedInStep, ...report }) => {
+    ({ cancelledMs, lastSeen, isRescued, isPausedInStep, alarms, ...report }) => {
       // No member is known before the pinned configuration is read. Each is asked later.
       if (state.rollout === null) return;
       chooseReportRules(state);
@@ -224,6 +225,7 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
       // An older run may have treated such a member as continuing, and keeps to that.
       receiveReport(state, report, Date.now(), rules.awaitsRecalledMember);
       receiveMark(state, report, { lastSeen });
+      receiveAlarms(state, report, alarms);
       if (isPausedInStep === true && rules.showsWaits(state)) receivePause(state, report);
     },
   );

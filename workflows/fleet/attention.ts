@@ -75,8 +75,8 @@ function noticeMs({ stall }: { readonly stall?: Stall | undefined }): number {
 
 /** When a cluster that another rollout has is skipped, like any that cannot begin (ROLL-7). */
 export function skipMs(state: FleetState, { stall, report }: FleetCluster): number {
-  // One that has reported to this rollout may have been touched by it.
-  if (stall === undefined || report !== null) return Infinity;
+  // One that has reported to this rollout may have been touched by it, or by its lost workflow.
+  if (stall === undefined || report !== null || state.isResumed) return Infinity;
   const patienceMs = (state.request.policy.skipBlockedAfterSeconds ?? Infinity) * 1000;
   return Math.min(stall.sinceMs + patienceMs, deadlineMsOf(state));
 }

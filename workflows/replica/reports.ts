@@ -1,4 +1,5 @@
 /** Reports a migration's state to its rollout, whenever that matters to the rollout. */
+import { alarmName } from '../../core/migration/host-alarms.ts';
 import { memberReportSignal, type SentMemberReport } from '../messages.ts';
 import type { Outbox } from '../shared/outbox.ts';
 import { keepSent } from '../shared/send-latest-value.ts';
@@ -51,6 +52,7 @@ function whatMatters(state: ReplicaState): readonly unknown[] {
     // Probes that time out follow each other without a wait, whose reason would show them.
     state.soak.isUnanswered,
     isPausedInStep(state),
+    state.alarms?.map(alarmName) ?? [],
   ];
 }
 
@@ -68,7 +70,7 @@ function isPassing(state: ReplicaState, sent: string | null): boolean {
 }
 
 function nextReport(state: ReplicaState): SentMemberReport {
-  const { input, view, waiting, outcome, rollout, hasFailed } = state;
+  const { input, view, waiting, outcome, rollout, hasFailed, alarms = [] } = state;
   const lowSpace = lowSpaceOf(state);
   rollout.reports += 1;
   return {
@@ -87,6 +89,7 @@ function nextReport(state: ReplicaState): SentMemberReport {
     failed: hasFailed,
     lastSeen: state.lastSeen,
     ...(isPausedInStep(state) && { isPausedInStep: true }),
+    ...(alarms.length > 0 && { alarms: alarms.map(alarmName) }),
     ...(state.isRescued && { isRescued: true }),
     ...effectOf(state),
     ...(rollout.cancelledMs !== undefined && { cancelledMs: rollout.cancelledMs }),

@@ -58,7 +58,10 @@ describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come aga
 
   test('a member that cannot be told anything is adopted [OPS-6]', long, async () => {
     // The run that has started it would hear of its end.
-    await environment.leaveAtCutover('a');
+    const { replica } = await environment.leaveAtCutover('a');
+    await expect(environment.migrations.resumeFromRecord(replica, { host: 'm1' })).rejects.toThrow(
+      'needs its rollout',
+    );
     await start('a', { approval: 'per-cluster' });
     const member = await untilOneWaits('a');
     await memberOf('a', member).terminate('test');
