@@ -1,5 +1,5 @@
 /** An operator who runs `quorumshift migrate`, while a client writes and the quorum is watched. */
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { join, resolve } from 'node:path';
@@ -103,6 +103,13 @@ export function started(words: string, [program, ...args]: [string, ...string[]]
   const ended = once(child, 'close').then(([code]) => ({ code: code as number, ...said }));
   const kill = async () => void (child.kill('SIGKILL') && (await ended));
   onTestFinished(async ({ task }) => {
+    if (task.result?.state === 'fail' && child.exitCode === null && child.signalCode === null) {
+      // Shows where it is stuck, on whichever machine.
+      const listed = ['-eH', '--cols', '200', '-o', 'pid,stat,wchan:20,etime,time,args'];
+      said.text += spawnSync('ps', listed, { encoding: 'utf8' }).stdout;
+      // Its children outlive it until their machine stops, and keep the pipes open.
+      for (const pipe of [child.stdout, child.stderr]) pipe.destroy();
+    }
     await kill();
     // Without what was drawn on the alternate screen.
     const scrollback = said.out.replaceAll(/.\[\?1049h[^]*?.\[\?1049l/g, '').slice(-20_000);
