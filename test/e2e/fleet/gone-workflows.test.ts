@@ -15,11 +15,12 @@ describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come aga
   let environment: FleetEnvironment;
 
   beforeAll(async () => {
-    const clusters = ['a', 'b', 'c', 'f'];
+    const clusters = ['a', 'b', 'c', 'd', 'f'];
     environment = await FleetEnvironment.create({
       machines: 1,
       clusters,
-      withPrograms: ['a', 'c'],
+      withPrograms: ['a', 'c', 'd'],
+      withOneLeft: ['d'],
     });
     await environment.run();
   });
@@ -58,10 +59,7 @@ describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come aga
 
   test('a member that cannot be told anything is adopted [OPS-6]', long, async () => {
     // The run that has started it would hear of its end.
-    const { replica } = await environment.leaveAtCutover('a');
-    await expect(environment.migrations.resumeFromRecord(replica, { host: 'm1' })).rejects.toThrow(
-      'needs its rollout',
-    );
+    await environment.leaveAtCutover('a');
     await start('a', { approval: 'per-cluster' });
     const member = await untilOneWaits('a');
     await memberOf('a', member).terminate('test');
@@ -70,6 +68,16 @@ describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come aga
     await memberOf('a', member).terminate('test');
     await rollBack('a');
     expect(await environment.primaries('a')).toEqual(environment.sources('a'));
+  });
+
+  test('a member in transition is resumed only with its rollout [AVAIL-5]', long, async () => {
+    const { replica } = await environment.leaveAtCutover('d', 'lost');
+    await memberOf('d', replica.member).terminate('test');
+    await expect(environment.migrations.resumeFromRecord(replica)).rejects.toThrow('the id lost');
+    await start('d', { approval: 'per-cluster' }, 'lost');
+    await untilOneWaits('d');
+    await environment.clusters.approve('d');
+    await untilAllSoak('d');
   });
 
   test('a member that is started again waits for its turn to go back [ROLL-3]', long, async () => {

@@ -259,12 +259,13 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     expect(await environment.outcome()).toMatchObject({ outcome: 'abandoned' });
     const resume = ['resume', replicaText(replica), '--from-record'];
     const status = ['status', replicaText(replica)];
-    expect((await cli(status)).stdout.toString()).toContain(`quorumshift ${resume.join(' ')}`);
+    const advised = ['orphans', replicaText(replica), '--host', environment.host, '--resume'];
+    expect((await cli(status)).stdout.toString()).toContain(`quorumshift ${advised.join(' ')}`);
     const env = { QUORUMSHIFT_STATE_DIR: environment.stateDir };
     expect((await cli(status, env)).stdout.toString()).toMatch(
       /not finished .* migration abandoned open, in phase swap: quorumshift orphans/,
     );
-    expect(await cli(resume, env)).toMatchObject({ code: 0 });
+    expect(await cli(advised)).toMatchObject({ code: 0 });
     await waiting('approval');
     await environment.temporal.workflow.getHandle(replicaWorkflowId(replica)).terminate();
     const terminated = (await cli(status, env)).stdout.toString();
