@@ -42,6 +42,8 @@ class Writer {
   writes = 0;
   /** It only appends, and rests after each, as a node does most of the time. */
   isCalm = false;
+  /** It only replaces the last entries, which overtakes every copy. */
+  isRewriting = false;
 
   constructor(served: ServedReplica, random: SeededRandom) {
     this.#served = served;
@@ -103,6 +105,7 @@ class Writer {
   /** Chooses the next mutation. As in a real log, most are appends, but any kind can occur. */
   #move(): ModelMutation {
     const append = moves['append of several entries'](this.model);
+    if (this.isRewriting && this.model.entries.length >= 3) return this.#replaceTail();
     const kind = this.isCalm ? 0 : this.#random.below(100);
     if (kind < 90 || this.model.entries.length < 3) return append;
     if (kind < 96) return this.#replaceTail();
@@ -133,7 +136,10 @@ async function untilTaken(writer: Writer, ask: () => Promise<void>): Promise<num
   }
 }
 
-async function life(seed: number): Promise<{ writes: number; copies: number }> {
+async function life(
+  seed: number,
+  { overtakes = false } = {},
+): Promise<{ writes: number; copies: number }> {
   const random = seededRandom(seed);
   const files = slowFiles(new CrashFileLayer(seed), random, { reads: true });
   const served = await ServedReplica.start({
@@ -154,7 +160,10 @@ async function life(seed: number): Promise<{ writes: number; copies: number }> {
   writing.catch(() => {});
   await writer.wrote(20 + random.below(60));
   await served.mirror.begin(families.expand('local:///data/b'));
-  const copies = await untilTaken(writer, () => served.mirror.bootstrap());
+  writer.isRewriting = overtakes;
+  const copies = await untilTaken(writer, () =>
+    served.mirror.bootstrap().finally(() => void (writer.isRewriting = false)),
+  );
   for (let cutover = 1; cutover <= cutovers; cutover += 1) {
     await untilTaken(writer, async () => {
       await served.mirror.prove();
@@ -188,5 +197,5 @@ describe('a live migration while a client writes without a pause', () => {
 });
 
 test('a copy that was overtaken ten times succeeds when it is repeated [DUAL-3]', async () => {
-  expect((await life(612_504)).copies).toBeGreaterThan(1);
+  expect((await life(1, { overtakes: true })).copies).toBeGreaterThan(1);
 });
