@@ -70,6 +70,9 @@ describe.skipIf(missing('go'))('a mirror that is being written', () => {
         remedy: expect.stringContaining('another directory, and omit --compact'),
       },
     ]);
-    expect(await new LiveSteps(place, { source, target: `${source}-new` }).plan()).toEqual([]);
+    // The storage host has created this log, so no entry shows a program's format.
+    expect(await new LiveSteps(place, { source, target: `${source}-new` }).plan()).toMatchObject([
+      { check: 'time format', ok: true, status: 'warning' },
+    ]);
   });
 });

@@ -77,7 +77,12 @@ describe.skipIf(missing('go'))('a running service', () => {
 
       const first = new LiveSteps(service.place, { source, target });
       const warned = (await first.plan()).map(({ check, ok }) => ({ check, ok }));
-      expect(warned).toEqual(losesHome ? [{ check: 'data directory', ok: true }] : []);
+      // The storage host has created this log, so no entry shows a program's time format.
+      const expected = [
+        ...(losesHome ? ['data directory'] : []),
+        ...(pair.target.name === 'boltdb' ? ['time format'] : []),
+      ];
+      expect(new Set(warned)).toEqual(new Set(expected.map((check) => ({ check, ok: true }))));
       const reads = await copyLongLog(service, first);
       // The source once, a target up to twice when it is opened, and each format's overhead.
       expect(reads).toBeLessThan(6);
