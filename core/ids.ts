@@ -130,3 +130,8 @@ export const contractVersion = 1;
  * confuse its source and target, and refuse this version. Their storage hosts read the record.
  */
 export const inPlaceContractVersion = 2;
+
+/** The rollout that would give a migration this id; null if none would. */
+export function rolloutIdOf(migrationId: string): string | null {
+  return /^(.+)-[sb]\d{1,6}$/.exec(migrationId)?.[1] ?? null;
+}

@@ -3,10 +3,9 @@ import type { Client } from '@temporalio/client';
 
 import type { HostedReplica } from '../../activities/contract.ts';
 import { fail } from '../../core/errors.ts';
-import { replicaText, replicaWorkflowId, type ReplicaName } from '../../core/ids.ts';
+import { replicaText, replicaWorkflowId, rolloutIdOf, type ReplicaName } from '../../core/ids.ts';
 import { isInTransition, type Phase } from '../../core/phases.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
-import { rolloutIdOf } from '../../workflows/cluster/member-input.ts';
 import { inParallel } from '../in-parallel.ts';
 import { MachineClient } from './machine-client.ts';
 import { runState, WorkflowCalls, type ClientOptions } from './workflow-calls.ts';

@@ -450,11 +450,11 @@ export function timesProblem(
   report: Pick<ScheduleReport, 'schedule' | 'timeZone' | 'timesInTemporal'>,
 ): string | null {
   const { schedule, timeZone, timesInTemporal } = report;
-  const update = `quorumshift schedule update ${schedule} --time-zone`;
+  const update = `quorumshift schedule update ${schedule}`;
   if (!isKnownZone(timeZone))
-    return `Its time zone "${timeZone}" is unknown, so times are shown in UTC. Run "${update} <name>" with a name such as Europe/Berlin.`;
+    return `Its time zone "${timeZone}" is unknown, so times are shown in UTC. Run "${update} --time-zone <name>" with a name such as Europe/Berlin.`;
   if (timesInTemporal === undefined) return null;
-  return `Its times were edited in Temporal, which now has ${timesInTemporal}. To restore them, run "${update} ${timeZone}".`;
+  return `Its times were edited in Temporal, which now has ${timesInTemporal}. To restore them, run "${update} --time-zone ${timeZone}".`;
 }
 
 function notesOf({ when, timeZone, asCron }: ScheduleSettings): string[] {

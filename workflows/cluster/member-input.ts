@@ -54,10 +54,7 @@ export function memberMigrationId(given: {
   return `${given.rolloutId}-${given.step === 'storage' ? 's' : 'b'}${given.attempt}`;
 }
 
-/** The rollout that would give a migration this id; null if none would. */
-export function rolloutIdOf(migrationId: string): string | null {
-  return /^(.+)-[sb]\d{1,6}$/.exec(migrationId)?.[1] ?? null;
-}
+export { rolloutIdOf } from '../../core/ids.ts';
 
 /** Which of the rollout's attempts a record's migration is; null if it is none of them. */
 export function memberAttemptOf(
