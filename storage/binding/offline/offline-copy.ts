@@ -67,7 +67,9 @@ export async function copyOffline(copy: OfflineCopy): Promise<Copied> {
     const left = await snapshotLeftBehind(target, { source, target: target.uris });
     if (left !== null) warnings.push(`${left.reason}: ${left.remedy}`);
     if (target.families.limitsOf(target.uris).needsTimeFormat && !(await instance.timeFormat?.()))
-      warnings.push(`${unknownTimeFormat.warning}: ${unknownTimeFormat.remedy}`);
+      warnings.push(
+        `${unknownTimeFormat.warning}: ${unknownTimeFormat.remedy}, and copy to a new path`,
+      );
     let copied: Copied | undefined;
     await importOffline(
       target,

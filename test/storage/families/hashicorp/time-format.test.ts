@@ -151,6 +151,7 @@ describe('the time format [FAM-15]', () => {
       expect(await planWarnings(source, `boltdb://${root}/b`)).toEqual(advice);
       const guessed = await copyBetween(source, `boltdb://${root}/b`);
       expect([guessed.warnings, await formatsIn(`${root}/b`)]).toEqual([advice, ['long']]);
+      expect(guessed.warnings?.[0]).toContain('copy to a new path');
       await append(`boltdb://${root}/b`);
       expect(await planWarnings(`boltdb://${root}/b`, `boltdb://${root}/c`)).toEqual(advice);
 
