@@ -114,7 +114,12 @@ describe.skipIf(missing('temporal'))('a program', () => {
         'not the digest',
       );
     await direct.create({ ...copy, snapshot });
-    expect((await direct.definition('copy')).policy).toEqual(policy);
+    const { revision = '' } = await direct.describe('copy');
+    await expect(
+      direct.replace({ ...copy, snapshot: '0'.repeat(64) }, { revision }),
+    ).rejects.toThrow('not the digest');
+    const kept = await direct.definition('copy');
+    expect([kept.policy, kept.snapshot]).toEqual([policy, snapshot]);
   });
 
   test('starts a fleet, and gets the same results through the API and directly', async () => {
