@@ -186,6 +186,9 @@ export class ClusterOperator extends Operator {
       this.#world.note('operator', `gives up the target of ${member.member}`);
       member.mayBeBehind = true;
       await this.#update(workflowId, 'accept', { loss: 'target-lost', reason: 'damaged' });
+    } else if (actions.includes('accept target-behind') && member.isDamaged && member.isStopped) {
+      // Its rollback was cancelled, but the server cannot run on that target.
+      await this.rollBack(member);
     }
     if (!actions.includes('resume --allow reverted-machine')) return;
     this.#world.note('operator', `continues on ${member.member}`);
