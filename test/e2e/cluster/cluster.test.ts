@@ -322,7 +322,13 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
       expect(await client.start({ ...rollout, requestedBy: 'another' })).toMatchObject({
         fresh: true,
       });
-      // The last one may have begun before the pause.
+      // The last one may have begun before the pause, and a resume reaches it once it is found.
+      await environment.until(
+        'the members are found',
+        (status) =>
+          memberOf(status, leader)?.report != null ||
+          idOf(status, first) === `${rollout.rolloutId}-s2`,
+      );
       await client.resume('kv');
       const all = await environment.until('all soak', ({ stage: is }) => is === 'soaking');
       expect(idOf(all, first)).toBe(`${rollout.rolloutId}-s2`);
