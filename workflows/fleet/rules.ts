@@ -71,6 +71,8 @@ export const rules = {
   asksOncePerWave: (): boolean => patched('wave-asks-once'),
   /** Before 0.8.0, an interrupted wait for finalize was notified again. */
   asksOnceToFinalize: (): boolean => patched('finalize-asks-once'),
+  /** Before 0.10.0, nobody was asked to finalize again after a skip had ended a refusal. */
+  asksAgainAfterRefusal: (): boolean => patched('finalize-asks-after-refusal'),
   /** Before 0.8.0, the rollout of a skipped cluster kept waiting. */
   endsSkippedCluster: (): boolean => patched('skipped-cluster-ends'),
   /** Before 0.8.0, `skip` accepted an unknown name. */

@@ -116,6 +116,8 @@ export class FleetState extends ReplayedRules {
   askedWave?: number;
   /** The end of the soak was notified, and no cluster has moved or failed since. */
   hasAskedToFinalize?: true;
+  /** A cluster has refused a finalize since then. */
+  wasFinalizeRefused?: true;
   /** Of the clusters that have ended. */
   effect?: Effect;
   /** Skipped by name before they began. */

@@ -133,15 +133,33 @@ function isLong(): boolean {
   return continueAsNewSuggested || historyLength > longestRunEvents;
 }
 
+function isFinalizeOrdered(state: FleetState): boolean {
+  return clustersAt(state, 'soaked').every(({ report }) => report?.stage === 'finalizing');
+}
+
+/**
+ * Whether a finalize must be requested again, although no cluster says so any more. A refusal
+ * withdraws the request, and a cluster forgets its refusal when a member is skipped.
+ */
+function isRefusalOver(state: FleetState): boolean {
+  const { wasFinalizeRefused, waiting, clusters } = state;
+  if (wasFinalizeRefused !== true || waiting?.kind !== 'finalize') return false;
+  return !clusters.some(({ hasRefused }) => hasRefused) && !isFinalizeOrdered(state);
+}
+
 /** Sends one notification for each wait. */
 function show(state: FleetState, log: FleetLog, nowMs: number): void {
   state.reachedWave = shownWave(state);
   const waiting = waitingOf(state, nowMs);
   const isNew = waiting !== null && waiting.kind !== state.waiting?.kind;
   state.waiting = waiting;
-  if (clustersAt(state, 'under-way', 'between-steps', 'failed').length > 0)
+  const asksAgain = isRefusalOver(state) && rules.asksAgainAfterRefusal();
+  if (asksAgain || clustersAt(state, 'under-way', 'between-steps', 'failed').length > 0) {
     delete state.hasAskedToFinalize;
-  if (!isNew) return;
+    delete state.wasFinalizeRefused;
+  }
+  if (state.clusters.some(({ hasRefused }) => hasRefused)) state.wasFinalizeRefused = true;
+  if (waiting === null || !(isNew || asksAgain)) return;
   const { kind, reason, remedy } = waiting;
   if (kind === 'wave-approval') {
     // Another wait, such as that for the store, may have interrupted it.
@@ -150,10 +168,11 @@ function show(state: FleetState, log: FleetLog, nowMs: number): void {
   }
   if (kind === 'finalize') {
     // A pause or a refused finalize interrupts this wait. A cluster notifies of its own refusal.
-    const isOrdered = clustersAt(state, 'soaked').every(
-      ({ report }) => report?.stage === 'finalizing',
-    );
-    if ((state.hasAskedToFinalize === true || isOrdered) && rules.asksOnceToFinalize()) return;
+    if (
+      (state.hasAskedToFinalize === true || isFinalizeOrdered(state)) &&
+      rules.asksOnceToFinalize()
+    )
+      return;
     state.hasAskedToFinalize = true;
   }
   if (waitRuleOf(kind).person === 'at-once') notify(state, 'waiting', `${reason} (${remedy})`);

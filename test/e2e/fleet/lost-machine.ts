@@ -14,6 +14,7 @@ export const lostMachine = {
   withPrograms: ['b'],
   runs: {
     'cluster-departed': 'cluster/a',
+    'fleet-after-refusal': 'fleet/f',
     'member-departed': 'replica/a/n3',
     'group-departed': 'group/b',
   },
@@ -52,6 +53,8 @@ async function replaceMachine(fleet: FleetEnvironment): Promise<void> {
   const before = await files();
   await expect(cli('cluster skip a n3')).rejects.toThrow('(--departed)');
   await expect(cli('cluster skip a n3 --departed')).rejects.toThrow('n1 still lists n3');
+  await cli('fleet finalize f --yes');
+  await fleet.untilCluster('a', 'it refuses', ({ finalizeRefusal }) => finalizeRefusal != null);
 
   await fleet.changeViews('a', { ...voters('n1', 'n2', 'new'), role: 'follower', leader: 'new' });
   await fleet.changeViews('b', voters('n1', 'new', 'n3'));
@@ -65,6 +68,10 @@ async function replaceMachine(fleet: FleetEnvironment): Promise<void> {
   expect(await fleet.migrations.result({ cluster: 'a', member: 'n3' })).toMatchObject({
     outcome: 'abandoned',
   });
+  // The refusal has withdrawn the finalize, so the fleet asks a second time.
+  const requests = async (): Promise<string[]> =>
+    (await fleet.notices()).filter((text) => /fleet\/f waiting: .* has soaked/.test(text));
+  await expect.poll(requests).toHaveLength(2);
   await fleet.untilCluster('b', 'n2 has left', ({ departed }) => departed !== undefined);
   await fleet.run(['api']);
   const { secret }: { secret: string } = JSON.parse(
