@@ -34,7 +34,8 @@ async function nodeProgram(major) {
 }
 
 async function passes(node, env) {
-  const tests = [program('vitest/vitest.mjs'), 'run', 'dist/test/package/native-parts'];
+  const files = ['package/native-parts', 'storage/families/damage/failed-scans'];
+  const tests = [program('vitest/vitest.mjs'), 'run', ...files.map((file) => `dist/test/${file}`)];
   const quickstart = [join(root, 'dist', 'cli', 'quickstart.js')];
   const codes = [await run(node, tests, { env }), await run(node, quickstart, { env })];
   return codes.every((code) => code === 0);

@@ -48,6 +48,7 @@ import {
   plainValue,
   type ChunkValue,
 } from './chunk-value.ts';
+import { releaseFailedIterator } from './failed-scans.ts';
 import { offerFastChecksum } from './fast-checksum.ts';
 import { closeInTime } from './hung-closes.ts';
 import { namedManifest, restoreManifest } from './lost-manifest.ts';
@@ -403,14 +404,18 @@ class RocksDbStore implements ChunkStore {
   /** Ends the native iterator whatever happens, because the database cannot close until then. */
   async *#pages(options: IteratorOptions): AsyncGenerator<Row[]> {
     const iterator = this.#db.iterator(options);
+    let canEnd = true;
     try {
       for (;;) {
         const found = await this.#next(iterator);
         if (found === null) return;
         yield found;
       }
+    } catch (error) {
+      canEnd = releaseFailedIterator(iterator);
+      throw error;
     } finally {
-      if (!this.#hasEndedIterators)
+      if (canEnd && !this.#hasEndedIterators)
         await new Promise<void>((resolve) => iterator.end(() => resolve()));
     }
   }

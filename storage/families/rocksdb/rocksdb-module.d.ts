@@ -29,6 +29,9 @@ declare module '@salto-io/rocksdb' {
   export type Row = [key: Buffer, value: Buffer];
 
   export class RocksDbIterator {
+    readonly db: RocksDb;
+    /** The C++ object, as an external value. */
+    readonly context: object;
     /** One row at first, then up to `highWaterMark` at a time; nothing after the last page. */
     nextPage(callback: Callback<Row[] | undefined>): void;
     end(callback: Callback): void;
@@ -40,6 +43,8 @@ declare module '@salto-io/rocksdb' {
 
   class RocksDb {
     constructor(location: string);
+    /** The C++ object, as an external value. */
+    readonly context: object;
     open(options: RocksDbOptions, callback: Callback): void;
     close(callback: Callback): void;
     /** Atomic; the operations' bytes are copied before it returns. */
