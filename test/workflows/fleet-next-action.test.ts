@@ -180,6 +180,20 @@ const rows: readonly Row[] = [
     null,
   ],
   [
+    'a cluster whose workflow is lost in its rollback keeps its slot, and is started again [OPS-6]',
+    { concurrency: { clusters: 1 } },
+    (one) => loseInRollback(one, { lost: 0, beside: ['soaked'] }),
+    { do: 'roll-back', clusters: named(0) },
+    null,
+  ],
+  [
+    'a cluster whose workflow is lost in its rollback a second time waits for an operator',
+    {},
+    (one) => loseInRollback(one, { lost: 1, beside: [] }),
+    waits,
+    'failed',
+  ],
+  [
     'it says so if only clusters are left that failed to roll back',
     {},
     (one) => {
@@ -236,6 +250,15 @@ function failed(state: FleetState): FleetCluster {
   const [member = fail()] = begin(state, 'under-way');
   failCluster(state, member, 'broken');
   return member;
+}
+
+function loseInRollback(
+  state: FleetState,
+  { lost, beside }: { lost: number; beside: FleetCluster['standing'][] },
+): void {
+  const [member = fail()] = begin(state, 'under-way', ...beside);
+  state.rollback = asked;
+  loseCluster(state, Object.assign(member, { rollingBack: true, lost }), 'gone');
 }
 
 describe('a rollout of a fleet', () => {

@@ -170,9 +170,12 @@ function toRollBack(state: FleetState): FleetAction | null {
   const open = clustersAt(state, 'under-way', 'between-steps', 'failed', 'soaking', 'soaked');
   const going = open.filter(({ rollingBack, standing }) => rollingBack && standing !== 'failed');
   const limits = { ...state.request.policy.concurrency, soaking: null };
+  // A member continues its rollback without its cluster's workflow, so that cluster keeps its slots.
+  const keepsSlots = ({ rollingBack, absent }: FleetCluster): number =>
+    Number(rollingBack && absent && rules.continuesLostRollback(state));
   const next = open
     .filter(({ rollingBack, retry }) => !rollingBack || retry)
-    .toSorted((a, b) => b.begun - a.begun);
+    .toSorted((a, b) => keepsSlots(b) - keepsSlots(a) || b.begun - a.begun);
   // Without a bound, every run would read the machines of all clusters while the slots are taken.
   const near = next.filter(({ hosts }, n) => n < lookahead || hosts.length > 0);
   const slots = new Slots(limits, { underWay: going, soaking: 0 });

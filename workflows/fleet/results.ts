@@ -53,7 +53,8 @@ export function startAgain(state: FleetState, member: FleetCluster): void {
  */
 export function loseCluster(state: FleetState, member: FleetCluster, reason: string): void {
   if (member.standing === 'ended' || member.absent) return;
-  const isFirst = member.lost === 0 && member.standing !== 'failed' && !member.rollingBack;
+  const mayContinue = !member.rollingBack || rules.continuesLostRollback(state);
+  const isFirst = member.lost === 0 && member.standing !== 'failed' && mayContinue;
   Object.assign(member, { lost: member.lost + 1, absent: true });
   if (isFirst) startAgain(state, member);
   else failCluster(state, member, reason);

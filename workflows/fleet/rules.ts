@@ -18,6 +18,7 @@ export class ReplayedRules {
   finalizesOverBudget = false;
   countsLaterSkips = false;
   hidesWaits = false;
+  failsLostRollback = false;
 }
 
 const second = (state: ReplayedRules): boolean => !state.hasOldRules;
@@ -50,6 +51,8 @@ export const rules = {
   ignoresLaterSkips: (state: ReplayedRules): boolean => !state.countsLaterSkips,
   /** Before 0.10.0, pauses, other rollouts and a full soak kept a fleet waiting in silence. */
   showsWaits: (state: ReplayedRules): boolean => !state.hidesWaits,
+  /** Before 0.10.0, a cluster whose workflow was lost in a rollback gave up its slots. */
+  continuesLostRollback: (state: ReplayedRules): boolean => !state.failsLostRollback,
 
   /** Before 0.2.0, a run that continued as new asked for all reports again. */
   handsReportsOver: (): boolean => patched('reports-handed-over'),
@@ -91,6 +94,7 @@ export function chooseRules(state: ReplayedRules): void {
   state.finalizesOverBudget = !patched('spent-budget-holds-wave');
   state.countsLaterSkips = !patched('later-skips-are-ignored');
   state.hidesWaits = !patched('visible-waits');
+  state.failsLostRollback = !patched('lost-rollback-continues');
 }
 
 /**

@@ -2,12 +2,13 @@ import { mkdir, writeFile } from 'node:fs/promises';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { clusterWorkflowId, replicaWorkflowId } from '../../../core/ids.ts';
+import { replicaWorkflowId } from '../../../core/ids.ts';
 import type { ClusterStatus } from '../../../workflows/messages.ts';
 import { isLong } from '../../setup/long.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
+import { lostRollback } from './lost-rollback.ts';
 
 const long = { timeout: timeLimits.journey };
 
@@ -108,22 +109,7 @@ describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come aga
   test.runIf(isLong)(
     'a fleet’s way back that a cluster has lost is told to its next run [OPS-6]',
     long,
-    async () => {
-      const files = await environment.files({ finalize: 'per-wave', soakSeconds: 600 });
-      await environment.cli('fleet', 'start', 'f', ...files, '--clusters', 'b', '--id', 'r');
-      await until('b', 'all soak', ({ stage, members }) => {
-        return stage === 'soaking' && members.every((one) => one.stage === 'soaking');
-      });
-      for (const machine of environment.machines) await environment.kill(machine);
-      await environment.client.rollback('f', 'test');
-      await until('b', 'it is to go back', ({ stage }) => stage === 'rolling-back');
-      await workflow(clusterWorkflowId('b')).terminate('test');
-      await environment.until('f', 'it needs an operator', ({ counts }) => counts.failed > 0);
-      await environment.client.resume('f');
-      await environment.run(environment.machines);
-      expect(await environment.outcome('f')).toBe('rolled-back');
-      expect(await environment.primaries('b')).toEqual(environment.sources('b'));
-    },
+    () => lostRollback.record(environment),
   );
 
   test(

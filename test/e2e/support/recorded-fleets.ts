@@ -9,6 +9,7 @@ import { clusterWorkflowId, fleetWorkflowId, replicaWorkflowId } from '../../../
 import type { ClusterStatus } from '../../../workflows/messages.ts';
 import type { FleetEnvironment } from '../fleet/fleet-environment.ts';
 import { lostMachine, returningMachine } from '../fleet/lost-machine.ts';
+import { lostRollback } from '../fleet/lost-rollback.ts';
 import { eventually } from './migration-environment.ts';
 
 /** A fleet whose canary fails and is mended, and whose waves are approved. */
@@ -203,6 +204,7 @@ export const recordedFleets: Readonly<Record<string, RecordedFleet>> = {
   'a window': { clusters: ['a', 'b'], withPrograms: [], record: recordWindow, runs: windowRuns },
   'what was gone': { clusters: ['a'], withPrograms: ['a'], record: recordGone, runs: goneRuns },
   'a lost machine': lostMachine,
+  'a lost rollback': lostRollback,
   'a returning machine': returningMachine,
   'two steps': { clusters: ['a'], withPrograms: ['a'], record: recordStaged, runs: stagedRuns },
 };
