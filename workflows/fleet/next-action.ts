@@ -170,7 +170,7 @@ function toRollBack(state: FleetState): FleetAction | null {
   const open = clustersAt(state, 'under-way', 'between-steps', 'failed', 'soaking', 'soaked');
   const going = open.filter(({ rollingBack, standing }) => rollingBack && standing !== 'failed');
   const limits = { ...state.request.policy.concurrency, soaking: null };
-  // A member continues its rollback without its cluster's workflow, so that cluster keeps its slots.
+  // A member continues its rollback without its cluster's workflow, and needs the slots for it.
   const keepsSlots = ({ rollingBack, absent }: FleetCluster): number =>
     Number(rollingBack && absent && rules.continuesLostRollback(state));
   const next = open

@@ -2,9 +2,9 @@
  * Lets an iterator end after its read has failed, as it does at a damaged block or a deleted table.
  *
  * The package defers the end of an iterator until its read is over, but notes that only for a read
- * that succeeds (`NextWorker` in binding.cc). After a failure, neither the iterator nor its database
- * would ever close, and the process would abort when it exits. No method of the package clears that
- * state, so this file calls the C++ function that a successful read calls.
+ * that succeeds (`NextWorker` in binding.cc). After a failure, neither the iterator nor the
+ * database would ever close, and the process would abort when it exits. No method of the package
+ * clears that state, so this file calls the C++ function that a successful read calls.
  */
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
@@ -37,7 +37,7 @@ export function releaseFailedIterator(iterator: RocksDbIterator): boolean {
 
 function packageBinary(): string {
   const main = createRequire(import.meta.url).resolve('@salto-io/rocksdb');
-  const loader: { path(directory: string): string } = createRequire(main)('node-gyp-build');
+  const loader = createRequire(main)('node-gyp-build') as { path(directory: string): string };
   return loader.path(dirname(main));
 }
 
@@ -60,5 +60,5 @@ function shownAddress(external: object): bigint | null {
 }
 
 function pointerAt(address: bigint): bigint {
-  return BigInt(koffi.decode(address, 'uintptr_t'));
+  return BigInt(koffi.decode(address, 'uintptr_t') as number | bigint);
 }
