@@ -4,10 +4,15 @@ import { join, relative } from 'node:path';
 
 import { beforeEach, expect, inject } from 'vitest';
 
+import { timeLimits } from '../time-limits.ts';
+
 const signOfLifeMs = 5_000;
 
-/** Vitest's time-outs end tests and hooks, but not what a file does before or after them. */
-const withoutTestMs = 600_000;
+/**
+ * Vitest's time-outs end tests and hooks, but not what a file does before or after them. The time
+ * between two tests includes `beforeAll`, so this is the longest limit of a hook.
+ */
+const withoutTestMs = timeLimits.longJourney;
 
 const note = join(inject('runningTests'), `${process.pid}`);
 const file = relative(process.cwd(), expect.getState().testPath ?? '');
