@@ -85,7 +85,8 @@ describe.skipIf(missing('go'))('a running service', () => {
       expect(new Set(warned)).toEqual(new Set(expected.map((check) => ({ check, ok: true }))));
       const reads = await copyLongLog(service, first);
       // The source once, a target up to twice when it is opened, and each format's overhead.
-      expect(reads).toBeLessThan(6);
+      // Looking for the unknown time format of a raft.db takes one more pass.
+      expect(reads).toBeLessThan(pair.target.name === 'boltdb' ? 7 : 6);
       service.takesSnapshots = true;
       await expect.poll(async () => (await service.show()).firstIndex).toBeGreaterThan(256n);
 
