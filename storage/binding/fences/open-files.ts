@@ -54,6 +54,9 @@ interface Sought {
 /** Processes that start during the search are searched too, but not forever on a busy machine. */
 const maxRounds = 5;
 
+/** A running node may delete files during every search. The last result then counts. */
+const maxSearches = 3;
+
 /** Processes, and descriptors of each. The node is down, and each call waits for a thread. */
 const lookedAtOnce = 16;
 
@@ -82,8 +85,7 @@ export async function findHolders(
   options: LookOptions = { mayNotLook: 'refuse' },
 ): Promise<FileHolder[]> {
   const instance = paths.join(', ');
-  const sought = await collect(instance, paths);
-  const { holders, hidden } = await lookAtProcesses(sought);
+  const { sought, holders, hidden } = await search(instance, paths);
   if (holders.length > 0 || options.mayNotLook === 'pass-over') return holders;
   try {
     if (options.inUse !== true) return await heldUnseen(sought);
@@ -94,6 +96,24 @@ export async function findHolders(
     const code = process.geteuid?.() === 0 ? 'fence.hidden-from-root' : 'fence.cannot-look';
     const reason = `${listed(hidden)} cannot be inspected, and the kernel does not report whether files are open (${messageOf(error)})`;
     throw fail(code, { instance, reason }, { cause: error });
+  }
+}
+
+/**
+ * Lists the trees and inspects the processes. If a file is deleted in between, an unrelated file
+ * may get its inode number, so a search that has found holders is then repeated.
+ */
+async function search(
+  instance: string,
+  paths: readonly string[],
+): Promise<{ readonly sought: Sought; readonly holders: FileHolder[]; readonly hidden: string[] }> {
+  let sought = await collect(instance, paths);
+  for (let searches = 1; ; searches += 1) {
+    const found = { sought, ...(await lookAtProcesses(sought)) };
+    if (found.holders.length === 0 || searches === maxSearches) return found;
+    const current = await collect(instance, paths);
+    if ([...sought.inodes].every((inode) => current.inodes.has(inode))) return found;
+    sought = current;
   }
 }
 

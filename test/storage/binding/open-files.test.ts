@@ -1,5 +1,6 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
+import { renameSync } from 'node:fs';
 import { chown, mkdir, mkdtemp, rename, rm, unlink, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -120,6 +121,22 @@ describe('looking for open files [CUT-7]', () => {
     const pid = await begin(openAndStay, path);
     await unlink(path);
     expect(await holders()).toEqual([{ pid, what: 'descriptor', path: `${path} (deleted)` }]);
+  });
+
+  it('names no holder of an inode that has left the tree during the search, but all others', async () => {
+    const [leaving, staying] = [join(tree, 'leaving'), join(tree, 'below', 'file')];
+    await writeFile(leaving, '');
+    await begin(openAndStay, leaving);
+    const pid = await begin(openAndStay, staying);
+    // A rename has the effect of a reused inode number, on every file system.
+    const moves = [() => renameSync(leaving, join(root, 'logs', 'unrelated'))];
+    const paths = Object.assign([tree], {
+      *[Symbol.iterator](): Generator<string> {
+        yield tree;
+        moves.pop()?.();
+      },
+    });
+    expect(await findHolders(paths)).toMatchObject([{ pid, path: staying }]);
   });
 
   it('finds a mapping whose descriptor is closed', async () => {
