@@ -113,6 +113,8 @@ async function search(
     if (found.holders.length === 0 || searches === maxSearches) return found;
     const current = await collect(instance, paths);
     if ([...sought.inodes].every((inode) => current.inodes.has(inode))) return found;
+    // Another search would miss the holders of a tree that was renamed.
+    if (sought.trees.some(({ inode }) => !current.inodes.has(inode))) return found;
     sought = current;
   }
 }

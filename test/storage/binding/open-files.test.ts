@@ -87,6 +87,17 @@ async function holders(): Promise<{ pid: number; what: string; path: string }[]>
   return found.map(({ pid, what, path }) => ({ pid, what, path }));
 }
 
+/** The paths to search. The rename happens when the tree has been listed for the first time. */
+function renamingAfterListing(from: string, to: string): string[] {
+  const moves = [() => renameSync(from, to)];
+  return Object.assign([tree], {
+    *[Symbol.iterator](): Generator<string> {
+      yield tree;
+      moves.pop()?.();
+    },
+  });
+}
+
 describe('looking for open files [CUT-7]', () => {
   it('nothing held, or nothing there, has no holders', async () => {
     await begin(openAndStay, join(root, 'logs', 'file'), join(root, 'logs'));
@@ -129,14 +140,14 @@ describe('looking for open files [CUT-7]', () => {
     await begin(openAndStay, leaving);
     const pid = await begin(openAndStay, staying);
     // A rename has the effect of a reused inode number, on every file system.
-    const moves = [() => renameSync(leaving, join(root, 'logs', 'unrelated'))];
-    const paths = Object.assign([tree], {
-      *[Symbol.iterator](): Generator<string> {
-        yield tree;
-        moves.pop()?.();
-      },
-    });
+    const paths = renamingAfterListing(leaving, join(root, 'logs', 'unrelated'));
     expect(await findHolders(paths)).toMatchObject([{ pid, path: staying }]);
+  });
+
+  it('finds a descriptor if the directory is renamed during the search', async () => {
+    const pid = await begin(openAndStay, join(tree, 'below', 'file'));
+    const paths = renamingAfterListing(tree, join(root, 'log.parked'));
+    expect(await findHolders(paths)).toMatchObject([{ pid }]);
   });
 
   it('finds a mapping whose descriptor is closed', async () => {
