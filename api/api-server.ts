@@ -13,6 +13,7 @@ import { fail } from '../core/errors.ts';
 import type { ProxyConfig } from '../schemas/control-config.ts';
 import { inPlainWords } from '../schemas/parsing/plain-issue.ts';
 import { Authentication } from './auth/authentication.ts';
+import { Permissions } from './auth/permissions.ts';
 import type { RouteRole } from './auth/principal.ts';
 import { clientsOf, type ApiApp } from './context.ts';
 import { EventStreams } from './events/event-stream.ts';
@@ -101,8 +102,11 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
     options.authentication === 'off' ? null : { verify: (secret) => store.tokens.verify(secret) },
     options.proxy ?? null,
   );
+  const clients = clientsOf(temporal, store, options.keyDir);
+  const permissions = new Permissions({ temporal, store, clients, changes });
 
   app.decorateRequest('principal', null);
+  app.decorateRequest('placement', null);
   app.setErrorHandler<FastifyError>(refuse);
   app.setValidatorCompiler<$ZodType>(({ schema }) => (data) => {
     if (data instanceof ReadBody) return { value: data };
@@ -120,10 +124,12 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
   app.addHook('preParsing', async (request, reply) => {
     if (request.is404) return;
     await authentication.authorize(request, reply);
+    await permissions.checkRoute(request);
     if (isChange(request.method) && request.routeOptions.config.refuses !== true) {
       requireKey(request);
     }
   });
+  app.addHook('preHandler', permissions.checkChange);
   app.addHook('preClose', async () => {
     streams.close();
     await changes.settle(settleMs);
@@ -137,7 +143,6 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
       fail('api.rate-limited', { most: max, window: after }),
   });
   await addOpenApi(app);
-  const clients = clientsOf(temporal, store, options.keyDir);
   await app.register(async (scope: ApiApp) => {
     addRoutes(scope, { temporal, store, clients, authentication, changes, streams, metrics });
     refuseOtherMethods(scope, routes);

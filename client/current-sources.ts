@@ -89,7 +89,7 @@ function doubtOf(
   };
 }
 
-function sameInstance(families: FamilyRegistry, a: InstanceUris, b: InstanceUris): boolean {
+export function sameInstance(families: FamilyRegistry, a: InstanceUris, b: InstanceUris): boolean {
   const same = (one: string, other: string) =>
     one === other || (one !== '' && other !== '' && samePlace(families, one, other));
   return (

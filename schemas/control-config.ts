@@ -4,6 +4,9 @@
  */
 import { z } from 'zod';
 
+import { roles } from '../core/roles.ts';
+import { nameSchema } from './names.ts';
+
 const timeoutSeconds = z
   .number()
   .int()
@@ -52,6 +55,22 @@ const placeSchema = z
   .regex(/^(\[[0-9A-Fa-f:.]+\]|[A-Za-z0-9.-]+):\d{1,5}$/, 'must be <host>:<port>')
   .refine((text) => Number(/\d+$/.exec(text)?.[0]) <= 65_535, 'must have a port, 0 to 65535');
 
+const groupGrantSchema = z.strictObject({
+  group: z
+    .string()
+    .regex(/^[^\s,]([^,]*[^\s,])?$/, 'must be the name of one group, without a comma')
+    .describe('A group as the proxy names it.'),
+  role: z.enum(roles).describe('The role of its members.'),
+  labels: z
+    .record(nameSchema, z.string().max(256))
+    .refine(
+      (labels) => Object.keys(labels).length > 0,
+      'is empty: give a label, or remove "labels" for an unlimited grant',
+    )
+    .exactOptional()
+    .describe('Limits their changes to clusters with all of these labels.'),
+});
+
 const proxySchema = z.strictObject({
   addresses: z
     .array(z.union([z.ipv4(), z.ipv6()]))
@@ -67,6 +86,17 @@ const proxySchema = z.strictObject({
   roleHeader: headerName
     .default('x-forwarded-role')
     .describe('Header with the role: view, operate, approve or admin. Without it: view.'),
+  groups: z
+    .strictObject({
+      header: headerName
+        .default('x-forwarded-groups')
+        .describe('Header with the groups of the user, separated by commas.'),
+      grants: z
+        .array(groupGrantSchema)
+        .describe('A user in none of these groups has the role view.'),
+    })
+    .exactOptional()
+    .describe('Maps groups to roles and labels. With it, roleHeader is ignored.'),
 });
 
 const apiConfigSchema = z.strictObject({

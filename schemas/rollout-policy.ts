@@ -42,6 +42,8 @@ const waveSchema = z.strictObject({
   clusters: shareSchema,
 });
 
+export const defaultMaxLagEntries = 1000;
+
 export const rolloutPolicySchema = z
   .strictObject({
     /**
@@ -106,7 +108,7 @@ export const rolloutPolicySchema = z
     /** What happens after a member fails, in addition to the cluster stopping. */
     onFailure: z.enum(['hold', 'rollback-replica', 'rollback-cluster']).default('hold'),
     /** A member that is more than this many committed entries behind is lagging. */
-    maxLagEntries: z.number().int().min(0).default(1000),
+    maxLagEntries: z.number().int().min(0).default(defaultMaxLagEntries),
     /**
      * A leader that cannot transfer its leadership is stopped, and the others elect a new one. It
      * has no default, which would change the digests of running rollouts.

@@ -13,7 +13,7 @@ import { Schedules } from './pages/schedules.tsx';
 import { SignIn } from './pages/sign-in.tsx';
 import { Toast } from './parts/toast.tsx';
 import { route, type Route } from './route.ts';
-import { identity, sessionToken, signInReason, signOut } from './session.ts';
+import { grantsText, identity, sessionToken, signInReason, signOut } from './session.ts';
 import { Start } from './start/start.tsx';
 
 const sections = [
@@ -46,7 +46,7 @@ export function App() {
         <div class="account">
           <ConnectionState />
           <span class="who">
-            {who.name} <small>{who.role}</small>
+            {who.name} <small>{grantsText()}</small>
           </span>
           {sessionToken() !== null && (
             <button type="button" class="link" onClick={() => signOut('You have signed out.')}>
@@ -56,6 +56,9 @@ export function App() {
         </div>
       </header>
       <main id="main" tabIndex={-1}>
+        {who.warning !== undefined && (
+          <p class="callout tone-failed">You can only read, because {who.warning}.</p>
+        )}
         {pageOf(route.value)}
         <Toast />
       </main>

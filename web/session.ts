@@ -2,7 +2,7 @@
 import { signal } from '@preact/signals';
 
 import type { components } from '../client/http/gen/paths.ts';
-import { roles, type Role } from '../core/roles.ts';
+import { allows, grantText, hasLabels, type Grant, type Labels, type Role } from '../core/roles.ts';
 
 type Identity = components['schemas']['Identity'];
 
@@ -31,9 +31,23 @@ function takeToken(): boolean {
   return true;
 }
 
-/** Whether the user has this role or a higher one. */
-export function mayUse(role: Role): boolean {
-  return roles.indexOf(identity.value?.role ?? 'view') >= roles.indexOf(role);
+function grants(): readonly Grant[] {
+  return identity.value?.grants ?? [{ role: identity.value?.role ?? 'view', labels: null }];
+}
+
+/** `approve for team=a`, or only the role of an unlimited user. */
+export function grantsText(): string {
+  return grants().map(grantText).join(' and ');
+}
+
+/**
+ * Whether the user has this role or a higher one.
+ * @param within a cluster's labels, or `any` for some cluster; by default no limited grant counts
+ */
+export function mayUse(role: Role, within?: Labels | 'any'): boolean {
+  const covers = ({ labels }: Grant): boolean =>
+    labels === null || within === 'any' || (within !== undefined && hasLabels(within, labels));
+  return grants().some((grant) => allows(grant.role, role) && covers(grant));
 }
 
 export function sessionToken(): string | null {

@@ -112,7 +112,8 @@ function reasonOf(error: unknown): string {
   return messageOf(error).slice(0, shownCharacters);
 }
 
-function sameProcess({ replicas }: AgentConfig, replica: ReplicaName): ReplicaName[] {
+/** The other replicas to which the configuration gives this one's `process`. */
+export function sameProcess({ replicas }: AgentConfig, replica: ReplicaName): ReplicaName[] {
   const own = replicaText(replica);
   const process = replicas[own]?.process;
   if (process === undefined) return [];

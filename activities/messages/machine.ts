@@ -1,6 +1,6 @@
 /** The queries of a machine and of its replicas’ records, which change nothing. */
 import type { ReplicaName } from '../../core/ids.ts';
-import type { Phase } from '../../core/phases.ts';
+import type { MigrationMode, Phase } from '../../core/phases.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type { JournalSummary } from '../../storage/binding/record/journal-summary.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
@@ -39,6 +39,16 @@ export interface ListReplicasRequest {
   readonly withInputs?: boolean;
   /** Lists the storage host's replicas in `discovered` instead. Older agents ignore it. */
   readonly discover?: { readonly challenge: string };
+  /** Adds the `processes` of these replicas. Agents before 0.11.0 ignore it. */
+  readonly processesOf?: readonly ReplicaName[];
+}
+
+export interface ReplicaProcess {
+  readonly replica: ReplicaName;
+  /** The mode of a migration that names none. */
+  readonly mode: MigrationMode;
+  /** The clusters of the other replicas that stop when this one does. */
+  readonly clusters: readonly string[];
 }
 
 /** A replica that the machine's state directory knows. */
@@ -81,6 +91,7 @@ export interface ReplicaPage {
   /** The machine's signature of a page with `discovered`. Absent if the machine has no key. */
   readonly signature?: string;
   readonly replicas: readonly HostedReplica[];
+  readonly processes?: readonly ReplicaProcess[];
   /** Where the next page begins; null at the end. */
   readonly next: string | null;
   /** The number of replicas on the machine. */

@@ -4,7 +4,7 @@ import { stat } from 'node:fs/promises';
 import { packageVersion } from '../package-version.ts';
 import { checkTokens } from '../preflight/token-checks.ts';
 import { fail, hasCode } from '../../core/errors.ts';
-import { contractVersion, replicaText } from '../../core/ids.ts';
+import { contractVersion, replicaText, type ReplicaName } from '../../core/ids.ts';
 import { knownReplicas } from '../../storage/binding/record/named-instances.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import { presentView, type AgentContext } from '../agent-context.ts';
@@ -14,8 +14,12 @@ import type {
   ListReplicasRequest,
   MachineAnswer,
   ReplicaPage,
+  ReplicaProcess,
 } from '../contract.ts';
+import { hostedTogether } from '../members/hosted-members.ts';
+import { sameProcess } from '../members/read-member.ts';
 import { checkMachine } from '../preflight/machine-checks.ts';
+import { modeOf } from '../steps/live/storage-host-calls.ts';
 import { discoverReplicas } from './discover-replicas.ts';
 
 /** A page stays below 20 kB. */
@@ -50,7 +54,7 @@ export async function listReplicas(
   }
   if (request.discover !== undefined) return discoverReplicas(context, request);
   const { files, config } = context;
-  const { after, limit } = request;
+  const { after, limit, processesOf } = request;
   const known = await knownReplicas(files, config.stateDir);
   const names = known.map((store) => replicaText(store.replica));
   const from = after === null ? 0 : names.findIndex((name) => name === after) + 1;
@@ -61,7 +65,19 @@ export async function listReplicas(
     replicas: await Promise.all(page.map((store) => hostedReplica(store, request))),
     next: more ? replicaText(last.replica) : null,
     total: known.length,
+    ...(processesOf && {
+      processes: await Promise.all(processesOf.map((replica) => processOf(context, replica))),
+    }),
   };
+}
+
+async function processOf(context: AgentContext, replica: ReplicaName): Promise<ReplicaProcess> {
+  const others = [
+    ...sameProcess(context.config, replica),
+    ...(await hostedTogether(context, replica)),
+  ];
+  const mode = await modeOf(context, { replica, mode: null });
+  return { replica, mode, clusters: [...new Set(others.map(({ cluster }) => cluster))] };
 }
 
 async function hostedReplica(

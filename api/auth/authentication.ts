@@ -4,15 +4,17 @@
  */
 import type { FastifyReply, FastifyRequest } from 'fastify';
 
-import { roles, type Role } from '../../control/store/token-table.ts';
 import { fail } from '../../core/errors.ts';
+import { allows, type Grant } from '../../core/roles.ts';
 import type { ProxyConfig } from '../../schemas/control-config.ts';
 import type { Principal, RouteRole } from './principal.ts';
 import { proxiedPrincipal } from './proxied-principal.ts';
 import { requireOwnOrigin } from './same-origin.ts';
 
 export interface Tokens {
-  verify(secret: string): Promise<Pick<Principal, 'id' | 'name' | 'role'> | null>;
+  verify(
+    secret: string,
+  ): Promise<(Pick<Principal, 'id' | 'name' | 'role'> & Partial<Grant>) | null>;
 }
 
 declare module 'fastify' {
@@ -29,6 +31,7 @@ const anyone: Principal = {
   id: 'none',
   name: 'unauthenticated',
   role: 'admin',
+  grants: [{ role: 'admin', labels: null }],
   secret: null,
   by: 'none',
 };
@@ -59,10 +62,11 @@ export class Authentication {
     if (principal === null) throw fail('auth.refused', {});
     requireOwnOrigin(request, principal, this.#proxy);
     if (required !== undefined && allows(principal.role, required)) return;
+    const { role, warning } = principal;
     throw fail('auth.role', {
       action: `${request.method} ${request.routeOptions.url ?? request.url}`,
       required: required ?? 'none',
-      actual: principal.role,
+      actual: warning === undefined ? role : `${role}, because ${warning}`,
     });
   };
 
@@ -82,14 +86,12 @@ export class Authentication {
     if (secret === undefined) return null;
     const found = await this.#tokens.verify(secret);
     if (found === null) return null;
-    const { id, name, role } = found;
-    return { id, name, role, secret, by: 'token' };
+    const { id, name, role, labels = null } = found;
+    return { id, name, role, grants: [{ role, labels }], secret, by: 'token' };
   }
 }
 
-export function allows(given: Role, required: Role): boolean {
-  return roles.indexOf(given) >= roles.indexOf(required);
-}
+export { allows };
 
 /** The identity that workflows and the audit log record. */
 export function identityOf({ id, name, by }: Principal): string {

@@ -1,8 +1,4 @@
-/**
- * Requires the role `approve` for a start whose policy requires no approval, because such a start
- * is itself the approval of the cutovers. Otherwise one person would decide what should take two. A
- * plan changes nothing, so the role of the route suffices.
- */
+/** The check of a start as earlier releases exported it. The server uses start-role.ts. */
 import { fail } from '../../core/errors.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type { RolloutPolicy } from '../../schemas/rollout-policy.ts';
@@ -16,6 +12,7 @@ type Approval = MigrationInput['policy']['approval'] | RolloutPolicy['approval']
 /**
  * @param asksNobody the policy settings under which at least one cutover needs no approval
  * @throws `auth.approval`
+ * @public
  */
 export function requireApprover(
   { role }: Pick<Asker, 'role'>,

@@ -112,7 +112,7 @@ export class Changes {
     make: (as: Asker) => Change,
   ): Promise<FastifyReply> {
     const principal = principalOf(request);
-    const id = operationIdOf(principal, keyOf(request));
+    const id = operationIdFor(request);
     const by = identityOf(principal);
     const change = make({ operationId: id, by, role: principal.role });
     const { action, subject } = change;
@@ -130,6 +130,18 @@ export class Changes {
     void running.finally(() => this.#underWay.delete(id)).catch(() => {});
     const ended = await this.#waitFor(running, reply);
     return send(reply, ended ?? { ...unended, id, action, subject, by, createdAt });
+  }
+
+  /** If this same call has succeeded before, sends its result again and returns true. */
+  async repeatDone(request: FastifyRequest, reply: FastifyReply): Promise<boolean> {
+    const name = { principal: storedAs, key: operationIdFor(request) };
+    const found = await this.#store.operations.find(name);
+    if (found?.body == null) return false;
+    const operation = parseOperation(found.body);
+    const first = JSON.parse(found.payload) as OperationPayload;
+    if (operation.state !== 'done' || first.request !== fingerprint(request)) return false;
+    void send(reply, operation);
+    return true;
   }
 
   /** Returns the ended operation, or null once the response is due or the server shuts down. */
@@ -268,8 +280,10 @@ function keyOf(request: FastifyRequest): string {
  * Derives an operation's id from its caller and key. It is formatted as a UUID (version 8, custom),
  * like the update ids of workflows.
  */
-function operationIdOf(principal: Principal, key: string): string {
-  const hex = createHash('sha256').update(`${principal.id}\n${key}`).digest('hex');
+export function operationIdFor(request: FastifyRequest): string {
+  const hex = createHash('sha256')
+    .update(`${principalOf(request).id}\n${keyOf(request)}`)
+    .digest('hex');
   const parts = [hex.slice(0, 8), hex.slice(8, 12), `8${hex.slice(13, 16)}`];
   return [...parts, `8${hex.slice(17, 20)}`, hex.slice(20, 32)].join('-');
 }

@@ -14,15 +14,14 @@ const idLetters = 12;
 
 /** @throws {@link UnfitFields}, also with a `uri.*` code */
 export function migrationInput(
-  given: StartMigration,
+  given: StartMigration & Required<Pick<StartMigration, 'host' | 'source'>>,
   as: { readonly operationId: string; readonly by: string },
 ): MigrationInput {
-  const { reason: _reason, standalone, migrationId, ...rest } = given;
+  const { reason: _reason, standalone, ...rest } = given;
   const asked = {
     ...rest,
     contractVersion,
-    // The same call yields the same id, so that a retry finds the migration that it started.
-    migrationId: migrationId ?? `m-${as.operationId.replaceAll('-', '').slice(0, idLetters)}`,
+    migrationId: migrationIdOf(given, as.operationId),
     source: instanceUris(given.source, '/source'),
     target: instanceUris(given.target, '/target'),
     standalone: standalone === null ? null : { by: as.by, note: standalone.note },
@@ -33,7 +32,13 @@ export function migrationInput(
   throw new UnfitFields(fieldProblems(parsed.error.issues, 'body'));
 }
 
-function instanceUris(given: StartMigration['source'], pointer: string): InstanceUris {
+/** The same call yields the same id, so that a retry finds the migration that it started. */
+export function migrationIdOf({ migrationId }: StartMigration, operationId: string): string {
+  return migrationId ?? `m-${operationId.replaceAll('-', '').slice(0, idLetters)}`;
+}
+
+/** @throws {@link UnfitFields} */
+export function instanceUris(given: StartMigration['target'], pointer: string): InstanceUris {
   try {
     return requestedUris(families, given);
   } catch (error) {

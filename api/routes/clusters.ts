@@ -15,7 +15,6 @@ import {
   startClusterSchema,
   type StartCluster,
 } from '../../schemas/http/rollout.ts';
-import { requireApprover } from '../auth/start-needs-approval.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
 import type { Asker, Change } from '../requests/idempotent-changes.ts';
 import { rolloutsOf } from '../requests/rollout-input.ts';
@@ -126,9 +125,6 @@ function addStart(app: ApiApp, context: ApiContext): void {
   }
 
   function starting(given: StartCluster, as: Asker): Change {
-    const { approval } = given.policy;
-    const action = `start a rollout of cluster ${given.cluster}`;
-    requireApprover(as, { action, approval, asksNobody: ['none'] });
     return {
       action: 'cluster.start',
       subject: clusterWorkflowId(given.cluster),

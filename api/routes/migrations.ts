@@ -1,7 +1,7 @@
 /** Migrations of single replicas. */
 import { migrationRequests } from '../../client/steering-requests.ts';
 import type { MigrationReport } from '../../client/migrations.ts';
-import { replicaText, replicaWorkflowId } from '../../core/ids.ts';
+import { replicaWorkflowId } from '../../core/ids.ts';
 import { replicaView, type ReplicaView } from '../../core/view/replica-view.ts';
 import {
   migrationFilterSchema,
@@ -18,12 +18,12 @@ import {
 } from '../../schemas/http/migration.ts';
 import { dryRunSchema } from '../../schemas/http/paging.ts';
 import { inputDigest } from '../../schemas/input-digest.ts';
-import { migrationInputSchema } from '../../schemas/migration.ts';
-import { requireApprover } from '../auth/start-needs-approval.ts';
+import { migrationInputSchema, type MigrationInput } from '../../schemas/migration.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
-import type { Asker, Change } from '../requests/idempotent-changes.ts';
-import { migrationInput } from '../requests/migration-input.ts';
+import type { Asker, Change, Deed } from '../requests/idempotent-changes.ts';
+import { migrationIdOf, migrationInput } from '../requests/migration-input.ts';
 import { hostOf } from '../requests/replica-machine.ts';
+import { placementOf } from '../requests/replica-placement.ts';
 import { runsPage } from '../requests/runs-page.ts';
 import { addEvents, seenOf } from './events.ts';
 import { addSteering } from './steering.ts';
@@ -132,7 +132,8 @@ export function shownMigration(
   return { ...report, status, summary: replicaView(report) };
 }
 
-function addStarts(app: ApiApp, { clients, changes }: ApiContext): void {
+function addStarts(app: ApiApp, context: ApiContext): void {
+  const { clients, changes } = context;
   app.post(
     '/v1/migrations',
     {
@@ -149,7 +150,9 @@ function addStarts(app: ApiApp, { clients, changes }: ApiContext): void {
     },
     async (request, reply) => {
       const make = request.query.dryRun === 'true' ? planning : starting;
-      return changes.take(request, reply, (as) => make(request.body, as));
+      return changes.take(request, reply, (as) =>
+        make({ ...request.body, ...request.placement }, as),
+      );
     },
   );
   app.post(
@@ -164,33 +167,47 @@ function addStarts(app: ApiApp, { clients, changes }: ApiContext): void {
         response: { 202: planOperationSchema },
       },
     },
-    async (request, reply) => changes.take(request, reply, (as) => planning(request.body, as)),
+    async (request, reply) =>
+      changes.take(request, reply, (as) => planning({ ...request.body, ...request.placement }, as)),
   );
 
   function planning(given: StartMigration, as: Asker): Change {
-    const input = migrationInput(given, as);
     return {
       action: 'migration.plan',
       subject: replicaWorkflowId(given.replica),
       audited: false,
-      does: { digests: [], run: () => clients(as.by).migrations.plan(input) },
+      does: withInput(given, as, (input) => ({
+        digests: [],
+        run: () => clients(as.by).migrations.plan(input),
+      })),
     };
   }
 
   function starting(given: StartMigration, as: Asker): Change {
-    const input = migrationInput(given, as);
-    const { approval } = input.policy;
-    const action = `start a migration of ${replicaText(given.replica)}`;
-    requireApprover(as, { action, approval, asksNobody: ['none'] });
     return {
       action: 'migration.start',
       subject: replicaWorkflowId(given.replica),
       reason: given.reason ?? given.standalone?.note,
-      does: {
+      does: withInput(given, as, (input) => ({
         digests: [inputDigest(input)],
         run: () => clients(as.by).migrations.start(input),
-      },
+      })),
     };
+  }
+
+  /** A complete body is checked at once, so that its key stays unused if it is invalid. */
+  function withInput(
+    given: StartMigration,
+    as: Asker,
+    deed: (input: MigrationInput) => Deed,
+  ): Change['does'] {
+    const { host, source } = given;
+    if (host !== undefined && source !== undefined) {
+      return deed(migrationInput({ ...given, host, source }, as));
+    }
+    const named = { ...given, migrationId: migrationIdOf(given, as.operationId) };
+    return async () =>
+      deed(migrationInput({ ...named, ...(await placementOf(context, named)) }, as));
   }
 }
 

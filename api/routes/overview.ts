@@ -2,12 +2,12 @@
 import { z } from 'zod';
 
 import { OverviewReader } from '../../client/temporal/overview.ts';
-import { identitySchema, overviewSchema } from '../../schemas/http/overview.ts';
-import { principalOf } from '../auth/authentication.ts';
+import { overviewSchema } from '../../schemas/http/overview.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
 import { OverviewProgress } from '../events/overview-progress.ts';
 import { sharedReading } from '../events/shared-reading.ts';
 import { addEvents } from './events.ts';
+import { addIdentity } from './identity.ts';
 
 const tags = ['overview'];
 
@@ -46,20 +46,5 @@ export function addOverview(app: ApiApp, context: ApiContext): void {
     subject: () => 'overview',
     read: async () => ({ state: await read(), ended: false }),
   });
-  app.get(
-    '/v1/identity',
-    {
-      config: { role: 'view' },
-      schema: {
-        tags,
-        summary: 'Get the caller’s name and role',
-        operationId: 'getIdentity',
-        response: { 200: identitySchema },
-      },
-    },
-    async (request) => {
-      const { name, role, by } = principalOf(request);
-      return { name, role, authentication: by };
-    },
-  );
+  addIdentity(app, context);
 }

@@ -1,12 +1,13 @@
 /** `quorumshift token create|list|revoke|confirm`: who may use the API, and as what. */
 import pc from 'picocolors';
 
+import { parseLabels } from '../../control/rollouts/rollout-input.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { audited } from '../options/audited.ts';
 import type { TokenInfo } from '../../control/store/token-table.ts';
 import { fail } from '../../core/errors.ts';
 import { isName } from '../../core/ids.ts';
-import type { Role } from '../../core/roles.ts';
+import { grantText, labelsText, type Role } from '../../core/roles.ts';
 import { identity } from '../connection/identity.ts';
 import { withControlStore, type ControlStoreOptions } from '../options/control-store-options.ts';
 import { print, type OutputFormat } from '../text/output.ts';
@@ -18,6 +19,7 @@ interface TokenOptions extends ControlStoreOptions {
 
 interface CreateOptions extends TokenOptions {
   readonly role: Role;
+  readonly label?: readonly string[];
   /** In milliseconds; Infinity means never. */
   readonly expires: number;
   readonly reason?: string;
@@ -30,17 +32,19 @@ export async function create(name: string, options: CreateOptions): Promise<void
   }
   const { role, expires, reason = '' } = options;
   const expiresAt = expires === Infinity ? null : Date.now() + expires;
-  const change = { action: 'token.create', name, reason: `as ${role}. ${reason}`.trim() };
+  const labels = options.label === undefined ? null : parseLabels(options.label);
+  const grant = grantText({ role, labels });
+  const change = { action: 'token.create', name, reason: `as ${grant}. ${reason}`.trim() };
   const made = await withControlStore(options, { create: true }, (store) =>
     audited(store, change, () =>
-      store.tokens.create({ name, role, createdBy: identity(), expiresAt }),
+      store.tokens.create({ name, role, labels, createdBy: identity(), expiresAt }),
     ),
   );
   const { token, secret } = made;
   print(options.output, { t: 'token', ...shown(token), secret }, () => {
     const until = expiresAt === null ? 'never expires' : `expires ${timeText(expiresAt)}`;
     return [
-      `token ${name} (${role}), ${until}; it is shown only once:`,
+      `token ${name} (${grant}), ${until}; it is shown only once:`,
       '',
       secret,
       '',
@@ -53,7 +57,7 @@ export async function list(options: TokenOptions): Promise<void> {
   const tokens = await withControlStore(options, { create: false }, (store) => store.tokens.list());
   print(options.output, { t: 'tokens', tokens: tokens.map(shown) }, () =>
     textTable([
-      ['name', 'role', 'state', 'created', 'expires', 'last used', 'by', 'id'],
+      ['name', 'role', 'state', 'created', 'expires', 'last used', 'by', 'id', 'limit'],
       ...tokens.map((token) => [
         token.name,
         token.role,
@@ -63,6 +67,7 @@ export async function list(options: TokenOptions): Promise<void> {
         token.lastUsedAt === null ? 'never' : timeText(token.lastUsedAt),
         token.createdBy,
         token.id,
+        token.labels === null ? 'none' : labelsText(token.labels),
       ]),
     ]),
   );
@@ -81,7 +86,7 @@ export async function revoke(
     options.output,
     { t: 'token', ...shown(token) },
     () =>
-      `${pc.green('revoked')} token ${token.name} (${token.role}): requests with it are now refused`,
+      `${pc.green('revoked')} token ${token.name} (${grantText(token)}): requests with it are now refused`,
   );
 }
 
@@ -94,7 +99,7 @@ export async function confirm(
     for (const name of names) {
       const change = { action: 'token.confirm', name, reason };
       const token = await audited(store, change, () => store.tokens.confirm(name));
-      const text = `token ${token.name} (${token.role}) is ${stateOf(token)}`;
+      const text = `token ${token.name} (${grantText(token)}) is ${stateOf(token)}`;
       print(options.output, { t: 'token', ...shown(token) }, () => text);
     }
   });

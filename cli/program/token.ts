@@ -5,6 +5,7 @@ import { roles } from '../../core/roles.ts';
 import { outputOption } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
 import { addControlStoreOptions } from './shared-options.ts';
+import { repeated } from './site-options.ts';
 
 const run = onDemand(() => import('../commands/token.ts'));
 
@@ -21,6 +22,11 @@ export function addCommands(program: Command): void {
       new Option('--role <role>', 'what the token may do; each role includes those before it')
         .choices(roles)
         .makeOptionMandatory(),
+    )
+    .option(
+      '--label <name=value>',
+      'limit its changes to clusters with this label; repeat it to require several',
+      repeated,
     )
     .addOption(
       new Option('--expires <time>', 'lifetime, such as 12h or 90d, or never')

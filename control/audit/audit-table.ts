@@ -217,7 +217,10 @@ function factOf(given: AuditAppend): AuditFact {
 
 function filters({ by, action, subject, since, until }: AuditFilter): [string, Value[]][] {
   const found: [string, Value[]][] = [];
-  if (by !== undefined) found.push(['by = ?', [by]]);
+  if (by !== undefined) {
+    // A name also finds "<name> (token …)" and "<name> (signed in by the proxy)".
+    found.push(['(by = ? OR (by >= ? AND by < ?))', [by, `${by} (`, `${by} )`]]);
+  }
   if (action !== undefined) found.push(['action = ?', [action]]);
   if (subject !== undefined) {
     // "0" sorts right after "/", so the range holds the subjects that start with this one and a

@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 
 import { fail, QuorumshiftError } from '../../core/errors.ts';
 import { contractVersion, isName } from '../../core/ids.ts';
+import { hasLabels } from '../../core/roles.ts';
 import {
   clusterRolloutSchema,
   type ClusterRollout,
@@ -54,11 +55,7 @@ export function selectClusters(
 ): DeclaredInventory {
   const byName = new Map(inventory.clusters.map((cluster) => [cluster.cluster, cluster]));
   const named = names === undefined ? inventory.clusters : [...new Set(names)].map(find);
-  const clusters = named.filter((cluster) =>
-    Object.entries(labels).every(
-      ([name, value]) => Object.hasOwn(cluster.labels, name) && cluster.labels[name] === value,
-    ),
-  );
+  const clusters = named.filter((cluster) => hasLabels(cluster.labels, labels));
   if (clusters.length === 0) {
     const reason = `none of its ${inventory.clusters.length} clusters is selected`;
     throw fail('rollout.invalid', { subject: 'the inventory', reason });

@@ -67,6 +67,19 @@ export class RolloutTable {
     return opened;
   }
 
+  /** The fleets that have begun a rollout with this id which includes the cluster. */
+  fleetsOf({
+    cluster,
+    rolloutId,
+  }: {
+    readonly cluster: string;
+    readonly rolloutId: string;
+  }): string[] {
+    const sql = `SELECT fleet FROM rollout JOIN snapshot_cluster ON digest = rollout.snapshot
+      WHERE rollout_id = ? AND snapshot_cluster.cluster = ?`;
+    return this.#tables.all(sql, rolloutId, cluster).map((row) => text(row, 'fleet'));
+  }
+
   /** The digest of the pinned configuration that the rollout has begun with; null if it has not. */
   pinned({ fleet, rolloutId }: FleetRollout): string | null {
     const sql = 'SELECT snapshot FROM rollout WHERE fleet = ? AND rollout_id = ?';

@@ -79,6 +79,7 @@ const versions = (auditRules: string): readonly string[] => [
   CREATE INDEX cluster_result_at ON cluster_result(cluster, at, outcome);
   `,
   'ALTER TABLE cluster_result ADD COLUMN freed INTEGER;',
+  'ALTER TABLE token ADD COLUMN labels TEXT;',
 ];
 
 /** Every table with its primary key. Backups and moves copy these, in this order. */

@@ -1,12 +1,15 @@
 /**
  * API tokens: `qs_` and 32 random bytes in base64url. Only their SHA-256 is stored. It reveals
  * nothing about a secret with 256 random bits, and a slow hash would add nothing.
+ *
+ * The secret of a token with labels begins with `qs_limited_`. Releases before 0.11.0 would ignore
+ * its labels, and may still have the store open, but they refuse a secret of that length (AUTH-3).
  */
 import { createHash, randomBytes, randomUUID, timingSafeEqual } from 'node:crypto';
 
 import { assert, fail } from '../../core/errors.ts';
-import { roles, type Role } from '../../core/roles.ts';
-import { count, countOrNull, text } from './control-tables.ts';
+import { roles, type Labels, type Role } from '../../core/roles.ts';
+import { count, countOrNull, text, textOrNull } from './control-tables.ts';
 import type { Row, StoreDatabase } from './store-database.ts';
 
 export { roles, type Role };
@@ -16,6 +19,8 @@ export interface TokenInfo {
   readonly id: string;
   readonly name: string;
   readonly role: Role;
+  /** It may change only the clusters with all of these labels. Null if it is unlimited. */
+  readonly labels: Labels | null;
   readonly createdAt: number;
   readonly createdBy: string;
   /** Null if the token never expires. */
@@ -30,10 +35,10 @@ export interface TokenInfo {
 /** A token's use is recorded at most this often, so that not every request costs a write. */
 const lastUsedMs = 60_000;
 
-const secretPattern = /^qs_[A-Za-z0-9_-]{43}$/;
+const secretPattern = /^qs_(limited_)?[A-Za-z0-9_-]{43}$/;
 
 const columns = `id, name, role, created_at, created_by, expires_at, last_used_at, revoked_at,
-  suspended_at, hash`;
+  suspended_at, labels, hash`;
 
 export class TokenTable {
   readonly #tables: StoreDatabase;
@@ -46,19 +51,21 @@ export class TokenTable {
   create(given: {
     readonly name: string;
     readonly role: Role;
+    readonly labels?: Labels | null;
     readonly createdBy: string;
     readonly expiresAt: number | null;
   }): { readonly secret: string; readonly token: TokenInfo } {
-    const secret = `qs_${randomBytes(32).toString('base64url')}`;
-    const { name, role, createdBy, expiresAt } = given;
+    const { name, role, labels = null, createdBy, expiresAt } = given;
+    const prefix = labels === null ? 'qs_' : 'qs_limited_';
+    const secret = `${prefix}${randomBytes(32).toString('base64url')}`;
     return this.#tables.change(() => {
       if (this.#active(name) !== null) {
         throw fail('token.exists', { name, actual: 'another token has this name' });
       }
       const id = randomUUID();
       this.#tables.run(
-        `INSERT INTO token(id, name, hash, role, created_at, created_by, expires_at)
-           VALUES (?, ?, ?, ?, ?, ?, ?)`,
+        `INSERT INTO token(id, name, hash, role, created_at, created_by, expires_at, labels)
+           VALUES (?, ?, ?, ?, ?, ?, ?, ?)`,
         id,
         name,
         hashOf(secret),
@@ -66,6 +73,7 @@ export class TokenTable {
         Date.now(),
         createdBy,
         expiresAt,
+        labels && JSON.stringify(labels),
       );
       const row = this.#tables.one(`SELECT ${columns} FROM token WHERE id = ?`, id);
       assert(row !== null, 'a token that was written is there');
@@ -102,13 +110,16 @@ export class TokenTable {
 
   /** The token that has this secret; null if there is none, or it is no longer or not yet valid. */
   verify(secret: string): TokenInfo | null {
-    if (!secretPattern.test(secret)) return null;
+    const [isSecret, isLimited] = secretPattern.exec(secret) ?? [];
+    if (isSecret === undefined) return null;
     const hash = hashOf(secret);
     const row = this.#tables.one(`SELECT ${columns} FROM token WHERE hash = ?`, hash);
     if (row === null) return null;
     // The index compares hashes, so its timing reveals nothing that leads to a secret.
     if (!timingSafeEqual(Buffer.from(hash), Buffer.from(text(row, 'hash')))) return null;
     const token = infoOf(row);
+    // A copy of the store that has lost the labels must not lift the limit.
+    if (isLimited !== undefined && token.labels === null) return null;
     const now = Date.now();
     if (token.revokedAt !== null || token.suspendedAt !== null) return null;
     if (token.expiresAt !== null && token.expiresAt <= now) return null;
@@ -141,6 +152,7 @@ function infoOf(row: Row): TokenInfo {
     id: text(row, 'id'),
     name: text(row, 'name'),
     role,
+    labels: JSON.parse(textOrNull(row, 'labels') ?? 'null') as Labels | null,
     createdAt: count(row, 'created_at'),
     createdBy: text(row, 'created_by'),
     expiresAt: countOrNull(row, 'expires_at'),

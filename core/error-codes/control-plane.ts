@@ -124,7 +124,29 @@ export const controlPlaneErrors = {
     message:
       'Cannot {action}: with {setting}, starting also approves the cutovers. That requires the role {required} or higher, and the token has {actual}',
     remedy:
-      'Use a token with that role, or a policy that makes every cutover wait for approval. See docs/reference/api.md.',
+      'Use a token with that role, or a policy that makes every cutover wait for approval. The upgrade of a program waits only in a rollout. See docs/reference/api.md.',
+  },
+  'auth.override': {
+    ...refused,
+    httpStatus: 403,
+    message:
+      'Cannot {action}: {setting} overrides a safety check. That requires the role {required} or higher, and the token has {actual}',
+    remedy: 'Remove that setting, or use a token with that role.',
+  },
+  'auth.limited': {
+    ...refused,
+    httpStatus: 403,
+    message:
+      'Cannot {action}: this requires the role {required} without labels, and the caller has {actual}',
+    remedy:
+      'Fleets, schedules and the inventory need an unlimited caller. A limited one can migrate its clusters one by one.',
+  },
+  'auth.cluster': {
+    ...refused,
+    httpStatus: 403,
+    message: 'Cannot change cluster {cluster} ({action}) as {actual}: {reason}',
+    remedy:
+      'Correct the request or the stored inventory, or repeat the request once the machine or workflow answers. Otherwise an unlimited caller must make this change.',
   },
   'proof.not-found': {
     ...refused,

@@ -100,11 +100,11 @@ function stepsOf(report: ReplicaReport, status: ReplicaStatus): StepView[] {
   return replicaSteps({ position, timeline, isOpen: isOpen(report), isFinalized });
 }
 
-function policyOf({ input: { policy }, coordinator }: ReplicaStatus): Setting[] {
+function policyOf({ input: { policy, mode }, coordinator }: ReplicaStatus): Setting[] {
   const decided = (own: string) => (coordinator == null ? own : 'by its rollout');
   return [
     ...(policy.compact === true ? [{ name: 'compact', value: 'in place' }] : []),
-    { name: 'approval', value: decided(policy.approval) },
+    { name: 'approval', value: decided(mode === 'binary' ? 'by its start' : policy.approval) },
     soakSetting(policy.soakSeconds),
     { name: 'finalize', value: decided(policy.finalize) },
     ...(policy.deleteSource ? [{ name: 'source', value: deletedAtFinalize }] : []),

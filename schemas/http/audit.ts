@@ -7,7 +7,7 @@ const text = z.string().min(1).max(256);
 const moment = z.iso.datetime();
 
 const filters = {
-  by: text.exactOptional(),
+  by: text.exactOptional().describe('the name of a token or of a proxy’s user, or a whole `by`'),
   action: text.exactOptional(),
   /** Includes the subjects below it: `cluster/kv`; `replica/kv` includes its members. */
   subject: text.exactOptional(),

@@ -29,9 +29,13 @@ export const startMigrationSchema = z
     /** The migration's id. By default, derived from the operation id. */
     migrationId: migrationInputSchema.shape.migrationId.exactOptional(),
     replica: replicaNameSchema,
-    host: nameSchema.describe('machine whose agent serves the replica'),
+    host: nameSchema
+      .exactOptional()
+      .describe('machine whose agent serves the replica; by default from the stored inventory'),
     agentId: migrationInputSchema.shape.agentId,
-    source: instanceSchema,
+    source: instanceSchema
+      .exactOptional()
+      .describe('by default from the machine’s record, or else the stored inventory'),
     target: instanceSchema,
     policy: requestMigrationPolicySchema,
     /**

@@ -1,7 +1,6 @@
 /** Everything in progress, and the caller's identity, as the HTTP API shows them. */
 import { z } from 'zod';
 
-import { roles } from '../../core/roles.ts';
 import { tones } from '../../core/view/headlines.ts';
 import { runFields } from './migration.ts';
 
@@ -67,12 +66,5 @@ export const overviewSchema = z
   })
   .meta({ id: 'Overview' });
 
-export const identitySchema = z
-  .object({
-    name: z.string(),
-    role: z.enum(roles),
-    authentication: z
-      .enum(['token', 'proxy', 'none'])
-      .describe('how the request was authenticated'),
-  })
-  .meta({ id: 'Identity' });
+/** Earlier releases exported it from here. @public */
+export { identitySchema } from './identity.ts';

@@ -1,6 +1,4 @@
-import { readFile } from 'node:fs/promises';
 import type { AddressInfo } from 'node:net';
-import { join } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
@@ -10,6 +8,7 @@ import { connectClient } from '../../worker/temporal/temporal-connection.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { missing } from '../setup/toolchain.ts';
 import { ApiProcess } from './api-process.ts';
+import { documentedRoles } from './documented-roles.ts';
 
 describe.skipIf(missing('temporal'))('roles', () => {
   let api: ApiProcess;
@@ -119,15 +118,7 @@ describe.skipIf(missing('temporal'))('roles', () => {
   });
 
   test('every route says its role, and docs/reference/api.md says the same', async () => {
-    const documented = (await readFile('docs/reference/api.md', 'utf8'))
-      .split('\n')
-      .flatMap((line) => {
-        const [, method, path = '', role, endings = ''] =
-          /^\| `([A-Z]+) (\S+)` +\| (\w+) +\|(.*)/.exec(line) ?? [];
-        return [...endings.matchAll(/`([^`]+)`/g)].map(
-          ([, ending = '']) => `${method} ${join(path, ending)} ${role}`,
-        );
-      });
+    const documented = [...(await documentedRoles())].map((row) => row.join(' '));
     const routes = server.routes
       .filter(({ method, url }) => method !== 'HEAD' && !url.startsWith('/docs/'))
       // The page names the former name of finalize in a sentence.

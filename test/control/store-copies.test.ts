@@ -33,7 +33,11 @@ async function expectGolden(store: ControlStore, { version = 3 } = {}): Promise<
   expect(await verifyStore(store)).toMatchObject({ ok: true });
   const reasons = (await store.audit.page({ limit: 3 })).map(({ reason }) => reason);
   expect(reasons).toEqual(['', 'a\0b \uffff0', 'whole \u{1f600}']);
-  expect(await store.tokens.verify(goldenSecret)).toMatchObject({ name: 'ci' });
+  expect(await store.tokens.verify(goldenSecret)).toMatchObject({ name: 'ci', labels: null });
+  const limited = await store.tokens.verify(`qs_limited_${'b'.repeat(43)}`);
+  expect(limited?.labels).toEqual(version >= 6 ? { team: 'a' } : undefined);
+  const fleets = await store.rollouts.fleetsOf({ cluster: 'kv', rolloutId: 'r1' });
+  expect(fleets).toEqual(version >= 2 ? ['f'] : []);
   expect(await store.inventories.current()).toMatchObject({ revision: 1 });
   const cluster = await store.snapshots.cluster({ snapshot: goldenSnapshot, cluster: 'kv' });
   expect(cluster).toMatchObject({ members: [{ host: 'm1' }] });
@@ -64,18 +68,20 @@ function commandsOf(location: { readonly controlDir: string }) {
   };
 }
 
-test.each([1, 2, 3, 4, 5])('a SQLite store of version %i opens with all that it holds', (version) =>
-  withSqlite(async (_, beside) => {
-    const controlDir = unpack(beside, version);
-    const store = await openControlStore({ controlDir });
-    await expectGolden(store, { version });
-    await store.close();
-    const database = connect(join(controlDir, 'control.db'), (db) => db);
-    const tables = database.prepare("SELECT name FROM sqlite_master WHERE type = 'table'").raw();
-    // A table that is not listed would be missing from backups.
-    expect(new Set(tables.all().flat())).toEqual(new Set(Object.keys(tableKeys)));
-    database.close();
-  }),
+test.each([1, 2, 3, 4, 5, 6])(
+  'a SQLite store of version %i opens with all that it holds',
+  (version) =>
+    withSqlite(async (_, beside) => {
+      const controlDir = unpack(beside, version);
+      const store = await openControlStore({ controlDir });
+      await expectGolden(store, { version });
+      await store.close();
+      const database = connect(join(controlDir, 'control.db'), (db) => db);
+      const tables = database.prepare("SELECT name FROM sqlite_master WHERE type = 'table'").raw();
+      // A table that is not listed would be missing from backups.
+      expect(new Set(tables.all().flat())).toEqual(new Set(Object.keys(tableKeys)));
+      database.close();
+    }),
 );
 
 onBothDatabases(missing('postgres'), (withStore) => {

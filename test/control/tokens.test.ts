@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 
 import { missing } from '../setup/toolchain.ts';
-import { alter, onBothDatabases, openAgain } from './open-store.ts';
+import { alter, auditFact, onBothDatabases, openAgain } from './open-store.ts';
 
 const given = { name: 'ci', role: 'operate', createdBy: 'alice', expiresAt: null } as const;
 
@@ -23,6 +23,26 @@ onBothDatabases(missing('postgres'), (withStore) => {
         { name: 'ci', revokedAt: expect.any(Number) },
       ]);
       await other.close();
+    }));
+
+  test('a limited token keeps its labels, and is never valid without them [AUTH-3]', () =>
+    withStore(async (store, controlDir) => {
+      const labels = { team: 'a', env: '' };
+      const { secret } = await store.tokens.create({ ...given, labels });
+      expect(await store.tokens.verify(secret)).toMatchObject({ labels });
+      // The only form that releases before 0.11.0 look up.
+      expect(secret).not.toMatch(/^qs_[A-Za-z0-9_-]{43}$/);
+      expect(await store.tokens.verify(secret.replace('limited_', ''))).toBeNull();
+      alter(controlDir, 'UPDATE token SET labels = NULL');
+      expect(await store.tokens.verify(secret)).toBeNull();
+    }));
+
+  test('the audit log finds a token or a proxy’s user by name', () =>
+    withStore(async (store) => {
+      const same = ['ci', 'ci (token 1)', 'ci (signed in by the proxy)'];
+      for (const by of [...same, 'ci2 (token 2)', 'ci job'])
+        await store.audit.append({ ...auditFact(by), by });
+      expect((await store.audit.page({ by: 'ci', limit: 9 })).map(({ by }) => by)).toEqual(same);
     }));
 
   test('a name has one token; a revoked one frees it', () =>

@@ -30,6 +30,7 @@ export const gateAndAll: readonly string[] = [
   'api/roles.test.ts',
   'api/rollouts.test.ts',
   'api/schemathesis.test.ts',
+  'api/team-routes.test.ts',
   'bench/memory-bound.test.ts',
   'cli/bad-input.test.ts',
   'cli/copy.test.ts',
@@ -200,6 +201,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'Loads the server for a while. api/requests and api/changes have its limits',
   'api/generated-clients/clients.test.ts':
     'Generates and compiles two clients. api/openapi checks the forms that they need',
+  'api/teams.test.ts':
+    'api/limit-verdict has its decisions, and api/team-routes the refusals of a real API',
   'control/machines-down.test.ts': 'Needs QUORUMSHIFT_LONG=1 and an idle machine',
   'docs/family-tutorial.test.ts':
     'Installs two packages, and checks LMDB. storage/families/modules/ loads and checks a family too',

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { sourceFiles, type SourceFile } from './source-files.ts';
 
 const clause =
-  /\b(?:(?:FAM|LOG|IMG|BOOT|DUAL|EQ|CUT|ROLL|AVAIL|OPS|SPACE|SITE|ENROLL)-\d+|I\d+)\b/g;
+  /\b(?:(?:FAM|LOG|IMG|BOOT|DUAL|EQ|CUT|ROLL|AVAIL|OPS|SPACE|SITE|ENROLL|AUTH)-\d+|I\d+)\b/g;
 
 /** A clause and its text, up to the next one. */
 const definition = /^\*\*([A-Z]+-?\d+)\*\*(?:(?!^\*\*[A-Z]+-?\d+\*\*)[^])*/gm;

@@ -2,9 +2,11 @@
 import { useEffect, useState } from 'preact/hooks';
 
 import { roles } from '../../core/roles.ts';
+import { useAnswer } from '../answer.ts';
+import { answered, calls } from '../api.ts';
 import { announce } from '../parts/toast.tsx';
-import { identity, mayUse } from '../session.ts';
-import { actionOf, isDangerous, type Action, type ActionContext } from './definitions.ts';
+import { grantsText, identity, mayUse } from '../session.ts';
+import { actionOf, isDangerous, routeOf, type Action, type ActionContext } from './definitions.ts';
 import { ActionDialog } from './dialog.tsx';
 
 export function Actions(context: ActionContext & { readonly onDone?: () => void }) {
@@ -16,7 +18,10 @@ export function Actions(context: ActionContext & { readonly onDone?: () => void 
     return action === undefined || hasNoChoice ? [] : [{ name, action }];
   });
   known.sort((a, b) => rank(a.action) - rank(b.action));
-  const missing = known.filter(({ action }) => !mayUse(action.role));
+  const permitted = usePermitted(context);
+  const missing = known.filter(
+    ({ name, action }) => !mayUse(action.role) && !permitted?.includes(routeOf(name)),
+  );
   const chosen = known.find(({ name }) => name === open);
   // A dialog that the run has outdated must not come back when its action is possible again.
   useEffect(() => {
@@ -31,14 +36,16 @@ export function Actions(context: ActionContext & { readonly onDone?: () => void 
             key={name}
             type="button"
             class={isDangerous(action) ? 'danger' : action.isMain && next !== null ? 'main' : ''}
-            disabled={!mayUse(action.role)}
+            disabled={missing.some((one) => one.name === name)}
             onClick={() => setOpen(name)}
           >
             {action.label}
           </button>
         ))}
       </div>
-      {missing.length > 0 && <small>{missingText(missing.map(({ action }) => action))}</small>}
+      {missing.length > 0 && permitted !== null && (
+        <small>{missingText(missing.map(({ action }) => action))}</small>
+      )}
       {chosen !== undefined && (
         <ActionDialog
           {...context}
@@ -56,6 +63,22 @@ export function Actions(context: ActionContext & { readonly onDone?: () => void 
   );
 }
 
+/** Labels, fleets and agents can change while the page is open. */
+const permittedEveryMs = 60_000;
+
+/** The requests that the user's limited grants add here; null until the server has answered. */
+function usePermitted({ subject, allowed }: ActionContext): readonly string[] | null {
+  const isLimited = identity.value?.grants !== undefined;
+  const asks = isLimited && ['replica', 'cluster'].includes(subject.kind) && allowed.length > 0;
+  const params = { query: { subject: subject.name } };
+  const { data } = useAnswer(
+    async () => (asks ? (await answered(calls.GET('/v1/identity', { params }))).permitted : null),
+    `${grantsText()} ${subject.name} ${asks}`,
+    asks ? permittedEveryMs : undefined,
+  );
+  return asks ? (data ?? null) : [];
+}
+
 /** The likely action comes first, and the dangerous ones last. */
 function rank(action: Action): number {
   return action.isMain === true ? 0 : isDangerous(action) ? 2 : 1;
@@ -63,9 +86,13 @@ function rank(action: Action): number {
 
 /** `Your role is operate, which does not allow Roll back (role approve).` */
 function missingText(actions: readonly Action[]): string {
+  if (identity.value?.grants !== undefined) {
+    const labels = actions.map(({ label }) => label).join(', ');
+    return `Your role is ${grantsText()}, which does not allow ${labels} here.`;
+  }
   const needs = roles.flatMap((role) => {
     const labels = actions.filter((action) => action.role === role).map(({ label }) => label);
     return labels.length === 0 ? [] : [`${labels.join(', ')} (role ${role})`];
   });
-  return `Your role is ${identity.value?.role ?? 'view'}, which does not allow ${needs.join('; ')}.`;
+  return `Your role is ${grantsText()}, which does not allow ${needs.join('; ')}.`;
 }

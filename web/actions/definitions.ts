@@ -277,11 +277,17 @@ export function actionOf({ kind }: Subject, name: string): Action | undefined {
   return actions[kind][name];
 }
 
+/** The name of an action's request in the API. */
+export function routeOf(action: string): string {
+  const [verb = '', , override] = action.split(' ');
+  return action === 'rollback --cancel' ? 'cancel-rollback' : override ? 'allow' : verb;
+}
+
 /** Path and body of the API's request. */
 export function requestOf({ kind, name }: Subject, action: string, given: Given) {
   const resource = kind === 'replica' ? 'migrations' : `${kind}s`;
   const [verb, loss, override] = action.split(' ');
-  const route = action === 'rollback --cancel' ? 'cancel-rollback' : override ? 'allow' : verb;
+  const route = routeOf(action);
   const subject = name.split('/').map(encodeURIComponent).join('/');
   const { reason, rate, part, proof } = given;
   const { asks } = actions[kind][action] ?? {};

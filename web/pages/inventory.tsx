@@ -111,7 +111,7 @@ function ClusterPanel({ declared }: { readonly declared: Cluster }) {
             </small>
           ))}
         </div>
-        <StartLink to={`cluster/${cluster}`} about={cluster} isQuiet>
+        <StartLink to={`cluster/${cluster}`} about={cluster} within={declared.labels} isQuiet>
           Plan a rollout
         </StartLink>
       </div>
@@ -122,7 +122,12 @@ function ClusterPanel({ declared }: { readonly declared: Cluster }) {
               {member} <small>on {host}</small>
             </span>
             <Uri text={instanceText(source)} />
-            <StartLink to={`replica/${cluster}/${member}`} about={`${cluster}/${member}`} isQuiet>
+            <StartLink
+              to={`replica/${cluster}/${member}`}
+              about={`${cluster}/${member}`}
+              within={declared.labels}
+              isQuiet
+            >
               Plan
             </StartLink>
           </li>

@@ -38,7 +38,7 @@ export function Overview() {
     <>
       <div class="page-head">
         <h1>Overview</h1>
-        <StartLink>Plan a migration</StartLink>
+        <StartLink within="any">Plan a migration</StartLink>
       </div>
       {refusal !== null && <Refused refusal={refusal} />}
       {state === null ? refusal === null && <Loading /> : <Lists state={state} />}

@@ -171,8 +171,9 @@ export interface StartRequest {
 
 export function requestOf(draft: Draft, clusters: readonly Cluster[]): StartRequest {
   const { kind, cluster, fleet, schedule, timeZone, approval } = draft;
-  // A fleet's start approves its first wave.
-  const role = approval === 'per-cluster' ? 'operate' : 'approve';
+  // A fleet's start approves its first wave, and a single upgrade of a program approves itself.
+  const isUpgrade = kind === 'replica' && draft.change === 'binary';
+  const role = approval === 'per-cluster' && !isUpgrade ? 'operate' : 'approve';
   const to = (path: string, body: object): StartRequest => {
     return { path, planPath: `${path}?dryRun=true`, body, role };
   };

@@ -4,6 +4,7 @@ import { sizePattern, timePattern } from '../../core/text/written-amounts.ts';
 import { CheckField, ChoiceField, SelectField, TextField } from '../parts/field.tsx';
 import { FoundList } from '../parts/found-list.tsx';
 import { Panel } from '../parts/panel.tsx';
+import { mayUse } from '../session.ts';
 import {
   candidatesOf,
   firstApproval,
@@ -32,6 +33,13 @@ const patterns = {
 };
 
 const families = ['rocksdb', 'sqlite', 'local', 'wal', 'boltdb'];
+
+const subjects = [
+  ['replica', 'Replica', 'One member'],
+  ['cluster', 'Cluster', 'Member by member'],
+  ['fleet', 'Fleet', 'Clusters in waves'],
+  ['schedule', 'Schedule', 'A fleet at set times'],
+] as const;
 
 const plain = (values: readonly string[]) => values.map((one) => [one, one] as const);
 
@@ -66,12 +74,7 @@ function Subject(form: Form) {
         label="What to migrate"
         value={draft.kind}
         set={(kind) => fill({ kind, approval: firstApproval(kind) })}
-        options={[
-          ['replica', 'Replica', 'One member'],
-          ['cluster', 'Cluster', 'Member by member'],
-          ['fleet', 'Fleet', 'Clusters in waves'],
-          ['schedule', 'Schedule', 'A fleet at set times'],
-        ]}
+        options={subjects.filter(([kind]) => !isOfMany(kind) || mayUse('operate'))}
       />
       {isOfMany(draft.kind) ? <ManyClusters {...form} /> : <OneCluster {...form} />}
     </Panel>

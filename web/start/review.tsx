@@ -18,8 +18,8 @@ import { Panel } from '../parts/panel.tsx';
 import { Refused } from '../parts/refused.tsx';
 import { announce } from '../parts/toast.tsx';
 import { linkTo } from '../route.ts';
-import { identity, mayUse } from '../session.ts';
-import { migrationOf, requestOf, rolloutPolicyOf, selectedOf } from './draft.ts';
+import { grantsText, mayUse } from '../session.ts';
+import { isOfMany, migrationOf, requestOf, rolloutPolicyOf, selectedOf } from './draft.ts';
 import type { Cluster, Draft } from './draft.ts';
 import { check, isRefused, planOf, verdictOf, type CheckedCluster, type Plan } from './plan.ts';
 
@@ -175,6 +175,8 @@ function Confirm({
 }: Reviewed & { readonly isReady: boolean; readonly again: (() => void) | null }) {
   const { clusters } = stored.inventory;
   const { path, body, role } = requestOf(draft, clusters);
+  const own = isOfMany(draft.kind) ? undefined : selectedOf(draft, clusters)[0]?.labels;
+  const mayStart = mayUse(role, own);
   const { title, label, link } = textsOf(draft);
   const [reason, setReason] = useState('');
   const send = useChange();
@@ -194,9 +196,9 @@ function Confirm({
     <Panel title={title}>
       <Goal summary={goalOf(draft, clusters)} />
       <TextField label="Reason (optional)" value={reason} set={setReason} />
-      {!mayUse(role) && (
+      {!mayStart && (
         <p class="soft">
-          With this policy, the start needs the role {role}. Your role is {identity.value?.role}.
+          With this policy, the start needs the role {role}. Your role is {grantsText()}.
         </p>
       )}
       {starting.refusal !== null && <Refused refusal={starting.refusal} />}
@@ -209,7 +211,7 @@ function Confirm({
         <button
           type="button"
           class="main"
-          disabled={!isReady || !mayUse(role) || starting.isRunning}
+          disabled={!isReady || !mayStart || starting.isRunning}
           onClick={() => starting.run(start)}
         >
           {starting.isRunning ? 'Sending …' : label}

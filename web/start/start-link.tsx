@@ -1,11 +1,13 @@
 import type { ComponentChildren } from 'preact';
 
+import type { Labels } from '../../core/roles.ts';
 import { mayUse } from '../session.ts';
 
 /** Leads to the form, if the user may plan. */
 export function StartLink({
   to = '',
   about,
+  within,
   isQuiet = false,
   children,
 }: {
@@ -13,10 +15,12 @@ export function StartLink({
   readonly to?: string;
   /** Tells a screen reader which of many equal links this is. */
   readonly about?: string;
+  /** The labels of its cluster, or `any`. Without it, only an unlimited user gets the link. */
+  readonly within?: Labels | 'any';
   readonly isQuiet?: boolean;
   readonly children: ComponentChildren;
 }) {
-  if (!mayUse('operate')) return null;
+  if (!mayUse('operate', within)) return null;
   return (
     <a class={isQuiet ? 'quiet' : 'button main'} href={`#/start/${to}`}>
       {children}

@@ -4,6 +4,7 @@ import { useState } from 'preact/hooks';
 import { useAnswer } from '../answer.ts';
 import { answered, calls, type Schemas } from '../api.ts';
 import { NoInventory } from '../parts/no-inventory.tsx';
+import { grantsText, mayUse } from '../session.ts';
 import { firstDraft } from './draft.ts';
 import { StartForm } from './form.tsx';
 import { Review } from './review.tsx';
@@ -38,8 +39,13 @@ function Steps({
   readonly names: readonly string[];
   readonly stored: Schemas['StoredInventory'];
 }) {
-  const { clusters } = stored.inventory;
-  const [draft, setDraft] = useState(() => firstDraft(names, clusters));
+  const clusters = stored.inventory.clusters.filter(({ labels }) => mayUse('operate', labels));
+  const [draft, setDraft] = useState(() =>
+    firstDraft(
+      mayUse('operate') || names[0] === 'replica' ? names : ['cluster', ...names.slice(1)],
+      clusters,
+    ),
+  );
   const [isPlanned, setPlanned] = useState(false);
   const show = (planned: boolean) => {
     setPlanned(planned);
@@ -47,6 +53,9 @@ function Steps({
     document.querySelector<HTMLElement>('main')?.focus();
     scrollTo(0, 0);
   };
+  if (clusters.length === 0) {
+    return <p class="calm">Your role is {grantsText()}, which allows no plan for any cluster.</p>;
+  }
   if (isPlanned) return <Review draft={draft} stored={stored} back={() => show(false)} />;
   return (
     <StartForm

@@ -61,8 +61,8 @@ export function listMachineReplicas(given: {
 }): Promise<Asked<ReplicaPage>[]> {
   const byHost = new Map(given.pages.map(({ host, ...page }) => [host, page]));
   const ask = (host: string): Promise<ReplicaPage> => {
-    const { after = null, limit = 1, withInputs = false, discover } = byHost.get(host) ?? {};
-    const request = { contractVersion, after, limit, withInputs, ...(discover && { discover }) };
+    const { after = null, limit = 1, withInputs = false, ...more } = byHost.get(host) ?? {};
+    const request = { contractVersion, after, limit, withInputs, ...more };
     return callsOf(host, given.waitMs).listReplicas(request);
   };
   return askAll([...byHost.keys()], ask, given.waitMs);

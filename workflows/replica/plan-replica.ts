@@ -31,6 +31,15 @@ const downForApproval: Finding = {
   remedy: 'be ready to approve, or use "--approval none"',
 };
 
+const startApproves: Finding = {
+  check: 'approval',
+  ok: true,
+  status: 'warning',
+  measured: 'the start counts as the approval, because the upgrade of a program has no cutover',
+  limit: 'through the API, the start needs the role approve',
+  remedy: 'for a separate approval, use a cluster’s rollout with "shape: binary"',
+};
+
 export async function planReplica(
   input: MigrationInput,
   scope: PreflightScope = {},
@@ -41,6 +50,7 @@ export async function planReplica(
   const { findings: found, entries, bytes, mode, space } = await calls.measure.preflight(request);
   const findings = [...found];
   if (mode === 'stopped' && input.policy.approval === 'manual') findings.push(downForApproval);
+  if (mode === 'binary' && input.policy.approval === 'manual') findings.push(startApproves);
   if (input.standalone === null && rules.plansGroup()) {
     const { replica, source: storage } = input;
     const asked = { contractVersion, agentId, replica, storage, withPeers: true } as const;

@@ -19,7 +19,10 @@ import type { Step } from '../../step-runner/step.ts';
  * its `lock` file shows that. So a storage host that is briefly down does not turn the migration
  * into a stopped one.
  */
-export async function modeOf(context: AgentContext, input: MigrationInput): Promise<MigrationMode> {
+export async function modeOf(
+  context: AgentContext,
+  input: Pick<MigrationInput, 'replica' | 'mode'>,
+): Promise<MigrationMode> {
   if (input.mode !== null) return input.mode;
   const { files, directory } = recordStore(context, input);
   return (await files.stat(directory.lock)) === null ? 'stopped' : 'live';

@@ -1,0 +1,220 @@
+/**
+ * Reads what a limited caller's change would touch: from the run that it steers or would start, and
+ * from the machines. The name in the request proves nothing. A reader serves one HTTP request, and
+ * asks each question once.
+ */
+import { sameInstance } from '../../client/current-sources.ts';
+import { surveyMachine, type MachineSurvey } from '../../client/temporal/machine-survey.ts';
+import { WorkflowCalls } from '../../client/temporal/workflow-calls.ts';
+import type { DeclaredCluster } from '../../control/inventory/inventory-file.ts';
+import { memberTarget } from '../../control/rollouts/rollout-input.ts';
+import {
+  clusterWorkflowId,
+  fleetWorkflowId,
+  replicaText,
+  replicaWorkflowId,
+  rolloutIdOf,
+} from '../../core/ids.ts';
+import { instanceText } from '../../core/text/instance-text.ts';
+import type { RolloutPolicy } from '../../schemas/rollout-policy.ts';
+import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
+import type { ClusterStatus, MigrationStatus } from '../../workflows/messages.ts';
+import type { Asked } from '../../workflows/questions/read-machines.ts';
+import { reader, type ApiContext } from '../context.ts';
+import { instanceUris } from '../requests/migration-input.ts';
+import { hostOf } from '../requests/replica-machine.ts';
+import { declaredMember, sourceOf, type Placement } from '../requests/replica-placement.ts';
+import type {
+  ClusterChange,
+  MigrationStart,
+  MigrationSteering,
+  RolloutStart,
+  RolloutSteering,
+} from './cluster-change.ts';
+import type { Footprint } from './limit-verdict.ts';
+import { reachOf, type Touched } from './replica-footprint.ts';
+
+export type ReaderContext = Pick<ApiContext, 'temporal' | 'store' | 'clients'>;
+
+interface Found {
+  readonly touched?: readonly Touched[];
+  /** The rollout that the change would start, or that its migration belongs to. */
+  readonly rolloutId?: string | null;
+  readonly doubt?: string;
+  /** The machine and source that were judged. The start must use these. */
+  readonly placement?: Placement;
+}
+
+export type JudgedFootprint = Footprint & Pick<Found, 'placement'>;
+
+const silentRun: Found = { doubt: 'its workflow does not answer, so its members are unknown' };
+
+export class FootprintReader {
+  readonly #context: ReaderContext;
+  readonly #inventory: readonly DeclaredCluster[];
+  readonly #calls: WorkflowCalls;
+  readonly #answers = new Map<string, Promise<unknown>>();
+
+  constructor(context: ReaderContext, inventory: readonly DeclaredCluster[]) {
+    this.#context = context;
+    this.#inventory = inventory;
+    this.#calls = new WorkflowCalls({ client: context.temporal, identity: reader });
+  }
+
+  async read(change: ClusterChange): Promise<JudgedFootprint> {
+    const { cluster, request } = change;
+    const { touched = [], rolloutId = null, ...found } = await this.#find(change);
+    const isStart = request === 'start';
+    // A pause stops no node, and must work while a machine is down.
+    const asked = touched.filter(({ mode }) => isStart || (request !== 'pause' && mode !== 'live'));
+    const [fleet, surveys] = await Promise.all([
+      this.#once(`fleet of ${cluster} ${rolloutId}`, () => this.#fleetOf(cluster, rolloutId)),
+      Promise.all(asked.map(({ host }) => this.#survey(cluster, host))),
+    ]);
+    const reach = reachOf(touched, { inventory: this.#inventory, surveys, isStart });
+    return { cluster, fleet, ...reach, ...found };
+  }
+
+  async #find(change: ClusterChange): Promise<Found> {
+    if (change.kind === 'start-migration') return this.#newMigration(change);
+    if (change.kind === 'start-rollout') return this.#newRollout(change);
+    if (change.kind === 'steer-rollout') return this.#runningRollout(change);
+    if (change.request === 'resume-from-record') return this.#recordedMigration(change);
+    return this.#runningMigration(change);
+  }
+
+  async #newMigration({ cluster, body }: MigrationStart): Promise<Found> {
+    const { replica, mode } = body;
+    const name = replicaText(replica);
+    const declared = declaredMember(this.#inventory, replica);
+    if (declared === undefined) return { doubt: `the stored inventory does not have ${name}` };
+    const { host } = declared;
+    const agentId = declared.agentId ?? body.agentId;
+    if ((body.host ?? host) !== host || (body.agentId ?? agentId) !== agentId) {
+      return {
+        doubt: `the stored inventory has ${name} on machine ${host}: omit "host" and "agentId"`,
+      };
+    }
+    const target = instanceUris(body.target, '/target');
+    const { answer, problem } = await this.#survey(cluster, host);
+    if (answer === null) return silentMachine(host, problem);
+    const source = await sourceOf(this.#context, body, { declared, records: answer.replicas });
+    if (!sameInstance(families, source, instanceUris(body.source ?? source, '/source'))) {
+      return { doubt: `the source of ${name} is ${instanceText(source)}: omit "source"` };
+    }
+    return {
+      touched: [{ replica, host, source, target, mode }],
+      rolloutId: rolloutIdOf(body.migrationId),
+      placement: { host, agentId, source },
+    };
+  }
+
+  #newRollout({ cluster, body: { policy, rolloutId = '' } }: RolloutStart): Found {
+    const touched = this.#membersOf(cluster).map(({ member, host, source }) => ({
+      replica: { cluster, member },
+      host,
+      source,
+      target: memberTarget(families, policy, { cluster, member, host, source }) ?? source,
+      mode: modeIn(policy, null),
+    }));
+    return { touched, rolloutId };
+  }
+
+  async #runningRollout({ cluster, request, body }: RolloutSteering): Promise<Found> {
+    const status = await this.#status<ClusterStatus>(clusterWorkflowId(cluster), 'clusterStatus');
+    if (status === 'not-running') return {};
+    if (status === null) return silentRun;
+    const { members, policy } = status.rollout;
+    const touched = members.flatMap(({ member, host, source, target }): Touched[] => {
+      const { stage, size } = status.members.find((one) => one.member === member) ?? {};
+      // The machine of a member that is skipped may be gone for good.
+      if (stage === 'skipped' || (request === 'skip' && body.member === member)) return [];
+      if (request === 'rollback' && (body.member ?? member) !== member) return [];
+      const mode = modeIn(policy, size?.mode ?? null);
+      return [{ replica: { cluster, member }, host, source, target: target ?? source, mode }];
+    });
+    return { touched };
+  }
+
+  async #runningMigration(replica: MigrationSteering): Promise<Found> {
+    const status = await this.#status<MigrationStatus>(replicaWorkflowId(replica), 'status');
+    if (status === 'not-running') return {};
+    if (status === null) return silentRun;
+    const { input, view } = status;
+    const touched = [{ ...input, mode: view?.mode ?? input.mode }];
+    return { touched, rolloutId: rolloutIdOf(input.migrationId) };
+  }
+
+  async #recordedMigration({ cluster, member, body }: MigrationSteering): Promise<Found> {
+    const replica = { cluster, member };
+    const name = replicaText(replica);
+    const host = body.host ?? (await hostOf(this.#context, replica));
+    if (declaredMember(this.#inventory, replica)?.host !== host) {
+      return { doubt: `the stored inventory does not have ${name} on machine ${host}` };
+    }
+    const { answer, problem } = await this.#survey(cluster, host);
+    if (answer === null) return silentMachine(host, problem);
+    const { input } = answer.replicas.find((one) => replicaText(one.replica) === name) ?? {};
+    if (input === undefined) return {};
+    return { touched: [input], rolloutId: rolloutIdOf(input.migrationId) };
+  }
+
+  /**
+   * A fleet takes over any rollout of its clusters that has its id, whoever has started it. A fleet
+   * whose workflow was lost still counts, because it continues when it is started again.
+   */
+  async #fleetOf(cluster: string, named: string | null): Promise<string | null> {
+    const run = await this.#calls.describe(clusterWorkflowId(cluster));
+    const memo = run?.status.name === 'COMPLETED' ? undefined : run?.memo;
+    for (const rolloutId of new Set([memo?.['rolloutId'], named])) {
+      if (typeof rolloutId !== 'string') continue;
+      const stored = await this.#context.store.rollouts.fleetsOf({ cluster, rolloutId });
+      // The memo still names the fleet if the store was restored from an earlier backup.
+      for (const fleet of new Set([memo?.['fleet'], ...stored])) {
+        if (typeof fleet !== 'string') continue;
+        const its = await this.#calls.describe(fleetWorkflowId(fleet));
+        if (its?.memo?.['rolloutId'] === rolloutId && its.status.name !== 'COMPLETED') return fleet;
+      }
+    }
+    return null;
+  }
+
+  /** Null if the run does not answer. The route itself refuses to steer one that is not running. */
+  #status<Status extends ClusterStatus | MigrationStatus>(
+    workflowId: string,
+    query: string,
+  ): Promise<Status | 'not-running' | null> {
+    return this.#once(workflowId, async () => {
+      const seen = await this.#calls.report<Status>(workflowId, query);
+      return seen?.report.run === 'running' ? seen.report.status : 'not-running';
+    });
+  }
+
+  #survey(cluster: string, host: string): Promise<Asked<MachineSurvey>> {
+    const here = this.#membersOf(cluster).filter((one) => one.host === host);
+    const replicas = here.map(({ member }) => ({ cluster, member }));
+    const { machines } = this.#context.clients(reader);
+    return this.#once(`survey of ${cluster} ${host}`, () =>
+      surveyMachine(machines, host, replicas),
+    );
+  }
+
+  #membersOf(cluster: string): DeclaredCluster['members'] {
+    return this.#inventory.find((one) => one.cluster === cluster)?.members ?? [];
+  }
+
+  #once<Answer>(question: string, ask: () => Promise<Answer>): Promise<Answer> {
+    const answer = this.#answers.get(question) ?? ask();
+    this.#answers.set(question, answer);
+    return answer as Promise<Answer>;
+  }
+}
+
+/** An upgrade of the program stops even a node whose storage is migrated live. */
+function modeIn({ shape }: RolloutPolicy, ofStorage: Touched['mode']): Touched['mode'] {
+  return shape === 'storage' ? ofStorage : 'binary';
+}
+
+function silentMachine(host: string, problem: string): Found {
+  return { doubt: `machine ${host} has not reported its replicas: ${problem}` };
+}

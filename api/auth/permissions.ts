@@ -1,0 +1,186 @@
+/**
+ * The one check of what a caller may change, beyond the role of the route (AUTH-1, AUTH-2). It runs
+ * before any handler, so a refused request stores no operation and signs nothing.
+ */
+import { randomUUID } from 'node:crypto';
+
+import type { FastifyReply, FastifyRequest } from 'fastify';
+
+import { clusterRequests, migrationRequests } from '../../client/steering-requests.ts';
+import { fail, type QuorumshiftError } from '../../core/errors.ts';
+import { clusterWorkflowId, fleetWorkflowId, replicaWorkflowId } from '../../core/ids.ts';
+import { allows, grantText, type Grant, type Role } from '../../core/roles.ts';
+import type { ApiContext } from '../context.ts';
+import { storedClusters, type Placement } from '../requests/replica-placement.ts';
+import { identityOf, principalOf } from './authentication.ts';
+import { changeKindOf, clusterChangeOf, type ClusterChange } from './cluster-change.ts';
+import { FootprintReader, type ReaderContext } from './footprint-reader.ts';
+import { limitRefusal, ownFootprint } from './limit-verdict.ts';
+import { roleToStart, type Start } from './start-role.ts';
+
+declare module 'fastify' {
+  interface FastifyRequest {
+    /** The machine and source that a limited caller's start was judged by. */
+    placement: Placement | null;
+  }
+}
+
+type Verdict =
+  | { readonly grant: Grant; readonly placement: Placement | null }
+  | { readonly grant: null; readonly reason: string };
+
+const startKinds: Readonly<Record<string, Start['kind']>> = {
+  '/v1/migrations': 'migration',
+  '/v1/clusters': 'cluster',
+  '/v1/fleets': 'fleet',
+};
+
+export class Permissions {
+  readonly #context: ReaderContext & Pick<ApiContext, 'changes'>;
+
+  constructor(context: ReaderContext & Pick<ApiContext, 'changes'>) {
+    this.#context = context;
+  }
+
+  /**
+   * Refuses, before its body is read, a change that no limited grant can cover.
+   * @throws `auth.limited`
+   */
+  async checkRoute(request: FastifyRequest): Promise<void> {
+    const role = roleOf(request);
+    if (role !== null && changeKindOf(request) === null)
+      await this.#requireUnlimited(request, role);
+  }
+
+  /** @throws `auth.approval`, `auth.override`, `auth.limited`, `auth.cluster` */
+  readonly checkChange = async (
+    request: FastifyRequest,
+    reply: FastifyReply,
+  ): Promise<FastifyReply | undefined> => {
+    const ofRoute = roleOf(request);
+    if (ofRoute === null) return undefined;
+    const role = (await this.#roleOfStart(request)) ?? ofRoute;
+    const principal = principalOf(request);
+    const change = clusterChangeOf(request);
+    if (change === null || unlimited(principal.grants, role) !== undefined) {
+      request.principal = { ...principal, role: await this.#requireUnlimited(request, role) };
+      return undefined;
+    }
+    // A retry must learn that its change was made, even if a machine has gone down since.
+    if (await this.#context.changes.repeatDone(request, reply)) return reply;
+    const verdict = await (await judgeOf(this.#context, principal.grants))(change, role);
+    if (verdict.grant === null) {
+      const details = { ...callOf(request), cluster: change.cluster, reason: verdict.reason };
+      throw await this.#audited(request, fail('auth.cluster', details));
+    }
+    request.principal = { ...principal, role: verdict.grant.role };
+    request.placement = verdict.placement;
+    return undefined;
+  };
+
+  /** Null for anything but a start. A plan changes nothing, so the role of its route suffices. */
+  async #roleOfStart(request: FastifyRequest): Promise<Role | null> {
+    const kind = startKinds[request.routeOptions.url ?? ''];
+    if (kind === undefined || (request.query as { dryRun?: string }).dryRun === 'true') return null;
+    const needed = roleToStart({ kind, body: request.body } as Start);
+    const actual = principalOf(request).role;
+    if (needed.role === 'operate' || allows(actual, needed.role)) return needed.role;
+    const { setting, role: required, effect } = needed;
+    const [, ...names] = subjectOf(request).split('/');
+    const action = `start a ${kind === 'migration' ? 'migration of' : `rollout of ${kind}`} ${names.join('/')}`;
+    const code = effect === 'approves' ? 'auth.approval' : 'auth.override';
+    throw await this.#audited(request, fail(code, { action, setting, required, actual }));
+  }
+
+  /** @returns the role of the grant that allows it */
+  async #requireUnlimited(request: FastifyRequest, required: Role): Promise<Role> {
+    const grant = unlimited(principalOf(request).grants, required);
+    if (grant !== undefined) return grant.role;
+    throw await this.#audited(request, fail('auth.limited', { ...callOf(request), required }));
+  }
+
+  async #audited(request: FastifyRequest, refusal: QuorumshiftError): Promise<QuorumshiftError> {
+    const principal = principalOf(request);
+    await this.#context.store.audit.append({
+      id: randomUUID(),
+      by: identityOf(principal),
+      role: principal.role,
+      action: 'request.refused',
+      subject: subjectOf(request),
+      reason: refusal.message,
+      digests: [],
+      outcome: `failed: ${refusal.code}`,
+    });
+    return refusal;
+  }
+}
+
+/** The steering requests that these grants may now send to a rollout, or a member's migration. */
+export async function permittedRequests(
+  context: ReaderContext,
+  grants: readonly Grant[],
+  { cluster, member }: { readonly cluster: string; readonly member?: string | undefined },
+): Promise<string[]> {
+  const judge = await judgeOf(context, grants);
+  const requests = member === undefined ? clusterRequests : migrationRequests;
+  const permitted: string[] = [];
+  for (const [request, { role }] of Object.entries<{ readonly role: Role }>(requests)) {
+    const named = { cluster, request, body: {} };
+    const change: ClusterChange =
+      member === undefined
+        ? { kind: 'steer-rollout', ...named }
+        : { kind: 'steer-migration', member, ...named };
+    if (unlimited(grants, role) ?? (await judge(change, role)).grant) permitted.push(request);
+  }
+  return permitted;
+}
+
+/** Judges each limited grant alone, by today's inventory. Two grants never add up. */
+async function judgeOf(
+  context: ReaderContext,
+  grants: readonly Grant[],
+): Promise<(change: ClusterChange, required: Role) => Promise<Verdict>> {
+  const inventory = await storedClusters(context);
+  const footprints = new FootprintReader(context, inventory);
+  return async (change, required) => {
+    const { cluster, request } = change;
+    let byName: string | null = null;
+    let byFootprint: string | null = null;
+    for (const grant of grants) {
+      if (grant.labels === null || !allows(grant.role, required)) continue;
+      // Another team's machines are not even asked.
+      byName = limitRefusal(grant.labels, { ...ownFootprint(cluster), request }, inventory);
+      if (byName !== null) continue;
+      const { placement = null, ...footprint } = await footprints.read(change);
+      byFootprint = limitRefusal(grant.labels, { ...footprint, request }, inventory);
+      if (byFootprint === null) return { grant, placement };
+    }
+    return { grant: null, reason: byFootprint ?? byName ?? `this requires the role ${required}` };
+  };
+}
+
+function unlimited(grants: readonly Grant[], required: Role): Grant | undefined {
+  return grants.find(({ role, labels }) => labels === null && allows(role, required));
+}
+
+/** The role of a route that does more than read; otherwise null. */
+function roleOf({ is404, routeOptions }: FastifyRequest): Role | null {
+  const { role = 'admin' } = routeOptions.config;
+  return is404 || role === 'public' || role === 'view' ? null : role;
+}
+
+function callOf(request: FastifyRequest): { action: string; actual: string } {
+  return {
+    action: `${request.method} ${request.url}`,
+    actual: principalOf(request).grants.map(grantText).join(' and '),
+  };
+}
+
+function subjectOf(request: FastifyRequest): string {
+  const change = clusterChangeOf(request);
+  if (change !== null) {
+    return 'member' in change ? replicaWorkflowId(change) : clusterWorkflowId(change.cluster);
+  }
+  const { fleet } = (request.body ?? {}) as { readonly fleet?: string };
+  return fleet === undefined ? 'api' : fleetWorkflowId(fleet);
+}
