@@ -6,6 +6,8 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { roles, type Role } from '../../core/roles.ts';
 import { connect } from '../../storage/engines/sqlite-connection.ts';
+import { isExhaustive } from '../setup/sampling.ts';
+import { timeLimits } from '../setup/time-limits.ts';
 import { missing } from '../setup/toolchain.ts';
 import { documentedRoles } from './documented-roles.ts';
 import { TwoTeams, type Answer, type Caller } from './two-teams.ts';
@@ -110,11 +112,8 @@ describe.skipIf(missing('temporal'))('every route, role and limit', () => {
   }
 
   test('is refused as the manual says, and a refusal changes nothing [AUTH-2]', async () => {
-    await send(
-      'POST /v1/clusters',
-      holders.find(({ role }) => role === 'admin') as Holder,
-      'orders',
-    );
+    const operator = holders.find(({ role, team }) => role === 'operate' && team === 'a') as Holder;
+    expect(await send('POST /v1/clusters', operator, 'orders')).toMatchObject({ status: 202 });
     await teams.fleet.untilCluster(
       'orders',
       'approval',
@@ -141,18 +140,22 @@ describe.skipIf(missing('temporal'))('every route, role and limit', () => {
     expect(audited.length).toBeGreaterThan(100);
   });
 
-  test('is accepted from every other caller', async () => {
-    for (const route of routes) {
-      const isStart = /^POST \/v1\/(migrations|clusters|fleets)$/.test(route);
-      for (const holder of holders.filter((one) => expected(route, one) === null)) {
-        const { status, body } = await send(
-          isStart ? `${route}?dryRun=true` : route,
-          holder,
-          'idle',
-        );
-        const about = `${route} ${holder.role} ${holder.team}: ${String(body['detail'])}`;
-        expect(isStart ? [202] : [200, 202, 400, 404, 409], about).toContain(status);
+  test.runIf(isExhaustive)(
+    'is accepted from every other caller',
+    { timeout: timeLimits.journey },
+    async () => {
+      for (const route of routes) {
+        const isStart = /^POST \/v1\/(migrations|clusters|fleets)$/.test(route);
+        for (const holder of holders.filter((one) => expected(route, one) === null)) {
+          const { status, body } = await send(
+            isStart ? `${route}?dryRun=true` : route,
+            holder,
+            'idle',
+          );
+          const about = `${route} ${holder.role} ${holder.team}: ${String(body['detail'])}`;
+          expect(isStart ? [202] : [200, 202, 400, 404, 409], about).toContain(status);
+        }
       }
-    }
-  });
+    },
+  );
 });

@@ -104,7 +104,8 @@ describe.skipIf(missing('temporal'))('two teams', { timeout: timeLimits.journey 
     });
     await done(b, 'clusters/billing/pause');
     await done(b, 'clusters/billing/rollback');
-    expect(await teams.fleet.clusters.result('billing')).toMatchObject({ outcome: 'rolled-back' });
+    // Its other two members were on their targets from the start.
+    expect(await teams.fleet.clusters.result('billing')).toMatchObject({ outcome: 'partly' });
     expect(await refused(b, 'clusters', { cluster: 'billing', rolloutId: 'r', policy })).toContain(
       'fleet f',
     );
