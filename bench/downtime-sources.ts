@@ -18,8 +18,9 @@ import { PayloadSource } from './payload-source.ts';
 
 const entryBytes = 1024;
 
-const oracle = (args: string) =>
-  bash(`go run -C test/storage/families/hashicorp/oracle -buildvcs=false . ${args}`);
+export const oracleModule = 'test/storage/families/hashicorp/oracle';
+
+const oracle = (args: string) => bash(`go run -C ${oracleModule} -buildvcs=false . ${args}`);
 
 /** What a Consul or Nomad server typically holds. */
 export function writeWithSnapshot(directory: string): Promise<void> {
@@ -35,6 +36,12 @@ export async function writeMostlyFree(directory: string): Promise<void> {
 export async function writeWithVaultDb(directory: string): Promise<void> {
   await writeSource('boltdb', directory, 10_000 * entryBytes);
   await oracle(`fill-buckets "${dirname(directory)}/vault.db" 450000 20000 1`);
+}
+
+/** Leases and tokens: bbolt writes values of 500 bytes on average, at random keys. */
+export async function writeSmallValues(directory: string): Promise<void> {
+  await writeSource('boltdb', directory, 10_000 * entryBytes);
+  await oracle(`scatter "${dirname(directory)}/vault.db" 600000 1000`);
 }
 
 export async function writeSource(family: string, directory: string, bytes: number): Promise<void> {

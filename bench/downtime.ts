@@ -9,21 +9,33 @@
  * round trip of its source. Needs four times `--bytes` of disk under `--work`.
  */
 import { spawn } from 'node:child_process';
-import { existsSync, writeFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import {
+  existsSync,
+  writeFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 
+import { downtimeText } from '../cli/text/plan-text.ts';
 import { MigrationClient } from '../client/temporal/migration-client.ts';
 import { agentConfigSchema } from '../schemas/agent-config.ts';
 import { readJournal } from '../storage/binding/record/journal.ts';
 import { replicaDirectory } from '../storage/binding/record/replica-directory.ts';
+import { boltDatabase } from '../storage/families/hashicorp/bbolt/bolt-database.ts';
 import { nodeFileLayer } from '../storage/files/node-file-layer.ts';
 import { startDev } from '../worker/dev/dev.ts';
 import { connectClient } from '../worker/temporal/temporal-connection.ts';
 import { parseByteSize } from './byte-size.ts';
 import {
+  oracleModule,
   writeMostlyFree,
+  writeSmallValues,
   writeSource,
   writeWithSnapshot,
   writeWithVaultDb,
@@ -39,6 +51,8 @@ const { values } = parseArgs({
     /** A built checkout of another release, whose agent is measured in pairs with this one. */
     against: { type: 'string' },
     huge: { type: 'boolean', default: false },
+    /** Compacts a `vault.db` of small values instead, beside bbolt's own compaction. */
+    vault: { type: 'boolean', default: false },
     /** Also print where the time goes. */
     steps: { type: 'boolean', default: false },
     work: { type: 'string', default: tmpdir() },
@@ -84,8 +98,19 @@ interface Downtime {
   readonly steps: ReadonlyMap<string, number>;
 }
 
+type Cache = 'warm' | 'cold';
+
+/** Drops a synced file from the page cache, or reads it in. */
+function cacheCommand(cache: Cache, file: string): string {
+  return `dd if="${file}" of=/dev/null status=none ${cache === 'cold' ? 'iflag=nocache count=0' : 'bs=1M'}`;
+}
+
 /** With a new agent of the release in `checkout`, as on a server that is migrated once. */
-async function migrate([from, to]: Move, checkout: string): Promise<Downtime> {
+async function migrate(
+  [from, to]: Move,
+  checkout: string,
+  cache: Cache = 'warm',
+): Promise<Downtime> {
   const host = `m${(agents += 1)}`;
   const replica = { cluster: host, member: 'n1' };
   const [stateDir, config, vaultDb] = [
@@ -95,6 +120,9 @@ async function migrate([from, to]: Move, checkout: string): Promise<Downtime> {
   ];
   await bash(`${values.huge ? 'mv' : 'cp -a'} "${seed}" "${data}" && : > "${times}" && sync`);
   const replicas = existsSync(vaultDb) ? { [`${host}/n1`]: { vaultDb } } : {};
+  // The checks before the stop read the file, so only the hook can leave the cache cold.
+  const stop = { exec: ['sh', '-c', `${cacheCommand(cache, vaultDb)}; ${clock.exec.at(-1)}`] };
+  const hooks = { stop: cache === 'cold' ? stop : clock, repoint: { exec: ['true'] }, start };
   writeFileSync(config, JSON.stringify({ host, stateDir, roots: [data], hooks, replicas }));
   const words = [
     'agent',
@@ -163,36 +191,82 @@ function nameOf([from, to, holds = `${values.bytes} log`]: Move): string {
   return `${from} to ${to}, ${holds}`;
 }
 
-async function measureMove(move: Move): Promise<void> {
-  const [from, , , write = (at) => writeSource(from, at, parseByteSize(values.bytes))] = move;
-  mkdirSync(seed);
-  await write(join(seed, 'raft'));
-  const [ours, earlier, references]: [Downtime[], number[], number[]] = [[], [], []];
+/** Runs the migration, each reference and the other release in turn, in alternating order. */
+async function printRow(
+  name: string,
+  migration: (checkout: string) => Promise<Downtime>,
+  references: readonly (() => Promise<number>)[],
+): Promise<void> {
   const { against, huge, runs } = values;
+  const ours: Downtime[] = [];
+  const earlier = against === undefined ? null : async () => (await migration(against)).seconds;
+  const others = [...references, earlier].map((run) => ({ run, seconds: [] as number[] }));
   const parts = [
-    async () => ours.push(await migrate(move, '.')),
-    async () => !huge && references.push(await roundTripSeconds(seed)),
-    async () => !huge && against && earlier.push((await migrate(move, against)).seconds),
+    async () => ours.push(await migration('.')),
+    ...others.map(
+      ({ run, seconds }) =>
+        async () =>
+          !huge && run && seconds.push(await run()),
+    ),
   ];
   for (let run = 0; run < (huge ? 1 : Number(runs)); run += 1) {
     for (const part of run % 2 === 0 ? parts : parts.toReversed()) await part();
   }
-  const ratio = (to: readonly number[]) =>
-    to.length === 0 ? '' : median(to.map((other, i) => (ours[i]?.seconds ?? 0) / other)).toFixed(2);
+  const ratios = others.map(({ seconds: to }) =>
+    to.length === 0 ? '' : median(to.map((other, i) => (ours[i]?.seconds ?? 0) / other)).toFixed(2),
+  );
   const seconds = median(ours.map((run) => run.seconds)).toFixed(2);
   const megabytes = Math.max(...ours.map((run) => run.megabytes)).toFixed(0);
-  console.log(
-    `| ${[nameOf(move), seconds, ratio(references), ratio(earlier), megabytes].join(' | ')} |`,
-  );
+  console.log(`| ${[name, seconds, ...ratios, megabytes].join(' | ')} |`);
   if (values.steps) console.log(`  ${stepsText(ours)}`);
-  rmSync(seed, { recursive: true, force: true });
+}
+
+async function measureMoves(): Promise<void> {
+  console.log('| move | seconds | to a round trip | to the other release | peak MB |');
+  console.log('| --- | ---: | ---: | ---: | ---: |');
+  for (const move of values.huge ? hugeMoves : moves) {
+    if (!new RegExp(values.only.replaceAll(',', '|')).test(nameOf(move))) continue;
+    const [from, , , write = (at) => writeSource(from, at, parseByteSize(values.bytes))] = move;
+    mkdirSync(seed);
+    await write(join(seed, 'raft'));
+    await printRow(nameOf(move), (checkout) => migrate(move, checkout), [
+      () => roundTripSeconds(seed),
+    ]);
+    rmSync(seed, { recursive: true, force: true });
+  }
+}
+
+/** Both references are bbolt's `Compact`, which proves nothing, until its result is durable. */
+async function measureVaultDb(): Promise<void> {
+  const [oracle, file, output] = [join(work, 'oracle'), join(seed, 'vault.db'), join(work, 'out')];
+  mkdirSync(seed);
+  await writeSmallValues(join(seed, 'raft'));
+  await bash(`go build -C ${oracleModule} -buildvcs=false -o "${oracle}" .`);
+  const bytes = await boltDatabase.liveBytes({ files: nodeFileLayer, path: file });
+  console.log(
+    `${statSync(file).size} bytes; plan: ${downtimeText({ mode: 'stopped', bytes }, null)}\n`,
+  );
+  console.log(
+    '| cache | seconds | to `bbolt compact` | to one without syncs | to the other release | peak MB |',
+  );
+  console.log('| --- | ---: | ---: | ---: | ---: | ---: |');
+  for (const cache of ['warm', 'cold'] as const) {
+    const compact = (how: string) => async (): Promise<number> => {
+      await bash(`rm -f "${output}" && sync && ${cacheCommand(cache, file)}`);
+      const script = `"${oracle}" ${how} "${file}" "${output}" && sync "${output}"`;
+      return (await measure({ script, scratch: work })).wallSeconds;
+    };
+    await printRow(cache, (checkout) => migrate(['boltdb', 'boltdb'], checkout, cache), [
+      compact('compact-as-command'),
+      compact('compact'),
+    ]);
+  }
 }
 
 const clock = { exec: ['sh', '-c', `date +%s.%N >> "${times}"`] };
 // As a program would, `start` locks the file of its backend until the probe has seen that.
 const lock = `cd "${data}/raft"; for f in raft.db wal/wal-meta.db; do [ ! -f $f ] || setsid -f flock $f sleep 2 >/dev/null 2>&1; done`;
 const start = { exec: ['sh', '-c', `${clock.exec.at(-1)}; ${lock}`] };
-const hooks = { stop: clock, repoint: { exec: ['true'] }, start };
 const idle = { host: 'idle', stateDir: join(work, 'dev'), roots: [work] };
 const dev = await startDev({
   config: agentConfigSchema.parse(idle),
@@ -203,11 +277,7 @@ const temporal = await connectClient(dev);
 const client = new MigrationClient({ client: temporal, identity: 'bench' });
 try {
   console.log(`${machineText()}\n`);
-  console.log('| move | seconds | to a round trip | to the other release | peak MB |');
-  console.log('| --- | ---: | ---: | ---: | ---: |');
-  for (const move of values.huge ? hugeMoves : moves) {
-    if (new RegExp(values.only.replaceAll(',', '|')).test(nameOf(move))) await measureMove(move);
-  }
+  await (values.vault ? measureVaultDb() : measureMoves());
 } finally {
   await temporal.connection.close();
   await dev.stop();

@@ -67,6 +67,35 @@ export async function measureGoStores(setting: Setting): Promise<Figure[]> {
   }
 }
 
+/** What a Go service pays when it hands its `raft.db` to a storage host, and after it has moved. */
+export async function measureHostedFamilies(setting: Setting): Promise<Figure[]> {
+  const directory = join(setting.work, 'hosted');
+  const families = { boltdb: 'boltdb', rocksdb: 'rocksdb' } as const;
+  const running = await HostProcess.start(directory, families);
+  const { socket } = running;
+  const hosted = Object.keys(families).map(
+    (member) => ({ store: 'host', socket, member }) as const,
+  );
+  const own = { store: 'boltdb', directory: join(directory, 'in-process') } as const;
+  const rate = { of: ({ appends, seconds }: LoadReport) => appends / seconds, unit: 'appends/s' };
+  const figures: Figure[] = [];
+  try {
+    for (const shape of [one, batch]) {
+      const reports = await measureRounds(setting, [own, ...hosted], shape);
+      for (const target of hosted) {
+        figures.push({
+          name: `throughput of ${target.member}, in batches of ${shape.entries}`,
+          ...ratios(reports.get(target), reports.get(own), rate),
+          aim: { atLeast: 0.7 },
+        });
+      }
+    }
+    return figures;
+  } finally {
+    await running.stop();
+  }
+}
+
 export async function measureGoSnapshots({ work, load, quick }: Setting): Promise<Figure[]> {
   const directory = join(work, 'go-snapshots');
   const running = await HostProcess.start(directory, { local: 'local' });

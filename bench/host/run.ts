@@ -20,7 +20,7 @@ import { measureBraftStorage, ownStorages } from './braft-storage.ts';
 import { measureDisk } from './disk.ts';
 import { measureDualWrite } from './dual-write.ts';
 import { figureTable, type Figure } from './figures.ts';
-import { measureGoSnapshots, measureGoStores } from './go-stores.ts';
+import { measureGoSnapshots, measureGoStores, measureHostedFamilies } from './go-stores.ts';
 import { measureIdleReplicas } from './idle-replicas.ts';
 import { measureLiveMigration } from './live-migration.ts';
 import { buildLoad } from './load-process.ts';
@@ -50,6 +50,7 @@ const sections: Readonly<Record<string, (setting: Setting) => Promise<readonly F
   'Whole live migration from local to rocksdb': (setting) =>
     measureWholeMigration(setting, ['local', 'rocksdb']),
   'Storage host (local) relative to in-process stores': measureGoStores,
+  'Hosted boltdb and rocksdb relative to raft-boltdb': measureHostedFamilies,
   'Snapshots of the Go store relative to the file store': measureGoSnapshots,
   'Dual write (local and rocksdb) relative to the slower family': measureDualWrite,
   'Writes to a braft cluster of three nodes': measureBraftStorage,

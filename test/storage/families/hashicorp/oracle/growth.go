@@ -30,15 +30,15 @@ func scatter(path string, count, size int) error {
 	return errors.Join(err, db.Close())
 }
 
-func compact(from, to string) error {
+func compact(from, to string, options *bolt.Options, transactionBytes int64) error {
 	source, err := bolt.Open(from, 0o600, &bolt.Options{ReadOnly: true})
 	if err != nil {
 		return err
 	}
 	defer source.Close()
-	target, err := bolt.Open(to, 0o600, asVault)
+	target, err := bolt.Open(to, 0o600, options)
 	if err != nil {
 		return err
 	}
-	return errors.Join(bolt.Compact(target, source, 1<<20), target.Close())
+	return errors.Join(bolt.Compact(target, source, transactionBytes), target.Close())
 }
