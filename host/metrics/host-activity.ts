@@ -95,9 +95,9 @@ export class HostActivity {
       truncate: (bytes) => handle.truncate(bytes),
       size: () => handle.size(),
       close: () => handle.close(),
-      sync: () => {
+      sync: (what) => {
         this.fileSyncs += 1;
-        return handle.sync();
+        return handle.sync(what);
       },
     });
     return {

@@ -88,8 +88,8 @@ export class LateSyncs {
       write: (bytes, position) => this.#after(() => file.write(bytes, position)),
       truncate: (bytes) => this.#after(() => file.truncate(bytes)),
       size: () => file.size(),
-      sync: () => {
-        const done = file.sync();
+      sync: (what) => {
+        const done = file.sync(what);
         if (!this.#isOver) synced = done.catch(() => {});
         return this.#begin(done);
       },

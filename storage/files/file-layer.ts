@@ -80,8 +80,11 @@ export interface FileHandle {
   punchHole?(range: ByteRange): Promise<void>;
   /** Commits the whole file system, which then counts the blocks of new holes as free. */
   syncFileSystem?(): Promise<void>;
-  /** Makes bytes and size durable. After a rejection the file's state is unknown (LOG-8). */
-  sync(): Promise<void>;
+  /**
+   * Makes bytes and size durable. After a rejection the file's state is unknown (LOG-8).
+   * @param what with `data`, its times and permissions need not be durable (fdatasync)
+   */
+  sync(what?: 'data'): Promise<void>;
   size(): Promise<number>;
   close(): Promise<void>;
 }

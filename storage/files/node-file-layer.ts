@@ -8,6 +8,7 @@ import {
   closeSync,
   constants,
   fchown,
+  fdatasync,
   fstat,
   fstatSync,
   fsync,
@@ -56,6 +57,7 @@ const openAsync = promisify(open);
 const fchownAsync = promisify(fchown);
 const lchownAsync = promisify(lchown);
 const closeAsync = promisify(close);
+const fdatasyncAsync = promisify(fdatasync);
 const fsyncAsync = promisify(fsync);
 const ftruncateAsync = promisify(ftruncate);
 const unlinkAsync = promisify(unlink);
@@ -165,8 +167,8 @@ class NodeFileHandle implements FileHandle {
     return punchHole(this.#fd, range).catch(this.#named);
   }
 
-  sync(): Promise<void> {
-    return fsyncAsync(this.#fd).catch(this.#named);
+  sync(what?: 'data'): Promise<void> {
+    return (what === 'data' ? fdatasyncAsync : fsyncAsync)(this.#fd).catch(this.#named);
   }
 
   async size(): Promise<number> {

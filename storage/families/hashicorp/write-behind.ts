@@ -53,10 +53,10 @@ export class WriteBehind {
     return this.#writes.atMost(0);
   }
 
-  async sync(): Promise<void> {
+  async sync(what?: 'data'): Promise<void> {
     await this.flush();
     await this.#syncs.running;
-    await this.#file.sync();
+    await this.#file.sync(what);
   }
 
   /** Waits until nothing uses the file, whether it has failed or not. */

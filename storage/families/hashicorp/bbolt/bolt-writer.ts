@@ -157,14 +157,14 @@ export class BoltWriter {
     if (this.#freelist !== null) this.#pages.giveUp(this.#freelist);
     const isListed = how.listsAll || this.#free.listed <= maxListedPages;
     this.#freelist = isListed ? await this.#pages.writer.freelist() : null;
-    await this.#output.sync();
+    await this.#output.sync('data');
 
     const { handle, meta, pages: reader } = this.#file;
     const { pageSize } = meta;
     const [txid, pages, freelist] = [this.nextTxid, this.#free.end, this.#freelist?.page ?? null];
     const position = Number(txid % 2n) * pageSize;
     await handle.write(encodeMeta({ pageSize, root, freelist, pages, txid }), position);
-    await handle.sync();
+    await handle.sync('data');
     this.#txid = txid;
     reader.pages = pages;
     how.published(buckets, txid);
