@@ -7,6 +7,9 @@ import type { FileLayer } from '../../storage/files/file-layer.ts';
 /** Entries are sampled up to this many bytes at a time. */
 const sampleBytes = 1024 * 1024;
 
+/** A family reads several megabytes ahead unless the range ends. */
+const sampleEntries = 256n;
+
 /** The parts of the log that are sampled, because the size of entries changes over its life. */
 const sampledParts = 16n;
 
@@ -21,7 +24,8 @@ export async function stateBytes(instance: Instance, from?: bigint): Promise<num
   let bytes = 0;
   for (let next = from ?? firstIndex; next <= lastIndex;) {
     let entries = part;
-    for await (const batch of instance.read(next, lastIndex, { maxBytes: sampleBytes })) {
+    const last = next + sampleEntries <= lastIndex ? next + sampleEntries - 1n : lastIndex;
+    for await (const batch of instance.read(next, last, { maxBytes: sampleBytes })) {
       const sampled = (batch.offsets.at(-1) ?? 0) - (batch.offsets[0] ?? 0);
       const counted = Math.min(Math.max(batch.count, Number(part)), Number(lastIndex - next + 1n));
       bytes += (sampled / batch.count) * counted;

@@ -147,13 +147,14 @@ export async function proveVaultDb(step: Step): Promise<ProvenVaultDb | null> {
     vaultDbTransaction: String(await transactionOf(step, parked)),
   };
   const bytesTotal = 2 * ((await files.stat(staged))?.bytes ?? 0);
-  const { copied, digest } = await paced(step, { bytesTotal }, async (pace) => ({
-    copied: await databaseOf(step.context, step.guard.migration).digest(
-      { files, path: staged },
-      pace,
-    ),
-    ...(await databaseOf(step.context, step.guard.migration).digest({ files, path: parked }, pace)),
-  }));
+  const database = databaseOf(step.context, step.guard.migration);
+  const [copied, { digest }] = await paced(step, { bytesTotal }, async (pace) => {
+    // One file is hashed while the other waits for its disk. Neither read outlives the step.
+    const ofCopy = database.digest({ files, path: staged }, pace);
+    const ofOld = database.digest({ files, path: parked }, pace);
+    await Promise.allSettled([ofCopy, ofOld]);
+    return [await ofCopy, await ofOld] as const;
+  });
   if (copied.digest === digest) return { proof: { path, ...copied }, facts };
   throw fail('data.corrupt', { file: staged, offset: 0, reason: `it differs from ${parked}` });
 }

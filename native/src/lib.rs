@@ -6,6 +6,7 @@ pub mod crc64;
 mod decoding;
 mod murmur;
 mod packing;
+pub mod ranges;
 mod reading;
 mod records;
 mod run;
@@ -23,7 +24,7 @@ use napi_derive::napi;
 
 /// Raised when a function changes; storage/bulk/native-addon.ts asks for this very one.
 #[napi]
-pub const INTERFACE_VERSION: u32 = 7;
+pub const INTERFACE_VERSION: u32 = 8;
 
 /// A panic is a refusal too: it must not end the process.
 fn refusing<T>(work: impl FnOnce() -> Option<T>) -> Option<T> {

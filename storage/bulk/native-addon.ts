@@ -92,6 +92,11 @@ export interface NativePart {
     storedCrc: number,
     payloadCrcs: boolean,
   ) => Promise<NativeRun | null>;
+  /**
+   * Fills `target` with ranges of an open file, one after the other. False for a refusal.
+   * @param ranges the position and the length of each
+   */
+  readonly readRanges: (file: number, target: Uint8Array, ranges: Float64Array) => Promise<boolean>;
   readonly copyRecords: (
     bytes: Uint8Array,
     offsets: Uint32Array,
@@ -109,7 +114,7 @@ export interface NativePart {
 }
 
 /** `INTERFACE_VERSION` in native/src/lib.rs. */
-const interfaceVersion = 7;
+const interfaceVersion = 8;
 
 /** Set this to `off` for a comparison, or to work around a problem. */
 const variable = 'QUORUMSHIFT_NATIVE';

@@ -14,7 +14,7 @@ import {
   type PageWriter,
   type TreeNode,
 } from './page-writer.ts';
-import { itemOf, keyOf, type Item, type TreePage } from './pages.ts';
+import { itemsIn, keyOf, type Item, type TreePage } from './pages.ts';
 
 /** What a tree needs from the transaction in progress. */
 export interface TreePages {
@@ -148,7 +148,7 @@ export class BucketTree {
   async #take(leaf: TreeNode): Promise<Item[]> {
     const found = await this.#pages.read(leaf.page);
     this.#giveUp([leaf]);
-    return Array.from({ length: found.count }, (_, i) => itemOf(found, i));
+    return itemsIn(found);
   }
 
   #giveUp(nodes: readonly TreeNode[]): void {

@@ -1,9 +1,21 @@
 /** Reads every bucket, key and value of any bbolt file, in memory that does not grow with it. */
-import { createHash } from 'node:crypto';
-
+import { BufferedHash } from '../../../bulk/buffered-hash.ts';
 import type { DatabaseDigest, Pace } from '../../../external-database.ts';
 import type { BoltFile, Bucket } from './bolt-file.ts';
-import { bucketHeaderBytes, childOf, itemOf, keyOf, type Item, type TreePage } from './pages.ts';
+import {
+  bucketHeaderBytes,
+  childOf,
+  hasOrderedKeys,
+  isBucket,
+  itemOf,
+  itemsIn,
+  keyAndValue,
+  keyBytes,
+  keyOf,
+  valueBytes,
+  type Item,
+  type TreePage,
+} from './pages.ts';
 
 export const maxBucketDepth = 32;
 
@@ -21,11 +33,16 @@ export class BucketWalk {
     this.#pagesLeft = file.pages.pages;
   }
 
+  /** The items of {@link leaves}. @public */
+  async *items(bucket: Bucket): AsyncGenerator<Item[]> {
+    for await (const leaves of this.leaves(bucket)) yield leaves.flatMap(itemsIn);
+  }
+
   /**
-   * The items in order, a group at a time. A group is valid until the next request.
+   * The leaves in order, a group at a time. A group is valid until the next request.
    * @throws `data.corrupt`, also if a search by key would miss an item
    */
-  async *items(bucket: Bucket): AsyncGenerator<Item[]> {
+  async *leaves(bucket: Bucket): AsyncGenerator<readonly TreePage[]> {
     const { pages } = this.file;
     if ((this.#depth += 1) > maxBucketDepth) {
       throw pages.damaged(0, `its buckets are nested more than ${maxBucketDepth} deep`);
@@ -44,20 +61,17 @@ export class BucketWalk {
     };
     let last = '';
     for await (const leaves of this.file.leaves(bucket, { branch })) {
-      const items: Item[] = [];
       for (const leaf of leaves) {
         if ((this.#pagesLeft -= leaf.pages) < 0) throw pages.damaged(0, 'pages are used twice');
         const leading = separatorsOf(leaf);
-        for (let i = 0; i < leaf.count; i += 1) {
-          const item = itemOf(leaf, i);
-          if (item.key <= last || (i === 0 && !separate(leading, last, item.key))) {
-            throw pages.damaged(leaf.page, 'the keys of a bucket are out of order');
-          }
-          last = item.key;
-          items.push(item);
+        if (leaf.count === 0) continue;
+        const first = keyOf(leaf, 0);
+        if (first <= last || !separate(leading, last, first) || !hasOrderedKeys(leaf)) {
+          throw pages.damaged(leaf.page, 'the keys of a bucket are out of order');
         }
+        last = keyOf(leaf, leaf.count - 1);
       }
-      yield items;
+      yield leaves;
       await this.#pace(leaves.reduce((sum, { used }) => sum + used, 0));
     }
     this.#depth -= 1;
@@ -73,20 +87,35 @@ function separate(separators: readonly string[], below: string, first: string): 
  * as its value, and is followed by its own items and a full stop.
  */
 export async function digestBolt(walk: BucketWalk): Promise<DatabaseDigest> {
-  const hash = createHash('sha256');
+  const hash = new BufferedHash('sha256');
   const counts = { buckets: 0, keys: 0 };
+  const addKey = (leaf: TreePage, i: number): void => {
+    hash.addLatin1('k');
+    hash.addLatin1(String(keyBytes(leaf, i)));
+    hash.addLatin1(',');
+    hash.addLatin1(String(valueBytes(leaf, i)));
+    hash.addLatin1(':');
+    hash.add(keyAndValue(leaf, i));
+    counts.keys += 1;
+  };
+  const addBucket = async ({ key, value }: Item): Promise<void> => {
+    const sequence = value.subarray(8, bucketHeaderBytes);
+    hash.addLatin1(`b${key.length},${sequence.length}:${key}`);
+    hash.add(sequence);
+    counts.buckets += 1;
+    await add(await walk.file.bucketIn(value));
+  };
   const add = async (bucket: Bucket): Promise<void> => {
-    for await (const items of walk.items(bucket)) {
-      for (const { key, value, isBucket } of items) {
-        const content = isBucket ? value.subarray(8, bucketHeaderBytes) : value;
-        hash.update(`${isBucket ? 'b' : 'k'}${key.length},${content.length}:${key}`, 'latin1');
-        hash.update(content);
-        counts[isBucket ? 'buckets' : 'keys'] += 1;
-        if (isBucket) await add(await walk.file.bucketIn(value));
+    for await (const leaves of walk.leaves(bucket)) {
+      for (const leaf of leaves) {
+        for (let i = 0; i < leaf.count; i += 1) {
+          if (isBucket(leaf, i)) await addBucket(itemOf(leaf, i));
+          else addKey(leaf, i);
+        }
       }
     }
-    hash.update('.');
+    hash.addLatin1('.');
   };
   await add(await walk.file.rootBucket());
-  return { digest: hash.digest('hex'), ...counts };
+  return { digest: hash.hex(), ...counts };
 }

@@ -4,6 +4,7 @@
  */
 import { fail } from '../../../../core/errors.ts';
 import { ownMemory } from '../../../bulk/buffer-pool.ts';
+import { nativePart } from '../../../bulk/native-addon.ts';
 import { prefetch } from '../../../bulk/prefetch.ts';
 import type { FileHandle } from '../../../files/file-layer.ts';
 import { readAt } from '../read-at.ts';
@@ -15,6 +16,8 @@ const maxNodeBytes = 320 * 1024 * 1024;
 const windowBytes = 1024 * 1024;
 /** Reading this many unwanted pages costs less than another read. */
 const maxSkippedPages = 4;
+/** The leaves of random keys are scattered. From this many reads on, one job does them all. */
+const minScatteredRuns = 8;
 /** The rest of a longer leaf is read when its turn comes. */
 const maxGuessedPages = 16;
 
@@ -100,9 +103,7 @@ export class PageReader {
       const kept = memory[turn];
       const bytes = kept !== undefined && kept.length >= length ? kept : ownMemory(length * 1.5);
       memory[turn] = bytes;
-      await Promise.all(
-        runs.map((run) => this.#read(bytes.subarray(run.start, run.end), run.page)),
-      );
+      await this.#readRuns(bytes, runs);
       const sizes = [...places.values()].map(({ start }) => bytes.readUInt32LE(start + 12) + 1);
       leafPages = Math.min(maxGuessedPages, Math.max(...sizes));
       count = Math.ceil(windowBytes / (leafPages * this.pageSize));
@@ -114,6 +115,19 @@ export class PageReader {
       while (waiting.length >= count) yield await read(waiting.splice(0, count));
     }
     if (waiting.length > 0) yield await read(waiting);
+  }
+
+  async #readRuns(bytes: Buffer, runs: readonly Run[]): Promise<void> {
+    const { descriptor } = this.#file;
+    if (nativePart !== null && descriptor !== undefined && runs.length >= minScatteredRuns) {
+      const ranges = new Float64Array(2 * runs.length);
+      for (const [i, { page, start, end }] of runs.entries()) {
+        ranges[2 * i] = page * this.pageSize;
+        ranges[2 * i + 1] = end - start;
+      }
+      if (await nativePart.readRanges(descriptor, bytes, ranges)) return;
+    }
+    await Promise.all(runs.map((run) => this.#read(bytes.subarray(run.start, run.end), run.page)));
   }
 
   #plan(pages: readonly number[], leafPages: number) {

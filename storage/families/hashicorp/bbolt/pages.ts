@@ -173,6 +173,36 @@ export function itemOf(leaf: TreePage, i: number): Item {
   return { key: keyOf(leaf, i), value, isBucket: isBucket(leaf, i) };
 }
 
+export function itemsIn(leaf: TreePage): Item[] {
+  return Array.from({ length: leaf.count }, (_, i) => itemOf(leaf, i));
+}
+
+/** Shares the leaf's bytes. It costs a fraction of {@link itemOf}, which makes a string. */
+export function keyAndValue(leaf: TreePage, i: number): Uint8Array {
+  const { buffer, byteOffset } = leaf.bytes;
+  return new Uint8Array(
+    buffer,
+    byteOffset + keyStart(leaf, i),
+    keyBytes(leaf, i) + valueBytes(leaf, i),
+  );
+}
+
+/** Whether each key is above the one before it. */
+export function hasOrderedKeys(node: TreePage): boolean {
+  const { bytes } = node;
+  for (let i = 1; i < node.count; i += 1) {
+    const low = keyStart(node, i - 1);
+    const high = keyStart(node, i);
+    const shared = Math.min(keyBytes(node, i - 1), keyBytes(node, i));
+    let at = 0;
+    while (at < shared && bytes[low + at] === bytes[high + at]) at += 1;
+    const isAbove =
+      at < shared ? (bytes[high + at] ?? 0) > (bytes[low + at] ?? 0) : keyBytes(node, i) > shared;
+    if (!isAbove) return false;
+  }
+  return true;
+}
+
 /**
  * How many bytes the page at `start` needs, as far as `bytes` shows it up to `end`. If that is more
  * than there is, ask again with that many.

@@ -1,4 +1,5 @@
-import { mkdir, readFile, stat, writeFile } from 'node:fs/promises';
+import { execFileSync } from 'node:child_process';
+import { mkdir, readFile, stat, truncate, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { describe, expect, test } from 'vitest';
@@ -57,6 +58,33 @@ describe.skipIf(missing('go'))('a file that bbolt wrote [CUT-17]', () => {
       expect(await oracle('digest-buckets', path)).toBe(proven.digest);
     }
   });
+
+  test('with random keys has bbolt’s digest, also from a cold cache, until it is cut short', async () => {
+    const path = join(await scratch(), 'vault.db');
+    await oracle('scatter', path, 10_000, 800);
+    await rewrite(path, `${path}.new`);
+    execFileSync('sh', ['-c', 'sync "$0" && dd if="$0" iflag=nocache count=0 status=none', path]);
+    const { digest } = await walking(path, digestBolt);
+    expect(await oracle('digest-buckets', `${path}.new`)).toBe(digest);
+    const cut = withBoltFile(files, path, (file) =>
+      digestBolt(new BucketWalk(file, () => truncate(path, 4_000_000))),
+    );
+    await expect(cut).rejects.toThrow('the file ends within page');
+  });
+
+  test.each(['000000001', '000000003', '000000004'])(
+    'is damaged if the third key of a leaf becomes %s',
+    async (key) => {
+      const path = join(await scratch(), 'vault.db');
+      await oracle('fill-buckets', path, 9, 10, 1);
+      await writeFile(
+        path,
+        (await readFile(path, 'latin1')).replaceAll('000000002', key),
+        'latin1',
+      );
+      await expect(walking(path, digestBolt)).rejects.toThrow('out of order');
+    },
+  );
 
   test('is damaged if a branch leads a search to the wrong leaf', async () => {
     const path = join(await scratch(), 'vault.db');
@@ -138,6 +166,8 @@ describe.skipIf(missing('go'))('the size of a copy', () => {
     const before = await withBoltFile(files, path, liveBytes);
     let [reads, writing] = [0, Promise.resolve('')];
     const during = await withBoltFile(files, path, (file) => {
+      // The native addon would read past this handle.
+      Object.defineProperty(file.handle, 'descriptor', { value: undefined });
       const read = file.handle.read.bind(file.handle);
       file.handle.read = async (...args) => {
         const nth = (reads += 1);

@@ -1,0 +1,89 @@
+//! Reads many scattered ranges of a file in one job of libuv's pool. A job for each page of a bbolt
+//! file costs several times as much as reading that page from the cache.
+
+use std::fs::File;
+use std::mem::ManuallyDrop;
+use std::os::fd::{AsRawFd, FromRawFd};
+use std::os::unix::fs::FileExt;
+
+use napi::bindgen_prelude::{AsyncTask, Uint8Array};
+use napi::{Env, Result, Task};
+use napi_derive::napi;
+
+struct Range {
+    position: i64,
+    bytes: usize,
+}
+
+/// Fills `target` with the ranges, one after the other. `None` if one cannot be read whole.
+fn read(file: &File, ranges: &[Range], mut target: &mut [u8]) -> Option<()> {
+    let mut missed = Vec::new();
+    for range in ranges {
+        let (part, rest) = target.split_at_mut_checked(range.bytes)?;
+        target = rest;
+        if !read_cached(file, part, range.position) {
+            // The disk gets all requests before the first is awaited.
+            request(file, range);
+            missed.push((part, range.position));
+        }
+    }
+    for (part, position) in missed {
+        file.read_exact_at(part, position.try_into().ok()?).ok()?;
+    }
+    Some(())
+}
+
+/// False also on a file system that cannot read without waiting.
+fn read_cached(file: &File, part: &mut [u8], position: i64) -> bool {
+    let vector = libc::iovec {
+        iov_base: part.as_mut_ptr().cast(),
+        iov_len: part.len(),
+    };
+    // SAFETY: the vector is `part`, which outlives the call.
+    let got = unsafe { libc::preadv2(file.as_raw_fd(), &vector, 1, position, libc::RWF_NOWAIT) };
+    usize::try_from(got) == Ok(part.len())
+}
+
+fn request(file: &File, range: &Range) {
+    let (fd, bytes) = (file.as_raw_fd(), range.bytes as i64);
+    // SAFETY: it is only advice, and touches no memory of this process.
+    unsafe { libc::posix_fadvise(fd, range.position, bytes, libc::POSIX_FADV_WILLNEED) };
+}
+
+pub struct RangeReading {
+    file: i32,
+    target: Uint8Array,
+    ranges: Vec<Range>,
+}
+
+impl Task for RangeReading {
+    type Output = bool;
+    type JsValue = bool;
+
+    fn compute(&mut self) -> Result<bool> {
+        // SAFETY: the caller keeps the file open, and gives the target away, until the promise is
+        // settled. The file stays the caller's.
+        let file = ManuallyDrop::new(unsafe { File::from_raw_fd(self.file) });
+        let target = unsafe { self.target.as_mut() };
+        Ok(crate::refusing(|| read(&file, &self.ranges, target)).is_some())
+    }
+
+    fn resolve(&mut self, _env: Env, is_read: bool) -> Result<bool> {
+        Ok(is_read)
+    }
+}
+
+/// `ranges` has the position and the length of each. False for a refusal.
+#[napi]
+pub fn read_ranges(file: i32, target: Uint8Array, ranges: &[f64]) -> AsyncTask<RangeReading> {
+    let (pairs, _) = ranges.as_chunks::<2>();
+    let range = |&[position, bytes]: &[f64; 2]| Range {
+        position: position as i64,
+        bytes: bytes as usize,
+    };
+    AsyncTask::new(RangeReading {
+        file,
+        target,
+        ranges: pairs.iter().map(range).collect(),
+    })
+}
