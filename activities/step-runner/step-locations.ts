@@ -27,6 +27,7 @@ import {
   locationDoubt,
   type Inspection,
 } from '../steps/checks/copy-findings.ts';
+import { copiesOf } from './copies.ts';
 import type { Step } from './step.ts';
 
 /**
@@ -173,9 +174,9 @@ export async function markSide(step: Step, side: Side): Promise<void> {
 /** The access settings of the instance that is being copied, at its paths or parked. */
 export async function replicaAccess(inspection: Inspection): Promise<PathAccess | null> {
   const { families, migration } = inspection;
-  const { source, sourceTag, target, targetTag } = migration;
-  const parked = (uris: typeof source.uris, tag: string) => parkedUris(families, uris, tag);
-  const candidates = [source.uris, parked(source.uris, sourceTag), parked(target.uris, targetTag)];
+  const { from, to } = copiesOf(migration);
+  const parked = (uris: typeof from.uris, tag: string) => parkedUris(families, uris, tag);
+  const candidates = [from.uris, parked(from.uris, from.tag), parked(to.uris, to.tag)];
   for (const uris of candidates) {
     const access = await unlessFailing(() => instanceAccess(inspection, uris));
     if (access !== null) return access;

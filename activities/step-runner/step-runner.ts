@@ -30,6 +30,7 @@ import { noteAttempt } from '../orphaned-attempts.ts';
 import { requireStoppable } from '../server/site-steps.ts';
 import { judgeFinalize } from '../steps/checks/finalize-checks.ts';
 import { dropOldVaultDb } from '../steps/vault-db.ts';
+import { copiesOf } from './copies.ts';
 import { stepBodies } from './step-bodies.ts';
 import { inspect, markLocations, requireLocations } from './step-locations.ts';
 import { afterStepError, reserveRoom } from './step-space.ts';
@@ -120,12 +121,12 @@ async function requireCurrentRecord({
   guard: { record, migration },
 }: Step): Promise<void> {
   if (migration.mode !== 'stopped') return;
-  const { source, sourceTag, target, targetTag } = migration;
+  const { from, to } = copiesOf(migration);
   const named = [
-    source.uris,
-    target.uris,
-    parkedUris(context.families, source.uris, sourceTag),
-    parkedUris(context.families, target.uris, targetTag),
+    from.uris,
+    to.uris,
+    parkedUris(context.families, from.uris, from.tag),
+    parkedUris(context.families, to.uris, to.tag),
   ];
   await requireNotNewer({ ...context, replica: record.replica, record, named }).catch(
     (error: unknown) => {

@@ -7,6 +7,7 @@ import { giveInstance } from '../../storage/binding/locations/instance-access.ts
 import { resultsOf } from '../../storage/binding/migration/migration-history.ts';
 import { writeStamp } from '../../storage/binding/record/generation-stamp.ts';
 import { allocatedBytes } from '../../storage/files/disk-usage.ts';
+import { copiesOf } from '../step-runner/copies.ts';
 import { replicaAccess } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { inspectionOf } from './checks/copy-findings.ts';
@@ -16,17 +17,17 @@ import { isAtPath, isInPlace } from '../../storage/binding/migration/path-occupa
 import { vaultDbOf } from './vault-db.ts';
 
 export const admit: StepBody = async (step) => {
-  const { target, targetTag } = step.guard.migration;
+  const { to } = copiesOf(step.guard.migration);
   const { generation } = step.guard.record;
   await stampTarget(step);
   if (isInPlace(step.guard.migration)) await guardTarget(step);
   await giveTarget(step);
-  await unfenceInstance(step, target.uris, targetTag);
+  await unfenceInstance(step, to.uris, to.tag);
   return {
     outcome: 'done',
     info: {
-      admitted: target.uris.log,
-      from: targetTag,
+      admitted: to.uris.log,
+      from: to.tag,
       generation,
       ...(await saving(step)),
     } satisfies StepFacts['admit'],
@@ -40,10 +41,10 @@ export const admit: StepBody = async (step) => {
 
 async function saving({ context, guard }: Step): Promise<StepFacts['admit']> {
   const { files, families } = context;
-  const { source, sourceTag, target, direction } = guard.migration;
-  if (!isInPlace(guard.migration) || direction === 'back') return {};
-  const before = ownPaths(families, source.uris).map((path) => parkedName(path, sourceTag));
-  const after = ownPaths(families, target.uris);
+  const { from, to } = copiesOf(guard.migration);
+  if (!isInPlace(guard.migration) || guard.migration.direction === 'back') return {};
+  const before = ownPaths(families, from.uris).map((path) => parkedName(path, from.tag));
+  const after = ownPaths(families, to.uris);
   const vaultDb = vaultDbOf(guard.migration);
   if (vaultDb !== null && (await files.stat(vaultDb.retired)) !== null) {
     before.push(vaultDb.retired);
@@ -61,21 +62,21 @@ async function saving({ context, guard }: Step): Promise<StepFacts['admit']> {
  * late attempt changes nothing.
  */
 async function giveTarget({ context, guard }: Step): Promise<void> {
-  const { target, targetTag } = guard.migration;
+  const { to } = copiesOf(guard.migration);
   const access = await replicaAccess(inspectionOf(context, guard.migration));
-  await giveInstance(context, parkedUris(context.families, target.uris, targetTag), access);
+  await giveInstance(context, parkedUris(context.families, to.uris, to.tag), access);
 }
 
 /** The new primary carries its generation before any process can find it at its path (CUT-2). */
 async function stampTarget(step: Step): Promise<void> {
   const { files, families } = step.context;
   const { record, migration } = step.guard;
-  const { target, targetTag } = migration;
-  const [path] = ownPaths(families, target.uris);
+  const { to } = copiesOf(migration);
+  const [path] = ownPaths(families, to.uris);
   if (path === undefined) return;
   await step.guard.effect(async () => {
-    const isAdmitted = await isAtPath({ files, families, migration }, path, targetTag);
-    const now = isAdmitted ? target.uris : parkedUris(families, target.uris, targetTag);
+    const isAdmitted = await isAtPath({ files, families, migration }, path, to.tag);
+    const now = isAdmitted ? to.uris : parkedUris(families, to.uris, to.tag);
     const [directory = path] = innerPaths(families, now);
     const { replica, generation } = record;
     await writeStamp(files, directory, { replica, generation });
@@ -85,9 +86,9 @@ async function stampTarget(step: Step): Promise<void> {
 /** The fence at the path goes, so guards must keep out a node that was not repointed (CUT-15). */
 async function guardTarget({ context, guard }: Step): Promise<void> {
   const { files, families } = context;
-  const { migration } = guard;
-  const source = parkedUris(families, migration.source.uris, migration.sourceTag);
-  const target = parkedUris(families, migration.target.uris, migration.targetTag);
+  const { from, to } = copiesOf(guard.migration);
+  const source = parkedUris(families, from.uris, from.tag);
+  const target = parkedUris(families, to.uris, to.tag);
   const [parked = ''] = ownPaths(families, target);
   await guard.effect(async () => {
     const isParked = (await files.stat(parked))?.kind === 'directory';

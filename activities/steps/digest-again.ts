@@ -6,12 +6,12 @@ import { digestVersionOf } from '../../storage/binding/migration/migration-histo
 import { digestInstance } from '../../storage/equivalence/state-digest.ts';
 import type { StateDigest } from '../../storage/image/state-section.ts';
 import { stateBytes } from '../preflight/state-size.ts';
+import { copiesOf } from '../step-runner/copies.ts';
 import { underControl } from '../step-runner/bulk-work.ts';
 import { withFreshTarget } from '../step-runner/fresh-target.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { completeCopy } from './checks/copy-back-checks.ts';
 import { readAll } from './checks/read-copy.ts';
-import { recordedCopy } from './checks/copy-findings.ts';
 
 /** Longer than a step takes to follow another, and shorter than any wait that matters. */
 const freshMs = 1_000;
@@ -21,7 +21,7 @@ export const digestAgain: StepBody = async (step) => {
   if (migration.proof && wasJustRead(step)) {
     return { outcome: 'done', info: { digest: migration.proof.digest, readBy: 'validate' } };
   }
-  const read = await readAll(step, recordedCopy(migration, 'source'));
+  const read = await readAll(step, copiesOf(migration).from);
   const digest = 'digest' in read ? read.digest.root : null;
   if ('digest' in read && migration.proof && isProven(read.digest, migration)) {
     return { outcome: 'done', info: { digest: migration.proof.digest } };

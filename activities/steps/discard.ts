@@ -27,6 +27,7 @@ import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import { readFence } from '../../storage/files/fence-text.ts';
 import { namesText } from '../../storage/snapshots/snapshot-listing.ts';
+import { copiesOf, type Copy } from '../step-runner/copies.ts';
 import { hasReachedTarget, inspect } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { locationDoubt } from './checks/copy-findings.ts';
@@ -37,13 +38,13 @@ import { isInPlace } from '../../storage/binding/migration/path-occupant.ts';
 
 export const discard: StepBody = async (step) => {
   const { migration } = step.guard;
-  const { targetTag } = migration;
+  const { to } = copiesOf(migration);
   const isEqual = resultsOf(migration, 'rollback-digest').at(-1)?.info.equal;
   // The operator has given it up, or the source was in doubt: it may hold what the source lacks.
   if (isEqual === false && (await mayHoldTarget(step)))
     return keepTarget(step, 'the rollback did not find it equal to the source');
   if (wasAdmitted(migration))
-    return discardStaging(step, { parked: targetTag } satisfies StepFacts['discard']);
+    return discardStaging(step, { parked: to.tag } satisfies StepFacts['discard']);
   return deleteTarget(step);
 };
 
@@ -70,13 +71,14 @@ async function deleteUnlessBehind(step: Step): Promise<StepEnding> {
 }
 
 async function deleteTarget(step: Step): Promise<StepEnding> {
-  const { target, targetTag, results } = step.guard.migration;
+  const { results } = step.guard.migration;
+  const { to } = copiesOf(step.guard.migration);
   const inspection = inspect(step);
   const missing = (await hasReachedTarget(inspection))
     ? await locationDoubt(inspection, 'target')
     : null;
   if (missing !== null) return keepTarget(step, `${missing}, so nothing was deleted there`);
-  const parked = parkedUris(step.context.families, target.uris, targetTag);
+  const parked = parkedUris(step.context.families, to.uris, to.tag);
   const others = await uncopiedNames(step.context, step.guard.migration, parked);
   if (others.length > 0) {
     return keepTarget(step, `its directory also holds ${namesText(others).slice(0, 500)}`);
@@ -84,36 +86,37 @@ async function deleteTarget(step: Step): Promise<StepEnding> {
   // Before publishing, the data at a shared location does not belong to this migration.
   if (results.some(({ did }) => did === 'publish')) {
     try {
-      await withdraw(step, target.uris);
+      await withdraw(step, to.uris);
     } catch (error) {
       // After its probe the node runs, and may have the shared store open for its other groups.
       if (step.phase !== 'probe-back' || !hasCode(error, 'instance.locked')) throw error;
       return keepTarget(step, 'a process has its shared store open, so nothing was deleted');
     }
   }
-  await discardPlace(step, target.uris, targetTag);
-  return discardStaging(step, { discarded: targetTag });
+  await discardWritten(step, to);
+  return discardStaging(step, { discarded: to.tag });
 }
 
 /** Whether the target may still exist. False if an earlier pass of this rollback has deleted it. */
 async function mayHoldTarget(step: Step): Promise<boolean> {
   const { files, families } = step.context;
-  const { target, targetTag, results } = step.guard.migration;
+  const { results } = step.guard.migration;
+  const { to } = copiesOf(step.guard.migration);
   // Its disk may come back, although the empty mount point has been marked and fenced. In place,
   // any accepted loss concerns that disk.
   const accepted = acceptedLosses(results);
   if (accepted.some((loss) => loss === 'target-lost' || isInPlace(step.guard.migration)))
     return true;
   if ((await locationDoubt(inspect(step), 'target')) !== null) return true;
-  const parked = ownPaths(families, target.uris).map((path) => parkedName(path, targetTag));
+  const parked = ownPaths(families, to.uris).map((path) => parkedName(path, to.tag));
   // An instance without paths is never parked.
   return parked.length === 0 || holdsAnything(files, parked);
 }
 
 async function keepTarget(step: Step, reason: string): Promise<StepEnding> {
-  const { target, targetTag: tag } = step.guard.migration;
+  const { uris, tag } = copiesOf(step.guard.migration).to;
   const why = `the target: ${reason}`;
-  const kept: LeftAside = { kind: 'instance', uris: target.uris, tag, why };
+  const kept: LeftAside = { kind: 'instance', uris, tag, why };
   return discardStaging(step, { kept: tag, reason: why }, [kept]);
 }
 
@@ -149,6 +152,11 @@ export async function discardStaging(
 export async function withdraw({ guard, context }: Step, uris: InstanceUris): Promise<void> {
   const { files, families } = context;
   await guard.effect(async () => families.familyOf(uris).withdraw?.(uris, { files }));
+}
+
+/** Removes the copy that the present copying has written, and never the one that it has read. */
+export function discardWritten(step: Step, { uris, tag }: Copy<'to'>): Promise<void> {
+  return discardPlace(step, uris, tag);
 }
 
 /** Removes a parked instance or staging directory. Does nothing if it is done already. */

@@ -29,6 +29,7 @@ import { makeFor } from '../../storage/binding/locations/instance-access.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import { readFence, type Fence } from '../../storage/files/fence-text.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
+import { copiesOf } from '../step-runner/copies.ts';
 import { inspect, replicaAccess } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { rollbackFence } from './rollback-fence.ts';
@@ -36,16 +37,16 @@ import { isInPlace } from '../../storage/binding/migration/path-occupant.ts';
 
 /** Fences the source and reserves the target's paths. */
 export const fence: StepBody = async (step) => {
-  const { source, sourceTag, target, targetTag } = step.guard.migration;
-  await fenceInstance(step, source.uris, sourceTag);
-  if (!isInPlace(step.guard.migration)) await reserveInstance(step, target.uris, targetTag);
+  const { from, to } = copiesOf(step.guard.migration);
+  await fenceInstance(step, from.uris, from.tag);
+  if (!isInPlace(step.guard.migration)) await reserveInstance(step, to.uris, to.tag);
   return {
     outcome: 'done',
-    info: { parkedUnder: sourceTag },
+    info: { parkedUnder: from.tag },
     change: (record, migration) => ({
       ...record,
-      primary: { ...record.primary, parkedTag: sourceTag },
-      migration: { ...migration, source: { ...migration.source, parkedTag: sourceTag } },
+      primary: { ...record.primary, parkedTag: from.tag },
+      migration: { ...migration, source: { ...migration.source, parkedTag: from.tag } },
     }),
   };
 };

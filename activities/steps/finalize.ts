@@ -19,6 +19,7 @@ import { readFence, type Fence } from '../../storage/files/fence-text.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { isOutOfSpace } from '../../storage/files/system-errors.ts';
 import { revertedSetting } from '../server/site-steps.ts';
+import { copiesOf, type Copy } from '../step-runner/copies.ts';
 import { inspect, requireOrAsk } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { locationDoubt } from './checks/copy-findings.ts';
@@ -26,23 +27,25 @@ import { whySourceIsKept } from './checks/uncopied-files.ts';
 import { discardStaging } from './discard.ts';
 
 export const finalize: StepBody = async (step) => {
-  const { source, sourceTag: tag, input, id } = step.guard.migration;
+  const { input, id } = step.guard.migration;
+  const { original } = copiesOf(step.guard.migration);
+  const { uris, tag } = original;
   const missing = await locationDoubt(inspect(step), 'source');
   if (missing !== null) {
     await requireOrAsk(inspect(step), 'source');
     const why = `${missing}, so nothing was moved or deleted there`;
-    const left = { kind: 'instance', uris: source.uris, tag, why } as const;
+    const left = { kind: 'instance', uris, tag, why } as const;
     return discardStaging(step, { source: 'not found', reason: why }, [left]);
   }
   const { families } = step.context;
   const kept = await whySourceIsKept(step, [
-    parkedUris(families, source.uris, tag),
-    movedUris(families, source.uris, (path) => retiredName(path, id)),
+    parkedUris(families, uris, tag),
+    movedUris(families, uris, (path) => retiredName(path, id)),
   ]);
   const deleteSource = input.policy.deleteSource && kept === null && !(await isPartlyRetired(step));
   const retired: string[] = [];
-  for (const path of ownPaths(families, source.uris)) {
-    const aside = await retire(step, { path, deleteSource });
+  for (const path of ownPaths(families, uris)) {
+    const aside = await retire(step, original, { path, deleteSource });
     if (aside !== null) retired.push(aside);
   }
   if (retired.length === 0) return discardStaging(step, { source: 'not found' });
@@ -71,7 +74,7 @@ export function thenNameSurvivor(body: StepBody): StepBody {
 
 /** This or an earlier attempt has kept a part of the source, so the rest stays with it. */
 export async function isPartlyRetired({ context, guard: { migration } }: Step): Promise<boolean> {
-  for (const path of ownPaths(context.families, migration.source.uris)) {
+  for (const path of ownPaths(context.families, copiesOf(migration).original.uris)) {
     if ((await context.files.stat(retiredName(path, migration.id))) !== null) return true;
   }
   return false;
@@ -84,11 +87,12 @@ function retiredName(path: string, migrationId: string): string {
 /** @returns where this or an earlier attempt has moved the directory; null if there was none */
 async function retire(
   step: Step,
+  { tag }: Copy<'original'>,
   { path, deleteSource }: { readonly path: string; readonly deleteSource: boolean },
 ): Promise<string | null> {
   const { files } = step.context;
-  const { sourceTag, id } = step.guard.migration;
-  const parked = parkedName(path, sourceTag);
+  const { id } = step.guard.migration;
+  const parked = parkedName(path, tag);
   const aside = deleteSource ? trashName(parked, id) : retiredName(path, id);
   const wasThere = await step.guard.effect(async () => {
     await moveToTrash(files, { parked, trash: aside });

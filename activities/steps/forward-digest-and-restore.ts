@@ -9,6 +9,7 @@ import { assert } from '../../core/errors.ts';
 import { factsOf } from '../../core/migration/step-facts.ts';
 import type { LeftAside, MigrationState } from '../../schemas/binding-record.ts';
 import { isRecordedDigest } from '../../storage/equivalence/state-digest.ts';
+import { copiesOf } from '../step-runner/copies.ts';
 import { withFreshTarget } from '../step-runner/fresh-target.ts';
 import { inspect } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
@@ -19,17 +20,16 @@ import {
   sourceAside,
   turnedForward,
 } from './checks/copy-back-checks.ts';
-import { copyOf, locationDoubt } from './checks/copy-findings.ts';
+import { locationDoubt } from './checks/copy-findings.ts';
 import { readAll } from './checks/read-copy.ts';
-import { discardPlace, discardStaging, withdraw } from './discard.ts';
+import { discardStaging, discardWritten, withdraw } from './discard.ts';
 import { pointBack } from './fence.ts';
 import { isInPlace } from '../../storage/binding/migration/path-occupant.ts';
 
-/** In such a rollback the record's source is the migration's target, on which the replica ran. */
 export const forwardDigest: StepBody = async (step) => {
   const { migration } = step.guard;
   const fenced = fencedDigest(migration);
-  const read = await readAll(step, copyOf(migration, 'target'));
+  const read = await readAll(step, copiesOf(migration).new);
   const digest = 'digest' in read ? read.digest.root : null;
   if ('digest' in read && isRecordedDigest(read.digest, fenced))
     return { outcome: 'done', info: { digest } };
@@ -42,12 +42,12 @@ export const forwardDigest: StepBody = async (step) => {
 };
 
 export const forwardRestore: StepBody = async (step) => {
-  const { target, targetTag: tag } = step.guard.migration;
+  const { uris, tag } = copiesOf(step.guard.migration).to;
   const doubt = await fencedTargetDamage(step);
   if (doubt !== null) return giveUp(step, doubt);
   const missing = await locationDoubt(inspect(step), 'source');
   const why = `a copy back that was cancelled. ${missing ?? ''}, so nothing was deleted there`;
-  const left: LeftAside = { kind: 'instance', uris: target.uris, tag, why };
+  const left: LeftAside = { kind: 'instance', uris, tag, why };
   if (missing === null) await discardCopy(step);
   const ending = await (missing === null
     ? discardStaging(step, { discarded: tag })
@@ -73,8 +73,9 @@ async function discardCopy(step: Step): Promise<void> {
   // The copy has removed the source's data at shared locations. Before the copy, that data is the
   // source's.
   const copied = sinceFenced(migration).some((result) => factsOf(result, 'copy') !== null);
-  if (copied) await withdraw(step, migration.target.uris);
-  await discardPlace(step, migration.target.uris, migration.targetTag);
+  const { to } = copiesOf(migration);
+  if (copied) await withdraw(step, to.uris);
+  await discardWritten(step, to);
 }
 
 /** The results of the copy back in progress, starting with the target's digest. */

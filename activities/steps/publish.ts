@@ -2,13 +2,14 @@
 import { hasCode } from '../../core/errors.ts';
 import { parkedUris } from '../../storage/binding/fences/parking.ts';
 import { requireWhole } from '../../storage/image/copy-state.ts';
+import { copiesOf } from '../step-runner/copies.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { innerPaths } from '../../storage/binding/fences/in-place.ts';
 
 export const publish: StepBody = async (step) => {
   const { files, families } = step.context;
-  const { target, targetTag } = step.guard.migration;
-  const uris = parkedUris(families, target.uris, targetTag);
+  const { to } = copiesOf(step.guard.migration);
+  const uris = parkedUris(families, to.uris, to.tag);
   if (!(await isPublished(step, uris))) {
     await step.guard.effect(async () => {
       const staging = await families.stage(uris, { files });
@@ -20,7 +21,7 @@ export const publish: StepBody = async (step) => {
       }
     });
   }
-  return { outcome: 'done', info: { place: targetTag } };
+  return { outcome: 'done', info: { place: to.tag } };
 };
 
 async function isPublished(step: Step, uris: Parameters<typeof parkedUris>[1]): Promise<boolean> {

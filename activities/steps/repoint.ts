@@ -20,10 +20,11 @@ import { isAhead, outlineText } from '../../storage/binding/migration/state-outl
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import { hookStep } from '../hooks/hook-step.ts';
 import { unlessNeedless } from '../server/site-steps.ts';
+import { copiesOf, type Copy } from '../step-runner/copies.ts';
 import { inspect } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { giveUp } from './checks/copy-back-checks.ts';
-import { expectedOutline, recordedCopy } from './checks/copy-findings.ts';
+import { expectedOutline } from './checks/copy-findings.ts';
 import { readOutline } from './checks/read-copy.ts';
 import { hasSourceWrites, noteSourceWrites, sourceWasWritten } from './checks/source-writes.ts';
 import { isInPlace, occupantOf } from '../../storage/binding/migration/path-occupant.ts';
@@ -32,14 +33,15 @@ import { isInPlace, occupantOf } from '../../storage/binding/migration/path-occu
 export function repoint(to: Side): StepBody {
   const from = to === 'source' ? 'target' : 'source';
   return async (step) => {
+    const left = copiesOf(step.guard.migration)[to === 'target' ? 'from' : 'to'];
     const ending = await unlessNeedless(hookStep('repoint', to))(step);
     const mayRun = await isOpen(step, from);
     if (mayRun) await hookStep('stop', from)(step);
     const written =
-      (mayRun ? await writtenSince(step, from) : null) ?? (await writtenEarlier(step));
+      (mayRun ? await writtenSince(step, left) : null) ?? (await writtenEarlier(step));
     if (written !== null) return turnBack(step, written);
     if (!mayRun) return ending;
-    const { log } = step.guard.migration[from].uris;
+    const { log } = left.uris;
     const reason = `stopped again, because ${log} is not fenced`;
     const warning = `${log} had lost its fence. If the node has run there, it continues without what it wrote there, so replace the member`;
     return { ...ending, info: { ...ending.info, reason, warning } };
@@ -74,14 +76,12 @@ async function writtenEarlier(step: Step): Promise<string | null> {
   if (!migration.results.some(({ next }) => next === 'rollback-stop')) return null;
   // An earlier release recorded no vote, so an unchanged source would seem to be ahead.
   if (copiedOutline(migration) === null) return null;
-  const written = await writtenSince(step, 'source');
+  const written = await writtenSince(step, copiesOf(migration).original);
   const isGivenUp = acceptedLosses(migration.results).some((loss) => sideOf(loss) === 'source');
   return written ?? (!isGivenUp && (await hasSourceWrites(step)) ? sourceWasWritten : null);
 }
 
-async function writtenSince(step: Step, side: Side): Promise<string | null> {
-  const { migration } = step.guard;
-  const copy = recordedCopy(migration, side);
+async function writtenSince(step: Step, copy: Copy): Promise<string | null> {
   const reading = await readOutline(step.context, copy);
   const expected = await expectedOutline(
     inspect(step),

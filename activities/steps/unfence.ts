@@ -1,15 +1,16 @@
 /** Rollback: puts the source back at its paths, as the last change of paths. */
+import { copiesOf } from '../step-runner/copies.ts';
 import type { StepBody } from '../step-runner/step.ts';
 import { restoreInstance } from './fence.ts';
 
 export const unfence: StepBody = async (step) => {
-  const { source, sourceTag } = step.guard.migration;
+  const { from } = copiesOf(step.guard.migration);
   // A rollback decided before the fence finds the source where it always was.
-  const wasFenced = source.parkedTag !== null;
-  await restoreInstance(step, { uris: source.uris, tag: sourceTag, wasFenced });
+  const wasFenced = from.ref.parkedTag !== null;
+  await restoreInstance(step, { uris: from.uris, tag: from.tag, wasFenced });
   return {
     outcome: 'done',
-    info: { restored: source.uris.log },
+    info: { restored: from.uris.log },
     change: (record, migration) => ({
       ...record,
       primary: { ...record.primary, parkedTag: null },

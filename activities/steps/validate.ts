@@ -16,11 +16,11 @@ import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import { compareInstances } from '../../storage/equivalence/compare.ts';
 import { makeProof, writeProof, writeReport } from '../../storage/equivalence/proof.ts';
 import { stateBytes } from '../preflight/state-size.ts';
+import { copiesOf } from '../step-runner/copies.ts';
 import { underControl } from '../step-runner/bulk-work.ts';
 import { withFreshTarget } from '../step-runner/fresh-target.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { completeCopy } from './checks/copy-back-checks.ts';
-import { recordedCopy } from './checks/copy-findings.ts';
 import { readAll } from './checks/read-copy.ts';
 import { proveVaultDb, validationParts, type ProvenVaultDb } from './vault-db.ts';
 
@@ -53,9 +53,9 @@ export const validate: StepBody = async (step) => {
 async function readInTurn(step: Step) {
   const { migration } = step.guard;
   if (migration.direction === 'back' || digestVersionOf(migration) === 1) return null;
-  const target = await readAll(step, recordedCopy(migration, 'target'), [0, 2]);
+  const target = await readAll(step, copiesOf(migration).to, [0, 2]);
   if ('damage' in target) return null;
-  const source = await readAll(step, recordedCopy(migration, 'source'), [1, 2]);
+  const source = await readAll(step, copiesOf(migration).from, [1, 2]);
   if ('damage' in source || source.digest.root !== target.digest.root) return null;
   const sourceReadMs = step.context.now().getTime();
   return { equal: true, a: source.digest, b: target.digest, facts: { sourceReadMs } } as const;

@@ -1,8 +1,8 @@
 /**
  * Guards the steps of a stopped replica's copy back. They are the steps of the forward direction,
- * with the roles exchanged: the record's source is the target that the node ran on, and its target
- * is a fresh instance at the source's paths. If either is lost meanwhile, the copy back is given
- * up, nothing complete is deleted, and `rollback-digest` decides again (CUT-11).
+ * from the new copy, which the node ran on, to a fresh instance at the original's paths. If either
+ * is lost meanwhile, the copy back is given up, nothing complete is deleted, and `rollback-digest`
+ * decides again (CUT-11).
  */
 import { exitCodes } from '../../../core/error-registry.ts';
 import { assert, hasCode, messageOf, QuorumshiftError } from '../../../core/errors.ts';
@@ -16,9 +16,10 @@ import {
 import { isAhead } from '../../../storage/binding/migration/state-outline.ts';
 import type { StepEnding } from '../../../storage/binding/migration/step-guard.ts';
 import { isRecordedDigest } from '../../../storage/equivalence/state-digest.ts';
+import { copiesOf } from '../../step-runner/copies.ts';
 import { inspect, markSide } from '../../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../../step-runner/step.ts';
-import { bothStates, copyOf, isFenced, locationDoubt, stateDoubt } from './copy-findings.ts';
+import { bothStates, isFenced, locationDoubt, stateDoubt } from './copy-findings.ts';
 import { readAll, readOutline, type Digested } from './read-copy.ts';
 import { primaryDoubt, requireSoundTarget } from './target-checks.ts';
 
@@ -99,9 +100,9 @@ function isDamage(error: unknown): boolean {
 export async function completeCopy(step: Step): Promise<Digested | null> {
   const { migration } = step.guard;
   if (migration.direction === 'forward') return null;
-  const fresh = await readAll(step, copyOf(migration, 'source'));
+  const fresh = await readAll(step, copiesOf(migration).original);
   if ('damage' in fresh || !isRecordedDigest(fresh.digest, fencedDigest(migration))) return null;
-  const ranOn = await readOutline(step.context, copyOf(migration, 'target'));
+  const ranOn = await readOutline(step.context, copiesOf(migration).new);
   return 'outline' in ranOn && isAhead(ranOn.outline, fresh.outline) ? null : fresh;
 }
 
@@ -124,9 +125,9 @@ async function withoutFreshCopy(step: Step, doubt: string): Promise<StepEnding> 
 
 /** Ends the step and the copy back. The fresh instance stays where it is. */
 export function giveUp({ phase, guard }: Step, reason: string): StepEnding {
-  const { target, targetTag: tag } = guard.migration;
+  const { uris, tag } = copiesOf(guard.migration).to;
   const kind = phase === 'copy' ? 'staging' : 'instance';
-  const aside = { kind, uris: target.uris, tag, why: 'a copy back that was abandoned' } as const;
+  const aside = { kind, uris, tag, why: 'a copy back that was abandoned' } as const;
   return {
     outcome: 'lost',
     info: { reason: reason.slice(0, 500) },

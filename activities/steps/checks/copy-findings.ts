@@ -24,6 +24,7 @@ import { replicaDirectory } from '../../../storage/binding/record/replica-direct
 import { readProof } from '../../../storage/equivalence/proof.ts';
 import { readFence } from '../../../storage/files/fence-text.ts';
 import type { AgentContext } from '../../agent-context.ts';
+import { copiesOf } from '../../step-runner/copies.ts';
 import { readOutline, type Outlined, type Reading, type TaggedCopy } from './read-copy.ts';
 import { isAtPath, isInPlace } from '../../../storage/binding/migration/path-occupant.ts';
 
@@ -39,13 +40,12 @@ export function inspectionOf(context: AgentContext, migration: MigrationState): 
 
 /** The copy at the paths that the migration's input names for this side, in either direction. */
 export function copyOf(migration: MigrationState, side: Side): TaggedCopy {
-  const isRecordSource = (side === 'source') === (migration.direction === 'forward');
-  return recordedCopy(migration, isRecordSource ? 'source' : 'target');
+  return copiesOf(migration)[side === 'source' ? 'original' : 'new'];
 }
 
-/** The copy that the record calls so. A copy back exchanges the names. */
+/** How earlier releases named `from` and `to` of {@link copiesOf}. @public */
 export function recordedCopy(migration: MigrationState, side: Side): TaggedCopy {
-  return { uris: migration[side].uris, tag: migration[`${side}Tag`], migration };
+  return copiesOf(migration)[side === 'source' ? 'from' : 'to'];
 }
 
 /** Names the locations of this side that are not recognised; null if all are. */

@@ -8,9 +8,10 @@ import { needsChoice } from '../../../storage/binding/migration/loss-choice-erro
 import { hasDecidedOn } from '../../../storage/binding/migration/migration-history.ts';
 import { readMember } from '../../members/read-member.ts';
 import { requireWayBack } from '../../preflight/rollback-preflight.ts';
+import { copiesOf } from '../../step-runner/copies.ts';
 import { inspect } from '../../step-runner/step-locations.ts';
 import type { StepBody } from '../../step-runner/step.ts';
-import { bothStates, copyOf, type Inspection } from './copy-findings.ts';
+import { bothStates, type Inspection } from './copy-findings.ts';
 import { readOutline } from './read-copy.ts';
 import {
   adoptionOffer,
@@ -94,7 +95,7 @@ async function askIfReplaced(inspection: Inspection): Promise<void> {
   const doubt = hasDecidedOn(migration, 'target') ? null : await replacedTarget(inspection);
   if (doubt === null) return;
   const { replica } = migration.input;
-  const reading = await readOutline(context, copyOf(migration, 'target'));
+  const reading = await readOutline(context, copiesOf(migration).new);
   const isUsable = 'outline' in reading || reading.isInUse === true;
   throw needsChoice({
     replica,

@@ -10,9 +10,10 @@ import {
 } from '../../../storage/binding/migration/migration-history.ts';
 import { isAhead } from '../../../storage/binding/migration/state-outline.ts';
 import { isRecordedDigest } from '../../../storage/equivalence/state-digest.ts';
+import { copiesOf } from '../../step-runner/copies.ts';
 import { inspect } from '../../step-runner/step-locations.ts';
 import type { Step } from '../../step-runner/step.ts';
-import { admittedGeneration, copyOf, hasStamp } from './copy-findings.ts';
+import { admittedGeneration, hasStamp } from './copy-findings.ts';
 import { readAll, type Outlined, type Reading } from './read-copy.ts';
 
 export const changedUnadmitted =
@@ -24,7 +25,7 @@ export const changedUnadmitted =
  */
 export async function hasAdmission(step: Step): Promise<boolean> {
   const { migration } = step.guard;
-  const target = copyOf(migration, 'target');
+  const target = copiesOf(migration).new;
   if (ownPaths(step.context.families, target.uris).length === 0) return wasAdmitted(migration);
   return admittedGeneration(target) !== null || hasStamp(inspect(step), 'target', 0);
 }
@@ -44,7 +45,7 @@ export async function unadmittedDoubt(
   const { migration } = step.guard;
   const copied = copiedOutline(migration);
   if (copied === null || 'damage' in short || !isAhead(short.outline, copied)) return null;
-  const whole = await readAll(step, copyOf(migration, 'target'));
+  const whole = await readAll(step, copiesOf(migration).new);
   const isProven = resultsOf(migration, 'validate').some(({ info }) => {
     return 'digest' in whole && isRecordedDigest(whole.digest, info.proof);
   });

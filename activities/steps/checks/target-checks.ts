@@ -5,11 +5,11 @@ import type { StepFacts } from '../../../core/migration/step-facts.ts';
 import { needsChoice } from '../../../storage/binding/migration/loss-choice-error.ts';
 import { hasAccepted, wasAdmitted } from '../../../storage/binding/migration/migration-history.ts';
 import { outlineToJson } from '../../../storage/binding/migration/state-outline.ts';
+import { copiesOf } from '../../step-runner/copies.ts';
 import { inspect, markSide, requireLocation } from '../../step-runner/step-locations.ts';
 import type { Step } from '../../step-runner/step.ts';
 import {
   bothStates,
-  copyOf,
   expectedOutline,
   locationDoubt,
   stampDoubt,
@@ -25,12 +25,13 @@ import { isFirstAdmission, unadmittedDoubt } from './target-admission.ts';
  */
 export async function primaryDoubt(step: Step): Promise<string | null> {
   const inspection = inspect(step);
-  const side = step.guard.migration.direction === 'back' ? 'source' : 'target';
+  const { to } = copiesOf(step.guard.migration);
+  const { side } = to;
   const doubt = (await locationDoubt(inspection, side)) ?? (await stampDoubt(inspection, side));
   if (doubt !== null) return doubt;
   const wanted = { side, expected: await expectedOutline(inspection, 'target') } as const;
   if (!(await isFirstAdmission(step))) return stateDoubt(inspection, wanted);
-  const reading = await readOutline(step.context, copyOf(step.guard.migration, side));
+  const reading = await readOutline(step.context, to);
   return (await stateDoubt(inspection, wanted, reading)) ?? unadmittedDoubt(step, reading);
 }
 
@@ -44,7 +45,7 @@ export async function requireSoundTarget(step: Step): Promise<StepFacts['admit']
   const inspection = inspect(step);
   const doubt = await primaryDoubt(step);
   if (doubt === null) return {};
-  const reading = await readOutline(step.context, copyOf(migration, 'target'));
+  const reading = await readOutline(step.context, copiesOf(migration).new);
   if (step.phase === 'admit' && wasAdmitted(migration) && 'outline' in reading) {
     if (hasAccepted(migration, 'target-behind')) {
       await markSide(step, 'target');

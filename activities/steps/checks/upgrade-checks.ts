@@ -9,9 +9,10 @@ import {
   recordedOutline,
 } from '../../../storage/binding/migration/migration-history.ts';
 import { outlineToJson } from '../../../storage/binding/migration/state-outline.ts';
+import { copiesOf } from '../../step-runner/copies.ts';
 import { emptySourceDoubt, inspect, requireLocation } from '../../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../../step-runner/step.ts';
-import { copyOf, stateDoubt } from './copy-findings.ts';
+import { stateDoubt } from './copy-findings.ts';
 import { readOutline } from './read-copy.ts';
 
 /** For the stop: records the state, unless a storage host has it. */
@@ -39,6 +40,6 @@ export function ifNothingIsLost(start: StepBody): StepBody {
 }
 
 async function presentState({ context, guard }: Step): Promise<StepFacts['stop']> {
-  const reading = await readOutline(context, copyOf(guard.migration, 'source'));
+  const reading = await readOutline(context, copiesOf(guard.migration).original);
   return 'outline' in reading ? { sourceState: outlineToJson(reading.outline) } : {};
 }
