@@ -35,7 +35,7 @@ export function trimNote({ claim }: MigrationState, trimmed: readonly TrimmedFil
  * Wraps `copy` so that it records which trim of the source is needed, if trims are allowed. A trim
  * that is needed before the copy runs first.
  */
-export function withRoomForCopy(body: StepBody): StepBody {
+export function makeRoomForCopy(body: StepBody): StepBody {
   return async (step) => {
     const trim = isTrimAllowed(step.guard.migration, step.request) ? await neededTrim(step) : null;
     if (trim === null) return body(step);
@@ -50,7 +50,7 @@ export function withRoomForCopy(body: StepBody): StepBody {
  * Wraps `start` so that it first trims the source, if `copy` postponed the trim until after
  * admission. A failed trim does not keep the node down, because the soak reports a low disk.
  */
-export function withRoomForSoak(body: StepBody): StepBody {
+export function makeRoomForSoak(body: StepBody): StepBody {
   return async (step) => {
     const { migration } = step.guard;
     const isDue =
@@ -98,3 +98,9 @@ async function trimSource({ context, guard, attempt }: Step): Promise<number> {
   await guard.note({}, trimNote(guard.migration, trimmed));
   return freedBytes(trimmed);
 }
+
+/** The name in earlier releases. @public */
+export const withRoomForCopy: typeof makeRoomForCopy = (body) => makeRoomForCopy(body);
+
+/** The name in earlier releases. @public */
+export const withRoomForSoak: typeof makeRoomForSoak = (body) => makeRoomForSoak(body);

@@ -7,21 +7,21 @@ import { isStepPhase, phaseNames, type MigrationMode, type StepPhase } from '../
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import { hookStep } from '../hooks/hook-step.ts';
 import { notingDependents, thenDependents } from '../server/site-steps.ts';
-import { withRoomForCopy, withRoomForSoak } from '../space/trim-steps.ts';
+import { makeRoomForCopy, makeRoomForSoak } from '../space/trim-steps.ts';
 import { thenMeasureRoom } from '../space/watch-space.ts';
 import { admit } from '../steps/admit.ts';
 import {
   ifPrimaryIsSound,
-  unlessCopyIsDamaged,
-  whileCopyingBack,
+  suspectCopyBack,
+  guardCopyBack,
 } from '../steps/checks/copy-back-checks.ts';
 import {
-  afterReadingSource,
+  readWholeSource,
   ifSourceIsThere,
   ifSourceIsWhole,
 } from '../steps/checks/source-checks.ts';
 import {
-  afterLooking,
+  checkWayBack,
   ifStillAbsent,
   startingAgain,
   unlessRecovering,
@@ -54,9 +54,9 @@ import { swap, swapBack } from '../steps/swap.ts';
 import { unfence } from '../steps/unfence.ts';
 import { validate } from '../steps/validate.ts';
 import {
-  afterCopyingVaultDb,
-  afterFencingVaultDb,
-  afterUnfencingVaultDb,
+  writeNewVaultDb,
+  parkVaultDb,
+  putVaultDbInPlace,
   ifVaultDbIsThere,
   thenNameVaultDb,
 } from '../steps/vault-db.ts';
@@ -97,33 +97,33 @@ const stopped: Table = {
     before: [unlessRecovering, notingDependents, ifStillAbsent],
     run: hookStep('stop', 'source'),
   },
-  fence: { before: [unlessRecovering, afterFencingVaultDb], run: fence },
+  fence: { before: [unlessRecovering, parkVaultDb], run: fence },
   'stop-again': { run: hookStep('stop', 'source') },
   look: { run: lookAtSource },
-  copy: { before: [whileCopyingBack, withRoomForCopy, afterCopyingVaultDb], run: copy },
-  publish: { before: [whileCopyingBack], run: publish },
-  validate: { before: [whileCopyingBack], run: validate },
-  'digest-again': { before: [whileCopyingBack], run: digestAgain },
-  swap: { before: [whileCopyingBack], run: swap },
+  copy: { before: [guardCopyBack, makeRoomForCopy, writeNewVaultDb], run: copy },
+  publish: { before: [guardCopyBack], run: publish },
+  validate: { before: [guardCopyBack], run: validate },
+  'digest-again': { before: [guardCopyBack], run: digestAgain },
+  swap: { before: [guardCopyBack], run: swap },
   repoint: { run: repoint('target') },
   admit: {
-    before: [ifPrimaryIsSound, afterUnfencingVaultDb],
+    before: [ifPrimaryIsSound, putVaultDbInPlace],
     run: admit,
     after: [thenNameVaultDb],
   },
   start: {
-    before: [ifPrimaryIsSound, unlessRecovering, ifVaultDbIsThere, withRoomForSoak],
+    before: [ifPrimaryIsSound, unlessRecovering, ifVaultDbIsThere, makeRoomForSoak],
     run: withDependents('start', 'target'),
   },
   probe: {
     before: [restarting('start')],
     run: withDependents('probe', 'target'),
-    after: [unlessCopyIsDamaged, thenMeasureRoom],
+    after: [suspectCopyBack, thenMeasureRoom],
   },
   finalize: { run: finalize, after: [thenNameSurvivor] },
 
   'rollback-stop': {
-    before: [unlessRecovering, afterLooking, notingDependents, ifStillAbsent],
+    before: [unlessRecovering, checkWayBack, notingDependents, ifStillAbsent],
     run: hookStep('stop', 'target'),
   },
   'rollback-fence': { before: [unlessRecovering], run: fenceTarget },
@@ -131,9 +131,9 @@ const stopped: Table = {
   'rollback-look': { run: lookAtTarget },
   'rollback-digest': { run: rollbackDigest },
   'rollback-swap': { run: swapBack },
-  discard: { before: [afterReadingSource], run: discard },
+  discard: { before: [readWholeSource], run: discard },
   'repoint-back': { run: repoint('source') },
-  unfence: { before: [ifSourceIsWhole, afterUnfencingVaultDb], run: unfence },
+  unfence: { before: [ifSourceIsWhole, putVaultDbInPlace], run: unfence },
   'start-back': {
     before: [ifSourceIsThere, unlessRecovering, ifVaultDbIsThere],
     run: withDependents('start', 'source'),
@@ -166,7 +166,7 @@ const binary: Table = {
   finalize: { run: nothingToRetire },
 
   'rollback-stop': {
-    before: [unlessRecovering, afterLooking, notingDependents, ifStillAbsent],
+    before: [unlessRecovering, checkWayBack, notingDependents, ifStillAbsent],
     run: hookStep('stop', 'target'),
   },
   'replace-back': { run: hookStep('replace', 'source') },

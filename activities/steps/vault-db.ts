@@ -48,12 +48,12 @@ function before(part: (step: Step, names: VaultDbNames) => Promise<void>) {
     };
 }
 
-export const afterFencingVaultDb = before(({ context, guard }, names) => {
+export const parkVaultDb = before(({ context, guard }, names) => {
   const owner = { replica: replicaText(guard.record.replica), migration: guard.migration.id };
   return guard.effect(() => fenceVaultDb(context.files, names, owner));
 });
 
-export function afterCopyingVaultDb(body: StepBody): StepBody {
+export function writeNewVaultDb(body: StepBody): StepBody {
   return async (step) => {
     const { migration } = step.guard;
     const names = vaultDbOf(migration);
@@ -163,7 +163,7 @@ export async function proveVaultDb(step: Step): Promise<ProvenVaultDb | null> {
  * Wraps `admit` or `unfence` so that it first moves the old or the new `vault.db` to its path. The
  * log is still fenced, so Vault cannot serve on either file.
  */
-export const afterUnfencingVaultDb = before(async (step, names) => {
+export const putVaultDbInPlace = before(async (step, names) => {
   const { context, guard } = step;
   const { files } = context;
   // Vault may have run since. A file at another name has then come from a backup.
@@ -279,3 +279,12 @@ async function remove(files: FileLayer, path: string): Promise<void> {
   if ((await files.stat(path)) !== null) await files.removeFile(path);
   await files.syncDirectory(dirname(path));
 }
+
+/** The name in earlier releases. @public */
+export const afterCopyingVaultDb: typeof writeNewVaultDb = (body) => writeNewVaultDb(body);
+
+/** The name in earlier releases. @public */
+export const afterFencingVaultDb: typeof parkVaultDb = (body) => parkVaultDb(body);
+
+/** The name in earlier releases. @public */
+export const afterUnfencingVaultDb: typeof putVaultDbInPlace = (body) => putVaultDbInPlace(body);

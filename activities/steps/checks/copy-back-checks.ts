@@ -26,7 +26,7 @@ import { primaryDoubt, requireSoundTarget } from './target-checks.ts';
 export const mayHaveRun = 'The node may have written to the source since the rollback unfenced it';
 
 /** For the steps from `copy` to `swap`. In the forward direction `body` runs as it is. */
-export function whileCopyingBack(body: StepBody): StepBody {
+export function guardCopyBack(body: StepBody): StepBody {
   return async (step) => {
     if (step.guard.migration.direction === 'forward') return body(step);
     const missing = await locationDoubt(inspect(step), 'source');
@@ -49,7 +49,7 @@ export function ifPrimaryIsSound(body: StepBody): StepBody {
       return { ...ending, info: { ...ending.info, ...accepted } };
     }
     const doubt = await primaryDoubt(step);
-    if (doubt === null) return unlessCopyIsDamaged(body)(step);
+    if (doubt === null) return suspectCopyBack(body)(step);
     const isThere = (await locationDoubt(inspect(step), 'source')) === null;
     const isUnused = isThere && step.phase === 'admit' && (await isFenced(inspect(step), 'source'));
     return isUnused ? giveUp(step, doubt) : withoutFreshCopy(step, doubt);
@@ -57,7 +57,7 @@ export function ifPrimaryIsSound(body: StepBody): StepBody {
 }
 
 /** For `probe` too: if the step fails in a copy back, the fresh instance may be the cause. */
-export function unlessCopyIsDamaged(body: StepBody): StepBody {
+export function suspectCopyBack(body: StepBody): StepBody {
   return (step) =>
     body(step).catch(async (error: unknown) => {
       const { mode, direction } = step.guard.migration;
@@ -164,3 +164,9 @@ export function sourceAside({ leftAside, id }: MigrationState): LeftAside {
   assert(kept !== undefined, 'a reversal has set the source aside');
   return kept;
 }
+
+/** The name in earlier releases. @public */
+export const whileCopyingBack: typeof guardCopyBack = (body) => guardCopyBack(body);
+
+/** The name in earlier releases. @public */
+export const unlessCopyIsDamaged: typeof suspectCopyBack = (body) => suspectCopyBack(body);

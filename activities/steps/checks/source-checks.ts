@@ -12,7 +12,7 @@ import { expectedOutline, isFenced, locationDoubt, stateDoubt } from './copy-fin
 import { examineSource } from './examine-copies.ts';
 
 /** Runs `body` if the source has been read completely, by this step or by `rollback-digest`. */
-export function afterReadingSource(body: StepBody): StepBody {
+export function readWholeSource(body: StepBody): StepBody {
   return async (step) => {
     const { results } = step.guard.migration;
     const isRead = results.some(({ did }) => did === 'rollback-digest');
@@ -80,3 +80,6 @@ async function sourceLost(step: Step, reason: string): Promise<StepEnding> {
 function wasCopied({ guard }: Step): boolean {
   return resultsOf(guard.migration, 'copy').length > 0;
 }
+
+/** The name in earlier releases. @public */
+export const afterReadingSource: typeof readWholeSource = (body) => readWholeSource(body);

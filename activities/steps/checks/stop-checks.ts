@@ -77,7 +77,7 @@ export async function requireRollbackPossible(inspection: Inspection, by: string
 }
 
 /** For the first stop of a rollback. @throws `rollback.refused`, `migration.needs-choice` */
-export function afterLooking(stop: StepBody): StepBody {
+export function checkWayBack(stop: StepBody): StepBody {
   return async (step) => {
     const { mode, results } = step.guard.migration;
     const decided = results.findLast((result) => decisionIn(result)?.decision === 'rollback');
@@ -103,3 +103,6 @@ async function askIfReplaced(inspection: Inspection): Promise<void> {
     choices: isUsable ? ['target-lost', 'target-behind'] : ['target-lost'],
   });
 }
+
+/** The name in earlier releases. @public */
+export const afterLooking: typeof checkWayBack = (body) => checkWayBack(body);
