@@ -1,5 +1,5 @@
 /**
- * `npm run mutate`: makes one condition at a time always true or always false, and reports whether
+ * `npm run mutate`: breaks one condition, boundary or statement at a time, and reports whether
  * the quick suite fails. A mutant may disable the guard of a deletion, so the tests run in a copy
  * of the checkout, with a home directory of their own, and never as root.
  */
@@ -21,7 +21,6 @@ import { parseArgs } from 'node:util';
 
 import { messageOf } from '../../core/errors.ts';
 import { findTemporalBinary } from '../../worker/dev/temporal-server-source.ts';
-import { withSwitches } from './conditions.ts';
 import {
   conditionsOf,
   mutantsOf,
@@ -30,6 +29,7 @@ import {
   type Condition,
   type Mutant,
 } from './mutants.ts';
+import { withSwitches } from './sites.ts';
 import type { Plan } from './trials.ts';
 
 const nobody = 65_534;
@@ -89,8 +89,8 @@ async function fillCopy(copy: string, conditions: readonly Condition[]): Promise
       conditions.filter((it) => it.file === file),
     );
     const from = relative(dirname(file), 'dist/test/mutation/switch.js');
-    // Workflows bundle core/, and cannot read files. There the conditions stay as they are.
-    const head = file.startsWith('dist/core/')
+    // Bundled workflows cannot read files, so only tests that import this code see its mutants.
+    const head = /^dist\/(core|workflows)\//.test(file)
       ? 'const $decide = globalThis.$decide ?? ((id, value) => value);'
       : `import { $decide } from '${from}';`;
     writeFileSync(join(copy, file), head + code);

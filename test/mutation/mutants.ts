@@ -4,26 +4,35 @@ import { SourceMap } from 'node:module';
 import { dirname, join } from 'node:path';
 
 import { filesOf } from '../setup/suites.ts';
-import { conditionsIn, type Span } from './conditions.ts';
+import { sitesIn, type Site } from './sites.ts';
 
-/** The code that protects data or quorum. */
+/** The code that protects data, quorum or permissions. */
 export const safetyChecks: readonly string[] = [
   'activities/steps',
+  'api/auth',
   'core/migration/rollback-verdict.ts',
+  'core/raft/quorum.ts',
   'core/raft/stop-verdict.ts',
   'host/mirror',
   'host/side-files',
   'storage/binding',
+  'storage/engines',
   'storage/equivalence',
+  ...['hashicorp', 'local', 'rocksdb', 'sqlite'].map(
+    (name) => `storage/families/${name}/engine.ts`,
+  ),
+  'storage/replication',
+  'workflows',
 ];
 
-export interface Condition extends Span {
-  readonly id: number;
+export type Condition = NamedSite & { readonly id: number };
+
+type NamedSite = Site & {
   /** The compiled file. */
   readonly file: string;
   /** Its location in the source, and its text. */
   readonly name: string;
-}
+};
 
 export interface Mutant {
   /** As switch.ts expects it. */
@@ -39,19 +48,22 @@ export function conditionsOf(paths: readonly string[]): Condition[] {
       .flatMap(conditionsOfFile)
       .filter(({ name }) => line === undefined || name.startsWith(`${given}:`));
     if (conditions.length === 0)
-      throw new Error(`${given} has no condition. Name a folder, a source file or file.ts:line.`);
+      throw new Error(
+        `${given} has nothing to mutate. Name a folder, a source file or file.ts:line.`,
+      );
     return conditions;
   });
-  const distinct = new Map(found.map((it) => [`${it.file} ${it.start} ${it.end}`, it]));
+  const distinct = new Map(found.map((it) => [`${it.name} ${it.start}`, it]));
   return [...distinct.values()].map((condition, id) => ({ ...condition, id }));
 }
 
-export function mutantsOf({ id, name }: Condition): Mutant[] {
+export function mutantsOf({ id, name, kind }: Condition): Mutant[] {
+  if (kind !== 'condition') return [{ key: `${id}:true`, name }];
   return [true, false].map((value) => ({ key: `${id}:${value}`, name: `${name} -> ${value}` }));
 }
 
 function sourcesAt(path: string): string[] {
-  if (statSync(path).isFile()) return path.endsWith('.ts') ? [path] : [];
+  if (statSync(path).isFile()) return /(?<!\.d)\.ts$/.test(path) ? [path] : [];
   return readdirSync(path)
     .toSorted()
     .flatMap((name) => sourcesAt(join(path, name)));
@@ -61,17 +73,23 @@ function compiled(source: string): string {
   return join('dist', source).replace(/\.ts$/, '.js');
 }
 
-function conditionsOfFile(source: string): Omit<Condition, 'id'>[] {
+function conditionsOfFile(source: string): NamedSite[] {
   const file = compiled(source);
   const code = readFileSync(file, 'utf8');
   const map = new SourceMap(JSON.parse(readFileSync(`${file}.map`, 'utf8')));
-  return conditionsIn(code).map(({ start, end }) => {
+  return sitesIn(code).map((site) => {
+    const { start, end } = site;
     const lines = code.slice(0, start).split('\n');
     const at = map.findEntry(lines.length - 1, lines.at(-1)?.length ?? 0);
     const location = 'originalLine' in at ? `${at.originalLine + 1}:${at.originalColumn + 1}` : '';
-    const text = code.slice(start, end).replaceAll(/\s+/g, ' ');
-    return { file, start, end, name: `${source}:${location} ${text}` };
+    const text = `${code.slice(start, end)}${changeText(site)}`.replaceAll(/\s+/g, ' ');
+    return { ...site, file, name: `${source}:${location} ${text}` };
   });
+}
+
+function changeText(site: Site): string {
+  if (site.kind === 'boundary') return ` -> ${site.shifted}`;
+  return { condition: '', omission: ' -> deleted', order: ' -> one statement earlier' }[site.kind];
 }
 
 /** The compiled quick files that import one of the modules, or that may start the command line. */
