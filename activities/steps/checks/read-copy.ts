@@ -110,7 +110,13 @@ export function asDamage(thrown: unknown): Damaged {
 /** A step that was interrupted may have left some directories parked, and others at their paths. */
 async function withCopy<T>(
   { files, families }: AgentContext,
-  { uris, tag, migration, ...how }: TaggedCopy & Pick<OpenContext, 'skipsStrayFiles' | 'peeks'>,
+  {
+    uris,
+    tag,
+    migration,
+    skipsStrayFiles,
+    peeks,
+  }: TaggedCopy & Pick<OpenContext, 'skipsStrayFiles' | 'peeks'>,
   use: (instance: Instance) => Promise<T>,
 ): Promise<T> {
   const found = new Map<string, string>();
@@ -124,7 +130,8 @@ async function withCopy<T>(
   const instance = await families.open(now, 'read-only', {
     files,
     readsAll: true,
-    ...how,
+    ...(skipsStrayFiles !== undefined && { skipsStrayFiles }),
+    ...(peeks !== undefined && { peeks }),
   });
   try {
     return await use(instance);
