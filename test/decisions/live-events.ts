@@ -123,6 +123,10 @@ const liveEvents: Events<LiveMachine> = {
     beforeOpening(m, /generation\.json\.tmp$/, () =>
       put(m.store.directory.record, JSON.stringify(m.record)),
     ),
+  'generation rises during the cutover': (m) =>
+    beforeOpening(m, /generation\.json\.tmp$/, () =>
+      put(m.store.directory.record, JSON.stringify({ ...m.record, generation: 9 })),
+    ),
   'record changes during the promotion': (m) =>
     beforeOpening(m, /log_meta$/, () =>
       put(m.store.directory.record, JSON.stringify({ ...m.record, revision: 99 })),

@@ -5,6 +5,7 @@ import { expect } from 'vitest';
 
 import {
   all,
+  fails,
   fences,
   hasFile,
   journals,
@@ -14,6 +15,7 @@ import {
   records,
   recordsNothing,
   refuses,
+  stating,
   succeeds,
   touchesNothing,
   type Check,
@@ -60,6 +62,12 @@ stories('a mirror takes only free paths, and joins only if it reads back equal [
 const holdsProof: Check = ({ machine: m }) =>
   expect(m instanceof LiveMachine && m.record && m.served.mirror.holdsProof(m.record)).toBe(true);
 
+function serves(side: 'source' | 'target'): Check {
+  return stating(`serves the ${side}`, ({ machine: m }) =>
+    expect(m instanceof LiveMachine && m.served.mirror.sides.primary.uris.log).toBe(m[side].log),
+  );
+}
+
 stories('a cutover needs a proof that still holds [EQ-3] [EQ-5] [CUT-11]', {
   'dual write, prove': [
     doesNothing,
@@ -87,7 +95,14 @@ stories('a cutover needs a proof that still holds [EQ-3] [EQ-5] [CUT-11]', {
   'at validate, drop': refuses('record.conflict', 'no migration may own it'),
   'dual write, prove, a new leader rewrites the log, the mirror gets other entries, cut over':
     refuses('pair.diverged'),
-  'dual write, prove, record changes during the cutover, cut over': runsOn('target'),
+  'dual write, prove, record changes during the cutover, cut over': [
+    runsOn('target'),
+    serves('target'),
+  ],
+  'dual write, prove, generation rises during the cutover, cut over': [
+    fails('proof.stale'),
+    serves('source'),
+  ],
 });
 
 const detached = 'dual write, target is detached';

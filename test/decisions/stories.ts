@@ -19,7 +19,7 @@ import { afterAll, describe, expect, test } from 'vitest';
 
 import { isPhase } from '../../core/phases.ts';
 import { treeOf, type Machine, type World } from './machine.ts';
-import type { Check, Observed } from './outcomes.ts';
+import { all, type Check, type Observed } from './outcomes.ts';
 
 export type Events<M extends Machine = Machine> = Readonly<Record<string, (machine: M) => unknown>>;
 
@@ -80,7 +80,9 @@ export function storiesOn<M extends Machine>(
         const last = parts.pop() ?? '';
         if (isPhase(last)) parts.push(`at ${last}`);
         for (const key of beginningsOf(parts)) uses.set(key, (uses.get(key) ?? 0) + 1);
-        test.each([story])('%s', async () => {
+        const check = all(...[checks].flat());
+        const name = [story, check.results?.join(', ')].filter(Boolean).join(': ');
+        test.each([name])('%s', async () => {
           const machine = await prepare(parts);
           const before = observe(machine);
           const error: unknown = await play(machine, last).then(
@@ -88,7 +90,7 @@ export function storiesOn<M extends Machine>(
             (thrown: unknown) => thrown,
           );
           const outcome = { machine, error, before, after: observe(machine) };
-          for (const check of [checks].flat()) await check(outcome);
+          await check(outcome);
         });
       }
     });

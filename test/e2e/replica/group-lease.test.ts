@@ -143,6 +143,22 @@ describe.skipIf(missing('temporal'))('the lease of a group', () => {
     expect(await client.result(second.replica)).toMatchObject({ outcome: 'abandoned' });
   });
 
+  test('a migration that is abandoned while its node is down keeps the next one waiting', async () => {
+    const { client } = environment;
+    const first = await begin('a');
+    await waits(first.replica, 'approval');
+    await client.abandon(first.replica, 'test');
+    await client.result(first.replica);
+    const second = await begin('b');
+    await waits(second.replica, 'lease');
+    expect(await holders(group)).toEqual(['a']);
+    await client.abandon(second.replica, 'test');
+    await client.resumeFromRecord(first.replica);
+    await waits(first.replica, 'approval');
+    await client.rollback(first.replica, 'test');
+    await client.result(first.replica);
+  });
+
   // It waits for the lease's idle minute.
   test.runIf(isLong)('of one that has ended by itself the next is sure', async () => {
     const { client } = environment;
