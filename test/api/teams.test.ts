@@ -84,7 +84,7 @@ describe.skipIf(missing('temporal'))('two teams', { timeout: timeLimits.journey 
       fleet: 'f',
       rolloutId: 'r',
       policy,
-      selection: { clusters: ['billing'] },
+      selection: { clusters: ['billing', 'idle'] },
     });
     await untilWaiting('billing', 'approval');
     await done(admin, 'fleets/f/stop');
