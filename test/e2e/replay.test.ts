@@ -8,7 +8,7 @@ import { readdirSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
-import { gunzipSync } from 'node:zlib';
+import { gunzipSync, gzipSync } from 'node:zlib';
 
 import type { Client } from '@temporalio/client';
 import { Worker } from '@temporalio/worker';
@@ -48,7 +48,7 @@ import {
 const histories = resolve('test/histories');
 const releasedHistories = join(histories, 'released');
 /** The commits whose histories today's code must replay. Each has a folder. */
-const releases = ['c969efc', '0764423', 'c10f6d8', '8c2715e'];
+const releases = ['c969efc', '0764423', 'c10f6d8', '8c2715e', '3cb28c4'];
 const update = process.env['QUORUMSHIFT_UPDATE_GOLDEN'] === '1' && !missing('temporal');
 
 /** How each recorded migration goes. */
@@ -216,7 +216,7 @@ describe('the workflow of today', () => {
 
   test('replays its histories', async () => {
     const present = historiesIn(histories);
-    expect(present.map((file) => basename(file, '.json')).toSorted()).toEqual(
+    expect(present.map((file) => basename(file, '.json.gz')).toSorted()).toEqual(
       [
         ...Object.keys(runs),
         liveRun,
@@ -327,7 +327,7 @@ async function writeHistory(
   const handle = temporal.workflow.getHandle(workflowId);
   const text = JSON.stringify(plain(await handle.fetchHistory()), null, 1);
   const anonymous = text.replaceAll(`@${hostname()}`, '@machine');
-  await writeFile(join(histories, `${name}.json`), `${anonymous}\n`);
+  await writeFile(join(histories, `${name}.json.gz`), gzipSync(`${anonymous}\n`));
 }
 
 /**

@@ -1,6 +1,7 @@
 /** A worker takes a query's task whose history ends with a signal, before the signal's own task. */
 import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
+import { gunzipSync } from 'node:zlib';
 
 import { NativeConnection, Worker } from '@temporalio/worker';
 import { describe, expect, onTestFinished, test } from 'vitest';
@@ -94,7 +95,7 @@ describe.skipIf(missing('temporal'))('a query that brings a signal before its ta
 test('a run replays whose tasks have the same time, as after the clock was set back', async () => {
   installRuntime(quiet);
   const history: { events: { eventTime: unknown }[] } = JSON.parse(
-    await readFile('test/histories/plan-replica.json', 'utf8'),
+    gunzipSync(await readFile('test/histories/plan-replica.json.gz')).toString('utf8'),
   );
   const events = history.events.map((event, i) => ({ ...event, eventTime: { seconds: 1e9 - i } }));
   const replayed = Worker.runReplayHistory({ workflowBundle: await workflowBundle() }, { events });

@@ -38,6 +38,8 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault')).for(
   [1, 'c10f6d8', 'rollback', 'rolled-back'],
   [3, '8c2715e', 'finalize', 'finalized'],
   [1, '8c2715e', 'rollback', 'rolled-back'],
+  [3, '3cb28c4', 'finalize', 'finalized'],
+  [1, '3cb28c4', 'rollback', 'rolled-back'],
 ] as const)(
   '%i servers continue after %s, and %s',
   { timeout: timeLimits.longJourney },
