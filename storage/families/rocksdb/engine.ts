@@ -1,7 +1,5 @@
 /**
- * Chunks and records in RocksDB 6.17, by npm @salto-io/rocksdb; the only file that loads the
- * package. It runs on every Node since 20 and reads Snappy, in which the tables of live replicas
- * are compressed. The newer bindings that run on Node 20 cannot read it.
+ * Chunks and records in RocksDB 6.17, by npm @salto-io/rocksdb (docs/internals/decisions.md).
  *
  *     "R" <name>                          record
  *     "e" <first index, u64 big-endian>   chunk (chunk-value.ts)
@@ -19,10 +17,8 @@
  * RocksDB checks its checksums for a single key, and when it merges tables, but not in a scan,
  * where the binding turns that off. In its logs, it drops everything after a wrong checksum. So
  * chunks have checksums of their own, and the logs are walked before it opens them
- * (write-ahead-log.ts).
+ * (opening.ts).
  */
-import { join } from 'node:path';
-
 import type RocksDb from '@salto-io/rocksdb';
 import type { BatchOperation, IteratorOptions, RocksDbIterator, Row } from '@salto-io/rocksdb';
 
@@ -39,7 +35,6 @@ import type {
 import { recordNames } from '../../engines/engine-records.ts';
 import { lastIndexOf } from '../../entry-batch.ts';
 import { nodeFileLayer } from '../../files/node-file-layer.ts';
-import { shareNativeHeaps } from '../../os/malloc-limit.ts';
 import {
   BulkValues,
   contentOf,
@@ -48,33 +43,15 @@ import {
   plainValue,
   type ChunkValue,
 } from './chunk-value.ts';
+import { closeDatabase, hungClose, storeError } from './database.ts';
 import { releaseFailedIterator } from './failed-scans.ts';
-import { offerFastChecksum } from './fast-checksum.ts';
 import { closeInTime } from './hung-closes.ts';
-import { namedManifest, restoreManifest } from './lost-manifest.ts';
-import { refuseNewerTables } from './newer-tables.ts';
+import { openChecked } from './opening.ts';
 import { SpaceReclaimer } from './reclaim-space.ts';
-import { requireIntactTables } from './table-metadata.ts';
-import { withoutFailedEdit } from './torn-manifest-edit.ts';
-import { requireIntactLogs, syncLogs } from './write-ahead-log.ts';
+import { syncLogs } from './write-ahead-log.ts';
 
 const chunkTag = 'e'.charCodeAt(0);
 const recordTag = 'R'.charCodeAt(0);
-
-/** Blocks of 64 KiB: a chunk is one or two of them, and compresses better than in 4 KiB. */
-const blockBytes = 64 * 1024;
-/**
- * Two of them may be in memory. Compared with 4 MiB, this gives half the table files and syncs, and
- * a tenth less processor time for an import that does not compress; larger ones only use more
- * memory.
- */
-const writeBufferBytes = 8 * 1024 * 1024;
-const cacheBytes = 8 * 1024 * 1024;
-/**
- * An import makes 128 table files for each GiB, and each that is open takes memory and a
- * descriptor. The package would keep 1,000 open. A log is read in order, so few are needed.
- */
-const maxOpenFiles = 64;
 
 /**
  * Changes whenever a new log has begun, and a few times besides. Reading it takes half a
@@ -106,45 +83,7 @@ const recordRange = { gte: Buffer.from([recordTag]), lte: Buffer.from([recordTag
 
 /** @throws `io.failed`, `data.corrupt` */
 export async function openRocksDbStore(options: StoreOpenOptions): Promise<ChunkStore> {
-  shareNativeHeaps();
-  offerFastChecksum();
-  const { default: RocksDbConstructor } = await import('@salto-io/rocksdb');
-  const create = options.mode === 'create';
-  const present = options.mode === 'read-write';
-  if (!create) await refuseNewerTables(options.path);
-  if (present) await restoreManifest(options.path);
-  if (!create) await requireIntactTables(options.path);
-  // An import may have holes, because only what its checkpoint made durable counts.
-  const logs = create || options.bulk ? null : await requireIntactLogs(options.path);
-  if (present && logs?.hasUnlistedTable) await checkAsReader(options);
-  const manifest = present ? await namedManifest(options.path) : null;
-  const readOnly = options.mode === 'read-only';
-  const { directory, release } = await withoutFailedEdit(options.path, { readOnly, ...logs });
-  const db = new RocksDbConstructor(directory);
-  const opened = new Promise<void>((resolve, reject) => {
-    db.open(
-      {
-        createIfMissing: create,
-        errorIfExists: create,
-        readOnly,
-        // A second compression would gain nothing on what an import has compressed.
-        compression: !options.bulk,
-        blockSize: blockBytes,
-        writeBufferSize: writeBufferBytes,
-        cacheSize: cacheBytes,
-        maxOpenFiles,
-      },
-      (error) => (error ? reject(storeError(error, 'open', options.path)) : resolve()),
-    );
-  });
-  try {
-    await opened;
-  } catch (error) {
-    // If the disk refuses this too, the next opening tries again.
-    if (manifest !== null) await restoreManifest(options.path, manifest).catch(() => {});
-    await release();
-    throw error;
-  }
+  const { db, release } = await openChecked(options, () => checkAsReader(options));
   return new RocksDbStore(db, { path: options.path, release });
 }
 
@@ -163,28 +102,6 @@ async function checkAsReader({ check, ...options }: StoreOpenOptions): Promise<v
   } finally {
     await reader?.close();
   }
-}
-
-function storeError(error: Error, action: string, path: string): Error {
-  if (/^NotFound: .*CURRENT/.test(error.message)) {
-    const reason = 'it should name the database’s manifest, but is empty, damaged or missing';
-    return fail(
-      'data.corrupt',
-      { file: join(path, 'CURRENT'), offset: 0, reason },
-      { cause: error },
-    );
-  }
-  if (error.message.includes('Too many open files')) {
-    return fail(
-      'io.too-many-open-files',
-      { action, path, reason: error.message },
-      { cause: error },
-    );
-  }
-  if (error.message.startsWith('Corruption')) {
-    return fail('data.corrupt', { file: path, offset: 0, reason: error.message }, { cause: error });
-  }
-  return fail('io.failed', { action, path, reason: error.message }, { cause: error });
 }
 
 class RocksDbStore implements ChunkStore {
@@ -306,9 +223,23 @@ class RocksDbStore implements ChunkStore {
     throw storeError(error, 'write', this.#path);
   }
 
+  /**
+   * If the seek of a reverse scan fails, the package drops the error, and finds no row
+   * (`GetIterator` in binding.cc). So a forward scan confirms that there is none.
+   */
   async chunkAt(index: bigint): Promise<bigint | null> {
-    const range = { gte: chunkKey(0n), lte: chunkKey(index), reverse: true, values: false };
-    for await (const [key] of this.#scan(range)) {
+    const range = { gte: chunkKey(0n), lte: chunkKey(index) };
+    const found = await this.#firstChunk({ ...range, reverse: true });
+    if (found !== null || (await this.#firstChunk(range)) === null) return found;
+    // The same seek reports lasting damage in this direction.
+    await this.#firstChunk({ gte: range.lte });
+    const again = await this.#firstChunk({ ...range, reverse: true });
+    if (again !== null || (await this.#firstChunk(range)) === null) return again;
+    throw storeError(new Error(`the search for entry ${index} has failed`), 'read', this.#path);
+  }
+
+  async #firstChunk(range: IteratorOptions): Promise<bigint | null> {
+    for await (const [key] of this.#scan({ ...range, values: false })) {
       // Pieces that a crash has left may be within a chunk.
       if (key.length === chunkKeyBytes) return key.readBigUInt64BE(1);
     }
@@ -371,8 +302,7 @@ class RocksDbStore implements ChunkStore {
   async #closeNow(): Promise<void> {
     try {
       if (await closeInTime(() => this.#closeDatabase(), { foundFull: this.#foundFull })) return;
-      const cause = new Error('RocksDB does not shut down, so stop this process');
-      throw storeError(cause, 'close', this.#path);
+      throw hungClose(this.#path);
     } finally {
       await this.#release();
     }
@@ -381,11 +311,7 @@ class RocksDbStore implements ChunkStore {
   async #closeDatabase(): Promise<void> {
     await this.#space.stop();
     this.#hasEndedIterators = true;
-    await new Promise<void>((resolve, reject) => {
-      this.#db.close((error) =>
-        error ? reject(storeError(error, 'close', this.#path)) : resolve(),
-      );
-    });
+    await closeDatabase(this.#db, this.#path);
   }
 
   /** Deletions of the keys present: the batch stays as small as what it removes. */

@@ -10,7 +10,7 @@ import { readWhole, writeDurably } from '../../files/durable-files.ts';
 import { nodeFileLayer as files } from '../../files/node-file-layer.ts';
 
 /** CURRENT is one name and a newline. */
-const maxCurrentBytes = 1024;
+export const maxCurrentBytes = 1024;
 
 /** The MANIFEST that CURRENT names; null when there is no CURRENT. */
 export async function namedManifest(directory: string): Promise<string | null> {

@@ -12,22 +12,38 @@ import { tableName, type Manifest } from './manifest.ts';
 /** A batch begins with its first sequence number (u64), and its count of changes (u32). */
 const batchHeaderBytes = 12;
 
+/** What RocksDB must recover from one write-ahead log. */
+export interface LoggedWrites {
+  /** How many keys or ranges are set or deleted. */
+  readonly changes: number;
+  readonly lastSequence: number;
+}
+
 /** Follows the sequence numbers through the live logs. */
 export class WriteSequence {
   hasWrites = false;
   hasGap = false;
+  /** By the names of the logs that have writes, oldest first. */
+  readonly logs: Map<string, LoggedWrites> = new Map();
   #next: number;
+  #lastLogged = 0;
 
   constructor({ flushedSequence }: Manifest) {
     this.#next = flushedSequence + 1;
   }
 
-  add(batch: Buffer): void {
+  add(batch: Buffer, log = ''): void {
     if (batch.length <= batchHeaderBytes) return;
     const first = Number(batch.readBigUInt64LE());
     this.hasWrites = true;
     this.hasGap ||= first > this.#next;
-    this.#next = Math.max(this.#next, first + batch.readUInt32LE(8));
+    const count = batch.readUInt32LE(8);
+    this.#next = Math.max(this.#next, first + count);
+    // RocksDB may skip a batch that reuses the numbers of a failed one.
+    if (first <= this.#lastLogged || count === 0) return;
+    this.#lastLogged = first + count - 1;
+    const changes = (this.logs.get(log)?.changes ?? 0) + count;
+    this.logs.set(log, { changes, lastSequence: this.#lastLogged });
   }
 }
 

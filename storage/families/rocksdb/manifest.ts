@@ -10,6 +10,8 @@ export interface Manifest extends Pick<SurveyedLog, 'garbledAt' | 'holeAt'> {
   readonly number: number;
   /** The numbers of the live tables. */
   readonly tables: ReadonlySet<number>;
+  /** Whether every field of every edit is known, so that `tables` is certain to be complete. */
+  readonly isUnderstood: boolean;
   /** The first write-ahead log that counts. Earlier ones are in tables. */
   readonly firstLog: number;
   /** The first log according to a torn last edit; 0 without one, or if too little of it is left. */
@@ -20,6 +22,8 @@ export interface Manifest extends Pick<SurveyedLog, 'garbledAt' | 'holeAt'> {
    * includes the writes that are only in a log (`LogAndApplyHelper` in db/version_set.cc).
    */
   readonly flushedSequence: number;
+  /** The highest sequence number in any table that it has ever listed. */
+  readonly tableSequence: number;
   /** Whether it was written by a RocksDB that counts only flushed writes, such as 7.8. */
   readonly isExact: boolean;
   /** Whether an edit after its initial state has retired logs. */
@@ -60,8 +64,11 @@ export async function readManifest(directory: string): Promise<Manifest | null> 
   const name = await namedManifest(directory);
   if (name === null || !(await files.list(directory)).includes(name)) return null;
   const path = join(directory, name);
-  const size = async () => (await files.stat(path))?.bytes;
-  const [sizeBefore, intact, torn] = [await size(), new Edits(), new Edits()];
+  const [hasChanged, intact, torn] = [
+    await watchManifest(directory, name),
+    new Edits(),
+    new Edits(),
+  ];
   const { tornAt, garbledAt, holeAt } = await surveyLog(
     path,
     (edit) => intact.apply(edit),
@@ -74,14 +81,25 @@ export async function readManifest(directory: string): Promise<Manifest | null> 
     garbledAt,
     holeAt,
     flushedSequence: Math.max(intact.statedSequence ?? 0, intact.tableSequence),
+    tableSequence: intact.tableSequence,
     isExact: intact.hasInitialSequence && intact.hasChanges,
     hasFlush: intact.hasFlush,
     tables: intact.tables,
+    isUnderstood: intact.isUnderstood,
     firstLog: intact.firstLog,
     tornFirstLog: torn.firstLog,
-    hasChanged: async () =>
-      (await namedManifest(directory)) !== name || (await size()) !== sizeBefore,
+    hasChanged,
   };
+}
+
+/** Returns {@link Manifest.hasChanged} for the MANIFEST that CURRENT has just named. */
+export async function watchManifest(
+  directory: string,
+  name: string | null,
+): Promise<() => Promise<boolean>> {
+  const size = async () => name && (await files.stat(join(directory, name)))?.bytes;
+  const before = await size();
+  return async () => (await namedManifest(directory)) !== name || (await size()) !== before;
 }
 
 /** The result of a series of edits. */
@@ -94,10 +112,13 @@ class Edits {
   hasInitialSequence = false;
   hasChanges = false;
   hasFlush = false;
+  isUnderstood = true;
 
   apply(edit: Buffer): void {
     const before = this.tableSequence;
-    const numbers = this.#applyTables(new Fields(edit));
+    const fields = new Fields(edit);
+    const numbers = this.#applyTables(fields);
+    this.isUnderstood &&= fields.isAtEnd() && edit.length < maxEditBytes;
     const sequence = numbers.get(Tag.LAST_SEQUENCE);
     // Only the edits of the initial state do not name the next file.
     const isChange = numbers.has(Tag.NEXT_FILE);

@@ -1,9 +1,9 @@
 /** Searches RocksDB's own logs for damage before RocksDB opens them and drops what follows. */
 import { join } from 'node:path';
 
-import { fail } from '../../../core/errors.ts';
+import { fail, hasCode } from '../../../core/errors.ts';
 import { nodeFileLayer } from '../../files/node-file-layer.ts';
-import { lacksOpeningFlush, WriteSequence } from './lost-writes.ts';
+import { lacksOpeningFlush, WriteSequence, type LoggedWrites } from './lost-writes.ts';
 import { readManifest, type Manifest } from './manifest.ts';
 import { damagedLog, walkLog } from './record-log.ts';
 
@@ -15,7 +15,11 @@ export interface LogFindings {
   readonly needlessAt: number | null;
   /** Whether the MANIFEST does not list a table, which a writer would delete. */
   readonly hasUnlistedTable: boolean;
+  /** The live logs that have writes, by name, oldest first. */
+  readonly writes: ReadonlyMap<string, LoggedWrites>;
 }
+
+const noFindings: LogFindings = { needlessAt: null, hasUnlistedTable: false, writes: new Map() };
 
 /**
  * Walks the MANIFEST, and the write-ahead logs that it relies on.
@@ -23,7 +27,7 @@ export interface LogFindings {
  */
 export async function requireIntactLogs(directory: string): Promise<LogFindings> {
   const manifest = await readManifest(directory);
-  if (manifest === null) return { needlessAt: null, hasUnlistedTable: false };
+  if (manifest === null) return noFindings;
   const { firstLog, tornFirstLog, garbledAt, holeAt } = manifest;
   const names = await nodeFileLayer.list(directory);
   const logs = names.filter((name) => logName.test(name));
@@ -37,7 +41,7 @@ export async function requireIntactLogs(directory: string): Promise<LogFindings>
     lacksOpeningFlush(manifest, { names, oldestLog: Math.min(...logs.map(numberOf)) });
   if (lacksEdit && !(await manifest.hasChanged()))
     throw corrupt('the last edit of its MANIFEST is damaged, and had been acknowledged');
-  const { hasGap, hasWrites } = await walkLiveLogs(directory, logs, manifest);
+  const { hasGap, hasWrites, logs: writes } = await walkLiveLogs(directory, logs, manifest);
   if (hasGap && !(await manifest.hasChanged()))
     throw corrupt('acknowledged writes were lost with the end of its MANIFEST, or with a *.log');
   const isComplete = manifest.isExact && hasWrites && !hasGap;
@@ -47,7 +51,33 @@ export async function requireIntactLogs(directory: string): Promise<LogFindings>
   return {
     needlessAt: isComplete ? garbledAt : null,
     hasUnlistedTable: names.some(isUnlisted),
+    writes,
   };
+}
+
+/**
+ * Walks the logs of an import, each up to its first damage. They may have holes, because only what
+ * a checkpoint made durable counts.
+ */
+export async function surveyImportLogs(directory: string): Promise<LogFindings> {
+  const manifest = await readManifest(directory);
+  if (manifest === null) return noFindings;
+  const sequence = new WriteSequence(manifest);
+  for (const name of liveLogs(await nodeFileLayer.list(directory), manifest)) {
+    try {
+      await walkLog(join(directory, name), (batch) => sequence.add(batch, name));
+    } catch (error) {
+      if (!hasCode(error, 'data.corrupt')) throw error;
+    }
+  }
+  return { ...noFindings, writes: sequence.logs };
+}
+
+/** A crash may have left a log whose data is already in tables, with a torn tail. */
+function liveLogs(names: readonly string[], { firstLog }: Manifest): string[] {
+  return names
+    .filter((name) => logName.test(name) && numberOf(name) >= firstLog)
+    .toSorted((a, b) => numberOf(a) - numberOf(b));
 }
 
 async function walkLiveLogs(
@@ -57,11 +87,9 @@ async function walkLiveLogs(
 ): Promise<WriteSequence> {
   const sequence = new WriteSequence(manifest);
   let torn: (() => Error) | null = null;
-  for (const name of logs.toSorted((a, b) => numberOf(a) - numberOf(b))) {
-    // A crash may have left a log whose data is already in tables, with a torn tail.
-    if (numberOf(name) < manifest.firstLog) continue;
+  for (const name of liveLogs(logs, manifest)) {
     const path = join(directory, name);
-    const { hasRecords, tornAt } = await walkLog(path, (batch) => sequence.add(batch));
+    const { hasRecords, tornAt } = await walkLog(path, (batch) => sequence.add(batch, name));
     if (hasRecords && torn !== null) throw torn();
     if (tornAt !== null) torn ??= () => damagedLog(path, tornAt);
   }

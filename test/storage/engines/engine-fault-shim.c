@@ -21,6 +21,8 @@
  * which is durable state.
  */
 #define _GNU_SOURCE
+#include <dirent.h>
+#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -169,12 +171,47 @@ void faults_end(void) {
   pthread_mutex_unlock(&lock);
 }
 
+/* Reads, which are not traced. A fault of kind "log-read" hits only RocksDB's write-ahead logs. */
+
+static int is_named(int fd, const char *part) {
+  char link[64], path[PATH_MAX] = {0};
+  snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
+  return readlink(link, path, sizeof path - 1) > 0 && strstr(path, part) != NULL;
+}
+
+static int read_fails(int fd) {
+  if (strstr(fault.kind, "read") == NULL || enter_file(fd) == 0) return 0;
+  return (int)leave(fails("read") || (is_named(fd, ".log") && fails("log-read")));
+}
+
+ssize_t pread64(int fd, void *bytes, size_t size, off64_t position) {
+  return read_fails(fd) ? -1 : syscall(SYS_pread64, fd, bytes, size, position);
+}
+
+#undef fread_unlocked
+size_t fread_unlocked(void *bytes, size_t size, size_t count, FILE *file) {
+  return read_fails(fileno(file)) ? 0 : fread(bytes, size, count, file);
+}
+
+struct dirent64 *readdir64(DIR *directory) {
+  struct dirent64 *(*next)(DIR *) = dlsym(RTLD_NEXT, "readdir64");
+  return read_fails(dirfd(directory)) ? NULL : next(directory);
+}
+
 /* Names */
+
+/* Not traced, so no symbolic link survives a power loss. */
+int symlink(const char *target, const char *path) {
+  char full[PATH_MAX];
+  if (enter_path(AT_FDCWD, path, full) && leave(fails("link"))) return -1;
+  return (int)syscall(SYS_symlinkat, target, AT_FDCWD, path);
+}
 
 static int open_watched(const char *path, int flags, mode_t mode) {
   unsigned long before = inode_of(path);
   int writes = (flags & O_ACCMODE) != O_RDONLY || (flags & O_CREAT);
-  if (writes && fails("open")) return -1;
+  if (fails(writes ? "open" : "read")) return -1;
+  if (!writes && strstr(path, ".log") != NULL && fails("log-read")) return -1;
   int fd = (int)syscall(SYS_openat, AT_FDCWD, path, flags, mode);
   if (fd < 0) return fd;
   struct stat found;
@@ -259,19 +296,13 @@ static off_t position_of(int fd) {
   return fstat(fd, &found) == 0 ? found.st_size : 0;
 }
 
-static int is_manifest(int fd) {
-  char link[64], path[PATH_MAX] = {0};
-  snprintf(link, sizeof link, "/proc/self/fd/%d", fd);
-  return readlink(link, path, sizeof path - 1) > 0 && strstr(path, "/MANIFEST-") != NULL;
-}
-
 static ssize_t write_watched(int fd, unsigned long inode, const struct iovec *parts, int count,
                              off_t position) {
   size_t size = 0;
   for (int i = 0; i < count; i++) size += parts[i].iov_len;
   /* A fault of kind "edit" is one of the writes to RocksDB's MANIFEST, whatever other threads do. */
   int of_edits = strcmp(fault.kind, "edit") == 0;
-  int is_edit = of_edits && is_manifest(fd);
+  int is_edit = of_edits && is_named(fd, "/MANIFEST-");
   if (fault.full && of_edits == is_edit) {
     fault.full = fault.always;
     errno = fault.code;

@@ -8,8 +8,10 @@ import koffi from 'koffi';
 
 /** Where a call is made to fail. */
 export interface EngineFault {
-  /** `edit`: a write to RocksDB's MANIFEST. */
+  /** `edit`: a write to RocksDB's MANIFEST. `read` and `log-read` include opening for reading. */
   readonly kind:
+    | 'read'
+    | 'log-read'
     | 'open'
     | 'write'
     | 'edit'
@@ -22,7 +24,7 @@ export interface EngineFault {
   /** The `nth` of its kind; 1 is the first. */
   readonly nth: number;
   /** ENOSPC of a write: a part is written, the write after it fails. */
-  readonly code: 'EIO' | 'ENOSPC';
+  readonly code: 'EIO' | 'ENOSPC' | 'EMFILE' | 'EPERM';
   /** Whether every later one fails too. */
   readonly always: boolean;
 }

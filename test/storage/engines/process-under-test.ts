@@ -19,6 +19,7 @@ import {
   importOnce,
   lifeMutations,
   live,
+  look,
   reopen,
   type LifeHandle,
   type Subject,
@@ -68,6 +69,8 @@ async function run(given: TracedCase, subject: Subject): Promise<void> {
   try {
     if (given.workload === 'import') await importOnce(subject);
     else if (given.workload === 'reopen') await reopen(subject);
+    else if (given.workload === 'read') await look(subject, 'read-only');
+    else if (given.workload === 'recover') await look(subject, 'read-write');
     else if (given.workload === 'conversion') await convert(subject);
     else if (given.workload === 'growth') await live(subject, growthMutations(given.seed), handle);
     else await live(subject, lifeMutations(given.seed, given.largeBytes), handle);

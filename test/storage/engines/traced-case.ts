@@ -2,7 +2,7 @@
 import type { EngineFault } from './fault-shim.ts';
 
 export interface TracedCase {
-  readonly workload: 'life' | 'growth' | 'import' | 'reopen' | 'conversion';
+  readonly workload: 'life' | 'growth' | 'import' | 'reopen' | 'read' | 'recover' | 'conversion';
   /** The directory that is traced; the instance is `instance` inside it. */
   readonly root: string;
   readonly uri: string;

@@ -21,6 +21,21 @@ export class TracedDisk {
     this.#root = root;
   }
 
+  /** A disk on which the files of this directory are durable. */
+  static holding(root: string): TracedDisk {
+    const disk = new TracedDisk(root);
+    const names = readdirSync(root, { recursive: true, encoding: 'utf8' }).toSorted();
+    disk.#playOne({ kind: 'begin', inode: '' });
+    for (const inode of names) {
+      const path = join(root, inode);
+      const isFile = statSync(path).isFile();
+      disk.#playOne({ kind: isFile ? 'create' : 'mkdir', inode, path });
+      if (isFile) disk.#playOne({ kind: 'write', inode, position: 0, bytes: readFileSync(path) });
+    }
+    disk.play(['', ...names].map((inode) => ({ kind: 'sync', inode })));
+    return disk;
+  }
+
   play(records: readonly TraceRecord[]): void {
     for (const record of records) this.#playOne(record);
   }

@@ -9,6 +9,7 @@ import type {
   Family,
   Instance,
   InstanceUris,
+  OpenMode,
   StagingInstance,
 } from '../../../storage/contracts.ts';
 import type { LogEntry } from '../../../storage/entry-batch.ts';
@@ -151,6 +152,16 @@ export async function convert(subject: Subject): Promise<void> {
 export async function reopen({ family, uris, tell }: Subject): Promise<void> {
   const instance = await family.open(uris, 'read-write', context);
   tell(`opened ${stateText(await dumpState(instance))}`);
+}
+
+/** Like {@link reopen}, but closes the instance. */
+export async function look({ family, uris, tell }: Subject, mode: OpenMode): Promise<void> {
+  const instance = await family.open(uris, mode, context);
+  try {
+    tell(`opened ${stateText(await dumpState(instance))}`);
+  } finally {
+    await instance.close();
+  }
 }
 
 /** Summarizes a whole state in a short text. No two states of a test have the same text. */

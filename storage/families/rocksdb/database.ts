@@ -1,0 +1,104 @@
+/** Opens and closes RocksDB with our options. This is the only file that loads its package. */
+import { join } from 'node:path';
+
+import type RocksDb from '@salto-io/rocksdb';
+
+import { fail } from '../../../core/errors.ts';
+import type { StoreOpenOptions } from '../../engines/chunk-store.ts';
+import { readWhole } from '../../files/durable-files.ts';
+import { nodeFileLayer } from '../../files/node-file-layer.ts';
+import { shareNativeHeaps } from '../../os/malloc-limit.ts';
+import { offerFastChecksum } from './fast-checksum.ts';
+import { maxCurrentBytes } from './lost-manifest.ts';
+
+/** Blocks of 64 KiB: a chunk is one or two of them, and compresses better than in 4 KiB. */
+const blockBytes = 64 * 1024;
+/**
+ * Two of them may be in memory. Compared with 4 MiB, this gives half the table files and syncs, and
+ * a tenth less processor time for an import that does not compress; larger ones only use more
+ * memory.
+ */
+const writeBufferBytes = 8 * 1024 * 1024;
+const cacheBytes = 8 * 1024 * 1024;
+/**
+ * An import makes 128 table files for each GiB, and each that is open takes memory and a
+ * descriptor. The package would keep 1,000 open. A log is read in order, so few are needed.
+ */
+const maxOpenFiles = 64;
+
+const writers = new Map<RocksDb, string>();
+
+/** Whether this process has the database open for writing, as it does after a hung close. */
+export function hasWriter(path: string): boolean {
+  return [...writers.values()].includes(path);
+}
+
+/**
+ * Opens the database without any check of ours.
+ * @param directory may hold links to the files of `path`, which errors name
+ */
+export async function openDatabase(
+  directory: string,
+  { path, mode, bulk }: StoreOpenOptions,
+): Promise<RocksDb> {
+  shareNativeHeaps();
+  offerFastChecksum();
+  const { default: RocksDbConstructor } = await import('@salto-io/rocksdb');
+  const db = new RocksDbConstructor(directory);
+  const error = await new Promise<Error | null | undefined>((resolve) => {
+    db.open(
+      {
+        createIfMissing: mode === 'create',
+        errorIfExists: mode === 'create',
+        readOnly: mode === 'read-only',
+        // A second compression would gain nothing on what an import has compressed.
+        compression: !bulk,
+        blockSize: blockBytes,
+        writeBufferSize: writeBufferBytes,
+        cacheSize: cacheBytes,
+        maxOpenFiles,
+      },
+      resolve,
+    );
+  });
+  if (error) throw await openingError(error, path);
+  if (mode !== 'read-only') writers.set(db, path);
+  return db;
+}
+
+/** A read-only RocksDB reports every failure to read CURRENT as "NotFound". */
+async function openingError(cause: Error, path: string): Promise<Error> {
+  if (!/^NotFound: .*CURRENT/.test(cause.message)) return storeError(cause, 'open', path);
+  const file = join(path, 'CURRENT');
+  if (/^MANIFEST-\d+\n$/.test(String(await readWhole(nodeFileLayer, file, maxCurrentBytes)))) {
+    const reason = 'RocksDB has failed to read it, although it is intact';
+    return fail('io.failed', { action: 'read', path: file, reason }, { cause });
+  }
+  const reason = 'it should name the database’s manifest, but is empty, damaged or missing';
+  return fail('data.corrupt', { file, offset: 0, reason }, { cause });
+}
+
+export async function closeDatabase(db: RocksDb, path: string): Promise<void> {
+  await new Promise<void>((resolve, reject) => {
+    db.close((error) => (error ? reject(storeError(error, 'close', path)) : resolve()));
+  });
+  writers.delete(db);
+}
+
+export function hungClose(path: string): Error {
+  return storeError(new Error('RocksDB does not shut down, so stop this process'), 'close', path);
+}
+
+export function storeError(error: Error, action: string, path: string): Error {
+  if (error.message.includes('Too many open files')) {
+    return fail(
+      'io.too-many-open-files',
+      { action, path, reason: error.message },
+      { cause: error },
+    );
+  }
+  if (error.message.startsWith('Corruption')) {
+    return fail('data.corrupt', { file: path, offset: 0, reason: error.message }, { cause: error });
+  }
+  return fail('io.failed', { action, path, reason: error.message }, { cause: error });
+}
