@@ -264,8 +264,11 @@ class EnginePlace {
    */
   async #load(mode: 'read-only' | 'read-write') {
     await this.#held.holdPresent(mode);
-    const store = await this.#openDatabase(mode);
-    const { found, votes, state } = await this.#checkedState(store);
+    // The vote file comes first, because a running writer may raise it beyond what a reader opened.
+    const votes = new VoteFile(this.#files, this.#database);
+    await votes.load();
+    const store = await this.#openDatabase(mode, (view) => this.#checkedState(view, votes));
+    const { found, state } = await this.#checkedState(store, votes);
     if (mode === 'read-only') return { store, state, votes: null };
     await removeTree(this.#files, join(this.#directory, checkpointName));
     const hasTrees = this.#version !== this.#definition.processLayout?.version;
@@ -282,16 +285,17 @@ class EnginePlace {
   }
 
   /** Reads the database's state, and compares it with the vote file. It changes nothing. */
-  async #checkedState(store: ChunkStore) {
+  async #checkedState(store: ChunkStore, votes: VoteFile) {
     const found = await this.#state(store);
-    const votes = new VoteFile(this.#files, this.#database);
-    await votes.load();
-    return { found, votes, state: { ...found, ...votes.newest(found) } };
+    return { found, state: { ...found, ...votes.newest(found) } };
   }
 
-  async #openDatabase(mode: 'read-only' | 'read-write'): Promise<ChunkStore> {
+  async #openDatabase(
+    mode: 'read-only' | 'read-write',
+    check?: StoreOpenOptions['check'],
+  ): Promise<ChunkStore> {
     if ((await this.#files.stat(this.#database)) !== null)
-      return this.#openStore({ mode, bulk: false, check: (store) => this.#checkedState(store) });
+      return this.#openStore({ mode, bulk: false, ...(check && { check }) });
     throw fail('instance.missing', {
       instance: this.#uris.log,
       actual: 'the directory holds no database',
