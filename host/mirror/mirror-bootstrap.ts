@@ -25,11 +25,16 @@ import { withPinned } from '../../storage/replication/pinned-pair.ts';
 import { noteDirectory } from '../disk-checks/replaced-files.ts';
 import type { DigestElsewhere } from '../disk-checks/restart-check.ts';
 import { freezeSnapshot } from './freeze-snapshot.ts';
+import { whileSnapshotsWait } from './pair-barriers.ts';
 
 /** How much is copied or compared at most while writers wait. The rest is done before. */
 export const barrierBytes = 1024 * 1024;
 /** After this many rounds above {@link barrierBytes}, the failure to catch up is reported. */
 const mostRounds = 100;
+/** After new snapshots have overtaken this many rounds, they wait for {@link heldRounds}. */
+const mostOvertakenRounds = 3;
+/** The first copies the snapshot, and the others the entries that have arrived meanwhile. */
+const heldRounds = 4;
 
 export interface MirrorBootstrapOptions {
   readonly families: FamilyRegistry;
@@ -107,7 +112,6 @@ export class MirrorBootstrap {
   }
 
   async #run(options: TransferOptions): Promise<void> {
-    const { uris } = this.#options;
     const base = await this.#openBase(options);
     try {
       await this.#options.beforeChange?.();
@@ -115,22 +119,38 @@ export class MirrorBootstrap {
         this.#requireFewOvertaken(cuts);
       }
       await noteDirectory(this.#options, base.instance);
-      for (let round = 1; ; round += 1) {
-        await this.#round(base, { signal: options.signal });
-        await this.#options.pair.engine.snapshots.ended();
-        if (await this.#join(base)) return;
-        if (round < mostRounds) continue;
-        throw fail('mirror.behind', {
-          instance: uris.log,
-          rounds: mostRounds,
-          bytes: barrierBytes,
-        });
-      }
+      await this.#catchUp(base, options.signal);
     } catch (error) {
       await base.instance.close().catch(() => {});
       throw error;
     } finally {
       this.#untrack(base.since);
+    }
+  }
+
+  /**
+   * Runs rounds until dual write begins. A node that takes snapshots faster than they are copied
+   * would overtake every round, so its next snapshot then waits. Its appends continue.
+   * @throws `mirror.behind`
+   */
+  async #catchUp(base: Base, signal: AbortSignal | undefined): Promise<void> {
+    const { pair, uris } = this.#options;
+    let [rounds, overtaken, hasJoined] = [0, 0, false];
+    const attempt = async (most: number): Promise<void> => {
+      for (const end = rounds + most; rounds < end && !hasJoined; rounds += 1) {
+        await this.#round(base, { signal });
+        await pair.engine.snapshots.ended();
+        hasJoined = await this.#join(base);
+      }
+    };
+    for (;;) {
+      await attempt(1);
+      const hasNewer = base.since?.snapshotReplaced === true || pair.engine.snapshots.areWritten;
+      if (!hasJoined && hasNewer && ++overtaken >= mostOvertakenRounds)
+        await whileSnapshotsWait(pair, () => attempt(heldRounds));
+      if (hasJoined) return;
+      if (rounds >= mostRounds)
+        throw fail('mirror.behind', { instance: uris.log, rounds, bytes: barrierBytes });
     }
   }
 
