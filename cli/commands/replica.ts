@@ -185,8 +185,10 @@ async function withProgressLine<Result>(
 ): Promise<Result> {
   const line = new ProgressLine();
   try {
-    return await work(({ phase, bytesDone }) => {
-      line.update({ label: `${label} (${phase})`, bytesDone: Number(bytesDone), bytesTotal: 0 });
+    return await work(({ phase, bytesDone, warning }) => {
+      if (warning !== undefined) process.stderr.write(`warning: ${warning}\n`);
+      else
+        line.update({ label: `${label} (${phase})`, bytesDone: Number(bytesDone), bytesTotal: 0 });
     });
   } finally {
     line.end();

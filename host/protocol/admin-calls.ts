@@ -10,6 +10,7 @@ import type { InstanceUris } from '../../storage/contracts.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import type { RateLimit } from '../../storage/image/rate-limit.ts';
 import type { TransferOptions, TransferProgress } from '../../storage/image/state-stream.ts';
+import { unknownTimeFormat } from '../../storage/time-format.ts';
 import { requestedUris } from '../../storage/uris/absolute-uris.ts';
 import type { ProcessReplicas } from '../handover/process-replicas.ts';
 import type { HostActivity } from '../metrics/host-activity.ts';
@@ -55,6 +56,10 @@ export function storageHostAdminCalls({
     await mirror.inTurn(() =>
       asBulkWork(served, { call, caller, byHand, report, appendGuard }, async (options) => {
         await mirror.begin(target, caller);
+        // A migration's plan has this warning already.
+        const needsFormat = caller.claim === null && families.limitsOf(target).needsTimeFormat;
+        if (needsFormat && !(await mirror.sides.primary.timeFormat?.()))
+          void send(call, timeFormatWarning(replica)).catch(() => {});
         await mirror.bootstrap(options, caller);
       }),
     );
@@ -206,6 +211,12 @@ function claimOf({ migrationId, phase, lease, step, attempt }: wire.Claim): Step
 
 function instanceUris({ log, meta, snapshot, groupId }: wire.InstanceUris): InstanceUris {
   return { log, meta, snapshot, ...(groupId !== '' && { groupId }) };
+}
+
+function timeFormatWarning(replica: string): wire.Progress {
+  const again = `run "quorumshift replica drop ${replica}", and mirror again`;
+  const warning = `${unknownTimeFormat.warning}: ${unknownTimeFormat.remedy}, ${again}`;
+  return { phase: '', entriesDone: 0n, entriesTotal: 0n, bytesDone: 0n, warning };
 }
 
 function progressMessage({ phase, entriesDone, entriesTotal, bytesDone }: TransferProgress) {

@@ -206,6 +206,8 @@ export interface Progress {
   entriesDone: bigint;
   entriesTotal: bigint;
   bytesDone: bigint;
+  /** For the operator who called Mirror. Such a message has no other field. */
+  warning?: string | undefined;
 }
 
 export interface ProveRequest {
@@ -1646,7 +1648,7 @@ export const MirrorRequest: MessageFns<MirrorRequest> = {
 };
 
 function createBaseProgress(): Progress {
-  return { phase: "", entriesDone: 0n, entriesTotal: 0n, bytesDone: 0n };
+  return { phase: "", entriesDone: 0n, entriesTotal: 0n, bytesDone: 0n, warning: undefined };
 }
 
 export const Progress: MessageFns<Progress> = {
@@ -1671,6 +1673,9 @@ export const Progress: MessageFns<Progress> = {
         throw new globalThis.Error("value provided for field message.bytesDone of type uint64 too large");
       }
       writer.uint32(32).uint64(message.bytesDone);
+    }
+    if (message.warning !== undefined) {
+      writer.uint32(42).string(message.warning);
     }
     return writer;
   },
@@ -1718,6 +1723,14 @@ export const Progress: MessageFns<Progress> = {
             }
 
             message.bytesDone = reader.uint64() as bigint;
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.warning = reader.string();
             continue;
           }
         }

@@ -22,6 +22,21 @@ import {
 } from './raft-directories.ts';
 import { isExhaustive } from '../../../setup/sampling.ts';
 
+test('replica mirror warns of an unknown time format, until the URI names one [FAM-15]', async () => {
+  const place = await makeHostPlace({ n1: 'wal' });
+  await started(place);
+  const target = `boltdb://${place.directory}/next`;
+  expect(await replica(place, 'mirror', 'kv/n1', target)).toMatchObject({
+    code: 0,
+    stderr: expect.stringMatching(/^warning: .*time=short.*replica drop kv\/n1/),
+  });
+  await replica(place, 'drop', 'kv/n1');
+  expect(await replica(place, 'mirror', 'kv/n1', `${target}?time=short`)).toMatchObject({
+    code: 0,
+    stderr: '',
+  });
+});
+
 describe.skipIf(missing('go'))('a Go service', () => {
   test('is adopted in place from raft.db, migrated live, and returns to the plain library [FAM-4] [FAM-12]', async () => {
     const name = 'boltdb-consul-1.7-gap';
