@@ -114,6 +114,11 @@ export const hostErrors = {
       'The session of {replica} with epoch {epoch} was replaced by a newer session with epoch {current}',
     remedy: 'Stop this client, because another client has opened the replica.',
   },
+  'session.in-use': {
+    ...refused,
+    message: 'Cannot open {replica}: another client has it open',
+    remedy: 'Nothing was changed. Check the member’s name, or stop its node and try again.',
+  },
   'replica.with-process': {
     ...busy,
     message: 'The storage host does not own {replica}: {actual}',

@@ -74,7 +74,8 @@ export function storageHostCalls(options: HostCallsOptions): StorageHostServer {
       stateDir,
     })),
     open: answered(async (request, call) => {
-      const opener = { ...openerOf(request), connection: connectionOf(call) };
+      const { refuseInUse = false } = request;
+      const opener = { ...openerOf(request), refuseInUse, connection: connectionOf(call) };
       const { epoch, state, lastTerm } = await find(replicaOf(request.replica)).open(opener);
       return { epoch, state: stateMessage(state, lastTerm) };
     }),

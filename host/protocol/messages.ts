@@ -32,8 +32,9 @@ export const protocolMajor = 1;
  * takes it back. 5: where the replicas' directories are. 6: write connections. 7: a process says
  * why it cannot hand over yet. 8: a snapshot's whole tree. 9: a running process takes its
  * storage back, and opens databases. 10: a process creates and deletes replicas by itself.
+ * 11: an opening that refuses a replica in use.
  */
-export const protocolMinor = 10;
+export const protocolMinor = 11;
 
 const maxIndex = 2n ** 63n - 2n;
 

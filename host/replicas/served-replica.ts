@@ -42,6 +42,8 @@ export interface SessionOpener {
   readonly opener: string;
   /** The epoch of its own session that it resumes; 0 for a new session. */
   readonly resumes: bigint;
+  /** Whether to fail instead of fencing another client that is still connected. */
+  readonly refuseInUse?: boolean;
   /** The connection of the call; null or absent if unknown. */
   readonly connection?: ClientConnection | null;
 }
@@ -187,13 +189,18 @@ export class ServedReplica {
    * Begins a session (CUT-3). Earlier sessions can submit no more operations. Those already
    * submitted are finished, then the epoch rises, durably. After a failure the disk is read again
    * first (LOG-8).
-   * @throws `session.fenced` to a client that resumes after another one has opened; nothing changes
-   *   then
+   * @throws `session.fenced` to a client that resumes after another one has opened, and
+   *   `session.in-use`; nothing changes then
    */
-  open({ opener, resumes, connection = null }: SessionOpener): Promise<OpenedSession> {
+  async open(client: SessionOpener): Promise<OpenedSession> {
+    const { opener, resumes, refuseInUse = false, connection = null } = client;
+    const yields = () => refuseInUse && (opener === '' || opener !== this.#epoch.opener);
+    if (yields() && this.#epoch.epoch > 0n) await this.#presence.awaitReconnection();
     return this.#openings.run(async () => {
       this.#requireServed();
       if (resumes > 0n && opener !== this.#epoch.opener) throw this.#fenced(resumes);
+      if (yields() && this.#presence.mayResume)
+        throw fail('session.in-use', { replica: replicaText(this.replica) });
       this.#admitted = 0n;
       await this.#serving.commits.drained();
       const first = this.#first?.opener === opener ? this.#first : null;

@@ -74,6 +74,11 @@ export interface OpenRequest {
    * fences whoever was there.
    */
   resumes: bigint;
+  /**
+   * Since minor version 11, for Open: while another client has a session, the call is refused with
+   * session.in-use, and fences nobody.
+   */
+  refuseInUse?: boolean | undefined;
 }
 
 export interface OpenResponse {
@@ -665,7 +670,7 @@ export const DescribeResponse: MessageFns<DescribeResponse> = {
 };
 
 function createBaseOpenRequest(): OpenRequest {
-  return { replica: undefined, client: "", protocolMajor: 0, opener: "", resumes: 0n };
+  return { replica: undefined, client: "", protocolMajor: 0, opener: "", resumes: 0n, refuseInUse: undefined };
 }
 
 export const OpenRequest: MessageFns<OpenRequest> = {
@@ -687,6 +692,9 @@ export const OpenRequest: MessageFns<OpenRequest> = {
         throw new globalThis.Error("value provided for field message.resumes of type uint64 too large");
       }
       writer.uint32(40).uint64(message.resumes);
+    }
+    if (message.refuseInUse !== undefined) {
+      writer.uint32(48).bool(message.refuseInUse);
     }
     return writer;
   },
@@ -742,6 +750,14 @@ export const OpenRequest: MessageFns<OpenRequest> = {
             }
 
             message.resumes = reader.uint64() as bigint;
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.refuseInUse = reader.bool();
             continue;
           }
         }

@@ -213,7 +213,10 @@ type OpenRequest struct {
 	// The epoch of the opener's own session that it goes on with, after a broken stream or a restart
 	// of the host: refused with session.fenced when another has opened since. 0: it begins anew, and
 	// fences whoever was there.
-	Resumes       uint64 `protobuf:"varint,5,opt,name=resumes,proto3" json:"resumes,omitempty"`
+	Resumes uint64 `protobuf:"varint,5,opt,name=resumes,proto3" json:"resumes,omitempty"`
+	// Since minor version 11, for Open: while another client has a session, the call is refused with
+	// session.in-use, and fences nobody.
+	RefuseInUse   *bool `protobuf:"varint,6,opt,name=refuse_in_use,json=refuseInUse,proto3,oneof" json:"refuse_in_use,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -281,6 +284,13 @@ func (x *OpenRequest) GetResumes() uint64 {
 		return x.Resumes
 	}
 	return 0
+}
+
+func (x *OpenRequest) GetRefuseInUse() bool {
+	if x != nil && x.RefuseInUse != nil {
+		return *x.RefuseInUse
+	}
+	return false
 }
 
 type OpenResponse struct {
@@ -2844,13 +2854,15 @@ const file_storage_host_proto_rawDesc = "" +
 	"\breplicas\x18\x03 \x03(\v2 .quorumshift.host.v1.ReplicaNameR\breplicas\x12&\n" +
 	"\x0fmax_write_bytes\x18\x04 \x01(\x04R\rmaxWriteBytes\x12!\n" +
 	"\fwindow_bytes\x18\x05 \x01(\x04R\vwindowBytes\x12\x1b\n" +
-	"\tstate_dir\x18\x06 \x01(\tR\bstateDir\"\xba\x01\n" +
+	"\tstate_dir\x18\x06 \x01(\tR\bstateDir\"\xf5\x01\n" +
 	"\vOpenRequest\x12:\n" +
 	"\areplica\x18\x01 \x01(\v2 .quorumshift.host.v1.ReplicaNameR\areplica\x12\x16\n" +
 	"\x06client\x18\x02 \x01(\tR\x06client\x12%\n" +
 	"\x0eprotocol_major\x18\x03 \x01(\rR\rprotocolMajor\x12\x16\n" +
 	"\x06opener\x18\x04 \x01(\tR\x06opener\x12\x18\n" +
-	"\aresumes\x18\x05 \x01(\x04R\aresumes\"]\n" +
+	"\aresumes\x18\x05 \x01(\x04R\aresumes\x12'\n" +
+	"\rrefuse_in_use\x18\x06 \x01(\bH\x00R\vrefuseInUse\x88\x01\x01B\x10\n" +
+	"\x0e_refuse_in_use\"]\n" +
 	"\fOpenResponse\x12\x14\n" +
 	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x127\n" +
 	"\x05state\x18\x02 \x01(\v2!.quorumshift.host.v1.ReplicaStateR\x05state\"\xe9\x01\n" +
@@ -3207,6 +3219,7 @@ func file_storage_host_proto_init() {
 	if File_storage_host_proto != nil {
 		return
 	}
+	file_storage_host_proto_msgTypes[3].OneofWrappers = []any{}
 	file_storage_host_proto_msgTypes[6].OneofWrappers = []any{}
 	file_storage_host_proto_msgTypes[9].OneofWrappers = []any{
 		(*Mutation_FirstKept)(nil),

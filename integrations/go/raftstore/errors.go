@@ -24,6 +24,9 @@ var (
 	// [Options.AppendTimeout]. Whether they are durable is unknown.
 	ErrTimeout = errors.New("raftstore: the storage host has not answered in time")
 
+	// ErrInUse is in the chain of the error that [Options.RefuseInUse] causes.
+	ErrInUse = errors.New("raftstore: the replica is in use")
+
 	// ErrFenced is in the chain of every error once another process has opened the replica.
 	ErrFenced = errors.New("another process has opened the replica since: find it, and stop one of the two")
 )
@@ -59,6 +62,7 @@ const (
 // Codes that the store acts upon.
 const (
 	codeFenced     = "session.fenced"
+	codeInUse      = "session.in-use"
 	codeIOFailed   = "io.failed"
 	codeOutOfRange = "log.out-of-range"
 )

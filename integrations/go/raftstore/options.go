@@ -22,6 +22,10 @@ type Options struct {
 	// Zero means no limit. Choose more than a restart of the storage host takes, or each restart
 	// causes an election.
 	AppendTimeout time.Duration
+	// RefuseInUse makes [Open] fail with [ErrInUse] instead of fencing a process that has the replica
+	// open. Set it in maintenance commands, but not in the node, which must replace a hung predecessor.
+	// It needs a storage host of 0.11.0 or later.
+	RefuseInUse bool
 	// Client names this process in the storage host's log and status. The default is the program's
 	// name and pid.
 	Client string

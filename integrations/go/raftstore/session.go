@@ -17,7 +17,10 @@ import (
 const (
 	protocolMajor = 1
 	// From this minor on a session can be resumed, and no other process's.
-	protocolMinor = 1
+	protocolMinor    = 1
+	refuseInUseMinor = 11
+	// The storage host may notice the end of a connection only after the next client's call.
+	inUseAttempts = 7
 
 	firstPause = 20 * time.Millisecond
 	// Short enough that a node goes on at once when its host is back; an attempt costs little.
@@ -35,6 +38,7 @@ type session struct {
 	name    string
 	// says is for the host's log; opener tells this life of the store from any other.
 	says, opener string
+	refuseInUse  bool
 	log          hclog.Logger
 	queue        *writeQueue
 	answers      *answers
@@ -59,17 +63,18 @@ type session struct {
 func newSession(options Options, client hostpb.StorageHostClient) *session {
 	queue := newWriteQueue()
 	return &session{
-		client:  client,
-		socket:  options.Socket,
-		replica: &hostpb.ReplicaName{Cluster: options.Cluster, Member: options.Member},
-		name:    options.Cluster + "/" + options.Member,
-		says:    options.Client,
-		opener:  newOpener(),
-		log:     options.Logger,
-		queue:   queue,
-		answers: newAnswers(queue),
-		ready:   make(chan struct{}),
-		restart: func() {},
+		client:      client,
+		socket:      options.Socket,
+		replica:     &hostpb.ReplicaName{Cluster: options.Cluster, Member: options.Member},
+		name:        options.Cluster + "/" + options.Member,
+		says:        options.Client,
+		opener:      newOpener(),
+		refuseInUse: options.RefuseInUse,
+		log:         options.Logger,
+		queue:       queue,
+		answers:     newAnswers(queue),
+		ready:       make(chan struct{}),
+		restart:     func() {},
 	}
 }
 
@@ -96,15 +101,21 @@ func (s *session) run(ctx context.Context) {
 // open begins or resumes the session; it tries until the host answers.
 // What it returns ends the session.
 func (s *session) open(ctx context.Context) error {
-	for {
+	for refusals := 0; ; {
 		meaning, err := s.openOnce(ctx)
 		if err == nil {
 			return nil
 		}
-		if meaning == refused {
+		switch {
+		case codeOf(err) == codeInUse:
+			if refusals++; refusals == inUseAttempts {
+				return fmt.Errorf("%w (%w)", ErrInUse, err)
+			}
+		case meaning == refused:
 			return err
+		default:
+			s.line("waiting for the storage host", err)
 		}
-		s.line("waiting for the storage host", err)
 		if waited := s.backOff(ctx); waited != nil {
 			return fmt.Errorf("%w: the last attempt failed: %w", waited, err)
 		}
@@ -124,9 +135,14 @@ func (s *session) openOnce(ctx context.Context) (disposition, error) {
 		}
 	}
 	resumes := s.epoch()
+	refuseInUse := s.refuseInUse && resumes == 0
+	if refuseInUse && limits.ProtocolMinor < refuseInUseMinor {
+		return refused, &Error{Message: fmt.Sprintf(
+			"Cannot open %s: this storage host would ignore RefuseInUse (upgrade it to 0.11.0 or later)", s.name)}
+	}
 	opened, err := s.client.Open(ctx, &hostpb.OpenRequest{
 		Replica: s.replica, Client: s.says, ProtocolMajor: protocolMajor,
-		Opener: s.opener, Resumes: resumes,
+		Opener: s.opener, Resumes: resumes, RefuseInUse: &refuseInUse,
 	}, grpc.Trailer(&trailer))
 	if err != nil {
 		return s.notOpened(err, trailer)

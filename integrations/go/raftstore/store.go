@@ -40,8 +40,9 @@ var (
 	_ raft.MonotonicLogStore = (*Store)(nil)
 )
 
-// Open begins a session of the replica, and fences every earlier one. It waits for a storage host
-// that does not answer yet. The context limits only that wait, and has no effect on the open store.
+// Open begins a session of the replica, and fences every earlier one, unless [Options.RefuseInUse]
+// is set. It waits for a storage host that does not answer yet. The context limits only that wait,
+// and has no effect on the open store.
 func Open(ctx context.Context, options Options) (*Store, error) {
 	options, err := options.withDefaults()
 	if err != nil {
@@ -54,6 +55,8 @@ func Open(ctx context.Context, options Options) (*Store, error) {
 			Backoff:           backoff.Config{BaseDelay: firstPause, Multiplier: 1.5, MaxDelay: longestPause},
 			MinConnectTimeout: 5 * time.Second,
 		}),
+		// The connection shows the storage host that the replica is in use, also by an idle node.
+		grpc.WithIdleTimeout(0),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(maxMessageBytes)),
 		grpc.WithStaticStreamWindowSize(windowBytes),
 		grpc.WithStaticConnWindowSize(windowBytes),
