@@ -5,22 +5,20 @@
 // The original program needs no change, because a fence replaces each of its paths. The new program
 // calls [Node.Check], which reads a stable key of the replica:
 //
-//	Join:  copy, save "copied", fence the paths, save "joined"
-//	Leave: copy into new stores, save "left", replace the fences with those stores
+//	Join:  copy, save "copied", fence the paths, reopen and compare, save "joined"
+//	Leave: copy into new stores, reopen and compare, save "left", replace the fences with those stores
 //
 // The key and the fences have the id of one join, so that a replica matches only its own fences.
+//
+// For Join, Leave and Create, open the replica with [raftstore.Options.RefuseInUse].
 package adopt
 
 import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
-	"time"
-
-	"github.com/hashicorp/raft"
 
 	"quorumshift.dev/integrations/go/raftstore"
 )
@@ -46,6 +44,9 @@ type Node struct {
 	Open func(directory string) (stores raftstore.Stores, close func() error, err error)
 	// Keys names the program's own stable keys.
 	Keys raftstore.CopyOptions
+	// OneWay lets a node join although Leave could not fill new stores, for example because their log
+	// must begin at index 1.
+	OneWay bool
 	// Logf, if set, gets a line for each step and warning.
 	Logf func(format string, values ...any)
 }
@@ -69,122 +70,13 @@ func (n Node) Check(replica *raftstore.Store) error {
 	return nil
 }
 
-// Join copies the node to an empty replica, moves its files to quorumshift-<id>/old in the directory,
-// and fences their paths. After a crash, call it again. If it then reports
-// [raftstore.ErrTargetNotEmpty], the original files are still in use, so delete the replica first.
-func (n Node) Join(ctx context.Context, replica *raftstore.Store) error {
-	return n.enter(replica, func(id string) error {
-		if err := n.requireMovable(); err != nil {
-			return err
-		}
-		source, closeSource, err := n.Open(n.Directory)
-		if err != nil {
-			return fmt.Errorf("adopt: cannot open the stores (stop the node first): %w", err)
-		}
-		// The locks are held until the first fence exists, so the copy cannot become outdated.
-		defer closeSource()
-		err = n.copy(ctx, replica.Stores(), source)
-		if errors.Is(err, raftstore.ErrTargetNotEmpty) {
-			return fmt.Errorf(`%w. If it remains from this node's interrupted Join or finished Leave,`+
-				` run "quorumshift replica delete <replica> --reason <text>", restart the storage host, and join again`, err)
-		}
-		if err != nil {
-			return err
-		}
-		return n.commit(replica, id)
-	})
-}
-
-// Create prepares an empty replica for a new member, which has never had state. Never call it
-// automatically, because a member that has lost its disk looks the same.
-func (n Node) Create(replica *raftstore.Store) error {
-	return n.enter(replica, func(id string) error {
-		for _, name := range n.Names {
-			if _, err := os.Lstat(n.path(name)); !errors.Is(err, os.ErrNotExist) {
-				return errors.Join(fmt.Errorf("adopt: a new member must not have %s (use Join)", n.path(name)), err)
-			}
-		}
-		if used, err := raft.HasExistingState(replica, replica, replica.Snapshots()); used || err != nil {
-			return errors.Join(errors.New("adopt: a new member needs an empty replica"), err)
-		}
-		return n.commit(replica, id)
-	})
-}
-
-// enter calls begin, unless an earlier call has committed, and then completes the fences.
-func (n Node) enter(replica *raftstore.Store, begin func(id string) error) error {
-	stage, id, err := n.stageOf(replica)
+// using calls use between opening and closing the stores in a directory.
+func (n Node) using(directory string, use func(raftstore.Stores) error) error {
+	stores, closeStores, err := n.Open(directory)
 	if err != nil {
-		return err
+		return fmt.Errorf("adopt: cannot open stores in %s: %w", directory, err)
 	}
-	hasFence := len(n.unfenced(id)) < len(n.Names)
-	if stage == joined || stage == left && hasFence {
-		return n.Check(replica)
-	}
-	if !hasFence {
-		id = time.Now().UTC().Format("20060102T150405.000000000")
-		if err := begin(id); err != nil {
-			return err
-		}
-	}
-	for _, name := range n.unfenced(id) {
-		if err := n.fence(name, id); err != nil {
-			return err
-		}
-	}
-	// An earlier call may have been killed between its last fence and the sync.
-	if err := syncPaths(n.Directory); err != nil {
-		return err
-	}
-	return n.save(replica, joined, id)
-}
-
-// commit takes the state from the original program, which needs all of its paths.
-func (n Node) commit(replica *raftstore.Store, id string) error {
-	if err := n.save(replica, copied, id); err != nil {
-		return err
-	}
-	return n.fence(n.Names[0], id)
-}
-
-// Leave copies the replica into new stores, and puts them at the original paths. It never uses or
-// deletes the files that Join has kept. After a crash, call it again.
-func (n Node) Leave(ctx context.Context, replica *raftstore.Store) error {
-	stage, id, err := n.stageOf(replica)
-	if err != nil {
-		return err
-	}
-	fresh := filepath.Join(n.workDirectory(id), "new")
-	if stage != left {
-		if err := n.Check(replica); err != nil {
-			return err
-		}
-		if err := n.copyOut(ctx, replica, fresh); err != nil {
-			return err
-		}
-		// This fails if a node has opened the replica meanwhile, so the copy is current.
-		if err := n.save(replica, left, id); err != nil {
-			return err
-		}
-	}
-	return n.replaceFences(id, fresh)
-}
-
-func (n Node) copyOut(ctx context.Context, replica *raftstore.Store, fresh string) error {
-	if err := errors.Join(os.RemoveAll(fresh), os.MkdirAll(fresh, 0o700)); err != nil {
-		return err
-	}
-	target, closeTarget, err := n.Open(fresh)
-	if err != nil {
-		return fmt.Errorf("adopt: cannot create stores in %s: %w", fresh, err)
-	}
-	if err := errors.Join(n.copy(ctx, target, replica.Stores()), closeTarget()); err != nil {
-		return err
-	}
-	if err := n.requireNames(fresh); err != nil {
-		return err
-	}
-	return errors.Join(syncTree(fresh), syncPaths(filepath.Dir(fresh), n.Directory))
+	return errors.Join(use(stores), closeStores())
 }
 
 func (n Node) copy(ctx context.Context, target, source raftstore.Stores) error {
@@ -195,8 +87,16 @@ func (n Node) copy(ctx context.Context, target, source raftstore.Stores) error {
 	for _, warning := range report.Warnings {
 		n.logf("Warning: %s", warning)
 	}
-	n.logf("Copied and read back term %d, entries %d..%d and snapshot index %d",
+	n.logf("Copied term %d, entries %d..%d and snapshot index %d",
 		report.Term, report.FirstIndex, report.LastIndex, report.SnapshotIndex)
+	return nil
+}
+
+func (n Node) compare(ctx context.Context, target, source raftstore.Stores) error {
+	if err := raftstore.Compare(ctx, target, source, n.Keys); err != nil {
+		return err
+	}
+	n.logf("Reopened the stores, and read the same state back from both sides")
 	return nil
 }
 

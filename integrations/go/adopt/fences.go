@@ -18,6 +18,8 @@ func (n Node) path(name string) string { return filepath.Join(n.Directory, name)
 
 func (n Node) workDirectory(id string) string { return n.path("quorumshift-" + id) }
 
+func (n Node) oldDirectory(id string) string { return filepath.Join(n.workDirectory(id), "old") }
+
 func isFence(path, id string) bool {
 	text, _ := os.Readlink(path)
 	return text == fenceText(filepath.Base(path), id)
@@ -44,17 +46,7 @@ func (n Node) requireMovable() error {
 				" (move the store itself to that path)", path)
 		}
 	}
-	// Find out now whether Leave could restore every store.
-	trial := n.workDirectory("trial")
-	if err := errors.Join(os.RemoveAll(trial), os.Mkdir(trial, 0o700)); err != nil {
-		return err
-	}
-	defer os.RemoveAll(trial)
-	_, closeTrial, err := n.Open(trial)
-	if err != nil {
-		return fmt.Errorf("adopt: cannot create stores in %s: %w", trial, err)
-	}
-	return errors.Join(closeTrial(), n.requireNames(trial))
+	return nil
 }
 
 // requireNames checks that Names lists exactly what Open has created in a new directory.
@@ -73,7 +65,7 @@ func (n Node) requireNames(directory string) error {
 // fence exchanges a store with a durable link, because a program would create an empty store if the
 // path were missing for a moment.
 func (n Node) fence(name, id string) error {
-	path, old := n.path(name), filepath.Join(n.workDirectory(id), "old")
+	path, old := n.path(name), n.oldDirectory(id)
 	// Only a new member has nothing at the path.
 	if err := os.Symlink(fenceText(name, id), path); !errors.Is(err, fs.ErrExist) {
 		return err
@@ -91,12 +83,12 @@ func (n Node) fence(name, id string) error {
 	return exchangeDurably(kept, path)
 }
 
-func (n Node) replaceFences(id, fresh string) error {
+func (n Node) replaceFences(id, from string) error {
 	for _, name := range slices.Backward(n.Names) {
 		path := n.path(name)
 		if isFence(path, id) {
-			n.logf("Replacing the fence at %s with the new store", path)
-			if err := exchangeDurably(filepath.Join(fresh, name), path); err != nil {
+			n.logf("Replacing the fence at %s with the store in %s", path, from)
+			if err := exchangeDurably(filepath.Join(from, name), path); err != nil {
 				return err
 			}
 		}

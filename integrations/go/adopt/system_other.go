@@ -8,3 +8,7 @@ import "errors"
 func exchange(string, string) error { return errors.ErrUnsupported }
 
 func isMountPoint(string) bool { return false }
+
+func (Node) findHolder(string) (pid, file string, err error) { return "", "", errors.ErrUnsupported }
+
+func (Node) giveToService(string) error { return nil }

@@ -26,6 +26,8 @@ type Stores struct {
 	Snapshots raft.SnapshotStore
 }
 
+func (s Stores) hasNil() bool { return s.Logs == nil || s.Stable == nil || s.Snapshots == nil }
+
 // Stores returns the replica as a source or target of [Copy].
 func (s *Store) Stores() Stores { return Stores{s, s, s.Snapshots()} }
 
@@ -55,14 +57,14 @@ type CopyReport struct {
 // that ends below its snapshot becomes empty. Before its first write, it refuses a target that has
 // state, and a source that is empty, unreadable or incomplete.
 //
+// An open store may answer from its memory, so close and reopen the target, and then call [Compare].
+//
 // Copy is not atomic. After a crash or a later error, discard the target. The caller must keep nodes
 // from starting on an unfinished target and on the outdated source, as the recipe in
 // docs/integrate/go-integration.md does. The context is checked between calls of the stores.
 func Copy(ctx context.Context, target, source Stores, options CopyOptions) (CopyReport, error) {
-	for _, stores := range []Stores{target, source} {
-		if stores.Logs == nil || stores.Stable == nil || stores.Snapshots == nil {
-			return notCopied(errors.New("a store is nil"), "set all three stores of both sides")
-		}
+	if target.hasNil() || source.hasNil() {
+		return notCopied(errors.New("a store is nil"), "set all three stores of both sides")
 	}
 	keys, err := options.keys()
 	if err != nil {

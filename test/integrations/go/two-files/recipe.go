@@ -37,7 +37,14 @@ func describe(dir string) adopt.Node {
 	}
 }
 
-func run(ctx context.Context, command string, node adopt.Node, store *raftstore.Store) error {
+func run(ctx context.Context, command string, node adopt.Node, options raftstore.Options) error {
+	// A command that names a running member must not stop that node.
+	options.RefuseInUse = command == "join" || command == "leave" || command == "create"
+	store, err := raftstore.Open(ctx, options)
+	if err != nil {
+		return err
+	}
+	defer store.Close()
 	switch command {
 	case "join":
 		return node.Join(ctx, store)

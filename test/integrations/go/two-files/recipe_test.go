@@ -42,12 +42,6 @@ func program(command, directory, socket, member string, killAt int) error {
 		}
 		return serve(stores)
 	}
-	ctx := context.Background()
-	store, err := raftstore.Open(ctx, raftstore.Options{Socket: socket, Cluster: hosttest.Cluster, Member: member})
-	if err != nil {
-		return err
-	}
-	defer store.Close()
 	step := func() {
 		if killAt--; killAt == 0 {
 			_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
@@ -64,7 +58,7 @@ func program(command, directory, socket, member string, killAt int) error {
 	if command == "join-some" {
 		command, node.Names = "join", node.Names[:2]
 	}
-	return run(ctx, command, node, store)
+	return run(context.Background(), command, node, raftstore.Options{Socket: socket, Cluster: hosttest.Cluster, Member: member})
 }
 
 type steppingSnapshots struct {
@@ -147,7 +141,7 @@ func (s *service) startsOnly(command string) {
 
 func TestAKillAtEveryStepOfBothDirections(t *testing.T) {
 	var members []string
-	for step := range 10 {
+	for step := range 12 {
 		members = append(members, fmt.Sprintf("boltdb-%d", step), fmt.Sprintf("local-%d", step))
 	}
 	host := hosttest.Start(t, members...)
@@ -191,6 +185,19 @@ func TestRefusalsAndTheirRemedies(t *testing.T) {
 	}
 	s.must("join")
 
+	running, err := raftstore.Open(
+		context.Background(), raftstore.Options{Socket: host.Socket, Cluster: hosttest.Cluster, Member: s.member})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, command := range []string{"join", "leave", "create"} {
+		s.refuses(command, "session.in-use")
+	}
+	if err := errors.Join(running.SetUint64([]byte("schema"), 7), running.Close()); err != nil {
+		t.Fatal(err)
+	}
+	s.must("join")
+
 	other := &service{T: t, host: host, directory: s.directory, member: "sqlite"}
 	other.refuses("join", "the fence of another replica")
 	other.startsOnly("")
@@ -208,6 +215,24 @@ func TestRefusalsAndTheirRemedies(t *testing.T) {
 	s.refuses("join", "replica delete")
 	host.Replica("delete", "kv/local", "--reason", "rejoin", "--yes")
 	host.End(syscall.SIGTERM)
+	host.Run()
+	s.must("join")
+	s.startsOnly("new")
+}
+
+func TestAWalReplicaNeedsTheKeysInItsURI(t *testing.T) {
+	host := hosttest.Start(t, "wal")
+	s := &service{T: t, host: host, directory: t.TempDir(), member: "wal"}
+	s.startsOnly("original")
+	s.refuses("join", "Declare all of Keys")
+	host.Replica("delete", "kv/wal", "--reason", "rejoin", "--yes")
+	host.End(syscall.SIGTERM)
+	path := filepath.Join(host.Directory, "host.json")
+	config, err := os.ReadFile(path)
+	declared := strings.Replace(string(config), "?numbers=number", "?numbers=schema&bytes=cluster-id", 1)
+	if err := errors.Join(err, os.WriteFile(path, []byte(declared), 0o600)); err != nil {
+		t.Fatal(err)
+	}
 	host.Run()
 	s.must("join")
 	s.startsOnly("new")
