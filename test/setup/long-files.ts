@@ -144,6 +144,7 @@ export const gateAndAll: readonly string[] = [
   'soak/live-soak.test.ts',
   'storage/conformance.test.ts',
   'storage/engines/failing-calls.test.ts',
+  'storage/engines/failing-recovery.test.ts',
   'storage/engines/full-disk.test.ts',
   'storage/engines/import-power-loss.test.ts',
   'storage/engines/power-loss.test.ts',
