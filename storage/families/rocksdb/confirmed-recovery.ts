@@ -8,9 +8,9 @@
  * A reader keeps every recovered change in memory, where we count them. A writer recovers in a
  * subdirectory of links, where RocksDB only creates files and deletes links. It gets one log at a
  * time, so the last sequence number of the new tables proves that it has read the whole log. The
- * result, which RocksDB has synced, then enters the database in the order of RocksDB's own recovery:
+ * result, which RocksDB has synced, then enters the database in RocksDB's own order:
  *
- * 1. Move the new tables, MANIFEST and empty log, and sync both directories. Nothing names them yet.
+ * 1. Move the new tables, MANIFEST and empty log, and sync both directories.
  * 2. Replace CURRENT, and sync both again.
  * 3. Delete the files that the recovery has replaced.
  *

@@ -76,7 +76,7 @@ function expectAfterPowerLoss(disk: TracedDisk, choice: number): Promise<void> {
   });
 }
 
-/** Fails each call of a kind in an opening of its own. Returns how often RocksDB hid the failure. */
+/** Fails each call of a kind in an opening of its own. Counts the failures that RocksDB hid. */
 async function failEach(
   workload: 'read' | 'recover',
   how: Pick<EngineFault, 'kind' | 'code'>,
