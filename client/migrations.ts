@@ -9,6 +9,7 @@ import type { Override } from '../core/migration/overrides.ts';
 import type { Accepted, MigrationStatus } from '../workflows/messages.ts';
 import type { PlanAnswer } from '../workflows/replica/plan-replica.ts';
 import type { MigrationRequest } from './migration-request.ts';
+import type { MigrationRun } from './run-names.ts';
 import type { AttemptReport } from './temporal/attempt-report.ts';
 import type { ListedRun } from './temporal/run-page.ts';
 import type { OperationOptions, RunReport } from './temporal/workflow-calls.ts';
@@ -63,28 +64,28 @@ export interface Migrations {
    * names machines that have one. It returns null if one does, or if that is unknown.
    */
   missingAgent?(host: string): Promise<string | null>;
-  /** Reports the state of the replica's latest migration. @throws `migration.not-found` */
-  status(replica: ReplicaName): Promise<MigrationReport>;
+  /** Reports the state of a migration. @throws `migration.not-found` */
+  status(replica: MigrationRun): Promise<MigrationReport>;
   /** Reports until the migration has ended, once every `intervalMs`. */
-  watch(replica: ReplicaName, options?: WatchOptions): AsyncGenerator<MigrationReport>;
+  watch(replica: MigrationRun, options?: WatchOptions): AsyncGenerator<MigrationReport>;
   /**
    * Lists migrations: running ones first, then those that ended last. The list lags by a moment.
    */
   list(options: { readonly limit: number }): Promise<MigrationListing[]>;
-  pause(replica: ReplicaName, options?: OperationOptions): Promise<Accepted>;
+  pause(replica: MigrationRun, options?: OperationOptions): Promise<Accepted>;
   /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
   allow(
-    replica: ReplicaName,
+    replica: MigrationRun,
     allow: readonly Override[],
     options?: OperationOptions,
   ): Promise<Accepted>;
   /** Ends a pause, and retries a step that waits for an operator. */
-  resume(replica: ReplicaName, options?: OperationOptions): Promise<Accepted>;
+  resume(replica: MigrationRun, options?: OperationOptions): Promise<Accepted>;
   /** Approves the cutover, based on this proof. @throws `proof.stale` */
-  approve(replica: ReplicaName, proof: ProofName, options?: OperationOptions): Promise<Accepted>;
+  approve(replica: MigrationRun, proof: ProofName, options?: OperationOptions): Promise<Accepted>;
   /** Throttles copies and comparisons; null removes the limit. */
   throttle(
-    replica: ReplicaName,
+    replica: MigrationRun,
     bytesPerSecond: number | null,
     options?: OperationOptions,
   ): Promise<Accepted>;
@@ -92,14 +93,14 @@ export interface Migrations {
    * Requests a return to the source.
    * @throws `migration.illegal-action` when it is final or rolling back already
    */
-  rollback(replica: ReplicaName, reason: string, options?: OperationOptions): Promise<Accepted>;
+  rollback(replica: MigrationRun, reason: string, options?: OperationOptions): Promise<Accepted>;
   /**
    * Cancels the rollback of a stopped replica. It stays on the target if that has lost nothing.
    * @throws `migration.illegal-action` in every other situation, and after the rollback's own
    *   cutover
    */
   cancelRollback(
-    replica: ReplicaName,
+    replica: MigrationRun,
     reason: string,
     options?: OperationOptions,
   ): Promise<Accepted>;
@@ -109,7 +110,7 @@ export interface Migrations {
    * @throws `migration.illegal-action` unless the migration waits for this choice
    */
   accept(
-    replica: ReplicaName,
+    replica: MigrationRun,
     acceptance: AcceptedLoss,
     options?: OperationOptions,
   ): Promise<Accepted>;
@@ -117,9 +118,9 @@ export interface Migrations {
    * Finalizes: moves the source aside. No rollback is possible afterwards.
    * @throws `migration.illegal-action`
    */
-  finalize(replica: ReplicaName, options?: OperationOptions): Promise<Accepted>;
+  finalize(replica: MigrationRun, options?: OperationOptions): Promise<Accepted>;
   /** An alias of {@link finalize}. */
-  complete(replica: ReplicaName, options?: OperationOptions): Promise<Accepted>;
+  complete(replica: MigrationRun, options?: OperationOptions): Promise<Accepted>;
   /** Ends the workflow and leaves the machine as it is; its record can be adopted later. */
-  abandon(replica: ReplicaName, reason: string, options?: OperationOptions): Promise<Accepted>;
+  abandon(replica: MigrationRun, reason: string, options?: OperationOptions): Promise<Accepted>;
 }

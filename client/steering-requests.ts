@@ -3,11 +3,11 @@
  * are both made from these tables. The help loads them, so they only name their bodies' schemas.
  */
 import type { Role } from '../control/store/token-table.ts';
-import type { ReplicaName } from '../core/ids.ts';
 import { overrideNames, standingNames, type Override } from '../core/migration/overrides.ts';
 import type { BodyName, BodyOf } from '../schemas/http/steering.ts';
 import type { Accepted } from '../workflows/messages.ts';
 import type { ControlPlane, Schedules } from './control-plane.ts';
+import type { ClusterRun, FleetRun, MigrationRun } from './run-names.ts';
 import type { TriggeredRun } from './temporal/schedule-client.ts';
 import type { OperationOptions } from './temporal/workflow-calls.ts';
 
@@ -148,7 +148,7 @@ export const migrationRequests = {
     send: ({ migrations }, replica, { reason }, options) =>
       migrations.abandon(replica, reason, options),
   },
-} satisfies SteeringRequests<ReplicaName>;
+} satisfies SteeringRequests<MigrationRun>;
 
 export const clusterRequests = {
   pause: {
@@ -217,7 +217,7 @@ export const clusterRequests = {
     send: ({ clusters }, cluster, { reason }, options) =>
       clusters.abandon(cluster, reason, options),
   },
-} satisfies SteeringRequests<string>;
+} satisfies SteeringRequests<ClusterRun>;
 
 export const fleetRequests = {
   pause: {
@@ -288,7 +288,7 @@ export const fleetRequests = {
     description: 'end the rollout; clusters that have started continue independently',
     send: ({ fleets }, fleet, { reason }, options) => fleets.abandon(fleet, reason, options),
   },
-} satisfies SteeringRequests<string>;
+} satisfies SteeringRequests<FleetRun>;
 
 /**
  * A request that steers a schedule. Temporal itself carries these out, and the API accepts them

@@ -13,15 +13,16 @@ export interface WatchOptions {
 /** How many times a finished run is queried for its outcome. Its worker may be busy or starting. */
 export const lastAsks = 5;
 
-/** Yields a report once every `intervalMs`. */
+/** Yields a report once every `intervalMs`. `status` gets the last one, which names its run. */
 export async function* watchRuns<
   Report extends { readonly run: RunState; readonly status?: unknown },
 >(
-  status: () => Promise<Report>,
+  status: (last?: Report) => Promise<Report>,
   { intervalMs = 1000, signal }: WatchOptions = {},
 ): AsyncGenerator<Report> {
+  let report: Report | undefined;
   for (let asked = 0; asked < lastAsks;) {
-    const report = await status();
+    report = await status(report);
     yield report;
     if (signal?.aborted) return;
     if (report.run !== 'running') {

@@ -64,6 +64,9 @@ export interface Accepted {
   readonly fresh: boolean;
   /** The workflow is paused, so the request has no effect until it is resumed. */
   readonly paused?: boolean;
+  /** The run that has accepted it. A client adds one of these, since 0.11.0. */
+  readonly migrationId?: string;
+  readonly rolloutId?: string;
 }
 
 /** A repeated start gives a running rollout its order, signed anew. */
@@ -406,6 +409,8 @@ export interface RunNews {
   readonly rolloutId: string;
   readonly state: 'waiting' | 'began' | 'missed' | 'skipped' | 'dropped';
   readonly atMs: number;
+  /** The id of its rollout, if another had taken `rolloutId`. */
+  readonly beganAs?: string;
 }
 
 /** From a run to the watcher. */

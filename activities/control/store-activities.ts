@@ -1,11 +1,6 @@
 /** Activities on `quorumshift-store`, through which workflows read and write the control store. */
 import { Context } from '@temporalio/activity';
-import {
-  ScheduleNotFoundError,
-  WorkflowNotFoundError,
-  type Client,
-  type ScheduleDescription,
-} from '@temporalio/client';
+import { ScheduleNotFoundError, type Client, type ScheduleDescription } from '@temporalio/client';
 
 import { lossAction, restoreAction } from '../../control/audit/audit-chain.ts';
 import { windowAt } from '../../control/rollouts/windows.ts';
@@ -15,6 +10,7 @@ import { runState } from '../../core/temporal/run-state.ts';
 import type { Notice, RunAnswer, ScheduleAnswer, StoreActivities } from '../contract.ts';
 import { asActivity } from '../temporal-attempt.ts';
 import { membershipReader } from './read-membership.ts';
+import { describeWorkflow } from './describe-workflow.ts';
 
 /** Each is a call to the server, where additional concurrent calls would only queue. */
 const describedAtOnce = 8;
@@ -88,20 +84,16 @@ async function describeRuns(client: Client, workflowIds: readonly string[]): Pro
 }
 
 async function describeRun(client: Client, workflowId: string): Promise<RunAnswer> {
-  try {
-    const run = await client.withDeadline(Date.now() + askTimeoutMs, () =>
-      client.workflow.getHandle(workflowId).describe(),
-    );
-    const rolloutId = run.memo?.['rolloutId'];
-    return {
-      workflowId,
-      state: runState(run.status.name) === 'running' ? 'running' : 'closed',
-      rolloutId: typeof rolloutId === 'string' ? rolloutId : null,
-    };
-  } catch (error) {
-    if (!(error instanceof WorkflowNotFoundError)) throw error;
-    return { workflowId, state: 'absent', rolloutId: null };
-  }
+  const run = await client.withDeadline(Date.now() + askTimeoutMs, () =>
+    describeWorkflow(client, workflowId),
+  );
+  if (run === null) return { workflowId, state: 'absent', rolloutId: null };
+  const rolloutId = run.memo?.['rolloutId'];
+  return {
+    workflowId,
+    state: runState(run.status.name) === 'running' ? 'running' : 'closed',
+    rolloutId: typeof rolloutId === 'string' ? rolloutId : null,
+  };
 }
 
 async function describeSchedule(client: Client, schedule: string): Promise<ScheduleAnswer> {

@@ -28,7 +28,7 @@ const streamType = 'text/event-stream';
 
 export class EventStreams {
   readonly #subjects = new Map<string, Subject>();
-  readonly #open = new Set<Stream>();
+  readonly #open = new Set<Pick<Stream, 'end'>>();
   /** The owner of each stream, recorded before its first state is read. */
   readonly #places = new Set<{ readonly by: string }>();
   #closed = false;
@@ -59,6 +59,36 @@ export class EventStreams {
     try {
       await this.#answer(request, reply, watched);
     } finally {
+      this.#places.delete(place);
+    }
+  }
+
+  /**
+   * Keeps a request open for `wait`, and counts it as a stream.
+   * @returns null if the time runs out, the client disconnects, or the server stops
+   * @throws the error of `wait`; `api.overloaded`
+   */
+  async hold<Answer>(
+    reply: FastifyReply,
+    { by, forMs }: { readonly by: string; readonly forMs: number },
+    wait: (signal: AbortSignal) => Promise<Answer>,
+  ): Promise<Answer | null> {
+    const place = this.#take(by);
+    const ending = new AbortController();
+    const held = { end: (): void => ending.abort() };
+    const timer = setTimeout(held.end, this.#closed || reply.raw.destroyed ? 0 : forMs);
+    reply.raw.once('close', held.end);
+    this.#open.add(held);
+    try {
+      return await wait(ending.signal);
+    } catch (error) {
+      if (!ending.signal.aborted) throw error;
+      // A kept connection would delay the server's shutdown.
+      if (this.#closed) void reply.header('connection', 'close');
+      return null;
+    } finally {
+      clearTimeout(timer);
+      this.#open.delete(held);
       this.#places.delete(place);
     }
   }

@@ -11,6 +11,7 @@ import { addOperations } from './operations.ts';
 import { addOverview } from './overview.ts';
 import { addProofs } from './proofs.ts';
 import { addReplicas } from './replicas.ts';
+import { addResults } from './results.ts';
 import { addSchedulePlans } from './schedule-plans.ts';
 import { addSchedules } from './schedules.ts';
 import { addWebPage } from './web-page.ts';
@@ -26,6 +27,7 @@ export function addRoutes(app: ApiApp, context: ApiContext): void {
   addClusters(app, context);
   addFleets(app, context);
   addSchedules(app, context);
+  addResults(app, context);
   addSchedulePlans(app, context);
   addOperations(app, context);
   addInventory(app, context);

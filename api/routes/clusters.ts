@@ -1,4 +1,5 @@
 /** Rollouts of single clusters. */
+import { clusterSubject, idIn } from '../../client/run-names.ts';
 import { clusterRequests } from '../../client/steering-requests.ts';
 import { rolloutDigest, type ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
 import { assert } from '../../core/errors.ts';
@@ -6,6 +7,7 @@ import { clusterWorkflowId } from '../../core/ids.ts';
 import { clusterView } from '../../core/view/cluster-view.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { dryRunSchema } from '../../schemas/http/paging.ts';
+import { rolloutQuerySchema } from '../../schemas/http/result.ts';
 import {
   clusterPageSchema,
   clusterParamsSchema,
@@ -34,8 +36,9 @@ export function addClusters(app: ApiApp, context: ApiContext): void {
     tags,
     params: clusterParamsSchema,
     requests: clusterRequests,
-    subject: ({ cluster }) => cluster,
-    workflowId: clusterWorkflowId,
+    runQuery: rolloutQuerySchema,
+    subject: ({ cluster }, rolloutId) => ({ cluster, rolloutId }),
+    workflowId: (run) => clusterSubject(run).workflowId,
   });
 }
 
@@ -66,10 +69,12 @@ function addReads(app: ApiApp, context: ApiContext): void {
           "Get the state of a cluster's rollout, with each member and the reason for every wait",
         operationId: 'getCluster',
         params: clusterParamsSchema,
+        querystring: rolloutQuerySchema,
         response: { 200: clusterSchema },
       },
     },
-    async (request) => answer(shown(await clusters.status(request.params.cluster))),
+    async (request) =>
+      answer(shown(await clusters.status({ ...request.params, rolloutId: idIn(request.query) }))),
   );
   addEvents(app, context, {
     url: '/v1/clusters/:cluster/events',
@@ -77,8 +82,9 @@ function addReads(app: ApiApp, context: ApiContext): void {
     tags,
     params: clusterParamsSchema,
     subject: ({ cluster }) => clusterWorkflowId(cluster),
-    read: async ({ cluster }) => {
-      const report = await clusters.status(cluster);
+    runQuery: rolloutQuerySchema,
+    read: async ({ cluster }, rolloutId) => {
+      const report = await clusters.status({ cluster, rolloutId });
       return seenOf(report, shown(report));
     },
   });

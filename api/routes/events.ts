@@ -1,7 +1,10 @@
 /** Streams of events, the same for each kind of subject. */
 import { z } from 'zod';
 
+import { describeWorkflow } from '../../activities/control/describe-workflow.ts';
+import { idIn } from '../../client/run-names.ts';
 import type { RunState } from '../../core/temporal/run-state.ts';
+import type { RunQuerySchema } from '../../schemas/http/result.ts';
 import { principalOf } from '../auth/authentication.ts';
 import type { ApiApp, ApiContext } from '../context.ts';
 import type { Seen } from '../events/event-subject.ts';
@@ -28,7 +31,7 @@ export function seenOf(
 
 export function addEvents<Params extends z.ZodType>(
   app: ApiApp,
-  { streams, authentication }: ApiContext,
+  { streams, authentication, temporal }: ApiContext,
   watched: {
     readonly url: string;
     readonly operationId: string;
@@ -36,10 +39,12 @@ export function addEvents<Params extends z.ZodType>(
     readonly params: Params;
     /** Equal parameters yield the same subject. */
     readonly subject: (params: z.output<Params>) => string;
-    readonly read: (params: z.output<Params>) => Promise<Seen>;
+    /** Given for a run, whose subject is its workflow id. A stream stays with its first run. */
+    readonly runQuery?: RunQuerySchema;
+    readonly read: (params: z.output<Params>, id: string | null) => Promise<Seen>;
   },
 ): void {
-  const { url, operationId, tags, params } = watched;
+  const { url, operationId, tags, params, runQuery } = watched;
   app.get(
     url,
     {
@@ -50,7 +55,7 @@ export function addEvents<Params extends z.ZodType>(
         description: text,
         operationId,
         params,
-        querystring: querySchema,
+        querystring: querySchema.extend({ ...runQuery?.shape }),
         headers: eventHeader,
         response: {
           200: { description: text, content: { 'text/event-stream': { schema: z.string() } } },
@@ -61,10 +66,14 @@ export function addEvents<Params extends z.ZodType>(
     async (request, reply) => {
       const given = request.params as z.output<Params>;
       const principal = principalOf(request);
-      const { patches } = request.query;
+      const { patches, ...named } = request.query;
+      const subject = watched.subject(given);
+      const id = runQuery
+        ? (idIn(named) ?? idIn((await describeWorkflow(temporal, subject))?.memo))
+        : null;
       await streams.serve(request, reply, {
-        subject: watched.subject(given),
-        read: () => watched.read(given),
+        subject: `${subject} ${id}`,
+        read: () => watched.read(given, id),
         allowed: () => authentication.stillAllowed(principal),
         takesPatches: patches === 'true',
         by: principal.id,

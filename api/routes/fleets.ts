@@ -1,4 +1,5 @@
 /** Rollouts of fleets. */
+import { fleetSubject, idIn, type FleetRun } from '../../client/run-names.ts';
 import { fleetRequests } from '../../client/steering-requests.ts';
 import { pinForStart } from '../../control/rollouts/pin-for-start.ts';
 import { assert } from '../../core/errors.ts';
@@ -6,6 +7,7 @@ import { fleetWorkflowId } from '../../core/ids.ts';
 import { planWaves } from '../../core/migration/fleet-plan.ts';
 import { fleetView } from '../../core/view/fleet-view.ts';
 import { dryRunSchema } from '../../schemas/http/paging.ts';
+import { rolloutQuerySchema } from '../../schemas/http/result.ts';
 import {
   fleetPageSchema,
   fleetParamsSchema,
@@ -35,14 +37,15 @@ export function addFleets(app: ApiApp, context: ApiContext): void {
     tags,
     params: fleetParamsSchema,
     requests: fleetRequests,
-    subject: ({ fleet }) => fleet,
-    workflowId: fleetWorkflowId,
+    runQuery: rolloutQuerySchema,
+    subject: ({ fleet }, rolloutId) => ({ fleet, rolloutId }),
+    workflowId: (run) => fleetSubject(run).workflowId,
   });
 }
 
 function addReads(app: ApiApp, context: ApiContext): void {
   const { fleets, clusters } = context.clients(reader);
-  const read = async (fleet: string) => {
+  const read = async (fleet: FleetRun) => {
     const report = await fleets.status(fleet);
     const details = await fleetDetails({ store: context.store, clusters }, report.status);
     return { ...report, summary: fleetView(report, details) };
@@ -72,10 +75,11 @@ function addReads(app: ApiApp, context: ApiContext): void {
           "Get the state of a fleet's rollout, with its waves, counts and clusters in progress",
         operationId: 'getFleet',
         params: fleetParamsSchema,
+        querystring: rolloutQuerySchema,
         response: { 200: fleetSchema },
       },
     },
-    async (request) => answer(await read(request.params.fleet)),
+    async (request) => answer(await read({ ...request.params, rolloutId: idIn(request.query) })),
   );
   addEvents(app, context, {
     url: '/v1/fleets/:fleet/events',
@@ -83,8 +87,9 @@ function addReads(app: ApiApp, context: ApiContext): void {
     tags,
     params: fleetParamsSchema,
     subject: ({ fleet }) => fleetWorkflowId(fleet),
-    read: async ({ fleet }) => {
-      const report = await read(fleet);
+    runQuery: rolloutQuerySchema,
+    read: async ({ fleet }, rolloutId) => {
+      const report = await read({ fleet, rolloutId });
       return seenOf(report, report);
     },
   });

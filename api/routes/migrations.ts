@@ -1,4 +1,5 @@
 /** Migrations of single replicas. */
+import { migrationSubject } from '../../client/run-names.ts';
 import { migrationRequests } from '../../client/steering-requests.ts';
 import type { MigrationReport } from '../../client/migrations.ts';
 import { replicaWorkflowId } from '../../core/ids.ts';
@@ -17,6 +18,7 @@ import {
   type StartMigration,
 } from '../../schemas/http/migration.ts';
 import { dryRunSchema } from '../../schemas/http/paging.ts';
+import { migrationQuerySchema } from '../../schemas/http/result.ts';
 import { inputDigest } from '../../schemas/input-digest.ts';
 import { migrationInputSchema, type MigrationInput } from '../../schemas/migration.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
@@ -43,8 +45,9 @@ export function addMigrations(app: ApiApp, context: ApiContext): void {
     tags,
     params: replicaParamsSchema,
     requests: migrationRequests,
-    subject: (replica) => replica,
-    workflowId: replicaWorkflowId,
+    runQuery: migrationQuerySchema,
+    subject: (replica, migrationId) => ({ replica, migrationId }),
+    workflowId: (run) => migrationSubject(run).workflowId,
   });
 }
 
@@ -78,10 +81,12 @@ function addReads(app: ApiApp, context: ApiContext): void {
         summary: 'Get the state of a migration: its phase, why it waits, and what is safe to do',
         operationId: 'getMigration',
         params: replicaParamsSchema,
+        querystring: migrationQuerySchema,
         response: { 200: migrationSchema },
       },
     },
-    async (request) => answer(shownMigration(await migrations.status(request.params))),
+    async (request) =>
+      answer(shownMigration(await migrations.status({ ...request.params, ...request.query }))),
   );
   app.get(
     '/v1/migrations/:cluster/:member/proof',
@@ -93,11 +98,15 @@ function addReads(app: ApiApp, context: ApiContext): void {
           'Get the proof and the comparisons that the workflow knows; "proofs" has the files',
         operationId: 'getMigrationProof',
         params: replicaParamsSchema,
+        querystring: migrationQuerySchema,
         response: { 200: migrationProofSchema },
       },
     },
     async (request) => {
-      const { replica, migrationId, status } = await migrations.status(request.params);
+      const { replica, migrationId, status } = await migrations.status({
+        ...request.params,
+        ...request.query,
+      });
       const results = status?.results ?? [];
       return answer({
         replica,
@@ -114,8 +123,9 @@ function addReads(app: ApiApp, context: ApiContext): void {
     tags,
     params: replicaParamsSchema,
     subject: replicaWorkflowId,
-    read: async (replica) => {
-      const report = await migrations.status(replica);
+    runQuery: migrationQuerySchema,
+    read: async (replica, migrationId) => {
+      const report = await migrations.status({ replica, migrationId });
       return seenOf(report, shownMigration(report));
     },
   });

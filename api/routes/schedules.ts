@@ -303,8 +303,10 @@ function addSteering(app: ApiApp, context: ApiContext): void {
                 schedule,
                 excludedTagsIn(request.headers['if-none-match']),
               );
-              const run = await does.send(clients(by).schedules, schedule, reason ?? '');
-              return kept(context, { schedule, run });
+              const { schedules } = clients(by);
+              if (name === 'trigger') return kept(context, await schedules.start(schedule));
+              await does.send(schedules, schedule, reason ?? '');
+              return kept(context, { schedule });
             },
           },
         }));

@@ -4,6 +4,7 @@
  */
 import type { z } from 'zod';
 
+import { idIn } from '../../client/run-names.ts';
 import {
   allowRequest,
   type SteeringRequest,
@@ -11,6 +12,7 @@ import {
 } from '../../client/steering-requests.ts';
 import type { Role } from '../../control/store/token-table.ts';
 import { allowSchema, steeringSchema } from '../../schemas/http/operation.ts';
+import type { RunQuerySchema } from '../../schemas/http/result.ts';
 import { steeringBodies } from '../../schemas/http/steering.ts';
 import type { ApiApp, ApiContext, Clients } from '../context.ts';
 
@@ -21,6 +23,8 @@ interface Steered<Params extends z.ZodType> {
   readonly kind: string;
   readonly tags: string[];
   readonly params: Params;
+  /** The parameter that binds a request to one run. */
+  readonly runQuery?: RunQuerySchema;
   readonly workflowId: (params: z.output<Params>) => string;
 }
 
@@ -29,7 +33,7 @@ interface SteeredTable<Params extends z.ZodType, Subject> extends Omit<
   'workflowId'
 > {
   readonly requests: SteeringRequests<Subject>;
-  readonly subject: (params: z.output<Params>) => Subject;
+  readonly subject: (params: z.output<Params>, id: string | null) => Subject;
   readonly workflowId: (subject: Subject) => string;
 }
 
@@ -41,15 +45,15 @@ export function addSteering<Params extends z.ZodType, Subject>(
 ): void {
   const add = steering(app, context, {
     ...steered,
-    workflowId: (params) => workflowId(subject(params)),
+    workflowId: (params) => workflowId(subject(params, null)),
   });
   for (const [name, request] of Object.entries<SteeringRequest<Subject>>(requests)) {
     add(name, {
       ...request,
       summary: summaryOf(request),
       body: steeringBodies[request.body],
-      run: (clients, params, { body, options }) =>
-        request.send(clients, subject(params), body, options),
+      run: (clients, params, { body, options, id }) =>
+        request.send(clients, subject(params, id), body, options),
     });
   }
 }
@@ -78,7 +82,11 @@ interface SteeringRoute<Params extends z.ZodType, Body extends z.ZodType> {
   readonly run: (
     clients: Clients,
     params: z.output<Params>,
-    given: { readonly options: { readonly operationId: string }; readonly body: z.output<Body> },
+    given: {
+      readonly options: { readonly operationId: string };
+      readonly body: z.output<Body>;
+      readonly id: string | null;
+    },
   ) => Promise<unknown>;
 }
 
@@ -88,7 +96,7 @@ export function steering<Params extends z.ZodType>(
   { changes, clients }: ApiContext,
   steered: Steered<Params>,
 ) {
-  const { url, kind, tags, params, workflowId } = steered;
+  const { url, kind, tags, params, runQuery, workflowId } = steered;
   const add = <Body extends ReasonBody>(name: string, route: SteeringRoute<Params, Body>): void => {
     app.post(
       `${url}/${name}`,
@@ -100,6 +108,7 @@ export function steering<Params extends z.ZodType>(
           ...(name === route.formerName && { deprecated: true }),
           operationId: camelCase(`${name}-${kind}`),
           params,
+          ...(runQuery && { querystring: runQuery }),
           body: route.body,
           response: { 202: steeringSchema },
         },
@@ -107,13 +116,14 @@ export function steering<Params extends z.ZodType>(
       async (request, reply) => {
         const given = request.params as z.output<Params>;
         const body = request.body as z.output<Body>;
+        const id = idIn(request.query as object);
         return changes.take(request, reply, ({ operationId, by }) => ({
           action: `${kind}.${route.formerName ?? name}`,
           subject: workflowId(given),
           reason: route.audited?.(body) ?? body.reason,
           does: {
             digests: route.digests?.(body) ?? [],
-            run: () => route.run(clients(by), given, { options: { operationId }, body }),
+            run: () => route.run(clients(by), given, { options: { operationId }, body, id }),
           },
         }));
       },

@@ -1,6 +1,7 @@
 /** `quorumshift cluster`: migrates a group's members one at a time, and steers that rollout. */
 
 import type { Clusters, ControlPlane } from '../../client/control-plane.ts';
+import { clusterSubject, idIn, type ClusterRun } from '../../client/run-names.ts';
 import { clusterRequests as requests } from '../../client/steering-requests.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { assert } from '../../core/errors.ts';
@@ -85,7 +86,7 @@ export async function start(
   );
   if (options.wait !== true) return;
   await withClusters(options, (client) =>
-    watchCluster(client, cluster, { ...options, sinceStart: true }),
+    watchCluster(client, started, { ...options, sinceStart: true }),
   );
 }
 
@@ -100,10 +101,10 @@ export async function status(
   });
 }
 
-function watchCluster(client: Clusters, cluster: string, options: WatchOptions): Promise<void> {
+function watchCluster(client: Clusters, cluster: ClusterRun, options: WatchOptions): Promise<void> {
   return watchToEnd(
     {
-      name: `cluster ${cluster}`,
+      name: clusterSubject(cluster).text,
       reports: (signal) => client.watch(cluster, { intervalMs: watchIntervalMs, signal }),
       look: watchedCluster,
       toText: (report) => clusterText(report, options),
@@ -132,8 +133,9 @@ async function finalizeMembers(
 ): Promise<Accepted> {
   const earlierMs = (await client.status(cluster)).status?.finalizeRefusal?.atMs;
   const accepted = await client.finalize(cluster);
+  const run = { cluster, rolloutId: idIn(accepted) };
   await requireNotRefused(async () => {
-    const { members = [], finalizeRefusal } = (await client.status(cluster)).status ?? {};
+    const { members = [], finalizeRefusal } = (await client.status(run)).status ?? {};
     const refusal = finalizeRefusal?.atMs === earlierMs ? undefined : finalizeRefusal;
     const isPending = members.some(({ stage }) => stage === 'soaking');
     return { waits: members.map(({ report }) => report?.waiting), isPending, refusal };
@@ -146,8 +148,10 @@ export const complete: typeof finalize = (...args) => finalize(...args);
 
 const steer = rolloutSteering({
   kind: 'cluster',
-  look: async ({ clusters }, name) => watchedCluster(await clusters.status(name)),
-  watch: ({ clusters }, name, options) => watchCluster(clusters, name, options),
+  look: async ({ clusters }, cluster, rolloutId) =>
+    watchedCluster(await clusters.status({ cluster, rolloutId })),
+  watch: ({ clusters }, cluster, options, rolloutId) =>
+    watchCluster(clusters, { cluster, rolloutId }, options),
 });
 
 export const pause = steer(requests.pause);

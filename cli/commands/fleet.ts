@@ -1,6 +1,7 @@
 /** `quorumshift fleet`: migrates many clusters in waves, and steers that rollout. */
 
 import type { ControlPlane } from '../../client/control-plane.ts';
+import { fleetSubject, type FleetRun } from '../../client/run-names.ts';
 import { fleetRequests as requests } from '../../client/steering-requests.ts';
 import { watchRuns } from '../../client/watch-runs.ts';
 import { exitCodes } from '../../core/error-registry.ts';
@@ -93,7 +94,7 @@ export async function startFleet(
   );
   if (options.wait !== true) return;
   await withControlPlane(options, (plane) =>
-    watchFleet(plane, fleet, { ...options, sinceStart: true }),
+    watchFleet(plane, started, { ...options, sinceStart: true }),
   );
 }
 
@@ -108,12 +109,15 @@ export async function status(
   });
 }
 
-function watchFleet(plane: ControlPlane, fleet: string, options: WatchOptions): Promise<void> {
+function watchFleet(plane: ControlPlane, fleet: FleetRun, options: WatchOptions): Promise<void> {
   return watchToEnd(
     {
-      name: `fleet ${fleet}`,
+      name: fleetSubject(fleet).text,
       reports: (signal) =>
-        watchRuns(() => treeOf(plane, fleet), { intervalMs: watchIntervalMs, signal }),
+        watchRuns<FleetTree>((last) => treeOf(plane, last ?? fleet), {
+          intervalMs: watchIntervalMs,
+          signal,
+        }),
       look: watchedFleet,
       toText: (report) => fleetText(report, options),
     },
@@ -122,7 +126,7 @@ function watchFleet(plane: ControlPlane, fleet: string, options: WatchOptions): 
 }
 
 /** Includes the status of the first clusters. A cluster that has just gone is omitted. */
-async function treeOf({ fleets, clusters }: ControlPlane, fleet: string): Promise<FleetTree> {
+async function treeOf({ fleets, clusters }: ControlPlane, fleet: FleetRun): Promise<FleetTree> {
   const report = await fleets.status(fleet);
   const shown = (report.status?.clusters ?? [])
     .filter(({ stage }) => stage !== 'ended')
@@ -156,8 +160,9 @@ export const complete: typeof finalize = (...args) => finalize(...args);
 
 const steer = rolloutSteering({
   kind: 'fleet',
-  look: async ({ fleets }, name) => watchedFleet(await fleets.status(name)),
-  watch: watchFleet,
+  look: async ({ fleets }, fleet, rolloutId) =>
+    watchedFleet(await fleets.status({ fleet, rolloutId })),
+  watch: (plane, fleet, options, rolloutId) => watchFleet(plane, { fleet, rolloutId }, options),
 });
 
 export const pause = steer(requests.pause);

@@ -21,7 +21,10 @@ interface FromRecordOptions extends TemporalOptions {
   readonly reason?: string;
 }
 
-export async function resumeFromRecord(text: string, options: FromRecordOptions): Promise<void> {
+export async function resumeFromRecord(
+  text: string,
+  options: FromRecordOptions,
+): Promise<StartedMigration> {
   const migration = await ownerOf(text, { action: 'resume', stateDir: options.stateDir });
   const started = await withTemporal(options, (given) =>
     new MigrationClient(given).start(migration.input, { isFromRecord: true }),
@@ -30,21 +33,24 @@ export async function resumeFromRecord(text: string, options: FromRecordOptions)
   print(options.output, { t: 'adopted', ...started, paused }, () =>
     [adoptedText(migration, started), ...(paused ? [pausedText(text)] : [])].join('\n'),
   );
+  return started;
 }
 
 /**
  * The run decides to roll back before anything else, so that no forward step can come first. A run
  * that is already in progress gets an ordinary `rollback` request.
  */
-export async function rollbackFromRecord(text: string, options: FromRecordOptions): Promise<void> {
+export async function rollbackFromRecord(
+  text: string,
+  options: FromRecordOptions,
+): Promise<StartedMigration> {
   const migration = await ownerOf(text, { action: 'roll back', stateDir: options.stateDir });
   requireWayBack(text, migration);
   const { reason = 'operator' } = options;
-  const replica = parseReplica(text);
   const started = await withTemporal(options, async (given) => {
     const client = new MigrationClient(given);
     const found = await client.start(migration.input, { rollback: reason, isFromRecord: true });
-    if (!found.fresh && migration.rollback === null) await client.rollback(replica, reason);
+    if (!found.fresh && migration.rollback === null) await client.rollback(found, reason);
     return found;
   });
   const paused = await isPaused(text, options.stateDir);
@@ -54,6 +60,7 @@ export async function rollbackFromRecord(text: string, options: FromRecordOption
       '\n',
     ),
   );
+  return started;
 }
 
 function adoptedText({ id, phase }: MigrationState, { fresh }: StartedMigration): string {

@@ -1,5 +1,6 @@
 /** Steering: `list`, `pause`, `resume`, `approve`, `throttle`, `rollback`, … */
 import type { Migrations } from '../../client/migrations.ts';
+import { idIn } from '../../client/run-names.ts';
 import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import type { Override } from '../../core/migration/overrides.ts';
@@ -47,11 +48,12 @@ type Steering = (
   options: OperateOptions,
 ) => Promise<Accepted>;
 
-function steer(call: Steering) {
+function steer(call: Steering, goal?: Goal) {
   return async (text: string, options: OperateOptions): Promise<void> => {
     const replica = parseReplica(text);
     const accepted = await withMigrations(options, (client) => call(client, replica, options));
     print(options.output, { t: 'accepted', ...accepted }, () => 'accepted');
+    if (goal !== undefined) await follow(text, accepted, { ...goal, ...options });
   };
 }
 
@@ -65,7 +67,7 @@ function confirmed(
     const accepted = await call(client, replica, options);
     await requireNotRefused(
       async () => {
-        const { status } = await client.status(replica);
+        const { status } = await client.status({ replica, migrationId: idIn(accepted) });
         const isAtWork = status?.waiting === null && status.outcome === null;
         return {
           waits: [status?.waiting],
@@ -80,12 +82,13 @@ function confirmed(
   };
 }
 
-/** With `--wait`, follows the migration after a request. */
-async function follow(text: string, options: OperateOptions, goal: Goal): Promise<void> {
+/** With `--wait`, follows the migration that has accepted a request. */
+async function follow(text: string, accepted: Accepted, options: OperateOptions): Promise<void> {
   if (options.wait !== true) return;
   const { watchReplica } = await import('./status.ts');
-  const watching = { ...goal, ...options, socket: defaultHostSocket };
-  await withMigrations(options, (client) => watchReplica(client, parseReplica(text), watching));
+  const run = { replica: parseReplica(text), migrationId: idIn(accepted) };
+  const watching = { ...options, socket: defaultHostSocket };
+  await withMigrations(options, (client) => watchReplica(client, run, watching));
 }
 
 export async function list(options: OperateOptions): Promise<void> {
@@ -98,23 +101,22 @@ export async function list(options: OperateOptions): Promise<void> {
 }
 
 export async function resume(text: string, options: OperateOptions): Promise<void> {
+  let adopted: Accepted | undefined;
   if (options.fromRecord === true) {
     const { resumeFromRecord } = await import('./from-record.ts');
-    await resumeFromRecord(text, options);
+    adopted = await resumeFromRecord(text, options);
   }
   const { allow } = options;
   if (allow !== undefined)
     await withMigrations(options, (client) => client.allow(parseReplica(text), allow));
-  if (options.fromRecord !== true)
-    await steer((client, replica) => client.resume(replica))(text, options);
-  await follow(text, options, goals.resume);
+  if (adopted !== undefined) await follow(text, adopted, { ...goals.resume, ...options });
+  else await steer((client, replica) => client.resume(replica), goals.resume)(text, options);
 }
 
 export async function rollback(text: string, options: OperateOptions): Promise<void> {
   if (options.fromRecord === true) {
     const { rollbackFromRecord } = await import('./from-record.ts');
-    await rollbackFromRecord(text, options);
-    return follow(text, options, goals.rollback);
+    return follow(text, await rollbackFromRecord(text, options), { ...goals.rollback, ...options });
   }
   const { reason = 'operator' } = options;
   const replica = parseReplica(text);
@@ -128,7 +130,7 @@ export async function rollback(text: string, options: OperateOptions): Promise<v
   print(options.output, { t: 'accepted', ...accepted }, () =>
     rollbackText(text, { ...accepted, goes: cancel ? 'forward again' : 'back' }),
   );
-  await follow(text, options, cancel ? goals.resume : goals.rollback);
+  await follow(text, accepted, { ...(cancel ? goals.resume : goals.rollback), ...options });
 }
 
 export async function approve(text: string, options: OperateOptions): Promise<void> {
@@ -165,8 +167,10 @@ export async function finalize(text: string, options: OperateOptions): Promise<v
     if (allow !== undefined) await client.allow(replica, allow);
     return client.finalize(replica);
   };
-  await steer(confirmed(call, () => true, { isFinalize: true }))(text, options);
-  await follow(text, options, goals.finalize);
+  await steer(
+    confirmed(call, () => true, { isFinalize: true }),
+    goals.finalize,
+  )(text, options);
 }
 
 /** The name in earlier releases. @public */

@@ -62,7 +62,7 @@ export async function start(replica: string, options: StartOptions): Promise<voi
   );
   if (options.wait !== true) return;
   const watching = { ...options, socket: defaultHostSocket, sinceStart: true };
-  await withMigrations(options, (client) => watchReplica(client, input.replica, watching));
+  await withMigrations(options, (client) => watchReplica(client, started, watching));
 }
 
 function warnOfMissingAgent(replica: string, missing: string): void {

@@ -1,6 +1,7 @@
 /** `quorumshift status`: shows the status of a replica's migration, once or until it ends. */
 import type { MigrationReport, Migrations } from '../../client/migrations.ts';
-import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
+import { migrationSubject, type MigrationRun } from '../../client/run-names.ts';
+import { parseReplica, type ReplicaName } from '../../core/ids.ts';
 import { readHolder, type Holder } from '../../storage/binding/record/holder-file.ts';
 import {
   migrationStatus,
@@ -74,12 +75,12 @@ async function configuredPlaces(file?: string): Promise<Partial<MachinePlaces>> 
 
 export function watchReplica(
   client: Migrations,
-  replica: ReplicaName,
+  replica: MigrationRun,
   options: WatchOptions & MachinePlaces & { readonly sinceStart?: boolean },
 ): Promise<void> {
   return watchToEnd(
     {
-      name: replicaText(replica),
+      name: migrationSubject(replica).text,
       reports: async function* (signal) {
         const seen = client.watch(replica, { intervalMs: watchIntervalMs, signal });
         for await (const report of seen) yield merged(report, options);

@@ -14,6 +14,9 @@ export interface ConnectionOptions extends TemporalOptions {
   readonly api?: string;
 }
 
+/** A person is waiting, so a wrong address is reported within two seconds. */
+const patience = { reachWithinMs: 1_500, retryMs: 5_000 };
+
 /** @throws `usage.invalid` */
 function apiUrl({ api = '' }: ConnectionOptions): string | null {
   if (api === '') return null;
@@ -69,5 +72,5 @@ export function byApi(options: ConnectionOptions): HttpControlPlane | null {
   const url = apiUrl(options);
   if (url === null) return null;
   const { QUORUMSHIFT_API_TOKEN: token = '' } = process.env;
-  return new HttpControlPlane({ url, ...(token !== '' && { token }) });
+  return new HttpControlPlane({ url, ...patience, ...(token !== '' && { token }) });
 }

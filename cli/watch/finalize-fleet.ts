@@ -9,7 +9,8 @@ export async function finalizeFleet(
   { fleets, clusters }: ControlPlane,
   fleet: string,
 ): Promise<Accepted> {
-  const reports = async () => (await fleets.status(fleet)).status?.clusters ?? [];
+  const reports = async (rolloutId: string | null = null) =>
+    (await fleets.status({ fleet, rolloutId })).status?.clusters ?? [];
   const before = await reports();
   const earlierMs = new Map<string, number | undefined>();
   for (const { cluster } of before.filter(hasRefused)) {
@@ -20,7 +21,9 @@ export async function finalizeFleet(
 
   const accepted = await fleets.finalize(fleet);
   await requireNotRefused(async () => {
-    const ordered = (await reports()).filter(({ cluster }) => !unconcerned.has(cluster));
+    const ordered = (await reports(accepted.rolloutId)).filter(
+      ({ cluster }) => !unconcerned.has(cluster),
+    );
     for (const { cluster } of ordered.filter((one) => hasRefused(one) || one.stage === 'failed')) {
       const { members = [], finalizeRefusal } = (await clusters.status(cluster)).status ?? {};
       const fresh = finalizeRefusal?.atMs === earlierMs.get(cluster) ? undefined : finalizeRefusal;

@@ -17,8 +17,13 @@ export interface SteerOptions extends ConnectionOptions, WaitOptions {
 
 interface SteeredRollout {
   readonly kind: 'cluster' | 'fleet';
-  readonly look: (plane: ControlPlane, name: string) => Promise<Watched>;
-  readonly watch: (plane: ControlPlane, name: string, options: WatchOptions) => Promise<void>;
+  readonly look: (plane: ControlPlane, name: string, rolloutId: string | null) => Promise<Watched>;
+  readonly watch: (
+    plane: ControlPlane,
+    name: string,
+    options: WatchOptions,
+    rolloutId: string | null,
+  ) => Promise<void>;
 }
 
 /** Makes a command's action. The request's body is taken from the action's options. */
@@ -38,9 +43,10 @@ export function rolloutSteering({ kind, look, watch }: SteeredRollout): Steer {
     const paused = accepted.paused === true ? `; it is paused: "${kind} resume ${name}"` : '';
     print(options.output, { t: 'accepted', ...accepted }, () => `accepted${paused}`);
     if (options.wait !== true) return;
+    const { rolloutId = null } = accepted;
     await withControlPlane(options, async (plane) => {
-      await untilTakenUp(() => look(plane, name));
-      await watch(plane, name, { ...goal, ...options });
+      await untilTakenUp(() => look(plane, name, rolloutId));
+      await watch(plane, name, { ...goal, ...options }, rolloutId);
     });
   };
 }

@@ -2,51 +2,74 @@
  * Reads server-sent events. After a lost connection it reconnects with the id of the last event,
  * and the server responds with the newest state.
  */
-import { setTimeout as delay } from 'node:timers/promises';
-
+import { responseError, unreachableError } from './api-errors.ts';
+import { pause, RequestGuard, retrying, type Retries } from './retries.ts';
 import { serverSentEvents } from './server-sent-events.ts';
 
-/** The delay before reconnecting, unless the server sets another. */
-const retryMs = 2_000;
+/** The delay before reconnecting. */
+const reconnectMs = 2_000;
 
 export type StreamEvent =
   | { readonly data: string }
   /** The server refused the stream. This is its response, if that is JSON. */
   | { readonly status: number; readonly refused: unknown };
 
-interface Source {
+/** `retryMs` limits only the first connection. */
+interface Source extends Partial<Retries> {
+  /** Read again for each connection. */
   readonly url: URL;
   readonly headers: Readonly<Record<string, string>>;
-  readonly signal?: AbortSignal;
 }
 
-/** Ends when the server reports that no more events will come, or when `signal` is aborted. */
+/**
+ * Ends when the server reports that no more events will come, or when `signal` is aborted.
+ * @throws the last error, if no connection succeeds
+ */
 export async function* eventsOf(source: Source): AsyncGenerator<StreamEvent> {
+  const { signal } = source;
   let last: string | null = null;
-  while (source.signal?.aborted !== true) {
-    const response = await connect(source, last);
-    if (response?.status === 204) return;
-    if (response !== null && !response.ok && response.status < 500) {
-      const refused: unknown = await response.json().catch(() => null);
-      yield { status: response.status, refused };
-      return;
-    }
-    if (response?.ok === true && response.body !== null) {
+  for (let { retryMs = Infinity } = source; ; retryMs = Infinity) {
+    const opened = await retrying(() => connect(source, last), { retryMs, signal }).catch(
+      (error: unknown) => {
+        if (signal?.aborted !== true) throw error;
+        return null;
+      },
+    );
+    if (opened === null) return;
+    const { response, guard } = opened;
+    try {
+      if (!response.ok) yield { status: response.status, refused: await bodyOf(response) };
+      if (!response.ok || response.body === null) return;
       for await (const event of serverSentEvents(response.body)) {
+        guard.heard();
         if (event.id !== null) last = event.id;
         if (event.data !== '') yield { data: event.data };
       }
+    } finally {
+      guard.close();
     }
-    await delay(retryMs, null, source.signal === undefined ? {} : { signal: source.signal }).catch(
-      () => {},
-    );
+    await pause(reconnectMs, signal);
   }
 }
 
-/** Returns null if the server is currently unreachable. */
-async function connect({ url, headers, signal }: Source, last: string | null) {
-  return fetch(url, {
+async function connect(
+  { url, headers, signal }: Source,
+  last: string | null,
+): Promise<{ response: Response; guard: RequestGuard }> {
+  const guard = new RequestGuard(signal);
+  const response = await fetch(url, {
     headers: { ...headers, ...(last !== null && { 'last-event-id': last }) },
-    ...(signal !== undefined && { signal }),
-  }).catch(() => null);
+    signal: guard.signal,
+  }).catch((cause: unknown) => {
+    guard.close();
+    throw unreachableError(url.origin, cause);
+  });
+  if (response.status < 500 && response.status !== 429) return { response, guard };
+  const body = await bodyOf(response);
+  guard.close();
+  throw responseError(url.origin, body, response);
+}
+
+function bodyOf(response: Response): Promise<unknown> {
+  return response.json().catch(() => null);
 }

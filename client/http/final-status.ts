@@ -1,4 +1,4 @@
-/** Waits for the end of a migration or rollout through the HTTP API. */
+/** Waits for the end of a migration or rollout through an API before 0.11.0. */
 import { setTimeout as delay } from 'node:timers/promises';
 
 import { fail } from '../../core/errors.ts';

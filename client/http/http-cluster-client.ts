@@ -1,8 +1,7 @@
 /** Plans, starts, watches and steers clusters' rollouts through the HTTP API. */
 import type { Override } from '../../core/migration/overrides.ts';
 import type { ClusterPlan } from '../../workflows/cluster/plan-cluster.ts';
-import type { Accepted, MigrateClusterResult } from '../../workflows/messages.ts';
-import type { Clusters } from '../control-plane.ts';
+import type { Accepted, ClusterStatus, MigrateClusterResult } from '../../workflows/messages.ts';
 import type { ClusterRolloutRequest } from '../rollout-request.ts';
 import type {
   ClusterListing,
@@ -10,11 +9,12 @@ import type {
   StartedRollout,
 } from '../temporal/cluster-client.ts';
 import type { SkipOptions } from '../temporal/cluster-client.ts';
+import { clusterSubject, type CallOptions, type ClusterRun } from '../run-names.ts';
 import type { OperationOptions } from '../temporal/workflow-calls.ts';
 import type { WatchOptions } from '../watch-runs.ts';
-import { ApiConnection, keyHeader, type ApiPlace } from './api-connection.ts';
-import { finalStatus } from './final-status.ts';
+import { ApiConnection, type ApiPlace } from './api-connection.ts';
 import type { components } from './gen/paths.ts';
+import { HttpRuns } from './http-runs.ts';
 
 /**
  * A request to roll out a cluster through the API. The members always come from the current
@@ -25,115 +25,139 @@ export type PresentClusterRollout = Omit<ClusterRolloutRequest, 'members'> &
 
 type StartCluster = components['schemas']['StartClusterInput'];
 
-export class HttpClusterClient implements Clusters {
+export class HttpClusterClient {
   readonly #api: ApiConnection;
+  readonly #runs: HttpRuns<ClusterStatus, ClusterReportSeen, MigrateClusterResult>;
 
   constructor(place: ApiPlace) {
     this.#api = new ApiConnection(place);
+    this.#runs = new HttpRuns(this.#api, '/v1/clusters/{cluster}', ({ outcome, members }) => ({
+      outcome,
+      members: Object.fromEntries(members.map(({ member, stage }) => [member, stage])),
+      reason: null,
+    }));
   }
 
-  async start(request: PresentClusterRollout): Promise<StartedRollout> {
-    const asked = this.#api.calls.POST('/v1/clusters', {
-      params: { header: keyHeader() },
-      body: bodyOf(request),
-    });
-    return (await this.#api.done(asked)) as StartedRollout;
+  async start(
+    request: PresentClusterRollout,
+    options?: OperationOptions & object,
+  ): Promise<StartedRollout> {
+    const asked = this.#api.change(
+      ({ POST }, header, signal) =>
+        POST('/v1/clusters', { params: { header }, body: bodyOf(request), signal }),
+      options,
+    );
+    return (await asked) as StartedRollout;
   }
 
-  async plan(request: PresentClusterRollout): Promise<ClusterPlan> {
-    const asked = this.#api.calls.POST('/v1/clusters', {
-      params: { header: keyHeader(), query: { dryRun: 'true' } },
-      body: bodyOf(request),
-    });
-    return (await this.#api.done(asked)) as ClusterPlan;
+  async plan(request: PresentClusterRollout, options?: CallOptions & object): Promise<ClusterPlan> {
+    const query = { dryRun: 'true' } as const;
+    const asked = this.#api.change(
+      ({ POST }, header, signal) =>
+        POST('/v1/clusters', { params: { header, query }, body: bodyOf(request), signal }),
+      options,
+    );
+    return (await asked) as ClusterPlan;
   }
 
-  async status(cluster: string): Promise<ClusterReportSeen> {
-    const params = { path: { cluster } };
-    const asked = this.#api.calls.GET('/v1/clusters/{cluster}', { params });
-    // Fields that a workflow of an earlier release omits may be missing, as with a direct query.
-    return (await this.#api.answered(asked)) as ClusterReportSeen;
+  status(run: ClusterRun, options?: CallOptions): Promise<ClusterReportSeen> {
+    return this.#runs.status(clusterSubject(run), options);
   }
 
-  /** Yields the rollout's state whenever the server sees a change. It ignores `intervalMs`. */
-  watch(cluster: string, { signal }: WatchOptions = {}): AsyncGenerator<ClusterReportSeen> {
-    return this.#api.events(`/v1/clusters/${cluster}/events`, signal);
+  /** Yields the run's state whenever the server sees a change. It ignores `intervalMs`. */
+  watch(run: ClusterRun, options?: WatchOptions): AsyncGenerator<ClusterReportSeen> {
+    return this.#runs.watch(clusterSubject(run), options);
   }
 
-  /** Waits for the end of the rollout. @throws `run.failed`, `run.interrupted` */
-  async result(cluster: string): Promise<Omit<MigrateClusterResult, 'reason'>> {
-    const run = { status: () => this.status(cluster), watch: () => this.watch(cluster) };
-    const { outcome, members } = await finalStatus(`cluster ${cluster}`, run);
-    const stages = Object.fromEntries(members.map(({ member, stage }) => [member, stage]));
-    return { outcome, members: stages };
+  /** Waits for the end of the run. @throws `run.failed`, `run.interrupted`, `run.not-found` */
+  result(run: ClusterRun, options?: CallOptions): Promise<MigrateClusterResult> {
+    return this.#runs.result(clusterSubject(run), options);
   }
 
-  async list({ limit }: { readonly limit: number }): Promise<ClusterListing[]> {
-    return this.#api.listed(limit, (query) =>
-      this.#api.calls.GET('/v1/clusters', { params: { query } }),
+  list(options: CallOptions & { readonly limit: number }): Promise<ClusterListing[]> {
+    return this.#api.listed(
+      options.limit,
+      (query, signal) => this.#api.calls.GET('/v1/clusters', { params: { query }, signal }),
+      options,
     );
   }
 
-  pause(cluster: string, options?: OperationOptions): Promise<Accepted> {
-    return this.#api.steer('/v1/clusters/{cluster}/pause', { path: { cluster }, options });
+  pause(run: ClusterRun, options?: OperationOptions): Promise<Accepted> {
+    return this.#api.steer('/v1/clusters/{cluster}/pause', { ...clusterSubject(run), options });
   }
 
   allow(
-    cluster: string,
+    run: ClusterRun,
     allow: readonly Override[],
     options?: OperationOptions,
   ): Promise<Accepted> {
     return this.#api.steer('/v1/clusters/{cluster}/allow', {
-      path: { cluster },
+      ...clusterSubject(run),
       body: { allow: [...allow] },
       options,
     });
   }
 
-  resume(cluster: string, options?: OperationOptions): Promise<Accepted> {
-    return this.#api.steer('/v1/clusters/{cluster}/resume', { path: { cluster }, options });
+  resume(run: ClusterRun, options?: OperationOptions): Promise<Accepted> {
+    return this.#api.steer('/v1/clusters/{cluster}/resume', { ...clusterSubject(run), options });
   }
 
-  approve(cluster: string, options?: OperationOptions): Promise<Accepted> {
-    return this.#api.steer('/v1/clusters/{cluster}/approve', { path: { cluster }, options });
+  approve(run: ClusterRun, options?: OperationOptions): Promise<Accepted> {
+    return this.#api.steer('/v1/clusters/{cluster}/approve', { ...clusterSubject(run), options });
   }
 
   throttle(
-    cluster: string,
+    run: ClusterRun,
     bytesPerSecond: number | null,
     options?: OperationOptions,
   ): Promise<Accepted> {
     const body = { bytesPerSecond };
-    return this.#api.steer('/v1/clusters/{cluster}/throttle', { path: { cluster }, body, options });
+    return this.#api.steer('/v1/clusters/{cluster}/throttle', {
+      ...clusterSubject(run),
+      body,
+      options,
+    });
   }
 
-  skip(cluster: string, member: string, options?: SkipOptions): Promise<Accepted> {
+  skip(run: ClusterRun, member: string, options?: SkipOptions): Promise<Accepted> {
     const body = { member, ...(options?.departed && { departed: true }) };
-    return this.#api.steer('/v1/clusters/{cluster}/skip', { path: { cluster }, body, options });
+    return this.#api.steer('/v1/clusters/{cluster}/skip', {
+      ...clusterSubject(run),
+      body,
+      options,
+    });
   }
 
   rollback(
-    cluster: string,
+    run: ClusterRun,
     given: { readonly member: string | null; readonly reason: string },
     options?: OperationOptions,
   ): Promise<Accepted> {
     const body = given;
-    return this.#api.steer('/v1/clusters/{cluster}/rollback', { path: { cluster }, body, options });
+    return this.#api.steer('/v1/clusters/{cluster}/rollback', {
+      ...clusterSubject(run),
+      body,
+      options,
+    });
   }
 
-  finalize(cluster: string, options?: OperationOptions): Promise<Accepted> {
+  finalize(run: ClusterRun, options?: OperationOptions): Promise<Accepted> {
     // The API of every release has this route.
-    return this.#api.steer('/v1/clusters/{cluster}/complete', { path: { cluster }, options });
+    return this.#api.steer('/v1/clusters/{cluster}/complete', { ...clusterSubject(run), options });
   }
 
   /** An alias of {@link finalize}. */
-  complete(cluster: string, options?: OperationOptions): Promise<Accepted> {
-    return this.finalize(cluster, options);
+  complete(run: ClusterRun, options?: OperationOptions): Promise<Accepted> {
+    return this.finalize(run, options);
   }
 
-  abandon(cluster: string, reason: string, options?: OperationOptions): Promise<Accepted> {
+  abandon(run: ClusterRun, reason: string, options?: OperationOptions): Promise<Accepted> {
     const body = { reason };
-    return this.#api.steer('/v1/clusters/{cluster}/abandon', { path: { cluster }, body, options });
+    return this.#api.steer('/v1/clusters/{cluster}/abandon', {
+      ...clusterSubject(run),
+      body,
+      options,
+    });
   }
 }
 

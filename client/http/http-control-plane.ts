@@ -9,10 +9,12 @@ import type { Selection } from '../../control/rollouts/rollout-input.ts';
 import { assert, fail } from '../../core/errors.ts';
 import type { Inventory } from '../../schemas/inventory.ts';
 import type { Asked } from '../../workflows/questions/read-machines.ts';
-import type { ControlPlane, ScheduleSource } from '../control-plane.ts';
+import type { ScheduleSource } from '../control-plane.ts';
 import { inParallel } from '../in-parallel.ts';
+import type { CallOptions } from '../run-names.ts';
 import type { StartedFleet } from '../temporal/fleet-client.ts';
-import { ApiConnection, keyHeader, type ApiPlace } from './api-connection.ts';
+import type { OperationOptions } from '../temporal/workflow-calls.ts';
+import { ApiConnection, type ApiPlace } from './api-connection.ts';
 import type { components } from './gen/paths.ts';
 import { HttpClusterClient, type PresentClusterRollout } from './http-cluster-client.ts';
 import { HttpFleetClient } from './http-fleet-client.ts';
@@ -22,7 +24,7 @@ import { HttpScheduleClient, type CreateScheduleRequest } from './http-schedule-
 /** How many machines are asked for their replicas at once. */
 const askedAtOnce = 8;
 
-export class HttpControlPlane implements ControlPlane {
+export class HttpControlPlane {
   readonly migrations: HttpMigrationClient;
   readonly clusters: HttpClusterClient;
   readonly fleets: HttpFleetClient;
@@ -38,32 +40,40 @@ export class HttpControlPlane implements ControlPlane {
   }
 
   /** Connects as the commands do, by `QUORUMSHIFT_API` and `QUORUMSHIFT_API_TOKEN`. */
-  static fromEnvironment(): HttpControlPlane {
+  static fromEnvironment(options?: Pick<ApiPlace, 'retryMs'>): HttpControlPlane {
     const { QUORUMSHIFT_API: url = '', QUORUMSHIFT_API_TOKEN: token = '' } = process.env;
     if (!URL.canParse(url) || !/^https?:/.test(url)) {
       const reason = 'set QUORUMSHIFT_API to the API’s URL, such as http://127.0.0.1:8240';
       throw fail('usage.invalid', { reason });
     }
-    return new HttpControlPlane({ url: url.replace(/\/+$/, ''), ...(token !== '' && { token }) });
+    return new HttpControlPlane({ ...options, url, ...(token !== '' && { token }) });
   }
 
-  async inventory(): Promise<DeclaredInventory> {
-    return (await this.presentInventory()).inventory;
+  async inventory(options?: CallOptions): Promise<DeclaredInventory> {
+    return (await this.presentInventory(options)).inventory;
   }
 
   /** Returns each cluster's health as it was last checked. Clusters with problems come first. */
-  async fleetHealth(): Promise<components['schemas']['ClusterHealth'][]> {
-    return (await this.#api.answered(this.#api.calls.GET('/v1/cluster-health'))).clusters;
+  async fleetHealth(options?: CallOptions): Promise<components['schemas']['ClusterHealth'][]> {
+    const asked = this.#api.read(
+      ({ GET }, signal) => GET('/v1/cluster-health', { signal }),
+      options,
+    );
+    return (await asked).clusters;
   }
 
   /** Reads the stored inventory with its ETag, for {@link putInventory}. */
-  async presentInventory(): Promise<{
+  async presentInventory(options?: CallOptions): Promise<{
     readonly inventory: DeclaredInventory;
     readonly etag: string;
   }> {
-    const call = this.#api.calls.GET('/v1/inventory');
-    const { inventory } = await this.#api.answered(call);
-    return { inventory, etag: (await call).response.headers.get('etag') ?? '' };
+    let etag = '';
+    const { inventory } = await this.#api.read(async ({ GET }, signal) => {
+      const answer = await GET('/v1/inventory', { signal });
+      etag = answer.response.headers.get('etag') ?? '';
+      return answer;
+    }, options);
+    return { inventory, etag };
   }
 
   /**
@@ -72,20 +82,34 @@ export class HttpControlPlane implements ControlPlane {
    */
   async putInventory(
     inventory: Inventory,
-    { dryRun, ifMatch }: { readonly dryRun: boolean; readonly ifMatch?: string },
+    {
+      dryRun,
+      ifMatch,
+      ...options
+    }: OperationOptions & { readonly dryRun: boolean; readonly ifMatch?: string },
   ): Promise<PutInventory> {
     const query = { dryRun: dryRun ? 'true' : 'false' } as const;
-    const header = { ...keyHeader(), ...(ifMatch !== undefined && { 'if-match': ifMatch }) };
-    const given = { params: { header, query }, body: inventory };
-    return this.#api.done(this.#api.calls.PUT('/v1/inventory', given));
+    const condition = ifMatch !== undefined && { 'if-match': ifMatch };
+    return this.#api.change(
+      ({ PUT }, header, signal) =>
+        PUT('/v1/inventory', {
+          params: { header: { ...header, ...condition }, query },
+          body: inventory,
+          signal,
+        }),
+      options,
+    );
   }
 
   /**
    * Compares the current inventory with the machines' reports. Requires a token of role `operate`.
    */
-  async compareInventory(): Promise<CompareInventory> {
-    const given = { params: { header: keyHeader() }, body: {} };
-    return this.#api.done(this.#api.calls.POST('/v1/inventory/comparisons', given));
+  async compareInventory(options?: CallOptions): Promise<CompareInventory> {
+    return this.#api.change(
+      ({ POST }, header, signal) =>
+        POST('/v1/inventory/comparisons', { params: { header }, body: {}, signal }),
+      options,
+    );
   }
 
   /**
@@ -94,54 +118,79 @@ export class HttpControlPlane implements ControlPlane {
    */
   async updateInventory(
     { clusters, labels }: Selection,
-    { dryRun }: { readonly dryRun: boolean },
+    { dryRun, ...options }: OperationOptions & { readonly dryRun: boolean },
   ): Promise<UpdateInventory> {
-    const params = { header: keyHeader(), query: { dryRun: dryRun ? 'true' : 'false' } } as const;
+    const query = { dryRun: dryRun ? 'true' : 'false' } as const;
     const selection = { ...(clusters && { clusters: [...clusters] }), ...(labels && { labels }) };
     const body = { selection };
-    return this.#api.done(this.#api.calls.POST('/v1/inventory/updates', { params, body }));
+    return this.#api.change(
+      ({ POST }, header, signal) =>
+        POST('/v1/inventory/updates', { params: { header, query }, body, signal }),
+      options,
+    );
   }
 
   /** All replicas of each machine, in the order of `hosts`. */
-  replicas(hosts: readonly string[]): Promise<Asked<readonly HostedReplica[]>[]> {
+  replicas(
+    hosts: readonly string[],
+    options?: CallOptions,
+  ): Promise<Asked<readonly HostedReplica[]>[]> {
     return inParallel(hosts, askedAtOnce, async (host) => {
-      const asked = this.#api.calls.GET('/v1/hosts/{host}', { params: { path: { host } } });
-      const { replicas, problem } = await this.#api.answered(asked);
+      const { replicas, problem } = await this.#api.read(
+        ({ GET }, signal) => GET('/v1/hosts/{host}', { params: { path: { host } }, signal }),
+        options,
+      );
       if (replicas !== null) return { host, answer: replicas, problem: null };
       return { host, answer: null, problem: problem ?? 'its agent did not answer' };
     });
   }
 
   /** Lines of the audit log, newest first. */
-  async auditLines(filter: AuditFilter, limit: number): Promise<AuditLine[]> {
-    return this.#api.listed(limit, (page) =>
-      this.#api.calls.GET('/v1/audit', { params: { query: { ...filter, ...page } } }),
+  async auditLines(
+    filter: AuditFilter,
+    limit: number,
+    options?: CallOptions,
+  ): Promise<AuditLine[]> {
+    return this.#api.listed(
+      limit,
+      (page, signal) =>
+        this.#api.calls.GET('/v1/audit', { params: { query: { ...filter, ...page } }, signal }),
+      options,
     );
   }
 
   async startFleet(
     fleet: string,
     rollouts: readonly PresentClusterRollout[],
+    options?: OperationOptions,
   ): Promise<StartedFleet & { readonly snapshot: string }> {
-    return this.fleets.start(startOf(fleet, rollouts));
+    return this.fleets.start(startOf(fleet, rollouts), options);
   }
 
-  async checkFleet(fleet: string, rollouts: readonly PresentClusterRollout[]): Promise<void> {
-    const params = { header: keyHeader(), query: { dryRun: 'true' } } as const;
+  async checkFleet(
+    fleet: string,
+    rollouts: readonly PresentClusterRollout[],
+    options?: CallOptions,
+  ): Promise<void> {
+    const query = { dryRun: 'true' } as const;
     const body = startOf(fleet, rollouts);
-    await this.#api.done(this.#api.calls.POST('/v1/fleets', { params, body }));
+    await this.#api.change(
+      ({ POST }, header, signal) => POST('/v1/fleets', { params: { header, query }, body, signal }),
+      options,
+    );
   }
 
   async createSchedule(
     given: Omit<CreateScheduleRequest, 'policy' | 'selection'>,
     rollouts: readonly PresentClusterRollout[],
     source?: ScheduleSource,
+    options?: OperationOptions,
   ): Promise<void> {
     const { policy } = firstOf(rollouts);
     const selection = (source?.isFromFile === false ? source.selection : selectionOf(rollouts)) as {
       clusters?: string[];
     };
-    await this.schedules.create({ ...given, policy, selection });
+    await this.schedules.create({ ...given, policy, selection }, options);
   }
 }
 

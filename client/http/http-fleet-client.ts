@@ -3,23 +3,29 @@ import type { z } from 'zod';
 
 import type { Override } from '../../core/migration/overrides.ts';
 import type { startFleetSchema } from '../../schemas/http/rollout.ts';
-import type { Accepted, MigrateFleetResult } from '../../workflows/messages.ts';
-import type { Fleets } from '../control-plane.ts';
+import type { Accepted, FleetStatus, MigrateFleetResult } from '../../workflows/messages.ts';
 import type { FleetListing, FleetReport, StartedFleet } from '../temporal/fleet-client.ts';
+import { fleetSubject, type CallOptions, type FleetRun } from '../run-names.ts';
 import type { OperationOptions } from '../temporal/workflow-calls.ts';
 import type { WatchOptions } from '../watch-runs.ts';
-import { ApiConnection, keyHeader, type ApiPlace } from './api-connection.ts';
-import { finalStatus } from './final-status.ts';
+import { ApiConnection, type ApiPlace } from './api-connection.ts';
 import type { components } from './gen/paths.ts';
+import { HttpRuns } from './http-runs.ts';
 
 /** The body of `POST /v1/fleets`. It selects the clusters from the stored inventory. */
 export type StartFleetRequest = z.input<typeof startFleetSchema>;
 
-export class HttpFleetClient implements Fleets {
+export class HttpFleetClient {
   readonly #api: ApiConnection;
+  readonly #runs: HttpRuns<FleetStatus, FleetReport, MigrateFleetResult>;
 
   constructor(place: ApiPlace) {
     this.#api = new ApiConnection(place);
+    this.#runs = new HttpRuns(this.#api, '/v1/fleets/{fleet}', ({ outcome, counts }) => ({
+      outcome,
+      counts,
+      reason: null,
+    }));
   }
 
   /** Pins the selected clusters with the policy, and starts their rollout. */
@@ -29,94 +35,91 @@ export class HttpFleetClient implements Fleets {
   ): Promise<StartedFleet & { readonly snapshot: string }> {
     // The document's types describe the body with its defaults filled in.
     const body = request as components['schemas']['StartFleetInput'];
-    const asked = this.#api.calls.POST('/v1/fleets', {
-      params: { header: keyHeader(options) },
-      body,
-    });
-    return (await this.#api.done(asked)) as StartedFleet & { readonly snapshot: string };
+    const asked = this.#api.change(
+      ({ POST }, header, signal) => POST('/v1/fleets', { params: { header }, body, signal }),
+      options,
+    );
+    return (await asked) as StartedFleet & { readonly snapshot: string };
   }
 
-  async status(fleet: string): Promise<FleetReport> {
-    const params = { path: { fleet } };
-    const asked = this.#api.calls.GET('/v1/fleets/{fleet}', { params });
-    // Fields that a workflow of an earlier release omits may be missing, as with a direct query.
-    return (await this.#api.answered(asked)) as FleetReport;
+  status(run: FleetRun, options?: CallOptions): Promise<FleetReport> {
+    return this.#runs.status(fleetSubject(run), options);
   }
 
-  /** Yields the rollout's state whenever the server sees a change. It ignores `intervalMs`. */
-  watch(fleet: string, { signal }: WatchOptions = {}): AsyncGenerator<FleetReport> {
-    return this.#api.events(`/v1/fleets/${fleet}/events`, signal);
+  /** Yields the run's state whenever the server sees a change. It ignores `intervalMs`. */
+  watch(run: FleetRun, options?: WatchOptions): AsyncGenerator<FleetReport> {
+    return this.#runs.watch(fleetSubject(run), options);
   }
 
-  /** Waits for the end of the rollout. @throws `run.failed`, `run.interrupted` */
-  async result(fleet: string): Promise<Omit<MigrateFleetResult, 'reason'>> {
-    const run = { status: () => this.status(fleet), watch: () => this.watch(fleet) };
-    const { outcome, counts } = await finalStatus(`fleet ${fleet}`, run);
-    return { outcome, counts };
+  /** Waits for the end of the run. @throws `run.failed`, `run.interrupted`, `run.not-found` */
+  result(run: FleetRun, options?: CallOptions): Promise<MigrateFleetResult> {
+    return this.#runs.result(fleetSubject(run), options);
   }
 
-  async list({ limit }: { readonly limit: number }): Promise<FleetListing[]> {
-    return this.#api.listed(limit, (query) =>
-      this.#api.calls.GET('/v1/fleets', { params: { query } }),
+  list(options: CallOptions & { readonly limit: number }): Promise<FleetListing[]> {
+    return this.#api.listed(
+      options.limit,
+      (query, signal) => this.#api.calls.GET('/v1/fleets', { params: { query }, signal }),
+      options,
     );
   }
 
-  pause(fleet: string, options?: OperationOptions): Promise<Accepted> {
-    return this.#api.steer('/v1/fleets/{fleet}/pause', { path: { fleet }, options });
+  pause(run: FleetRun, options?: OperationOptions): Promise<Accepted> {
+    return this.#api.steer('/v1/fleets/{fleet}/pause', { ...fleetSubject(run), options });
   }
 
-  allow(fleet: string, allow: readonly Override[], options?: OperationOptions): Promise<Accepted> {
+  allow(run: FleetRun, allow: readonly Override[], options?: OperationOptions): Promise<Accepted> {
     return this.#api.steer('/v1/fleets/{fleet}/allow', {
-      path: { fleet },
+      ...fleetSubject(run),
       body: { allow: [...allow] },
       options,
     });
   }
 
-  resume(fleet: string, options?: OperationOptions): Promise<Accepted> {
-    return this.#api.steer('/v1/fleets/{fleet}/resume', { path: { fleet }, options });
+  resume(run: FleetRun, options?: OperationOptions): Promise<Accepted> {
+    return this.#api.steer('/v1/fleets/{fleet}/resume', { ...fleetSubject(run), options });
   }
 
-  approve(fleet: string, options?: OperationOptions): Promise<Accepted> {
-    return this.#api.steer('/v1/fleets/{fleet}/approve', { path: { fleet }, options });
+  approve(run: FleetRun, options?: OperationOptions): Promise<Accepted> {
+    return this.#api.steer('/v1/fleets/{fleet}/approve', { ...fleetSubject(run), options });
   }
 
   throttle(
-    fleet: string,
+    run: FleetRun,
     bytesPerSecond: number | null,
     options?: OperationOptions,
   ): Promise<Accepted> {
     const body = { bytesPerSecond };
-    return this.#api.steer('/v1/fleets/{fleet}/throttle', { path: { fleet }, body, options });
+    return this.#api.steer('/v1/fleets/{fleet}/throttle', { ...fleetSubject(run), body, options });
   }
 
-  stop(fleet: string, reason: string, options?: OperationOptions): Promise<Accepted> {
+  stop(run: FleetRun, reason: string, options?: OperationOptions): Promise<Accepted> {
     const body = { reason };
-    return this.#api.steer('/v1/fleets/{fleet}/stop', { path: { fleet }, body, options });
+    return this.#api.steer('/v1/fleets/{fleet}/stop', { ...fleetSubject(run), body, options });
   }
 
-  skip(fleet: string, cluster: string, options?: OperationOptions): Promise<Accepted> {
+  skip(run: FleetRun, cluster: string, options?: OperationOptions): Promise<Accepted> {
     const body = { cluster };
-    return this.#api.steer('/v1/fleets/{fleet}/skip', { path: { fleet }, body, options });
+    return this.#api.steer('/v1/fleets/{fleet}/skip', { ...fleetSubject(run), body, options });
   }
 
-  rollback(fleet: string, reason: string, options?: OperationOptions): Promise<Accepted> {
+  rollback(run: FleetRun, reason: string, options?: OperationOptions): Promise<Accepted> {
     const body = { reason };
-    return this.#api.steer('/v1/fleets/{fleet}/rollback', { path: { fleet }, body, options });
+    return this.#api.steer('/v1/fleets/{fleet}/rollback', { ...fleetSubject(run), body, options });
   }
 
-  abandon(fleet: string, reason: string, options?: OperationOptions): Promise<Accepted> {
+  abandon(run: FleetRun, reason: string, options?: OperationOptions): Promise<Accepted> {
     const body = { reason };
-    return this.#api.steer('/v1/fleets/{fleet}/abandon', { path: { fleet }, body, options });
+    return this.#api.steer('/v1/fleets/{fleet}/abandon', { ...fleetSubject(run), body, options });
   }
 
-  finalize(fleet: string, options?: OperationOptions): Promise<Accepted> {
+  finalize(run: FleetRun, options?: OperationOptions): Promise<Accepted> {
     // The API of every release has this route.
-    return this.#api.steer('/v1/fleets/{fleet}/complete', { path: { fleet }, options });
+    return this.#api.steer('/v1/fleets/{fleet}/complete', { ...fleetSubject(run), options });
   }
 
   /** An alias of {@link finalize}. */
-  complete(fleet: string, options?: OperationOptions): Promise<Accepted> {
-    return this.finalize(fleet, options);
+  complete(run: FleetRun, options?: OperationOptions): Promise<Accepted> {
+    return this.finalize(run, options);
   }
 }

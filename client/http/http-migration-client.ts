@@ -1,8 +1,8 @@
 /** Starts, watches and steers migrations through the HTTP API. */
 import type { ProofName } from '../../activities/contract.ts';
-import { replicaText, type ReplicaName } from '../../core/ids.ts';
+import type { ReplicaName } from '../../core/ids.ts';
 import type { Override } from '../../core/migration/overrides.ts';
-import type { Accepted, MigrateReplicaResult } from '../../workflows/messages.ts';
+import type { Accepted, MigrationStatus, MigrateReplicaResult } from '../../workflows/messages.ts';
 import type { PlanAnswer } from '../../workflows/replica/plan-replica.ts';
 import type { MigrationRequest } from '../migration-request.ts';
 import type {
@@ -12,26 +12,35 @@ import type {
   Migrations,
   StartedMigration,
 } from '../migrations.ts';
+import { migrationSubject, type CallOptions, type MigrationRun } from '../run-names.ts';
 import type { OperationOptions } from '../temporal/workflow-calls.ts';
 import type { WatchOptions } from '../watch-runs.ts';
-import { ApiConnection, keyHeader, type ApiPlace } from './api-connection.ts';
-import { finalStatus } from './final-status.ts';
+import { ApiConnection, sentOnce, type ApiPlace } from './api-connection.ts';
 import type { components } from './gen/paths.ts';
+import { HttpRuns } from './http-runs.ts';
 
 type StartMigration = components['schemas']['StartMigrationInput'];
 
 export class HttpMigrationClient implements Migrations {
   readonly #api: ApiConnection;
+  readonly #runs: HttpRuns<MigrationStatus, MigrationReport, MigrateReplicaResult>;
 
   constructor(place: ApiPlace) {
     this.#api = new ApiConnection(place);
+    this.#runs = new HttpRuns(
+      this.#api,
+      '/v1/migrations/{cluster}/{member}',
+      ({ outcome, reason = null }) => ({ outcome, reason }),
+    );
   }
 
   async start(request: MigrationRequest, options?: OperationOptions): Promise<StartedMigration> {
-    const { calls } = this.#api;
-    const params = { header: keyHeader(options) };
-    const asked = calls.POST('/v1/migrations', { params, body: bodyOf(request) });
-    return (await this.#api.done(asked)) as StartedMigration;
+    const asked = this.#api.change(
+      ({ POST }, header, signal) =>
+        POST('/v1/migrations', { params: { header }, body: bodyOf(request), signal }),
+      options,
+    );
+    return (await asked) as StartedMigration;
   }
 
   /**
@@ -42,104 +51,135 @@ export class HttpMigrationClient implements Migrations {
     path: ReplicaName,
     { host, ...options }: OperationOptions & { readonly host?: string } = {},
   ): Promise<StartedMigration> {
-    const params = { path, header: keyHeader(options) };
     const body = host === undefined ? {} : { host };
     const resource = '/v1/migrations/{cluster}/{member}/resume-from-record';
-    return this.#api.done(this.#api.calls.POST(resource, { params, body }));
-  }
-
-  async plan(request: MigrationRequest): Promise<PlanAnswer> {
-    const params = { header: keyHeader() };
-    const { calls } = this.#api;
-    return this.#api.done(calls.POST('/v1/plans', { params, body: bodyOf(request) }));
-  }
-
-  async status(replica: ReplicaName): Promise<MigrationReport> {
-    const params = { path: replica };
-    const { calls } = this.#api;
-    return this.#api.answered(calls.GET('/v1/migrations/{cluster}/{member}', { params }));
-  }
-
-  /** Yields the migration's state whenever the server sees a change. It ignores `intervalMs`. */
-  watch(replica: ReplicaName, { signal }: WatchOptions = {}): AsyncGenerator<MigrationReport> {
-    return this.#api.events(`/v1/migrations/${replicaText(replica)}/events`, signal);
-  }
-
-  /** Waits for the end of the migration. @throws `run.failed`, `run.interrupted` */
-  async result(replica: ReplicaName): Promise<MigrateReplicaResult> {
-    const run = { status: () => this.status(replica), watch: () => this.watch(replica) };
-    const { outcome, reason = null } = await finalStatus(replicaText(replica), run);
-    return { outcome, reason };
-  }
-
-  async list({ limit }: { readonly limit: number }): Promise<MigrationListing[]> {
-    return this.#api.listed(limit, (query) =>
-      this.#api.calls.GET('/v1/migrations', { params: { query } }),
+    return this.#api.change(
+      ({ POST }, header, signal) => POST(resource, { params: { path, header }, body, signal }),
+      { ...options, ...sentOnce },
     );
   }
 
-  pause(path: ReplicaName, options?: OperationOptions): Promise<Accepted> {
-    return this.#api.steer('/v1/migrations/{cluster}/{member}/pause', { path, options });
+  async plan(request: MigrationRequest, options?: CallOptions): Promise<PlanAnswer> {
+    return this.#api.change(
+      ({ POST }, header, signal) =>
+        POST('/v1/plans', { params: { header }, body: bodyOf(request), signal }),
+      options,
+    );
+  }
+
+  status(run: MigrationRun, options?: CallOptions): Promise<MigrationReport> {
+    return this.#runs.status(migrationSubject(run), options);
+  }
+
+  /** Yields the run's state whenever the server sees a change. It ignores `intervalMs`. */
+  watch(run: MigrationRun, options?: WatchOptions): AsyncGenerator<MigrationReport> {
+    return this.#runs.watch(migrationSubject(run), options);
+  }
+
+  /** Waits for the end of the run. @throws `run.failed`, `run.interrupted`, `run.not-found` */
+  result(run: MigrationRun, options?: CallOptions): Promise<MigrateReplicaResult> {
+    return this.#runs.result(migrationSubject(run), options);
+  }
+
+  list(options: CallOptions & { readonly limit: number }): Promise<MigrationListing[]> {
+    return this.#api.listed(
+      options.limit,
+      (query, signal) => this.#api.calls.GET('/v1/migrations', { params: { query }, signal }),
+      options,
+    );
+  }
+
+  pause(run: MigrationRun, options?: OperationOptions): Promise<Accepted> {
+    return this.#api.steer('/v1/migrations/{cluster}/{member}/pause', {
+      ...migrationSubject(run),
+      options,
+    });
   }
 
   allow(
-    replica: ReplicaName,
+    run: MigrationRun,
     allow: readonly Override[],
     options?: OperationOptions,
   ): Promise<Accepted> {
     return this.#api.steer('/v1/migrations/{cluster}/{member}/allow', {
-      path: replica,
+      ...migrationSubject(run),
       body: { allow: [...allow] },
       options,
     });
   }
 
-  resume(path: ReplicaName, options?: OperationOptions): Promise<Accepted> {
-    return this.#api.steer('/v1/migrations/{cluster}/{member}/resume', { path, options });
+  resume(run: MigrationRun, options?: OperationOptions): Promise<Accepted> {
+    return this.#api.steer('/v1/migrations/{cluster}/{member}/resume', {
+      ...migrationSubject(run),
+      options,
+    });
   }
 
-  approve(path: ReplicaName, proof: ProofName, options?: OperationOptions): Promise<Accepted> {
+  approve(run: MigrationRun, proof: ProofName, options?: OperationOptions): Promise<Accepted> {
     const body = { proof: { ...proof } };
-    return this.#api.steer('/v1/migrations/{cluster}/{member}/approve', { path, body, options });
+    return this.#api.steer('/v1/migrations/{cluster}/{member}/approve', {
+      ...migrationSubject(run),
+      body,
+      options,
+    });
   }
 
   throttle(
-    path: ReplicaName,
+    run: MigrationRun,
     bytesPerSecond: number | null,
     options?: OperationOptions,
   ): Promise<Accepted> {
     const body = { bytesPerSecond };
-    return this.#api.steer('/v1/migrations/{cluster}/{member}/throttle', { path, body, options });
+    return this.#api.steer('/v1/migrations/{cluster}/{member}/throttle', {
+      ...migrationSubject(run),
+      body,
+      options,
+    });
   }
 
-  rollback(path: ReplicaName, reason: string, options?: OperationOptions): Promise<Accepted> {
+  rollback(run: MigrationRun, reason: string, options?: OperationOptions): Promise<Accepted> {
     const body = { reason };
-    return this.#api.steer('/v1/migrations/{cluster}/{member}/rollback', { path, body, options });
+    return this.#api.steer('/v1/migrations/{cluster}/{member}/rollback', {
+      ...migrationSubject(run),
+      body,
+      options,
+    });
   }
 
-  cancelRollback(path: ReplicaName, reason: string, options?: OperationOptions): Promise<Accepted> {
+  cancelRollback(run: MigrationRun, reason: string, options?: OperationOptions): Promise<Accepted> {
     const body = { reason };
     const resource = '/v1/migrations/{cluster}/{member}/cancel-rollback';
-    return this.#api.steer(resource, { path, body, options });
+    return this.#api.steer(resource, { ...migrationSubject(run), body, options });
   }
 
-  accept(path: ReplicaName, body: AcceptedLoss, options?: OperationOptions): Promise<Accepted> {
-    return this.#api.steer('/v1/migrations/{cluster}/{member}/accept', { path, body, options });
+  accept(run: MigrationRun, body: AcceptedLoss, options?: OperationOptions): Promise<Accepted> {
+    return this.#api.steer('/v1/migrations/{cluster}/{member}/accept', {
+      ...migrationSubject(run),
+      body,
+      options,
+    });
   }
 
-  finalize(path: ReplicaName, options?: OperationOptions): Promise<Accepted> {
+  finalize(run: MigrationRun, options?: OperationOptions): Promise<Accepted> {
     // The API of every release has this route.
-    return this.#api.steer('/v1/migrations/{cluster}/{member}/complete', { path, options });
+    return this.#api.steer('/v1/migrations/{cluster}/{member}/complete', {
+      ...migrationSubject(run),
+      options,
+    });
   }
 
   /** An alias of {@link finalize}. */
-  complete(path: ReplicaName, options?: OperationOptions): Promise<Accepted> {
-    return this.finalize(path, options);
+  complete(run: MigrationRun, options?: OperationOptions): Promise<Accepted> {
+    return this.finalize(run, options);
   }
 
-  abandon(path: ReplicaName, reason: string, options?: OperationOptions): Promise<Accepted> {
+  abandon(run: MigrationRun, reason: string, options?: OperationOptions): Promise<Accepted> {
     const body = { reason };
-    return this.#api.steer('/v1/migrations/{cluster}/{member}/abandon', { path, body, options });
+    return this.#api.steer('/v1/migrations/{cluster}/{member}/abandon', {
+      ...migrationSubject(run),
+      body,
+      options,
+    });
   }
 }
 

@@ -1,11 +1,14 @@
 /** Creates, shows and steers schedules through the HTTP API. */
 import type { z } from 'zod';
 
+import { fail } from '../../core/errors.ts';
 import type { createScheduleSchema } from '../../schemas/http/schedule.ts';
-import type { ScheduleChange, Schedules } from '../control-plane.ts';
+import type { ScheduleChange } from '../control-plane.ts';
+import type { CallOptions } from '../run-names.ts';
+import type { ScheduleRun, ScheduleRunResult } from '../schedules/schedule-run.ts';
 import type { ScheduleReport, TriggeredRun } from '../temporal/schedule-client.ts';
 import type { OperationOptions } from '../temporal/workflow-calls.ts';
-import { ApiConnection, keyHeader, type ApiPlace } from './api-connection.ts';
+import { ApiConnection, sentOnce, type ApiPlace } from './api-connection.ts';
 import type { components } from './gen/paths.ts';
 
 /** The maximum number of schedules in one response. */
@@ -14,7 +17,7 @@ const mostSchedules = 1000;
 /** The body of `POST /v1/schedules`. It selects the clusters from the stored inventory. */
 export type CreateScheduleRequest = z.input<typeof createScheduleSchema>;
 
-export class HttpScheduleClient implements Schedules {
+export class HttpScheduleClient {
   readonly #api: ApiConnection;
 
   constructor(place: ApiPlace) {
@@ -24,39 +27,81 @@ export class HttpScheduleClient implements Schedules {
   /** Pins the selected clusters with the policy, and schedules them. @throws `schedule.exists` */
   async create(request: CreateScheduleRequest, options?: OperationOptions): Promise<void> {
     const body = request as components['schemas']['CreateScheduleInput'];
-    const params = { header: keyHeader(options) };
-    await this.#api.done(this.#api.calls.POST('/v1/schedules', { params, body }));
+    await this.#api.change(
+      ({ POST }, header, signal) => POST('/v1/schedules', { params: { header }, body, signal }),
+      options,
+    );
   }
 
-  async describe(schedule: string): Promise<ScheduleReport> {
+  async describe(schedule: string, options?: CallOptions): Promise<ScheduleReport> {
     const params = { path: { schedule } };
-    return this.#api.answered(this.#api.calls.GET('/v1/schedules/{schedule}', { params }));
+    return this.#api.read(
+      ({ GET }, signal) => GET('/v1/schedules/{schedule}', { params, signal }),
+      options,
+    );
   }
 
-  async list({ limit }: { readonly limit: number }): Promise<ScheduleReport[]> {
-    const params = { query: { limit: Math.min(limit, mostSchedules) } };
-    const asked = this.#api.calls.GET('/v1/schedules', { params });
-    return (await this.#api.answered(asked)).items;
+  async list(options: CallOptions & { readonly limit: number }): Promise<ScheduleReport[]> {
+    const params = { query: { limit: Math.min(options.limit, mostSchedules) } };
+    const asked = this.#api.read(
+      ({ GET }, signal) => GET('/v1/schedules', { params, signal }),
+      options,
+    );
+    return (await asked).items;
   }
 
-  async pause(schedule: string, note: string): Promise<void> {
-    const given = { params: paramsOf(schedule), body: noteOf(note) };
-    await this.#api.done(this.#api.calls.POST('/v1/schedules/{schedule}/pause', given));
+  async pause(schedule: string, note: string, options?: OperationOptions): Promise<void> {
+    await this.#steer(schedule, 'pause', note, options);
   }
 
-  async resume(schedule: string, note: string): Promise<void> {
-    const given = { params: paramsOf(schedule), body: noteOf(note) };
-    await this.#api.done(this.#api.calls.POST('/v1/schedules/{schedule}/resume', given));
+  async resume(schedule: string, note: string, options?: OperationOptions): Promise<void> {
+    await this.#steer(schedule, 'resume', note, options);
   }
 
-  async trigger(schedule: string): Promise<void> {
-    await this.runNow(schedule);
+  async trigger(schedule: string, options?: OperationOptions): Promise<void> {
+    await this.runNow(schedule, options);
   }
 
-  async runNow(schedule: string): Promise<TriggeredRun> {
-    const given = { params: paramsOf(schedule), body: {} };
-    const asked = this.#api.calls.POST('/v1/schedules/{schedule}/trigger', given);
-    return (await this.#api.done(asked)).run ?? 'triggered';
+  async runNow(schedule: string, options?: OperationOptions): Promise<TriggeredRun> {
+    return (await this.#steer(schedule, 'trigger', '', options)).run ?? 'triggered';
+  }
+
+  /** Starts a run now, like {@link trigger}, and returns it for {@link result}. */
+  async start(schedule: string, options?: OperationOptions): Promise<Required<ScheduleRun>> {
+    const { run = 'triggered', scheduledAt } = await this.#steer(schedule, 'trigger', '', options);
+    if (scheduledAt !== undefined) return { schedule, scheduledAt, run };
+    const reason = `schedule ${schedule} was triggered, but only an API of 0.11.0 or later names the run`;
+    throw fail('usage.invalid', { reason });
+  }
+
+  /** Waits for the end of a run's rollout. @throws `schedule.not-begun`, `run.failed` */
+  result(
+    { schedule, scheduledAt }: ScheduleRun,
+    options?: CallOptions,
+  ): Promise<ScheduleRunResult> {
+    const params = { path: { schedule }, query: { scheduledAt } };
+    return this.#api.awaited(
+      ({ GET }, header, signal) =>
+        GET('/v1/schedules/{schedule}/result', { params: { ...params, header }, signal }),
+      options,
+    );
+  }
+
+  #steer(
+    schedule: string,
+    name: 'pause' | 'resume' | 'trigger',
+    note: string,
+    options?: OperationOptions,
+  ): Promise<Partial<ScheduleRun>> {
+    return this.#api.change(
+      ({ POST }, header, signal) =>
+        POST(`/v1/schedules/{schedule}/${name}`, {
+          params: { path: { schedule }, header },
+          body: noteOf(note),
+          signal,
+        }),
+      { ...options, ...(name === 'trigger' && sentOnce) },
+    );
   }
 
   /**
@@ -66,20 +111,27 @@ export class HttpScheduleClient implements Schedules {
   async update(
     schedule: string,
     change: ScheduleChange & { readonly revision?: string },
+    options?: OperationOptions,
   ): Promise<{ readonly revision: string; readonly changed: boolean }> {
     const body = change as components['schemas']['UpdateScheduleInput'];
-    const given = { params: paramsOf(schedule), body };
-    return this.#api.done(this.#api.calls.POST('/v1/schedules/{schedule}/update', given));
+    return this.#api.change(
+      ({ POST }, header, signal) =>
+        POST('/v1/schedules/{schedule}/update', {
+          params: { path: { schedule }, header },
+          body,
+          signal,
+        }),
+      options,
+    );
   }
 
-  async delete(schedule: string): Promise<void> {
-    const given = { params: paramsOf(schedule) };
-    await this.#api.done(this.#api.calls.DELETE('/v1/schedules/{schedule}', given));
+  async delete(schedule: string, options?: OperationOptions): Promise<void> {
+    await this.#api.change(
+      ({ DELETE }, header, signal) =>
+        DELETE('/v1/schedules/{schedule}', { params: { path: { schedule }, header }, signal }),
+      options,
+    );
   }
-}
-
-function paramsOf(schedule: string) {
-  return { path: { schedule }, header: keyHeader() };
 }
 
 /** Builds the body of a pause or resume. Without a note, the server records the caller. */

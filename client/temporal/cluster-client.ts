@@ -6,7 +6,7 @@ import { createHash } from 'node:crypto';
 
 import { type Client, type WorkflowExecutionDescription } from '@temporalio/client';
 
-import { fail, hasCode } from '../../core/errors.ts';
+import { hasCode } from '../../core/errors.ts';
 import { clusterWorkflowId, controlTaskQueue } from '../../core/ids.ts';
 import { strictTerms, type Override, type WithSiteTerms } from '../../core/migration/overrides.ts';
 import { rolloutText } from '../../core/migration/rollout-input-text.ts';
@@ -22,6 +22,7 @@ import type {
 } from '../../workflows/messages.ts';
 import type { MigrationReport } from '../migrations.ts';
 import type { ClusterRolloutRequest } from '../rollout-request.ts';
+import { clusterSubject, idIn, type CallOptions, type ClusterRun } from '../run-names.ts';
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
 import { MachineClient } from './machine-client.ts';
 import { MigrationClient } from './migration-client.ts';
@@ -35,6 +36,7 @@ import {
   type RunPageRequest,
 } from './run-page.ts';
 import { runPlan } from './run-plan.ts';
+import { runResult } from './run-result.ts';
 import { SearchAttributes } from './search-attributes.ts';
 import {
   controlUnreachable,
@@ -44,7 +46,6 @@ import {
   type Decides,
   type OperationOptions,
   type RunReport,
-  type Subject,
 } from './workflow-calls.ts';
 
 const workflowIdPrefix = clusterWorkflowId('');
@@ -167,7 +168,7 @@ export class ClusterClient {
    * store is down.
    */
   async #untilEnded(cluster: string): Promise<void> {
-    const { workflowId } = subjectOf(cluster);
+    const { workflowId } = clusterSubject(cluster);
     const run = await this.#calls.describe(workflowId);
     if (run === null || runState(run.status.name) !== 'running') return;
     const status = await this.ownStatus(cluster);
@@ -208,11 +209,11 @@ export class ClusterClient {
   async #isSame(run: WorkflowExecutionDescription, input: ClusterRollout): Promise<boolean> {
     const { rolloutId } = input;
     const digest = { name: 'inputDigest', value: rolloutDigest(input) };
-    const standing = rolloutStanding(run, { ...subjectOf(input.cluster), rolloutId, digest });
+    const standing = rolloutStanding(run, { ...clusterSubject(input.cluster), rolloutId, digest });
     if (standing !== 'closed') return standing === 'open';
     // A rollout that was abandoned, terminated or failed continues when it is started again.
     if (run.status.name !== 'COMPLETED') return false;
-    return (await this.result(input.cluster)).outcome === 'finalized';
+    return (await this.result(input)).outcome === 'finalized';
   }
 
   /**
@@ -242,16 +243,17 @@ export class ClusterClient {
     return new MachineClient(this.#client).requireOneAgent(hosts, action);
   }
 
-  /** Reports the state of the cluster's latest rollout. @throws `rollout.not-found` */
-  async status(cluster: string): Promise<ClusterReportSeen> {
-    const { workflowId, text } = subjectOf(cluster);
-    const seen = await this.#calls.report<ClusterStatus>(workflowId, 'clusterStatus');
-    if (seen === null) throw fail('rollout.not-found', { subject: text });
-    const { description, report } = seen;
-    const rolloutId = description.memo?.['rolloutId'];
+  /** Reports the state of a rollout. @throws `rollout.not-found` */
+  async status(cluster: ClusterRun, options?: CallOptions): Promise<ClusterReportSeen> {
+    const subject = clusterSubject(cluster);
+    const { description, report } = await this.#calls.reportOf<ClusterStatus>(
+      subject,
+      'clusterStatus',
+      options,
+    );
     return {
-      cluster,
-      rolloutId: typeof rolloutId === 'string' ? rolloutId : null,
+      ...subject.path,
+      rolloutId: idIn(description.memo),
       ...report,
       migrations: report.status === null ? [] : await this.#migrationsOf(report.status),
     };
@@ -291,23 +293,22 @@ export class ClusterClient {
   }
 
   /** Reports until the rollout has ended, once every `intervalMs`. */
-  watch(cluster: string, options?: WatchOptions): AsyncGenerator<ClusterReportSeen> {
-    return watchRuns(() => this.status(cluster), options);
+  watch(cluster: ClusterRun, options?: WatchOptions): AsyncGenerator<ClusterReportSeen> {
+    return watchRuns<ClusterReportSeen>((last) => this.status(last ?? cluster), options);
   }
 
   /** Waits for the end of the rollout. @throws `run.failed`, `run.interrupted` */
-  async result(cluster: string): Promise<MigrateClusterResult> {
-    const subject = subjectOf(cluster);
-    return this.#calls.result(subject, fail('rollout.not-found', { subject: subject.text }));
+  result(cluster: ClusterRun, options?: CallOptions): Promise<MigrateClusterResult> {
+    return runResult(this.#client, clusterSubject(cluster), options);
   }
 
-  pause(cluster: string, options?: OperationOptions): Promise<Accepted> {
+  pause(cluster: ClusterRun, options?: OperationOptions): Promise<Accepted> {
     return this.#update(cluster, 'pause', { options });
   }
 
   /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
   allow(
-    cluster: string,
+    cluster: ClusterRun,
     allow: readonly Override[],
     options?: OperationOptions,
   ): Promise<Accepted> {
@@ -316,18 +317,18 @@ export class ClusterClient {
   }
 
   /** Ends a pause, and retries what failed. */
-  resume(cluster: string, options?: OperationOptions): Promise<Accepted> {
+  resume(cluster: ClusterRun, options?: OperationOptions): Promise<Accepted> {
     return this.#update(cluster, 'resume', { options, decides: { kind: 'resume' } });
   }
 
   /** Allows the cutovers. */
-  approve(cluster: string, options?: OperationOptions): Promise<Accepted> {
+  approve(cluster: ClusterRun, options?: OperationOptions): Promise<Accepted> {
     return this.#update(cluster, 'approve', { options, decides: { kind: 'approve' } });
   }
 
   /** Throttles copies and comparisons; null removes the limit. */
   throttle(
-    cluster: string,
+    cluster: ClusterRun,
     bytesPerSecond: number | null,
     options?: OperationOptions,
   ): Promise<Accepted> {
@@ -335,7 +336,7 @@ export class ClusterClient {
   }
 
   /** Skips the member. @throws `rollout.illegal-action` while its migration is in progress */
-  skip(cluster: string, member: string, options?: SkipOptions): Promise<Accepted> {
+  skip(cluster: ClusterRun, member: string, options?: SkipOptions): Promise<Accepted> {
     const extra = { member, ...(options?.departed && { departed: true }) };
     return this.#update(cluster, 'skip', { options, extra });
   }
@@ -346,7 +347,7 @@ export class ClusterClient {
    *   rollout ends instead
    */
   rollback(
-    cluster: string,
+    cluster: ClusterRun,
     given: {
       readonly member: string | null;
       readonly reason: string;
@@ -360,17 +361,17 @@ export class ClusterClient {
   }
 
   /** Finalizes all members in their soak. @throws `rollout.illegal-action` if there are none */
-  finalize(cluster: string, options?: OperationOptions): Promise<Accepted> {
+  finalize(cluster: ClusterRun, options?: OperationOptions): Promise<Accepted> {
     return this.#update(cluster, 'complete', { options, decides: { kind: 'finalize' } });
   }
 
   /** An alias of {@link finalize}. */
-  complete(cluster: string, options?: OperationOptions): Promise<Accepted> {
+  complete(cluster: ClusterRun, options?: OperationOptions): Promise<Accepted> {
     return this.finalize(cluster, options);
   }
 
   /** Ends the rollout; its members' migrations continue independently. */
-  abandon(cluster: string, reason: string, options?: OperationOptions): Promise<Accepted> {
+  abandon(cluster: ClusterRun, reason: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(cluster, 'abandon', { options, extra: { reason } });
   }
 
@@ -397,7 +398,7 @@ export class ClusterClient {
   }
 
   #update(
-    cluster: string,
+    cluster: ClusterRun,
     name: string,
     given: {
       readonly options: OperationOptions | undefined;
@@ -405,15 +406,11 @@ export class ClusterClient {
       readonly decides?: Decides;
     },
   ): Promise<Accepted> {
-    const subject = subjectOf(cluster);
+    const subject = clusterSubject(cluster);
     const notRunning = async () => notRunningError(name, subject, await this.status(cluster));
     const { options, extra = {}, decides } = given;
     return this.#calls.update(subject, { name, options, extra, decides, notRunning });
   }
-}
-
-function subjectOf(cluster: string): Subject {
-  return { workflowId: clusterWorkflowId(cluster), text: `cluster ${cluster}` };
 }
 
 /** SHA-256 of the rollout without its requester, so that it is the same for everybody. */

@@ -13,6 +13,7 @@ import { rolloutIdSchema } from '../../schemas/names.ts';
 import type { migrateFleet } from '../../workflows/fleet/workflow.ts';
 import type { Accepted, FleetStatus, MigrateFleetResult } from '../../workflows/messages.ts';
 import type { FleetStart } from '../rollout-request.ts';
+import { fleetSubject, idIn, type CallOptions, type FleetRun } from '../run-names.ts';
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
 import { MachineClient } from './machine-client.ts';
 import { notRunningError, rolloutStanding } from './rollout-runs.ts';
@@ -24,6 +25,7 @@ import {
   type Run,
   type RunPageRequest,
 } from './run-page.ts';
+import { runResult } from './run-result.ts';
 import { SearchAttributes } from './search-attributes.ts';
 import {
   controlUnreachable,
@@ -32,7 +34,6 @@ import {
   type Decides,
   type OperationOptions,
   type RunReport,
-  type Subject,
 } from './workflow-calls.ts';
 
 const workflowIdPrefix = fleetWorkflowId('');
@@ -97,11 +98,11 @@ export class FleetClient {
     const digest = { name: 'snapshot', value: snapshot };
     const fresh = await this.#calls.startOnce(workflowId, {
       isSame: async (run) => {
-        const standing = rolloutStanding(run, { ...subjectOf(fleet), rolloutId, digest });
+        const standing = rolloutStanding(run, { ...fleetSubject(fleet), rolloutId, digest });
         if (standing !== 'closed') return standing === 'open';
         // One that failed, or was terminated or abandoned, continues with its clusters' progress.
         if (run.status.name !== 'COMPLETED') return false;
-        return (await this.result(fleet)).outcome !== 'abandoned';
+        return (await this.result(given)).outcome !== 'abandoned';
       },
       start: async () => {
         const action = `start the rollout of fleet ${fleet}`;
@@ -121,54 +122,59 @@ export class FleetClient {
     return { fleet, rolloutId, workflowId, fresh };
   }
 
-  /** Reports the state of the fleet's latest rollout. @throws `rollout.not-found` */
-  async status(fleet: string): Promise<FleetReport> {
-    const { workflowId, text } = subjectOf(fleet);
-    const seen = await this.#calls.report<FleetStatus>(workflowId, 'fleetStatus');
-    if (seen === null) throw fail('rollout.not-found', { subject: text });
-    const rolloutId = seen.description.memo?.['rolloutId'];
-    return { fleet, rolloutId: typeof rolloutId === 'string' ? rolloutId : null, ...seen.report };
+  /** Reports the state of a rollout. @throws `rollout.not-found` */
+  async status(fleet: FleetRun, options?: CallOptions): Promise<FleetReport> {
+    const subject = fleetSubject(fleet);
+    const { description, report } = await this.#calls.reportOf<FleetStatus>(
+      subject,
+      'fleetStatus',
+      options,
+    );
+    return { ...subject.path, rolloutId: idIn(description.memo), ...report };
   }
 
   /** Reports until the rollout has ended, once every `intervalMs`. */
-  watch(fleet: string, options?: WatchOptions): AsyncGenerator<FleetReport> {
-    return watchRuns(() => this.status(fleet), options);
+  watch(fleet: FleetRun, options?: WatchOptions): AsyncGenerator<FleetReport> {
+    return watchRuns<FleetReport>((last) => this.status(last ?? fleet), options);
   }
 
   /** Waits for the end of the rollout. @throws `run.failed`, `run.interrupted` */
-  async result(fleet: string): Promise<MigrateFleetResult> {
-    const subject = subjectOf(fleet);
-    return this.#calls.result(subject, fail('rollout.not-found', { subject: subject.text }));
+  result(fleet: FleetRun, options?: CallOptions): Promise<MigrateFleetResult> {
+    return runResult(this.#client, fleetSubject(fleet), options);
   }
 
-  pause(fleet: string, options?: OperationOptions): Promise<Accepted> {
+  pause(fleet: FleetRun, options?: OperationOptions): Promise<Accepted> {
     return this.#update(fleet, 'pause', options, {});
   }
 
   /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
-  allow(fleet: string, allow: readonly Override[], options?: OperationOptions): Promise<Accepted> {
+  allow(
+    fleet: FleetRun,
+    allow: readonly Override[],
+    options?: OperationOptions,
+  ): Promise<Accepted> {
     const decides = { kind: 'allow', overrides: allow } as const;
     return this.#update(fleet, 'allow', options, { allow, decides });
   }
 
   /** Ends a pause or a stop, and retries what failed. */
-  resume(fleet: string, options?: OperationOptions): Promise<Accepted> {
+  resume(fleet: FleetRun, options?: OperationOptions): Promise<Accepted> {
     return this.#update(fleet, 'resume', options, { decides: { kind: 'resume' } });
   }
 
   /** Allows the next wave. @throws `rollout.illegal-action` when none waits for it */
-  async approve(fleet: string, options?: OperationOptions): Promise<Accepted> {
+  async approve(fleet: FleetRun, options?: OperationOptions): Promise<Accepted> {
     if (this.#calls.signer === null) return this.#update(fleet, 'approve', options, {});
-    const report = await this.status(fleet);
-    if (report.run !== 'running') throw notRunningError('approve', subjectOf(fleet), report);
-    if (report.status === null) throw controlUnreachable('approve', `fleet ${fleet}`);
+    const report = await this.status(fleet, options);
+    if (report.run !== 'running') throw notRunningError('approve', fleetSubject(fleet), report);
+    if (report.status === null) throw controlUnreachable('approve', `fleet ${report.fleet}`);
     const decides = { kind: 'approve', wave: report.status.wave } as const;
-    return this.#update(fleet, 'approve', options, { decides });
+    return this.#update(report, 'approve', options, { decides });
   }
 
   /** Throttles copies and comparisons of each member; null removes the limit. */
   throttle(
-    fleet: string,
+    fleet: FleetRun,
     bytesPerSecond: number | null,
     options?: OperationOptions,
   ): Promise<Accepted> {
@@ -176,32 +182,32 @@ export class FleetClient {
   }
 
   /** Emergency stop: nothing starts, and everything in progress pauses. `resume` ends it. */
-  stop(fleet: string, reason: string, options?: OperationOptions): Promise<Accepted> {
+  stop(fleet: FleetRun, reason: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(fleet, 'stop', options, { reason });
   }
 
   /** Skips a cluster that has not begun or has failed. @throws `rollout.illegal-action` */
-  skip(fleet: string, cluster: string, options?: OperationOptions): Promise<Accepted> {
+  skip(fleet: FleetRun, cluster: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(fleet, 'skip', options, { cluster });
   }
 
   /** Rolls back every cluster that is not final, the latest first. Nothing more begins. */
-  rollback(fleet: string, reason: string, options?: OperationOptions): Promise<Accepted> {
+  rollback(fleet: FleetRun, reason: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(fleet, 'rollback', options, { reason, decides: { kind: 'rollback' } });
   }
 
   /** Finalizes all clusters in their soak. @throws `rollout.illegal-action` if there are none */
-  finalize(fleet: string, options?: OperationOptions): Promise<Accepted> {
+  finalize(fleet: FleetRun, options?: OperationOptions): Promise<Accepted> {
     return this.#update(fleet, 'complete', options, { decides: { kind: 'finalize' } });
   }
 
   /** An alias of {@link finalize}. */
-  complete(fleet: string, options?: OperationOptions): Promise<Accepted> {
+  complete(fleet: FleetRun, options?: OperationOptions): Promise<Accepted> {
     return this.finalize(fleet, options);
   }
 
   /** Ends the rollout. Clusters that have begun continue, and are steered one by one. */
-  abandon(fleet: string, reason: string, options?: OperationOptions): Promise<Accepted> {
+  abandon(fleet: FleetRun, reason: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(fleet, 'abandon', options, { reason });
   }
 
@@ -228,19 +234,15 @@ export class FleetClient {
   }
 
   #update(
-    fleet: string,
+    fleet: FleetRun,
     name: string,
     options: OperationOptions | undefined,
     { decides, ...extra }: Readonly<Record<string, unknown>> & { readonly decides?: Decides },
   ): Promise<Accepted> {
-    const subject = subjectOf(fleet);
+    const subject = fleetSubject(fleet);
     const notRunning = async () => notRunningError(name, subject, await this.status(fleet));
     return this.#calls.update(subject, { name, options, extra, decides, notRunning });
   }
-}
-
-function subjectOf(fleet: string): Subject {
-  return { workflowId: fleetWorkflowId(fleet), text: `fleet ${fleet}` };
 }
 
 function nameOf({ workflowId, memo }: Run) {

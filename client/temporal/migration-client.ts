@@ -3,11 +3,7 @@
  * It uses Temporal only. The machine's record is in the status of the running workflow or, if there
  * is none, in `quorumshift status --local`.
  */
-import {
-  type Client,
-  type WorkflowExecutionDescription,
-  type WorkflowHandle,
-} from '@temporalio/client';
+import { type Client, type WorkflowExecutionDescription } from '@temporalio/client';
 import { defaultPayloadConverter, type Payload } from '@temporalio/common';
 
 import type { Marked, ProofName, StepProgress } from '../../activities/contract.ts';
@@ -33,6 +29,7 @@ import type {
   Migrations,
   StartedMigration,
 } from '../migrations.ts';
+import { idIn, migrationSubject, type CallOptions, type MigrationRun } from '../run-names.ts';
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
 import { currentProgress } from '../../core/temporal/stalled-progress.ts';
 import { attemptReport } from './attempt-report.ts';
@@ -42,6 +39,7 @@ import { MachineClient } from './machine-client.ts';
 import { recordedInput } from './orphaned-migrations.ts';
 import { allOf, listedPage, type Page, type Run, type RunPageRequest } from './run-page.ts';
 import { runPlan } from './run-plan.ts';
+import { runResult } from './run-result.ts';
 import { hasStore } from './recent-pollers.ts';
 import { SearchAttributes } from './search-attributes.ts';
 import {
@@ -191,7 +189,7 @@ export class MigrationClient implements Migrations {
     // A run that failed, was terminated or abandoned may be started again. The new one adopts the
     // machine's record.
     if (run.status.name !== 'COMPLETED') return false;
-    const { outcome } = await this.#handle(input.replica).result();
+    const { outcome } = await this.result(input);
     return outcome === 'finalized' || outcome === 'rolled-back';
   }
 
@@ -227,23 +225,25 @@ export class MigrationClient implements Migrations {
     return new MachineClient(this.#client).requireOneAgent([host], action);
   }
 
-  /** Reports the state of the replica's latest migration. @throws `migration.not-found` */
-  async status(replica: ReplicaName): Promise<MigrationReport> {
-    const seen = await this.#calls.report<MigrationStatus>(replicaWorkflowId(replica), 'status');
-    if (seen === null) throw fail('migration.not-found', { replica: replicaText(replica) });
-    const { description, report } = seen;
+  /** Reports the state of a migration. @throws `migration.not-found` */
+  async status(replica: MigrationRun, options?: CallOptions): Promise<MigrationReport> {
+    const subject = migrationSubject(replica);
+    const { description, report } = await this.#calls.reportOf<MigrationStatus>(
+      subject,
+      'status',
+      options,
+    );
     const pending = description.raw.pendingActivities?.find(
       ({ activityType }) => !isStoreCall(activityType?.name),
     );
-    const migrationId = description.memo?.['migrationId'];
     const attempt = pending ? attemptReport(pending) : null;
     // The step may have ended between the description and the query.
     const step = report.status?.timeline?.findLast(({ phase }) => phase === attempt?.step);
     const progress =
       step?.endedMs == null ? progressOf(pending?.heartbeatDetails?.payloads?.[0]) : null;
     return {
-      replica,
-      migrationId: typeof migrationId === 'string' ? migrationId : null,
+      replica: subject.path,
+      migrationId: idIn(description.memo),
       ...report,
       progress: currentProgress(progress, { attempt, nowMs: Date.now() }),
       attempt,
@@ -251,24 +251,22 @@ export class MigrationClient implements Migrations {
   }
 
   /** Reports until the migration has ended, once every `intervalMs`. */
-  watch(replica: ReplicaName, options?: WatchOptions): AsyncGenerator<MigrationReport> {
-    return watchRuns(() => this.status(replica), options);
+  watch(replica: MigrationRun, options?: WatchOptions): AsyncGenerator<MigrationReport> {
+    return watchRuns<MigrationReport>((last) => this.status(last ?? replica), options);
   }
 
   /** Waits for the end of the migration. @throws `run.failed`, `run.interrupted` */
-  async result(replica: ReplicaName): Promise<MigrateReplicaResult> {
-    const text = replicaText(replica);
-    const notFound = fail('migration.not-found', { replica: text });
-    return this.#calls.result({ workflowId: replicaWorkflowId(replica), text }, notFound);
+  result(replica: MigrationRun, options?: CallOptions): Promise<MigrateReplicaResult> {
+    return runResult(this.#client, migrationSubject(replica), options);
   }
 
-  pause(replica: ReplicaName, options?: OperationOptions): Promise<Accepted> {
+  pause(replica: MigrationRun, options?: OperationOptions): Promise<Accepted> {
     return this.#update(replica, 'pause', options, {});
   }
 
   /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
   allow(
-    replica: ReplicaName,
+    replica: MigrationRun,
     allow: readonly Override[],
     options?: OperationOptions,
   ): Promise<Accepted> {
@@ -277,12 +275,12 @@ export class MigrationClient implements Migrations {
   }
 
   /** Ends a pause, and retries a step that waits for an operator. */
-  resume(replica: ReplicaName, options?: OperationOptions): Promise<Accepted> {
+  resume(replica: MigrationRun, options?: OperationOptions): Promise<Accepted> {
     return this.#update(replica, 'resume', options, {});
   }
 
   /** Approves the cutover, based on this proof. @throws `proof.stale` */
-  approve(replica: ReplicaName, proof: ProofName, options?: OperationOptions): Promise<Accepted> {
+  approve(replica: MigrationRun, proof: ProofName, options?: OperationOptions): Promise<Accepted> {
     const { digest, generation } = proof;
     const decides = { kind: 'approve', proof: { digest, generation } } as const;
     return this.#update(replica, 'approveCutover', options, { ...proof, decides });
@@ -290,7 +288,7 @@ export class MigrationClient implements Migrations {
 
   /** Throttles copies and comparisons; null removes the limit. */
   throttle(
-    replica: ReplicaName,
+    replica: MigrationRun,
     bytesPerSecond: number | null,
     options?: OperationOptions,
   ): Promise<Accepted> {
@@ -301,7 +299,7 @@ export class MigrationClient implements Migrations {
    * Requests a return to the source.
    * @throws `migration.illegal-action` when it is final or rolling back already
    */
-  rollback(replica: ReplicaName, reason: string, options?: OperationOptions): Promise<Accepted> {
+  rollback(replica: MigrationRun, reason: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(replica, 'rollback', options, { reason, decides: { kind: 'rollback' } });
   }
 
@@ -311,7 +309,7 @@ export class MigrationClient implements Migrations {
    *   cutover
    */
   cancelRollback(
-    replica: ReplicaName,
+    replica: MigrationRun,
     reason: string,
     options?: OperationOptions,
   ): Promise<Accepted> {
@@ -325,7 +323,7 @@ export class MigrationClient implements Migrations {
    * @throws `migration.illegal-action` unless the migration waits for this choice
    */
   accept(
-    replica: ReplicaName,
+    replica: MigrationRun,
     acceptance: AcceptedLoss,
     options?: OperationOptions,
   ): Promise<Accepted> {
@@ -337,17 +335,17 @@ export class MigrationClient implements Migrations {
    * Finalizes: moves the source aside. No rollback is possible afterwards.
    * @throws `migration.illegal-action`
    */
-  finalize(replica: ReplicaName, options?: OperationOptions): Promise<Accepted> {
+  finalize(replica: MigrationRun, options?: OperationOptions): Promise<Accepted> {
     return this.#update(replica, 'complete', options, { decides: { kind: 'finalize' } });
   }
 
   /** An alias of {@link finalize}. */
-  complete(replica: ReplicaName, options?: OperationOptions): Promise<Accepted> {
+  complete(replica: MigrationRun, options?: OperationOptions): Promise<Accepted> {
     return this.finalize(replica, options);
   }
 
   /** Ends the workflow and leaves the machine as it is; its record can be adopted later. */
-  abandon(replica: ReplicaName, reason: string, options?: OperationOptions): Promise<Accepted> {
+  abandon(replica: MigrationRun, reason: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(replica, 'abandon', options, { reason });
   }
 
@@ -371,27 +369,22 @@ export class MigrationClient implements Migrations {
     return migrationInput(request, this.#calls.identity);
   }
 
-  #handle(replica: ReplicaName): WorkflowHandle<typeof migrateReplica> {
-    return this.#client.workflow.getHandle<typeof migrateReplica>(replicaWorkflowId(replica));
-  }
-
   #update(
-    replica: ReplicaName,
+    replica: MigrationRun,
     name: string,
     options: OperationOptions | undefined,
     { decides, ...extra }: Readonly<Record<string, unknown>> & { readonly decides?: Decides },
   ): Promise<Accepted> {
-    const text = replicaText(replica);
+    const subject = migrationSubject(replica);
     const notRunning = async () => {
       const { run, outcome } = await this.status(replica);
       return fail('migration.illegal-action', {
         action: name,
-        replica: text,
+        replica: subject.text,
         required: 'it must be running',
         actual: `it is ${outcome ?? run}`,
       });
     };
-    const subject = { workflowId: replicaWorkflowId(replica), text };
     return this.#calls.update(subject, { name, options, extra, decides, notRunning });
   }
 }

@@ -2,10 +2,14 @@
  * The digest of a pinned configuration covers the rollout's id and its requester, besides the
  * files. This reads both from the runs and schedules that follow one.
  */
-import { ScheduleNotFoundError, WorkflowNotFoundError, type Client } from '@temporalio/client';
-import { defaultPayloadConverter } from '@temporalio/common';
+import { ScheduleNotFoundError, type Client } from '@temporalio/client';
 import { z } from 'zod';
 
+import {
+  describeWorkflow,
+  lenientClient,
+  payloadValue,
+} from '../../activities/control/describe-workflow.ts';
 import { fleetWorkflowId, scheduleId } from '../../core/ids.ts';
 import { settingsOf } from './schedule-settings.ts';
 
@@ -23,9 +27,10 @@ const requestSchema = named.extend({ rolloutId: z.string() });
 export async function pinnedNames(client: Client, fleet: string): Promise<PinnedName[]> {
   const run = await requestOf(client, fleet);
   const names = run === null ? [] : [{ ...run, of: `rollout ${run.rolloutId}` }];
-  for await (const { scheduleId: id, memo } of client.schedule.list()) {
+  const { schedule: schedules } = lenientClient(client);
+  for await (const { scheduleId: id, memo } of schedules.list()) {
     if (!named.safeParse(memo).success) continue;
-    const described = await client.schedule
+    const described = await schedules
       .getHandle(id)
       .describe()
       .catch((error: unknown) => {
@@ -45,19 +50,13 @@ export async function pinnedNames(client: Client, fleet: string): Promise<Pinned
 
 async function requestOf(client: Client, fleet: string) {
   const workflowId = fleetWorkflowId(fleet);
-  try {
-    await client.workflow.getHandle(workflowId).describe();
-  } catch (error) {
-    if (error instanceof WorkflowNotFoundError) return null;
-    throw error;
-  }
+  if ((await describeWorkflow(client, workflowId)) === null) return null;
   const { history } = await client.workflowService.getWorkflowExecutionHistory({
     namespace: client.options.namespace,
     execution: { workflowId },
     maximumPageSize: 1,
   });
   const input = history?.events?.[0]?.workflowExecutionStartedEventAttributes?.input?.payloads?.[0];
-  if (input === undefined) return null;
-  const given = defaultPayloadConverter.fromPayload<{ state?: { request: unknown } }>(input);
-  return requestSchema.safeParse(given.state?.request ?? given).data ?? null;
+  const given = payloadValue(input) as { state?: { request: unknown } } | null;
+  return requestSchema.safeParse(given?.state?.request ?? given).data ?? null;
 }

@@ -4,9 +4,10 @@
  */
 import { isGrpcServiceError, type Client } from '@temporalio/client';
 import { rethrowKnownErrorTypes } from '@temporalio/client/lib/helpers';
-import { defaultPayloadConverter, type Payload } from '@temporalio/common';
+import type { Payload } from '@temporalio/common';
 import { optionalTsToDate } from '@temporalio/common/time';
 
+import { payloadValue } from '../../activities/control/describe-workflow.ts';
 import { runStateByNumber, type RunState } from '../../core/temporal/run-state.ts';
 import type { SearchAttributeName } from '../../core/temporal/search-attributes.ts';
 import { inParallel } from '../in-parallel.ts';
@@ -144,7 +145,6 @@ function queryOf(request: Parameters<typeof runPage>[1]): string {
 }
 
 function payloadText(payload: Payload | null | undefined): string | null {
-  if (payload === null || payload === undefined) return null;
-  const value: unknown = defaultPayloadConverter.fromPayload(payload);
+  const value = payloadValue(payload);
   return typeof value === 'string' ? value : null;
 }

@@ -4,6 +4,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { isGrpcServiceError, type Client } from '@temporalio/client';
 
+import { describeWorkflow } from '../../activities/control/describe-workflow.ts';
 import { messageOf } from '../../core/errors.ts';
 import { isEarlyQuery, runIsClosed } from '../../core/temporal/early-query.ts';
 import type { Unanswered } from '../../core/view/run-view.ts';
@@ -23,18 +24,20 @@ export type QueryAnswer<Status> =
 
 export interface RunQuery {
   readonly workflowId: string;
+  /** By default, the latest run. */
+  readonly runId?: string;
   readonly name: string;
   readonly withinMs: number;
 }
 
 export async function queryRun<Status>(
   client: Client,
-  { workflowId, name, withinMs }: RunQuery,
+  { workflowId, runId, name, withinMs }: RunQuery,
 ): Promise<QueryAnswer<Status>> {
   const untilMs = Date.now() + withinMs;
   let closedRunId: string | undefined;
   for (let failures = 0; Date.now() < untilMs; await delay(pauseMs)) {
-    const handle = client.workflow.getHandle(workflowId, closedRunId);
+    const handle = client.workflow.getHandle(workflowId, closedRunId ?? runId);
     const args = closedRunId === undefined ? [] : [runIsClosed];
     try {
       const ask = () => handle.query<Status, string[]>(name, ...args);
@@ -48,8 +51,8 @@ export async function queryRun<Status>(
       failures += 1;
       if (failures >= mostFailures) return unanswered('failed', `its status query failed: ${said}`);
       if (!isEarlyQuery(said)) continue;
-      const run = await handle.describe();
-      if (run.closeTime !== undefined) closedRunId = run.runId;
+      const run = await describeWorkflow(client, workflowId, runId);
+      if (run?.closeTime !== undefined) closedRunId = run.runId;
     }
   }
   return timedOut(withinMs);

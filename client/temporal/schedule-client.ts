@@ -9,14 +9,13 @@ import { status } from '@grpc/grpc-js';
 import {
   ScheduleAlreadyRunning,
   ScheduleNotFoundError,
-  WorkflowNotFoundError,
   type Client,
   type ScheduleDescription,
   type ScheduleHandle,
 } from '@temporalio/client';
-import { ValueError } from '@temporalio/common';
 import type { z } from 'zod';
 
+import { describeWorkflow, isUndecodable } from '../../activities/control/describe-workflow.ts';
 import { fail, hasCode, messageOf } from '../../core/errors.ts';
 import {
   controlTaskQueue,
@@ -35,6 +34,8 @@ import type { watchSchedule } from '../../workflows/schedule/watch-schedule.ts';
 import { ownIdentity } from '../own-identity.ts';
 import { asSent, unfit } from '../request-fields.ts';
 import type { RolloutPolicyRequest } from '../rollout-request.ts';
+import type { CallOptions } from '../run-names.ts';
+import type { ScheduleRun, ScheduleRunResult, TriggeredRun } from '../schedules/schedule-run.ts';
 import { requirePinned } from './require-pinned.ts';
 import {
   reportOf,
@@ -46,21 +47,16 @@ import {
 import { memoOf, revisionOf, settingsOf } from './schedule-settings.ts';
 import { policiesOf, refusedTimes, replacementOf, specOf } from './schedule-spec.ts';
 import { SearchAttributes } from './search-attributes.ts';
+import { triggeredResult, triggerRun } from './triggered-run.ts';
 import type { ClientOptions } from './workflow-calls.ts';
 
-export { specOf, timesProblem, type ScheduledRun, type ScheduleReport };
+export { specOf, timesProblem, type ScheduledRun, type ScheduleReport, type TriggeredRun };
 
 /**
  * How often, and at what interval, to look for a request's effect. The server applies an update or
  * a trigger a moment after it has accepted it.
  */
 const [looks, lookMs] = [25, 200];
-
-/**
- * What became of a triggered run. During another rollout of the fleet, the overlap policy skips the
- * run or lets it wait.
- */
-export type TriggeredRun = 'triggered' | 'skipped' | 'waiting';
 
 /**
  * Describes a schedule to create. A {@link FleetSchedule} is a request with every field filled in.
@@ -242,21 +238,20 @@ export class ScheduleClient {
     const recent = report.recent.map((run): ScheduledRun => {
       const news = runs.find(({ rolloutId }) => rolloutId === run.rolloutId);
       if (news === undefined) return run;
-      const { state, atMs } = news;
-      return { ...run, state, ...(state === 'began' && { beganAt: new Date(atMs).toISOString() }) };
+      const { state, atMs, beganAs: rolloutId = run.rolloutId } = news;
+      return {
+        ...run,
+        rolloutId,
+        state,
+        ...(state === 'began' && { beganAt: new Date(atMs).toISOString() }),
+      };
     });
     return { ...report, recent, missed: report.missed + late };
   }
 
   /** What only the schedule's watcher knows: more missed runs, and what became of each run. */
   async #watched(schedule: string): Promise<{ late?: number; runs?: readonly RunNews[] }> {
-    try {
-      const watcher = this.#client.workflow.getHandle(scheduleWatchWorkflowId(schedule));
-      return (await watcher.describe()).memo ?? {};
-    } catch (error) {
-      if (error instanceof WorkflowNotFoundError) return {};
-      throw error;
-    }
+    return (await describeWorkflow(this.#client, scheduleWatchWorkflowId(schedule)))?.memo ?? {};
   }
 
   /** Lists schedules, sorted by name. It describes each one, which takes the server a moment. */
@@ -321,37 +316,24 @@ export class ScheduleClient {
   }
 
   /** Starts a run now, like {@link trigger}, and returns what became of the run. */
-  runNow(schedule: string): Promise<TriggeredRun> {
+  async runNow(schedule: string): Promise<TriggeredRun> {
+    return (await this.start(schedule)).run;
+  }
+
+  /** Starts a run now, like {@link trigger}, and returns it for {@link result}. */
+  start(schedule: string): Promise<Required<ScheduleRun>> {
     return this.#found(schedule, async (handle) => {
       const before = await handle.describe();
-      const { fleet, overlap, running, skipped } = reportOf(before);
-      const isBusy = await this.#isRunning(fleetWorkflowId(fleet));
-      const displaced = overlap === 'skip' ? 'skipped' : 'waiting';
-      // Otherwise the run would start alongside a run in progress.
-      await handle.trigger(before.policies.overlap);
-      if (!isBusy && running === 0) return 'triggered';
-      for (let look = 0; look < looks; look += 1) {
-        // An error here would make the caller trigger it again.
-        const info = (await handle.describe().catch(() => null))?.info;
-        if (info === undefined) break;
-        if (info.numActionsSkippedOverlap > skipped) return 'skipped';
-        if (info.numActionsTaken > before.info.numActionsTaken)
-          return running === 0 ? displaced : 'triggered';
-        if (overlap !== 'skip') break;
-        await delay(lookMs);
-      }
-      return displaced;
+      const rollout = await describeWorkflow(this.#client, fleetWorkflowId(reportOf(before).fleet));
+      const isBusy = rollout?.status.name === 'RUNNING' || before.info.runningActions.length > 0;
+      const scheduledAt = await triggerRun(this.#client, before);
+      return { schedule, scheduledAt, run: isBusy ? await fateOf(handle, before) : 'triggered' };
     });
   }
 
-  async #isRunning(workflowId: string): Promise<boolean> {
-    try {
-      const run = await this.#client.workflow.getHandle(workflowId).describe();
-      return run.status.name === 'RUNNING';
-    } catch (error) {
-      if (error instanceof WorkflowNotFoundError) return false;
-      throw error;
-    }
+  /** Waits for the end of a run's rollout. @throws `schedule.not-begun`, `run.failed` */
+  result(run: ScheduleRun, options?: CallOptions): Promise<ScheduleRunResult> {
+    return triggeredResult(this.#client, run, options);
   }
 
   /**
@@ -374,9 +356,26 @@ export class ScheduleClient {
       return await call(this.#client.schedule.getHandle(scheduleId(schedule)));
     } catch (error) {
       if (error instanceof ScheduleNotFoundError) throw fail('schedule.not-found', { schedule });
-      if (error instanceof ValueError || error instanceof SyntaxError)
+      if (isUndecodable(error))
         throw fail('schedule.unreadable', { schedule, reason: error.message });
       throw error;
     }
   }
+}
+
+/** What becomes of a run that was triggered while its fleet or its schedule was busy. */
+async function fateOf(handle: ScheduleHandle, before: ScheduleDescription): Promise<TriggeredRun> {
+  const { overlap, running, skipped } = reportOf(before);
+  const displaced = overlap === 'skip' ? 'skipped' : 'waiting';
+  for (let look = 0; look < looks; look += 1) {
+    // An error here would make the caller trigger it again.
+    const info = (await handle.describe().catch(() => null))?.info;
+    if (info === undefined) break;
+    if (info.numActionsSkippedOverlap > skipped) return 'skipped';
+    if (info.numActionsTaken > before.info.numActionsTaken)
+      return running === 0 ? displaced : 'triggered';
+    if (overlap !== 'skip') break;
+    await delay(lookMs);
+  }
+  return displaced;
 }

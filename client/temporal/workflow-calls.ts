@@ -6,7 +6,6 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 
 import {
-  Connection,
   WorkflowExecutionAlreadyStartedError,
   WorkflowFailedError,
   WorkflowNotFoundError,
@@ -15,19 +14,23 @@ import {
   type Client,
   type WorkflowExecutionDescription,
 } from '@temporalio/client';
-import { ApplicationFailure, CancelledFailure, TerminatedFailure } from '@temporalio/common';
+import { ApplicationFailure } from '@temporalio/common';
 
+import { describeWorkflow, isUndecodable } from '../../activities/control/describe-workflow.ts';
 import { OrderSigner, type Decided } from '../../control/signing/order-signer.ts';
-import { fail, isErrorCode, messageOf, QuorumshiftError } from '../../core/errors.ts';
+import { fail, isErrorCode, QuorumshiftError } from '../../core/errors.ts';
 import { isExplicit, type Override } from '../../core/migration/overrides.ts';
 import type { Signed, SignedOrders } from '../../core/signed-orders.ts';
 import { runState, type RunState } from '../../core/temporal/run-state.ts';
 import type { Unanswered } from '../../core/view/run-view.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import { ownIdentity } from '../own-identity.ts';
+import { idIn, type CallOptions, type RunSubject } from '../run-names.ts';
+import { findRun } from './find-run.ts';
 import { isRunBehind } from './overload.ts';
 import { recentPollers } from './recent-pollers.ts';
 import { outcomeOfRun, queryRun, timedOut, unanswered, type QueryAnswer } from './run-query.ts';
+import { abortable, resultError, rootCauseOf } from './run-result.ts';
 
 export { runState, type RunState };
 
@@ -69,7 +72,7 @@ export type Decides = Omit<Decided, 'subject' | 'id'> & {
  * The options of a request that changes a run. An operation is counted once by its id; give one to
  * repeat a call safely.
  */
-export interface OperationOptions {
+export interface OperationOptions extends CallOptions {
   readonly operationId?: string;
 }
 
@@ -93,6 +96,20 @@ export interface RunReport<Status> {
   readonly outcome?: string | null;
   /** Why the run failed. */
   readonly failure: string | null;
+}
+
+interface DescribedReport<Status> {
+  readonly description: WorkflowExecutionDescription;
+  readonly report: RunReport<Status>;
+}
+
+interface Update {
+  readonly name: string;
+  readonly options: OperationOptions | undefined;
+  readonly extra: Readonly<Record<string, unknown>>;
+  readonly decides?: Decides | undefined;
+  /** The error to throw if no run is open. */
+  readonly notRunning: () => Promise<Error>;
 }
 
 export class WorkflowCalls {
@@ -126,14 +143,11 @@ export class WorkflowCalls {
   }
 
   /**
-   * Signs a decision for the subject's latest run, if this client has a key. It takes only the
-   * run's id from Temporal, because anyone may have started that run.
+   * Signs a decision for a run, if this client has a key. It takes only the run's id
+   * from Temporal, because anyone may have started that run.
    */
-  async #signedDecision(subject: string, decides: Decides | undefined): Promise<Signed> {
-    if (this.signer === null || decides === undefined) return {};
-    const { memo = {} } = (await this.describe(subject)) ?? {};
-    const id = memo['migrationId'] ?? memo['rolloutId'];
-    if (typeof id !== 'string') return {};
+  async #signedDecision(subject: string, id: string | null, decides?: Decides): Promise<Signed> {
+    if (this.signer === null || decides === undefined || id === null) return {};
     const { overrides, ...decided } = { ...decides, subject, id };
     const parts = overrides?.filter(isExplicit).map((override) => ({ override })) ?? [{}];
     const signed: Record<string, string> = {};
@@ -143,13 +157,8 @@ export class WorkflowCalls {
   }
 
   /** Describes a workflow's latest run. Null where the server knows no run under the id. */
-  async describe(workflowId: string): Promise<WorkflowExecutionDescription | null> {
-    try {
-      return await this.client.workflow.getHandle(workflowId).describe();
-    } catch (error) {
-      if (error instanceof WorkflowNotFoundError) return null;
-      throw error;
-    }
+  describe(workflowId: string): Promise<WorkflowExecutionDescription | null> {
+    return describeWorkflow(this.client, workflowId);
   }
 
   /**
@@ -192,12 +201,32 @@ export class WorkflowCalls {
   async report<Status extends { readonly outcome: string | null }>(
     workflowId: string,
     name: string,
-  ): Promise<{ description: WorkflowExecutionDescription; report: RunReport<Status> } | null> {
-    const before = await this.describe(workflowId);
-    if (before === null) return null;
+  ): Promise<DescribedReport<Status> | null> {
+    const run = await this.describe(workflowId);
+    return run && this.#report<Status>(run, name);
+  }
+
+  /** Describes and queries the subject's run. @throws as {@link findRun} */
+  reportOf<Status extends { readonly outcome: string | null }>(
+    subject: RunSubject,
+    name: string,
+    options?: CallOptions,
+  ): Promise<DescribedReport<Status>> {
+    return abortable(this.client, options, async () =>
+      this.#report<Status>(await findRun(this.client, subject), name),
+    );
+  }
+
+  async #report<Status extends { readonly outcome: string | null }>(
+    before: WorkflowExecutionDescription,
+    name: string,
+  ): Promise<DescribedReport<Status>> {
+    const { workflowId, runId } = before;
     const answer = await this.#status<Status>(before, name);
     // It may have ended while the query waited.
-    const description = (answer.status === null && (await this.describe(workflowId))) || before;
+    const description =
+      (answer.status === null && (await describeWorkflow(this.client, workflowId, runId))) ||
+      before;
     const ending = description.status.name;
     const outcome =
       ending === 'COMPLETED'
@@ -209,16 +238,17 @@ export class WorkflowCalls {
       closedAt: description.closeTime?.toISOString() ?? null,
       ...answer,
       outcome,
-      failure: ending === 'FAILED' ? await this.failureOf(workflowId) : null,
+      failure: ending === 'FAILED' ? await this.failureOf(workflowId, runId) : null,
     };
     return { description, report };
   }
 
   async #status<Status>(
-    { workflowId, taskQueue }: WorkflowExecutionDescription,
+    { workflowId, runId, taskQueue }: WorkflowExecutionDescription,
     name: string,
   ): Promise<QueryAnswer<Status>> {
-    const ask = (withinMs: number) => queryRun<Status>(this.client, { workflowId, name, withinMs });
+    const ask = (withinMs: number) =>
+      queryRun<Status>(this.client, { workflowId, runId, name, withinMs });
     const first = await ask(queryTimeoutMs);
     if (first.unanswered?.kind !== 'timed-out') return first;
     const queue = { name: taskQueue, kind: 'workflow' } as const;
@@ -232,12 +262,12 @@ export class WorkflowCalls {
   }
 
   /** Why the run failed; null when it did not. */
-  async failureOf(workflowId: string): Promise<string | null> {
+  async failureOf(workflowId: string, runId?: string): Promise<string | null> {
     try {
-      await this.client.workflow.getHandle(workflowId).result();
+      await this.client.workflow.getHandle(workflowId, runId).result();
       return null;
     } catch (error) {
-      if (!(error instanceof WorkflowFailedError)) throw error;
+      if (!(error instanceof WorkflowFailedError) && !isUndecodable(error)) throw error;
       return rootCauseOf(error);
     }
   }
@@ -250,56 +280,54 @@ export class WorkflowCalls {
     try {
       return (await this.client.workflow.getHandle(workflowId).result()) as Result;
     } catch (cause) {
-      if (cause instanceof WorkflowNotFoundError) throw notFound;
-      if (!(cause instanceof WorkflowFailedError)) {
-        const { connection } = this.client;
-        const address =
-          connection instanceof Connection ? connection.options.address : 'its address';
-        throw fail('temporal.unavailable', { address, reason: rootCauseOf(cause) }, { cause });
-      }
-      const isCancelled = cause.cause instanceof CancelledFailure;
-      if (!isCancelled && !(cause.cause instanceof TerminatedFailure))
-        throw fail('run.failed', { subject, reason: rootCauseOf(cause) }, { cause });
-      const state = isCancelled ? 'cancelled' : 'terminated';
-      throw fail('run.interrupted', { subject, state }, { cause });
+      throw cause instanceof WorkflowNotFoundError
+        ? notFound
+        : resultError(this.client, subject, cause);
     }
   }
 
   /**
-   * Sends a request that the workflow records.
-   * @throws `control.unreachable`, and what the workflow refuses it with; `notRunning` otherwise
+   * Sends a request that the workflow records. Without an id, it is for the run that is open now.
+   * @throws `control.unreachable`, `run.not-latest`, and what the workflow refuses it with;
+   *   `notRunning` otherwise
    */
-  async update(
-    { workflowId, text }: Subject,
-    request: {
-      readonly name: string;
-      readonly options: OperationOptions | undefined;
-      readonly extra: Readonly<Record<string, unknown>>;
-      readonly decides?: Decides | undefined;
-      /** The error to throw if no run is open. */
-      readonly notRunning: () => Promise<Error>;
-    },
-  ): Promise<Accepted> {
+  update(subject: Subject & Partial<RunSubject>, request: Update): Promise<Accepted> {
+    return abortable(this.client, request.options, () => this.#update(subject, request));
+  }
+
+  async #update(subject: Subject & Partial<RunSubject>, request: Update): Promise<Accepted> {
+    const { workflowId, text, idName } = subject;
     const { name, options, extra, notRunning } = request;
     const operationId = options?.operationId ?? randomUUID();
-    const signed = await this.#signedDecision(workflowId, request.decides);
-    const argument = { operationId, by: this.identity, ...extra, ...signed };
-    const handle = this.client.workflow.getHandle(workflowId);
-    for (const untilMs = Date.now() + controlTimeoutMs; ; await delay(repeatMs)) {
+    let id = subject.id ?? null;
+    let closedRunId: string | undefined;
+    for (const untilMs = Date.now() + controlTimeoutMs; ;) {
+      const run = await this.describe(workflowId);
+      if (run === null || run.runId === closedRunId) throw await notRunning();
+      const latest = idIn(run.memo);
+      if (id !== null && id !== latest)
+        throw fail('run.not-latest', { id, subject: text, latest: latest ?? 'unreadable' });
+      id = latest;
+      const signed = await this.#signedDecision(workflowId, id, request.decides);
+      const argument = { operationId, by: this.identity, ...extra, ...signed };
+      // With the run's id, the request cannot reach a migration that has started since.
+      const handle = this.client.workflow.getHandle(workflowId, run.runId);
+      options?.signal?.throwIfAborted();
       try {
-        return await this.client.withDeadline(untilMs, () =>
+        const accepted = await this.client.withDeadline(untilMs, () =>
           handle.executeUpdate<Accepted, [typeof argument]>(name, {
             args: [argument],
             updateId: operationId,
           }),
         );
+        return { ...accepted, ...(idName && id !== null && { [idName]: id }) };
       } catch (error) {
-        if (isRunBehind(error) && Date.now() + repeatMs < untilMs) continue;
-        if (error instanceof WorkflowUpdateRPCTimeoutOrCancelledError || isRunBehind(error)) {
+        // The run has ended, or has continued as new.
+        if (error instanceof WorkflowNotFoundError) closedRunId = run.runId;
+        else if (isRunBehind(error) && Date.now() + repeatMs < untilMs) await delay(repeatMs);
+        else if (error instanceof WorkflowUpdateRPCTimeoutOrCancelledError || isRunBehind(error))
           throw controlUnreachable(name, text, error);
-        }
-        if (error instanceof WorkflowNotFoundError) throw await notRunning();
-        throw updateError(error);
+        else throw updateError(error);
       }
     }
   }
@@ -308,12 +336,6 @@ export class WorkflowCalls {
 export function controlUnreachable(action: string, subject: string, cause?: unknown): Error {
   const details = { action, replica: subject, waitedMs: controlTimeoutMs };
   return fail('control.unreachable', details, { cause });
-}
-
-/** Returns the innermost message. An agent's error is inside those of its run and its activity. */
-function rootCauseOf(error: unknown): string {
-  const isWrapper = error instanceof Error && error.cause instanceof Error;
-  return isWrapper ? rootCauseOf(error.cause) : messageOf(error);
 }
 
 /** The error with which the workflow refused an update. */

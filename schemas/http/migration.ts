@@ -198,7 +198,7 @@ export const waitingSchema = z
   .object({ kind: z.enum(waitingKinds), ...waitingFields })
   .meta({ id: 'Waiting' });
 
-const migrationStatusSchema = z
+export const migrationStatusSchema = z
   .object({
     input: migrationInputSchema,
     /** Workflow id of the rollout that it belongs to. */

@@ -40,6 +40,8 @@ export const acceptedSchema = z
     fresh: z.boolean(),
     /** For a rollback: the migration is paused, and does not roll back until it is resumed. */
     paused: z.boolean().exactOptional(),
+    migrationId: z.string().describe('the migration that has accepted it').exactOptional(),
+    rolloutId: z.string().describe('the rollout that has accepted it').exactOptional(),
   })
   .meta({ id: 'Accepted' });
 

@@ -163,7 +163,7 @@ const attentionSchema = z
   .object({ ...rolloutWaitingSchema.shape, next: z.string().describe('the command to begin with') })
   .meta({ id: 'Attention', description: 'what a cluster needs a person for' });
 
-const rolloutOutcome = z.enum(['finalized', 'rolled-back', 'partly', 'abandoned']);
+export const rolloutOutcome = z.enum(['finalized', 'rolled-back', 'partly', 'abandoned']);
 
 const clusterStage = z.enum([
   'preflight',
@@ -175,7 +175,7 @@ const clusterStage = z.enum([
   'ended',
 ]);
 
-const memberStatusSchema = z
+export const memberStatusSchema = z
   .object({
     member: z.string(),
     host: z.string(),
@@ -290,7 +290,7 @@ export const startClusterOperationSchema = operationOf(
 
 const fleetRunFields = { fleet: z.string(), rolloutId: z.string().nullable(), ...runFields };
 
-const fleetStatusSchema = z
+export const fleetStatusSchema = z
   .object({
     fleet: z.string(),
     rolloutId: z.string(),

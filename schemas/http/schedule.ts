@@ -123,6 +123,7 @@ export const scheduleOperationSchema = operationOf(
   z.object({
     schedule: z.string(),
     run: z.enum(['triggered', 'skipped', 'waiting']).describe('of a trigger').exactOptional(),
+    scheduledAt: z.string().describe('names the triggered run in "result"').exactOptional(),
   }),
 );
 

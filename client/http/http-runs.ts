@@ -1,0 +1,90 @@
+/** Reads, watches and awaits one run through the HTTP API, the same for each kind (OPS-15). */
+import { fail, hasCode } from '../../core/errors.ts';
+import { idIn, type CallOptions, type RunSubject } from '../run-names.ts';
+import type { RunReport } from '../temporal/workflow-calls.ts';
+import { idQuery, type ApiConnection } from './api-connection.ts';
+import { finalStatus } from './final-status.ts';
+
+/** One route's type stands in for all. */
+const anyRoute = '/v1/fleets/{fleet}';
+
+type Route = '/v1/migrations/{cluster}/{member}' | '/v1/clusters/{cluster}' | typeof anyRoute;
+
+type AnyStatus = { readonly outcome: string | null };
+type Ended<Status extends AnyStatus> = Status & { outcome: NonNullable<Status['outcome']> };
+
+type AnyReport<Status> = RunReport<Status> &
+  Partial<Readonly<Record<RunSubject['idName'], string | null>>>;
+
+export class HttpRuns<Status extends AnyStatus, Report extends AnyReport<Status>, Result> {
+  readonly #api: ApiConnection;
+  readonly #route: typeof anyRoute;
+  readonly #resultOf: (status: Ended<Status>) => Result;
+
+  /** @param resultOf replaces the route `result`, which the API has had since 0.11.0 */
+  constructor(api: ApiConnection, route: Route, resultOf: (status: Ended<Status>) => Result) {
+    this.#api = api;
+    this.#route = route as typeof anyRoute;
+    this.#resultOf = resultOf;
+  }
+
+  async status(subject: RunSubject, options?: CallOptions): Promise<Report> {
+    const { id, text } = subject;
+    try {
+      const params = paramsOf(subject);
+      const report: unknown = await this.#api.read(
+        ({ GET }, signal) => GET(this.#route, { params, signal }),
+        options,
+      );
+      return report as Report;
+    } catch (cause) {
+      // Before 0.11.0, the API takes no id.
+      if (id === null || !hasCode(cause, 'request.invalid')) throw cause;
+      const latest = await this.status({ ...subject, id: null }, options);
+      if (idIn(latest) === id) return latest;
+      throw fail('run.not-found', { id, subject: text }, { cause });
+    }
+  }
+
+  async *watch(given: RunSubject, options: CallOptions = {}): AsyncGenerator<Report> {
+    const subject = { ...given };
+    const names = subject.path as Readonly<Record<string, string>>;
+    const route = this.#route.replaceAll(/\{(\w+)\}/g, (_whole, name: string) =>
+      encodeURIComponent(names[name] ?? ''),
+    );
+    const path = (): string =>
+      `${route}/events?${new URLSearchParams(idQuery(subject)).toString()}`;
+    for await (const seen of this.#api.events<Report>(path, options.signal)) {
+      subject.id ??= idIn(seen);
+      // Before 0.11.0, a stream ignores the id.
+      const report = idIn(seen) === subject.id ? seen : await this.status(subject, options);
+      yield report;
+      if (report.run !== 'running' && report.status !== null) return;
+    }
+  }
+
+  async result(given: RunSubject, options?: CallOptions): Promise<Result> {
+    const subject = { ...given };
+    try {
+      const result: unknown = await this.#api.awaited(async ({ GET }, header, signal) => {
+        const params = { ...paramsOf(subject), header };
+        const answer = await GET(`${this.#route}/result`, { params, signal });
+        subject.id ??= idIn(answer.data);
+        return answer;
+      }, options);
+      return result as Result;
+    } catch (error) {
+      if (!hasCode(error, 'request.not-found')) throw error;
+    }
+    subject.id ??= idIn(await this.status(subject, options));
+    const status = await finalStatus<Status>(subject.text, {
+      status: () => this.status(subject, options),
+      watch: () => this.watch(subject, options),
+    });
+    return this.#resultOf(status);
+  }
+}
+
+function paramsOf(subject: RunSubject): { path: { fleet: string }; query: { rolloutId?: string } } {
+  return { path: subject.path as { fleet: string }, query: idQuery(subject) };
+}

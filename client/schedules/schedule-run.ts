@@ -1,0 +1,19 @@
+/** A triggered run of a schedule. Its time names it, because its rollout may never begin. */
+import type { MigrateFleetResult } from '../../workflows/messages.ts';
+
+/**
+ * What became of a triggered run. During another rollout of the fleet, the overlap policy skips the
+ * run or lets it wait.
+ */
+export type TriggeredRun = 'triggered' | 'skipped' | 'waiting';
+
+export interface ScheduleRun {
+  readonly schedule: string;
+  /** In ISO 8601. */
+  readonly scheduledAt: string;
+  readonly run?: TriggeredRun;
+}
+
+export interface ScheduleRunResult extends MigrateFleetResult {
+  readonly rolloutId: string;
+}
