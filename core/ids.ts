@@ -67,6 +67,14 @@ export function scheduledRolloutId(at: Date): string {
     .replaceAll(/[-:]/g, '')}`;
 }
 
+/** The inverse of `scheduledRolloutId`; NaN for any other id. */
+export function dueMsOf(rolloutId: string): number {
+  const pattern = /^s(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/;
+  return pattern.test(rolloutId)
+    ? Date.parse(rolloutId.replace(pattern, '$1-$2-$3T$4:$5:$6Z'))
+    : NaN;
+}
+
 /** The workflow that lets one voter of a group be at risk at a time. */
 export function groupLeaseWorkflowId(cluster: string): string {
   return `group/${cluster}`;

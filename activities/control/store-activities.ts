@@ -6,6 +6,7 @@ import { lossAction, restoreAction } from '../../control/audit/audit-chain.ts';
 import { windowAt } from '../../control/rollouts/windows.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { fail } from '../../core/errors.ts';
+import { dueMsOf, scheduledRolloutId } from '../../core/ids.ts';
 import { runState } from '../../core/temporal/run-state.ts';
 import type { Notice, RunAnswer, ScheduleAnswer, StoreActivities } from '../contract.ts';
 import { asActivity } from '../temporal-attempt.ts';
@@ -47,7 +48,10 @@ export function createStoreActivities(context: StoreContext): StoreActivities {
     openRollout: asActivity((request) => rollouts.open(request)),
     recordResult: asActivity((request) => rollouts.record(request)),
     endedClusters: asActivity((request) => rollouts.results(request)),
-    describeSchedule: asActivity(({ schedule }) => describeSchedule(client, schedule)),
+    describeSchedule: asActivity(async ({ schedule, run }) => ({
+      ...(await describeSchedule(client, schedule)),
+      ...(run && { freeRolloutId: await freeRolloutId(store, run) }),
+    })),
     describeRuns: asActivity(({ workflowIds }) => describeRuns(client, workflowIds)),
   };
 }
@@ -65,6 +69,17 @@ async function wasTouched(
   const start = (await newest('start')).find(({ id }) => id === startId)?.seq ?? Infinity;
   const requests = [...(await newest('begin')), ...(await newest('transfer-leadership'))];
   return requests.some(({ id, seq }) => seq < start && id.startsWith(`${subject}/${rolloutId}/`));
+}
+
+/** Two schedules of a fleet may be due in the same second, and agents parse the id as a time. */
+async function freeRolloutId(
+  { rollouts }: ControlStore,
+  { fleet, rolloutId }: { readonly fleet: string; readonly rolloutId: string },
+): Promise<string> {
+  let free = rolloutId;
+  while ((await rollouts.pinned({ fleet, rolloutId: free })) !== null)
+    free = scheduledRolloutId(new Date(dueMsOf(free) + 1000));
+  return free;
 }
 
 /** Returns an id that all attempts of an activity share, so that a retry does not notify twice. */

@@ -47,6 +47,8 @@ export interface ScheduleAnswer {
   readonly triggeredAtMs?: Readonly<Record<string, number>>;
   readonly paused?: boolean;
   readonly createdMs?: number;
+  /** For a `run`: its id or, if its fleet has used that, the id of the next free second. */
+  readonly freeRolloutId?: string;
 }
 
 /** Activities on `quorumshift-store`, which run on the machine that has the control store. */
@@ -105,6 +107,9 @@ export interface StoreActivities {
    * Reports whether a schedule exists, and its missed, next and triggered runs. `schedule` is the
    * schedule's id on the server.
    */
-  describeSchedule(request: { readonly schedule: string }): Promise<ScheduleAnswer>;
+  describeSchedule(request: {
+    readonly schedule: string;
+    readonly run?: { readonly fleet: string; readonly rolloutId: string };
+  }): Promise<ScheduleAnswer>;
   describeRuns(request: { readonly workflowIds: readonly string[] }): Promise<RunAnswer[]>;
 }

@@ -13,6 +13,8 @@ export const rules = {
   countsFromDueTime: (): boolean => patched('counts-from-due-time'),
   /** Before 0.10.0, a waiting run began after a pause or a deletion, and no run sent news. */
   followsSchedule: (): boolean => patched('run-follows-schedule'),
+  /** Before 0.11.0, two runs could share a rollout id, and a buffered one outlived a pause. */
+  separatesRuns: (): boolean => patched('runs-are-separate'),
   /** Before 0.10.0, the watcher did not know what became of a run. */
   keepsRunNews: (): boolean => patched('run-news'),
 };

@@ -5,7 +5,7 @@
  */
 import { setHandler, workflowInfo } from '@temporalio/workflow';
 
-import { scheduleId } from '../../core/ids.ts';
+import { dueMsOf, scheduleId } from '../../core/ids.ts';
 import {
   scheduleStoppedSignal,
   type ScheduleStop,
@@ -13,15 +13,20 @@ import {
   type ScheduledFleetResult,
 } from '../messages.ts';
 import { storeCalls } from '../shared/store-calls.ts';
+import { rules } from './rules.ts';
 
 export class RunPermit {
   stop: ScheduleStop | null = null;
   /** Undefined until the schedule has been read. */
   isTriggeredInPause: boolean | undefined;
+  /** An id that no rollout of the fleet had at the last reading. */
+  freeRolloutId: string | undefined;
   readonly #schedule: string;
+  readonly #fleet: string;
 
-  constructor({ schedule, isTriggeredInPause }: ScheduledFleetRequest) {
+  constructor({ schedule, fleet, isTriggeredInPause }: ScheduledFleetRequest) {
     this.#schedule = schedule;
+    this.#fleet = fleet;
     this.isTriggeredInPause = isTriggeredInPause;
     setHandler(scheduleStoppedSignal, ({ how, atMs }) => {
       // The client's clock may be ahead, and the workflow's is late if no worker ran.
@@ -30,14 +35,22 @@ export class RunPermit {
   }
 
   /** Null if the run may begin now. */
-  async refusal(): Promise<ScheduleStop['how'] | null> {
+  async refusal(rolloutId: string): Promise<ScheduleStop['how'] | null> {
     const { workflowId, startTime, lastResult } = workflowInfo();
-    const found = await storeCalls().describeSchedule({ schedule: scheduleId(this.#schedule) });
+    const run = rules.separatesRuns() && { run: { fleet: this.#fleet, rolloutId } };
+    const found = await storeCalls().describeSchedule({
+      schedule: scheduleId(this.#schedule),
+      ...run,
+    });
+    this.freeRolloutId = found.freeRolloutId;
     if (this.stop !== null) return this.stop.how;
     const { exists, paused = false, createdMs = 0, triggeredAtMs } = found;
     if (!exists || createdMs > startTime.getTime()) return 'deleted';
-    // A trigger that Temporal has buffered behind the previous run got no signal.
+    // A run that Temporal has buffered behind the previous run got no signal.
     const { stoppedAtMs = 0 } = (lastResult ?? {}) as Partial<ScheduledFleetResult>;
+    const isFirstReading = this.isTriggeredInPause === undefined;
+    const isBeforePause = (triggeredAtMs?.[workflowId] ?? dueMsOf(rolloutId)) < stoppedAtMs;
+    if (isFirstReading && isBeforePause && rules.separatesRuns()) return 'paused';
     this.isTriggeredInPause ??= (triggeredAtMs?.[workflowId] ?? 0) > stoppedAtMs;
     this.isTriggeredInPause &&= paused;
     return paused && !this.isTriggeredInPause ? 'paused' : null;

@@ -93,20 +93,22 @@ async function runInTurn(
 ): Promise<ScheduledFleetResult> {
   const { fleet, schedule, overlap, rolloutId } = run;
   for (let hasWaited = false; ; hasWaited = true) {
-    const refusal = rules.followsSchedule() ? await permit.refusal() : null;
+    const refusal = rules.followsSchedule() ? await permit.refusal(rolloutId) : null;
     if (refusal !== null) {
       const remedy = refusal === 'paused' ? ` ${triggerRemedy(schedule)}` : '';
       const why = `did not begin, because schedule ${schedule} was ${refusal}.${remedy}`;
       return { ...(await giveUp(run, 'dropped', why)), busyUntilMs: Date.now() };
     }
+    const ownId = permit.freeRolloutId ?? rolloutId;
     // A run that waits for another rollout has its whole deadline afterwards.
-    const started = await start(run, rolloutId, hasWaited ? undefined : dueMs);
+    const started = await start(run, ownId, hasWaited ? undefined : dueMs);
     if (started !== null) {
-      await report(run, 'began');
-      return { ...(await started.result()), rolloutId, busyUntilMs: Date.now() };
+      await report(run, 'began', ownId);
+      return { ...(await started.result()), rolloutId: ownId, busyUntilMs: Date.now() };
     }
     const [other] = await storeCalls().describeRuns({ workflowIds: [fleetWorkflowId(fleet)] });
-    if (other?.state === 'running' && overlap === 'skip' && other.rolloutId !== rolloutId) {
+    const isAnother = other?.rolloutId !== rolloutId || rules.separatesRuns();
+    if (other?.state === 'running' && overlap === 'skip' && isAnother) {
       const why = `was skipped, because rollout ${other.rolloutId ?? '?'} of fleet ${fleet} is in progress`;
       return giveUp(run, 'skipped', why);
     }
@@ -121,9 +123,13 @@ async function runInTurn(
   }
 }
 
-async function report({ schedule, rolloutId }: Run, state: RunNews['state']): Promise<void> {
+async function report(
+  { schedule, rolloutId }: Run,
+  state: RunNews['state'],
+  beganAs = rolloutId,
+): Promise<void> {
   if (!rules.followsSchedule()) return;
-  const news = { rolloutId, state, atMs: Date.now() };
+  const news = { rolloutId, state, atMs: Date.now(), ...(beganAs !== rolloutId && { beganAs }) };
   await signalTo(scheduleWatchWorkflowId(schedule), runNewsSignal, news);
 }
 

@@ -2,6 +2,7 @@
 import { provenMembership, type Membership } from '../../../control/signing/membership.ts';
 import { signerOf } from '../../../control/signing/signatures.ts';
 import {
+  dueMsOf,
   clusterWorkflowId,
   contractVersion,
   fleetWorkflowId,
@@ -150,14 +151,6 @@ export function stepsOf({ policy, spec }: GrantedRollout): ('storage' | 'binary'
     ...(moves ? (['storage'] as const) : []),
     ...(policy.shape === 'storage' ? [] : (['binary'] as const)),
   ];
-}
-
-/** The inverse of `scheduledRolloutId`; NaN for any other id. */
-function dueMsOf(rolloutId: string): number {
-  const pattern = /^s(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z$/;
-  return pattern.test(rolloutId)
-    ? Date.parse(rolloutId.replace(pattern, '$1-$2-$3T$4:$5:$6Z'))
-    : NaN;
 }
 
 /** Whether the decision names this migration, or the rollout that one of the grants is for. */
