@@ -8,6 +8,7 @@ import type { z } from 'zod';
 
 import { fail, QuorumshiftError } from '../core/errors.ts';
 import type { FieldProblem, Problem } from '../schemas/http/problem.ts';
+import { meantIssues } from '../schemas/parsing/union-issues.ts';
 import { systemFailure } from '../storage/files/system-errors.ts';
 import { temporalFailure } from '../worker/temporal/temporal-connection.ts';
 import { limits } from './limits.ts';
@@ -144,9 +145,7 @@ export function fieldProblems(
       return issue.keys.map((key) => ({ in: place, pointer: pointerOf([...path, key]), detail }));
     }
     if (issue.code === 'invalid_union' && issue.errors.length > 0) {
-      const ways = issue.errors.map((errors) => fieldProblems(errors, place, path));
-      const deeper = ways.find((way) => way.every(({ pointer }) => pointer !== pointerOf(path)));
-      return deeper ?? ways[0] ?? [];
+      return fieldProblems(meantIssues(issue.errors), place, path);
     }
     return [{ in: place, pointer: pointerOf(path), detail: issue.message }];
   });

@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 
 import { fail } from '../core/errors.ts';
+import { meantIssues } from '../schemas/parsing/union-issues.ts';
 
 /** The length of a generated id. */
 const idLetters = 8;
@@ -17,11 +18,18 @@ export function asSent(value: object): unknown {
 }
 
 interface SchemaError {
-  readonly issues: readonly { readonly path: readonly PropertyKey[]; readonly message: string }[];
+  readonly issues: readonly {
+    readonly path: readonly PropertyKey[];
+    readonly message: string;
+    readonly errors?: Parameters<typeof meantIssues>[0];
+  }[];
 }
 
 /** `usage.invalid` for the first field that does not fit. */
 export function unfit(subject: string, { issues: [issue] }: SchemaError): Error {
+  const [meant] = meantIssues(issue?.errors ?? []);
+  if (issue && meant)
+    return unfit(subject, { issues: [{ ...meant, path: [...issue.path, ...meant.path] }] });
   const field = issue?.path.join('.') ?? '';
   const where = field === '' ? `the ${subject}` : `"${field}" of the ${subject}`;
   return fail('usage.invalid', { reason: `${where}: ${issue?.message ?? 'it is invalid'}` });

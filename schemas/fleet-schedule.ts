@@ -1,6 +1,7 @@
 /** The schedule of a fleet's automatic rollouts, once or recurring. */
 import { z } from 'zod';
 
+import { secondsOf, timePattern } from '../core/text/written-amounts.ts';
 import { nameSchema } from './names.ts';
 import { rolloutPolicySchema } from './rollout-policy.ts';
 
@@ -20,6 +21,26 @@ export const scheduleTimesSchema = z.union([
   }),
   /** A single run, at this time. */
   z.strictObject({ at: z.iso.datetime({ offset: true }) }),
+]);
+
+const [byCron, byInterval, once] = scheduleTimesSchema.options;
+
+function orTime(stored: z.ZodNumber): z.ZodType<number, number | string> {
+  const time = z.string().regex(timePattern, 'must be a number, or a time such as 12h or 28d');
+  return z
+    .union([stored, time])
+    .transform((given) => (typeof given === 'string' ? secondsOf(given) : given))
+    .pipe(stored);
+}
+
+/** The same for a request, which may write seconds as in a policy. */
+export const requestTimesSchema = z.union([
+  byCron,
+  z.strictObject({
+    everySeconds: orTime(byInterval.shape.everySeconds),
+    offsetSeconds: orTime(byInterval.shape.offsetSeconds.unwrap()).default(0),
+  }),
+  once,
 ]);
 
 export const fleetScheduleSchema = z.strictObject({

@@ -110,7 +110,8 @@ export class HttpScheduleClient {
    */
   async update(
     schedule: string,
-    change: ScheduleChange & { readonly revision?: string },
+    change: Omit<ScheduleChange, 'when'> &
+      Partial<Pick<CreateScheduleRequest, 'when'>> & { readonly revision?: string },
     options?: OperationOptions,
   ): Promise<{ readonly revision: string; readonly changed: boolean }> {
     const body = change as components['schemas']['UpdateScheduleInput'];

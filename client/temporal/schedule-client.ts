@@ -24,7 +24,11 @@ import {
   scheduleId,
   scheduleWatchWorkflowId,
 } from '../../core/ids.ts';
-import { fleetScheduleSchema, type FleetSchedule } from '../../schemas/fleet-schedule.ts';
+import {
+  fleetScheduleSchema,
+  requestTimesSchema,
+  type FleetSchedule,
+} from '../../schemas/fleet-schedule.ts';
 import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
 import { policyFileSchema } from '../../schemas/policy-file.ts';
 import { schedulesOf } from '../../worker/control/move-schedules.ts';
@@ -63,8 +67,9 @@ const [looks, lookMs] = [25, 200];
  */
 export interface FleetScheduleRequest extends Omit<
   z.input<typeof fleetScheduleSchema>,
-  'requestedBy' | 'policy'
+  'requestedBy' | 'policy' | 'when'
 > {
+  readonly when: z.input<typeof requestTimesSchema>;
   /** The policy of the pinned configuration. */
   readonly policy: RolloutPolicyRequest;
   /** Who requests the schedule. Defaults to the client's identity. */
@@ -222,7 +227,7 @@ export class ScheduleClient {
     const { requestedBy = this.#identity } = request;
     const given = asSent({ ...request, requestedBy });
     const parsed = fleetScheduleSchema
-      .extend({ policy: policyFileSchema })
+      .extend({ policy: policyFileSchema, when: requestTimesSchema })
       .safeParse(given, inPlainWords);
     if (parsed.success) return parsed.data;
     throw unfit('schedule', parsed.error);

@@ -1,7 +1,7 @@
 /** Schedules of fleets' rollouts, as the HTTP API takes and shows them. */
 import { z } from 'zod';
 
-import { fleetScheduleSchema, scheduleTimesSchema } from '../fleet-schedule.ts';
+import { fleetScheduleSchema, requestTimesSchema, scheduleTimesSchema } from '../fleet-schedule.ts';
 import { nameSchema } from '../names.ts';
 import { requestPolicySchema } from '../policy-file.ts';
 import { rolloutPolicySchema } from '../rollout-policy.ts';
@@ -14,6 +14,7 @@ export const createScheduleSchema = z
   .strictObject({
     ...fleetScheduleSchema.omit({ snapshot: true, policy: true, requestedBy: true, signed: true })
       .shape,
+    when: requestTimesSchema,
     policy: requestPolicySchema,
     /** Selects from the current inventory, and with `followInventory` from each later one. */
     selection: selectionSchema.prefault({}),
@@ -94,7 +95,7 @@ export const updateScheduleSchema = z
   .strictObject({
     ...keptIfAbsent,
     fleet: nameSchema.exactOptional(),
-    when: scheduleTimesSchema.exactOptional(),
+    when: requestTimesSchema.exactOptional(),
     timeZone: settings.timeZone.unwrap().exactOptional(),
     overlap: settings.overlap.unwrap().exactOptional(),
     followInventory: settings.followInventory,
