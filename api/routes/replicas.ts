@@ -1,5 +1,4 @@
 /** Information about a replica, queried from its machine's agent. */
-import { hasCode } from '../../core/errors.ts';
 import type { ReplicaName } from '../../core/ids.ts';
 import { replicaParamsSchema } from '../../schemas/http/migration.ts';
 import {
@@ -12,6 +11,7 @@ import {
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
 import { MovingReplicas } from '../events/moving-replicas.ts';
 import { ReplicaHistory, type Measurement } from '../events/replica-history.ts';
+import { SampledMigrations } from '../events/sampled-migrations.ts';
 import { hostOf } from '../requests/replica-machine.ts';
 
 const tags = ['migrations'];
@@ -58,7 +58,8 @@ export function addReplicas(app: ApiApp, context: ApiContext): void {
 }
 
 function addHistory(app: ApiApp, context: ApiContext): void {
-  const history = new ReplicaHistory((replica) => measure(context, replica));
+  const sampled = new SampledMigrations(context.temporal);
+  const history = new ReplicaHistory((replica) => measure(context, sampled, replica));
   const moving = new MovingReplicas();
   app.addHook('onListen', async () => {
     moving.start(context.temporal, (replica) => history.follow(replica));
@@ -93,15 +94,14 @@ function addHistory(app: ApiApp, context: ApiContext): void {
   );
 }
 
-async function measure(context: ApiContext, replica: ReplicaName): Promise<Measurement> {
-  const { migrations, machines } = context.clients(reader);
-  const report = await migrations.status(replica).catch((error: unknown) => {
-    if (hasCode(error, 'migration.not-found')) return null;
-    throw error;
-  });
-  const { progress = null, status = null } = report ?? {};
+async function measure(
+  context: ApiContext,
+  sampled: SampledMigrations,
+  replica: ReplicaName,
+): Promise<Measurement> {
+  const { machines } = context.clients(reader);
+  const { status, copyBytesPerSecond } = await sampled.read(replica);
   const view = status?.view ?? null;
-  const copyBytesPerSecond = progress && (progress.paused ? 0 : progress.bytesPerSecond);
   if (view !== null && view.mode !== 'live') return { latency: null, copyBytesPerSecond };
   const host = status?.input.host ?? (await hostOf(context, replica));
   return { latency: await machines.latency(host, replica), copyBytesPerSecond };

@@ -4,9 +4,8 @@
  * is none, in `quorumshift status --local`.
  */
 import { type Client, type WorkflowExecutionDescription } from '@temporalio/client';
-import { defaultPayloadConverter, type Payload } from '@temporalio/common';
 
-import type { Marked, ProofName, StepProgress } from '../../activities/contract.ts';
+import type { Marked, ProofName } from '../../activities/contract.ts';
 import { fail, hasCode } from '../../core/errors.ts';
 import {
   controlTaskQueue,
@@ -15,7 +14,6 @@ import {
   type ReplicaName,
 } from '../../core/ids.ts';
 import { strictTerms, type Override } from '../../core/migration/overrides.ts';
-import { isStoreCall } from '../../core/temporal/store-call.ts';
 import { inputDigest } from '../../schemas/input-digest.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type { Accepted, MigrateReplicaResult, MigrationStatus } from '../../workflows/messages.ts';
@@ -31,12 +29,11 @@ import type {
 } from '../migrations.ts';
 import { idIn, migrationSubject, type CallOptions, type MigrationRun } from '../run-names.ts';
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
-import { currentProgress } from '../../core/temporal/stalled-progress.ts';
-import { attemptReport } from './attempt-report.ts';
 import { missingAgent } from './connected-machines.ts';
 import { lastSeenBy } from './last-seen.ts';
 import { MachineClient } from './machine-client.ts';
 import { recordedInput } from './orphaned-migrations.ts';
+import { pendingStep } from './pending-step.ts';
 import { allOf, listedPage, type Page, type Run, type RunPageRequest } from './run-page.ts';
 import { runPlan } from './run-plan.ts';
 import { runResult } from './run-result.ts';
@@ -233,19 +230,14 @@ export class MigrationClient implements Migrations {
       'status',
       options,
     );
-    const pending = description.raw.pendingActivities?.find(
-      ({ activityType }) => !isStoreCall(activityType?.name),
-    );
-    const attempt = pending ? attemptReport(pending) : null;
+    const { attempt, progress } = pendingStep(description);
     // The step may have ended between the description and the query.
     const step = report.status?.timeline?.findLast(({ phase }) => phase === attempt?.step);
-    const progress =
-      step?.endedMs == null ? progressOf(pending?.heartbeatDetails?.payloads?.[0]) : null;
     return {
       replica: subject.path,
       migrationId: idIn(description.memo),
       ...report,
-      progress: currentProgress(progress, { attempt, nowMs: Date.now() }),
+      progress: step?.endedMs == null ? progress : null,
       attempt,
     };
   }
@@ -387,12 +379,6 @@ export class MigrationClient implements Migrations {
     };
     return this.#calls.update(subject, { name, options, extra, decides, notRunning });
   }
-}
-
-/** Decodes the progress in a heartbeat. Null if there is no heartbeat, or it has no progress. */
-function progressOf(details: Payload | undefined): StepProgress | null {
-  if (details === undefined) return null;
-  return defaultPayloadConverter.fromPayload<StepProgress | null | undefined>(details) ?? null;
 }
 
 function nameOf({ workflowId, memo, attribute, run }: Run) {
