@@ -2,9 +2,11 @@
 import { writeWorkflowBundle } from '../dist/worker/control/workflow-bundle.js';
 import { writeCommandBundles } from './command-bundles.mjs';
 import { writeForwardingModules } from './forwarding-modules.mjs';
+import { writeHttpBundle } from './http-bundle.mjs';
 import { removeStaleOutput } from './stale-output.mjs';
 
 removeStaleOutput();
 writeForwardingModules();
 await writeWorkflowBundle();
 await writeCommandBundles();
+await writeHttpBundle();

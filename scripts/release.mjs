@@ -1,6 +1,6 @@
 // npm run release [-- DIRECTORY]: an archive that installs without a network. It has the package
 // and exactly the dependencies of package-lock.json, for this machine's platform. --as-built packs
-// dist/ as it is.
+// dist/ as it is. The HTTP client is also packed alone, for every platform.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
@@ -62,10 +62,20 @@ await launch(async () => {
   } finally {
     rmSync(work, { recursive: true, force: true });
   }
-  const sum = createHash('sha256')
-    .update(readFileSync(join(output, name)))
-    .digest('hex');
-  writeFileSync(join(output, `${name}.sha256`), `${sum}  ${name}\n`);
-  console.log(join(output, name));
+  const client = exec(
+    join(root, 'dist', 'http'),
+    'npm',
+    'pack',
+    '--silent',
+    '--pack-destination',
+    output,
+  );
+  for (const file of [client.trim(), name]) {
+    const sum = createHash('sha256')
+      .update(readFileSync(join(output, file)))
+      .digest('hex');
+    writeFileSync(join(output, `${file}.sha256`), `${sum}  ${file}\n`);
+    console.log(join(output, file));
+  }
   return 0;
 });

@@ -69,7 +69,7 @@ async function start(system: DemoSystem, apiPort: number): Promise<ApiPlace> {
   return place;
 }
 
-function welcomeText({ url, token }: ApiPlace, { root }: DemoLayout): string {
+function welcomeText({ url, token }: ApiPlace, layout: DemoLayout): string {
   const running = [
     `${clusters.length} clusters of ${machines.length} members are writing through storage hosts.`,
     `The rollout "${fleet}" migrates ${clusters.length - 1} of them to SQLite.`,
@@ -84,11 +84,12 @@ ${running.join(' ')}
 The nodes are small writer processes, not a Raft implementation. Everything else is real.
 This tutorial does the same with hashicorp/raft: ${tutorial}
 
-Configurations and logs are in ${root}. To use the command line in another shell:
+Configurations and logs are in ${layout.root}. To use the command line or the examples in another shell:
 
   alias quorumshift=${quoted(`node ${quoted(program)}`)}
   export QUORUMSHIFT_API=${url}
   export QUORUMSHIFT_API_TOKEN=${token}
+  export DATA_DIR=${quoted(layout.data(machines[0]))}
   quorumshift fleet status ${fleet}
 
 ${commandsText}

@@ -1,11 +1,13 @@
-import { HttpControlPlane } from 'quorumshift';
+import { HttpControlPlane } from 'quorumshift/http';
 
 const { migrations } = HttpControlPlane.fromEnvironment();
-const { replica } = await migrations.start({
-  replica: { cluster: 'kv', member: 'n1' },
+const data = process.env.DATA_DIR ?? '/data';
+const run = await migrations.start({
+  migrationId: 'to-sqlite',
+  replica: { cluster: 'sandbox', member: 'n1' },
   host: 'm1',
-  source: 'local:///data/a',
-  target: 'rocksdb:///data/b',
-  policy: { soakSeconds: '1h', finalize: 'auto' },
+  source: `local://${data}/sandbox/local`,
+  target: `sqlite://${data}/sandbox/sqlite`,
+  policy: { soakSeconds: '5s', finalize: 'auto' },
 });
-console.log((await migrations.result(replica)).outcome); // finalized, or rolled-back
+console.log((await migrations.result(run)).outcome); // finalized, or rolled-back

@@ -1,4 +1,4 @@
-import { HttpControlPlane } from 'quorumshift';
+import { HttpControlPlane } from 'quorumshift/http';
 
 const { schedules } = HttpControlPlane.fromEnvironment();
 await schedules.create({

@@ -17,9 +17,9 @@ import { isExhaustive } from '../setup/sampling.ts';
  * Runs the README's example and returns its output. The shell has the alias and the variables that
  * the demo has printed.
  */
-async function runReadmeExample(welcome: string): Promise<string> {
+async function runReadmeExample(welcome: string, example = runInDemo): Promise<string> {
   const setup = welcome.match(/^ +(alias|export) .*/gm) ?? [];
-  const [block] = runInDemo.exec(await readFile('README.md', 'utf8')) ?? [];
+  const [block] = example.exec(await readFile('README.md', 'utf8')) ?? [];
   const args = ['-e', '-O', 'expand_aliases', '-c', [...setup, block].join('\n')];
   return (await promisify(execFile)('bash', args)).stdout;
 }
@@ -50,6 +50,10 @@ describe.skipIf(missing('temporal'))('the demo', { timeout: timeLimits.journey }
       .poll(() => demo.api.answered(demo.api.calls.GET('/v1/schedules')))
       .toMatchObject({ items: [{ schedule: 'weekly', fleet: 'staging' }] });
     await demo.approve();
+    if (isExhaustive)
+      expect(await runReadmeExample(demo.output(), /npm run example migrate/)).toMatch(
+        /^finalized$/m,
+      );
     await demo.until('the second wave moves', ({ waves }) =>
       Boolean(waves[1]?.clusters[0]?.moved?.members),
     );

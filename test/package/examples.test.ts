@@ -1,20 +1,25 @@
 /** The programs of examples/library, built on the packed package and run through the API. */
-import { readFile } from 'node:fs/promises';
+import { readFile, symlink } from 'node:fs/promises';
+import { join, resolve } from 'node:path';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { openControlStore } from '../../control/store/control-store.ts';
 import { replicaWorkflowId } from '../../core/ids.ts';
 import { HttpControlPlane, ScheduleClient } from '../../library/clients.ts';
+import { FaultyProxy } from '../api/faulty-proxy.ts';
 import { FleetEnvironment } from '../e2e/fleet/fleet-environment.ts';
+import { eventually } from '../e2e/support/eventually.ts';
+import { isExhaustive } from '../setup/sampling.ts';
 import { missing } from '../setup/toolchain.ts';
 import { at, InstalledPackage } from './installed-package.ts';
+import { compileOwnWorkflow, startOwnWorker } from './own-workflow.ts';
 
 const example = (name: string) => readFile(`examples/library/${name}.ts`, 'utf8');
 
 test('the guide and the README show the examples as they are', async () => {
   const guide = await readFile('docs/integrate/library.md', 'utf8');
-  for (const name of ['migrate', 'schedule-fleet', 'resume-cutover'])
+  for (const name of ['migrate', 'schedule-fleet', 'resume-cutover', 'own-workflow/workflow'])
     expect(guide).toContain(await example(name));
   expect(await readFile('README.md', 'utf8')).toContain(await example('migrate'));
 });
@@ -26,7 +31,7 @@ describe.skipIf(missing('temporal'))('a program', () => {
   let token = '';
 
   beforeAll(async () => {
-    const shape = { machines: 1, clusters: ['kv', 'a', 'b'], withOneLeft: ['a', 'b'] };
+    const shape = { machines: 1, clusters: ['kv', 'a', 'b', 'own'], withOneLeft: ['a', 'b'] };
     [installed, fleet] = await Promise.all([
       InstalledPackage.create(),
       FleetEnvironment.create(shape),
@@ -53,11 +58,11 @@ describe.skipIf(missing('temporal'))('a program', () => {
     return output;
   }
 
-  const requestFor = (member: string) => ({
-    replica: { cluster: 'kv', member },
+  const requestFor = (member: string, cluster = 'kv') => ({
+    replica: { cluster, member },
     host: 'm1',
-    source: fleet.target('kv', member).replace(/-new$/, ''),
-    target: fleet.target('kv', member),
+    source: fleet.target(cluster, member).replace(/-new$/, ''),
+    target: fleet.target(cluster, member),
     policy: { soakSeconds: '0s', finalize: 'auto' } as const,
   });
 
@@ -78,11 +83,17 @@ describe.skipIf(missing('temporal'))('a program', () => {
     );
   });
 
-  test('starts a migration, and awaits it', async () => {
+  test('starts a migration, awaits it, and finds nothing to resume afterwards', async () => {
     const { source, target } = requestFor('n1');
-    const places = { 'local:///data/a': source, 'rocksdb:///data/b': target, '1h': '1s' };
+    const places = {
+      'local://${data}/sandbox/local': source,
+      'sqlite://${data}/sandbox/sqlite': target,
+      sandbox: 'kv',
+      "'5s'": "'1s'",
+    };
     expect(await run('migrate', places)).toBe('finalized\n');
     expect((await fleet.primaries('kv'))[0]).toBe(target);
+    expect(await run('resume-cutover', { sandbox: 'kv' })).toBe('finalized\n');
   });
 
   test.for([
@@ -98,7 +109,7 @@ describe.skipIf(missing('temporal'))('a program', () => {
       await expectNoResult(member, { code: 'run.interrupted' });
     }
     await fleet.mend('kv');
-    expect(await run('resume-cutover', { n1: member })).toBe('finalized\n');
+    expect(await run('resume-cutover', { sandbox: 'kv', n1: member })).toBe('finalized\n');
     expect(await fleet.primaries('kv')).toContain(fleet.target('kv', member));
   });
 
@@ -130,11 +141,70 @@ describe.skipIf(missing('temporal'))('a program', () => {
     };
     await plane.fleets.start({ fleet: 'now', selection: { clusters: ['b'] }, policy });
     const result = await plane.fleets.result('now');
-    expect(result).toEqual({
-      outcome: 'finalized',
-      counts: (await fleet.client.result('now')).counts,
+    expect(result).toEqual({ ...(await fleet.client.result('now')), outcome: 'finalized' });
+    expect(await plane.clusters.result('b')).toEqual(await fleet.clusters.result('b'));
+  });
+
+  describe('with its own workflow', () => {
+    beforeAll(async () => {
+      await symlink(
+        resolve('node_modules/@temporalio'),
+        join(installed.root, 'node_modules/@temporalio'),
+      );
+      await compileOwnWorkflow(installed);
     });
-    const { members } = await fleet.clusters.result('b');
-    expect(await plane.clusters.result('b')).toEqual({ outcome: 'finalized', members });
+
+    const work = (url: string) =>
+      startOwnWorker(installed, {
+        ...fleet.env,
+        QUORUMSHIFT_API: url,
+        QUORUMSHIFT_API_TOKEN: token,
+      });
+
+    async function begin(member: string) {
+      const request = { ...requestFor(member, 'own'), policy: { soakSeconds: 0 } };
+      const options = { workflowId: `own-${member}`, taskQueue: 'storage', args: [request] };
+      return { ...request, own: await fleet.temporal.workflow.start('moveReplica', options) };
+    }
+
+    test('rolls back if it is cancelled during the start', async () => {
+      const proxy = await FaultyProxy.before(fleet.apiUrl);
+      const { own, replica, source } = await begin('n1');
+      const isSent = eventually('the start is sent', async () => proxy.seen.length > 0);
+      proxy.faults.push(isSent.then(() => own.cancel()));
+      // Without its agent, the migration stays in its first checks, and refuses a rollback.
+      await fleet.kill('m1');
+      work(proxy.url);
+      await expect.poll(() => proxy.answered.join()).toContain('/rollback?migrationId=');
+      await fleet.run(['m1']);
+      await expect(own.result()).rejects.toThrow('cancelled');
+      expect(await plane.migrations.status(replica)).toMatchObject({ outcome: 'rolled-back' });
+      expect((await fleet.primaries('own'))[0]).toBe(source);
+    });
+
+    test.runIf(isExhaustive)(
+      'continues if its worker is killed in the start, and in the wait',
+      async () => {
+        const proxy = await FaultyProxy.before(fleet.apiUrl);
+        const { own, replica } = await begin('n2');
+        proxy.faults.push('lost', new Promise(() => {}));
+        for (const isDue of [
+          () => proxy.faults.length === 0,
+          () => proxy.answered.join().includes('/result'),
+        ]) {
+          const worker = work(proxy.url);
+          await expect.poll(isDue).toBe(true);
+          worker.kill('SIGKILL');
+        }
+        await fleet.untilReplica(
+          replica,
+          'the soak',
+          ({ waiting }) => waiting?.kind === 'finalize',
+        );
+        await plane.migrations.finalize(replica);
+        work(proxy.url);
+        expect(await own.result()).toMatchObject({ outcome: 'finalized' });
+      },
+    );
   });
 });

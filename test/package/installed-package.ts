@@ -50,7 +50,7 @@ export class InstalledPackage {
     const types = ['--types', 'node', '--typeRoots', join(checkout, 'node_modules', '@types')];
     const options = ['--strict', '--target', 'es2022', '--module', 'nodenext', ...types];
     const { output } = await this.run([compiler, '--pretty', 'false', ...options, `${name}.ts`]);
-    const inDependency = /node_modules\/(?!quorumshift\/dist\/)/;
+    const inDependency = /node_modules\/(?!quorumshift(\/dist|-client)\/)/;
     return output
       .split('\n')
       .filter((line) => line.includes('error TS') && !inDependency.test(line));

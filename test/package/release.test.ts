@@ -30,6 +30,7 @@ describe.skipIf(missing('temporal'))('the release archive', { timeout: timeLimit
     root = await mkdtemp(join(tmpdir(), 'quorumshift-release-'));
     const archive = await releaseArchive(root);
     await run('sha256sum', ['--check', `${archive}.sha256`], { cwd: root });
+    await run('sh', ['-c', 'sha256sum --check quorumshift-client-*.tgz.sha256'], { cwd: root });
     await run('tar', ['-xzf', archive], { cwd: root });
   }, timeLimits.journey);
 
