@@ -136,7 +136,10 @@ describe.skipIf(missing('temporal'))('the typed client of the API', () => {
     await expect(viewer.pause(environment.replica)).rejects.toMatchObject({ code: 'auth.role' });
     const stranger = new HttpMigrationClient({ url: api.url });
     await expect(stranger.list({ limit: 1 })).rejects.toMatchObject({ code: 'auth.refused' });
-    const away = new HttpMigrationClient({ url: `http://127.0.0.1:${await freePort()}` });
+    const away = new HttpMigrationClient({
+      url: `http://127.0.0.1:${await freePort()}`,
+      retryMs: 300,
+    });
     await expect(away.list({ limit: 1 })).rejects.toMatchObject({ code: 'api.unreachable' });
   });
 
