@@ -10,6 +10,7 @@ export { HttpControlPlane } from '../client/http/http-control-plane.ts';
 export { HttpFleetClient } from '../client/http/http-fleet-client.ts';
 export type { StartFleetRequest } from '../client/http/http-fleet-client.ts';
 export { HttpMigrationClient } from '../client/http/http-migration-client.ts';
+export type { HttpMigrationRequest } from '../client/http/http-migration-client.ts';
 export { HttpScheduleClient } from '../client/http/http-schedule-client.ts';
 export type { CreateScheduleRequest } from '../client/http/http-schedule-client.ts';
 export type { MigrationRequest } from '../client/migration-request.ts';

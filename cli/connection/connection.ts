@@ -14,8 +14,8 @@ export interface ConnectionOptions extends TemporalOptions {
   readonly api?: string;
 }
 
-/** A person is waiting, so a wrong address is reported within two seconds. */
-const patience = { reachWithinMs: 1_500, retryMs: 5_000 };
+/** A person is waiting, so a refused connection fails at once, and a silent address soon. */
+const patience = { reachWithinMs: 5_000, retryMs: 5_000 };
 
 /** @throws `usage.invalid` */
 function apiUrl({ api = '' }: ConnectionOptions): string | null {

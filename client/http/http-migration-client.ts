@@ -21,6 +21,10 @@ import { HttpRuns } from './http-runs.ts';
 
 type StartMigration = components['schemas']['StartMigrationInput'];
 
+/** The API takes an omitted `host` or `source` from the inventory and the machine's record. */
+export type HttpMigrationRequest = Omit<MigrationRequest, 'host' | 'source'> &
+  Partial<Pick<MigrationRequest, 'host' | 'source'>>;
+
 export class HttpMigrationClient implements Migrations {
   readonly #api: ApiConnection;
   readonly #runs: HttpRuns<MigrationStatus, MigrationReport, MigrateReplicaResult>;
@@ -34,7 +38,10 @@ export class HttpMigrationClient implements Migrations {
     );
   }
 
-  async start(request: MigrationRequest, options?: OperationOptions): Promise<StartedMigration> {
+  async start(
+    request: HttpMigrationRequest,
+    options?: OperationOptions,
+  ): Promise<StartedMigration> {
     const asked = this.#api.change(
       ({ POST }, header, signal) =>
         POST('/v1/migrations', { params: { header }, body: bodyOf(request), signal }),
@@ -59,7 +66,7 @@ export class HttpMigrationClient implements Migrations {
     );
   }
 
-  async plan(request: MigrationRequest, options?: CallOptions): Promise<PlanAnswer> {
+  async plan(request: HttpMigrationRequest, options?: CallOptions): Promise<PlanAnswer> {
     return this.#api.change(
       ({ POST }, header, signal) =>
         POST('/v1/plans', { params: { header }, body: bodyOf(request), signal }),
@@ -192,7 +199,7 @@ function bodyOf({
   contractVersion: _release,
   requestedBy: _who,
   ...meant
-}: MigrationRequest): StartMigration {
+}: HttpMigrationRequest): StartMigration {
   const answers = standalone && { note: standalone.note };
   return { ...meant, standalone: answers } as StartMigration;
 }

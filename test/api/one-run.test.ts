@@ -14,7 +14,7 @@ import { openControlStore } from '../../control/store/control-store.ts';
 import { controlTaskQueue, scheduledRolloutId, scheduleId } from '../../core/ids.ts';
 import { HttpControlPlane, ScheduleClient } from '../../library/clients.ts';
 import { proxyChannelArgs } from '../../worker/temporal/grpc-proxy.ts';
-import { runCli } from '../cli/run-cli.ts';
+import { runCli, type CliResult } from '../cli/run-cli.ts';
 import { FleetEnvironment } from '../e2e/fleet/fleet-environment.ts';
 import { freePort } from '../setup/free-ports.ts';
 import { isExhaustive } from '../setup/sampling.ts';
@@ -101,8 +101,10 @@ describe.skipIf(missing('temporal'))('a client', () => {
     const watches = [migrations, fleet.migrations].map((client) => client.watch(one.replica));
     for (const watch of watches) await watch.next();
     const command = runCli(['resume', 'kv/n1', '--wait', '--api', proxy.url]);
+    let ended: CliResult | undefined;
+    void command.then((result) => (ended = result));
     await expect
-      .poll(() => proxy.answered)
+      .poll(() => ended?.stderr ?? proxy.answered)
       .toContain('/v1/migrations/kv/n1/events?migrationId=one');
     const two = await proxy.outage(async () => {
       await plane.migrations.abandon(one, 'one');
