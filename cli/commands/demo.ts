@@ -84,7 +84,7 @@ ${running.join(' ')}
 The nodes are small writer processes, not a Raft implementation. Everything else is real.
 This tutorial does the same with hashicorp/raft: ${tutorial}
 
-Configurations and logs are in ${layout.root}. To use the command line or the examples in another shell:
+Configurations and logs are in ${layout.root}. To run commands or examples in another shell:
 
   alias quorumshift=${quoted(`node ${quoted(program)}`)}
   export QUORUMSHIFT_API=${url}

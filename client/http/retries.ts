@@ -14,8 +14,10 @@ const silentMs = 45_000;
 const passingStatuses: ReadonlySet<number> = new Set([429, 502, 503, 504]);
 
 /** An unknown name or a bad certificate is a mistake, which no retry repairs. */
-const passingCodes =
-  /^(ECONN(RESET|REFUSED|ABORTED)|EPIPE|ETIMEDOUT|EAI_AGAIN|E(HOST|NET)(UNREACH|DOWN)|UND_ERR_(SOCKET|\w+_TIMEOUT|RES_CONTENT_LENGTH_MISMATCH))$/;
+const passingCodes: readonly RegExp[] = [
+  /^E(CONN(RESET|REFUSED|ABORTED)|PIPE|TIMEDOUT|AI_AGAIN|(HOST|NET)(UNREACH|DOWN))$/,
+  /^UND_ERR_(SOCKET|\w+_TIMEOUT|RES_CONTENT_LENGTH_MISMATCH)$/,
+];
 
 /** The cause of an error that a response has reported. */
 export class FailedResponse extends Error {
@@ -68,7 +70,7 @@ function leastPauseMs(error: unknown, isPatient: boolean): number | null {
   }
   if (!(error instanceof Error)) return null;
   const code = 'code' in error ? String(error.code) : '';
-  if (passingCodes.test(code) || (isPatient && code === 'ENOTFOUND')) return 0;
+  if (passingCodes.some((one) => one.test(code)) || (isPatient && code === 'ENOTFOUND')) return 0;
   return leastPauseMs(error.cause, isPatient);
 }
 
