@@ -204,24 +204,6 @@ export const controlPlaneErrors = {
     remedy:
       'Search the API’s log for that id. A change may have taken effect, so check the status.',
   },
-  'run.not-found': {
-    ...refused,
-    httpStatus: 404,
-    message: 'Cannot find the run {id} of {subject}',
-    remedy:
-      'Check the id. Temporal forgets an ended run after the namespace’s retention period, and an API before 0.11.0 finds only the latest run. The audit log keeps the outcome.',
-  },
-  'run.not-latest': {
-    ...refused,
-    message: 'Cannot steer the run {id} of {subject}, because its latest run is {latest}',
-    remedy: 'Nothing was changed. Read the status of the latest run before you steer that one.',
-  },
-  'schedule.not-begun': {
-    ...refused,
-    message: 'The run of schedule {schedule} at {scheduledAt} has no rollout: {reason}',
-    remedy:
-      'Check "quorumshift schedule show <schedule>", and trigger it again when its fleet is idle.',
-  },
   'listen.failed': {
     ...refused,
     message: 'Cannot listen at {address}: {reason}',

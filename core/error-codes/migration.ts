@@ -223,6 +223,24 @@ export const migrationErrors = {
     remedy:
       'Its machines keep their records. Continue a migration with the client’s resumeFromRecord, or start a rollout again with the same id.',
   },
+  'run.not-found': {
+    ...refused,
+    httpStatus: 404,
+    message: 'Cannot find the run {id} of {subject}',
+    remedy:
+      'Check the id. Temporal forgets an ended run after the namespace’s retention period, and an API before 0.11.0 finds only the latest run. The audit log keeps the outcome.',
+  },
+  'run.not-latest': {
+    ...refused,
+    message: 'Cannot steer the run {id} of {subject}, because its latest run is {latest}',
+    remedy: 'Nothing was changed. Read the status of the latest run before you steer that one.',
+  },
+  'schedule.not-begun': {
+    ...refused,
+    message: 'The run of schedule {schedule} at {scheduledAt} has no rollout: {reason}',
+    remedy:
+      'Check "quorumshift schedule show <schedule>", and trigger it again when its fleet is idle.',
+  },
   'watch.timed-out': {
     retryable: true,
     httpStatus: 504,
