@@ -1,20 +1,17 @@
 /** Activities on `quorumshift-store`, through which workflows read and write the control store. */
 import { Context } from '@temporalio/activity';
-import {
-  ScheduleNotFoundError,
-  WorkflowNotFoundError,
-  type Client,
-  type ScheduleDescription,
-} from '@temporalio/client';
+import { ScheduleNotFoundError, type Client, type ScheduleDescription } from '@temporalio/client';
 
 import { lossAction, restoreAction } from '../../control/audit/audit-chain.ts';
 import { windowAt } from '../../control/rollouts/windows.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { fail } from '../../core/errors.ts';
+import { dueMsOf, scheduledRolloutId } from '../../core/ids.ts';
 import { runState } from '../../core/temporal/run-state.ts';
 import type { Notice, RunAnswer, ScheduleAnswer, StoreActivities } from '../contract.ts';
 import { asActivity } from '../temporal-attempt.ts';
 import { membershipReader } from './read-membership.ts';
+import { describeWorkflow } from './describe-workflow.ts';
 
 /** Each is a call to the server, where additional concurrent calls would only queue. */
 const describedAtOnce = 8;
@@ -51,7 +48,10 @@ export function createStoreActivities(context: StoreContext): StoreActivities {
     openRollout: asActivity((request) => rollouts.open(request)),
     recordResult: asActivity((request) => rollouts.record(request)),
     endedClusters: asActivity((request) => rollouts.results(request)),
-    describeSchedule: asActivity(({ schedule }) => describeSchedule(client, schedule)),
+    describeSchedule: asActivity(async ({ schedule, run }) => ({
+      ...(await describeSchedule(client, schedule)),
+      ...(run && { freeRolloutId: await freeRolloutId(store, run) }),
+    })),
     describeRuns: asActivity(({ workflowIds }) => describeRuns(client, workflowIds)),
   };
 }
@@ -71,6 +71,17 @@ async function wasTouched(
   return requests.some(({ id, seq }) => seq < start && id.startsWith(`${subject}/${rolloutId}/`));
 }
 
+/** Two schedules of a fleet may be due in the same second, and agents parse the id as a time. */
+async function freeRolloutId(
+  { rollouts }: ControlStore,
+  { fleet, rolloutId }: { readonly fleet: string; readonly rolloutId: string },
+): Promise<string> {
+  let free = rolloutId;
+  while ((await rollouts.pinned({ fleet, rolloutId: free })) !== null)
+    free = scheduledRolloutId(new Date(dueMsOf(free) + 1000));
+  return free;
+}
+
 /** Returns an id that all attempts of an activity share, so that a retry does not notify twice. */
 function noticeId({ kind }: Notice): string {
   const { workflowExecution, activityId } = Context.current().info;
@@ -88,20 +99,16 @@ async function describeRuns(client: Client, workflowIds: readonly string[]): Pro
 }
 
 async function describeRun(client: Client, workflowId: string): Promise<RunAnswer> {
-  try {
-    const run = await client.withDeadline(Date.now() + askTimeoutMs, () =>
-      client.workflow.getHandle(workflowId).describe(),
-    );
-    const rolloutId = run.memo?.['rolloutId'];
-    return {
-      workflowId,
-      state: runState(run.status.name) === 'running' ? 'running' : 'closed',
-      rolloutId: typeof rolloutId === 'string' ? rolloutId : null,
-    };
-  } catch (error) {
-    if (!(error instanceof WorkflowNotFoundError)) throw error;
-    return { workflowId, state: 'absent', rolloutId: null };
-  }
+  const run = await client.withDeadline(Date.now() + askTimeoutMs, () =>
+    describeWorkflow(client, workflowId),
+  );
+  if (run === null) return { workflowId, state: 'absent', rolloutId: null };
+  const rolloutId = run.memo?.['rolloutId'];
+  return {
+    workflowId,
+    state: runState(run.status.name) === 'running' ? 'running' : 'closed',
+    rolloutId: typeof rolloutId === 'string' ? rolloutId : null,
+  };
 }
 
 async function describeSchedule(client: Client, schedule: string): Promise<ScheduleAnswer> {

@@ -196,6 +196,14 @@ export const controlPlaneErrors = {
     remedy:
       'Start it ("quorumshift api"), or correct QUORUMSHIFT_API. Without that variable, commands connect to Temporal directly, with an administrator’s rights.',
   },
+  'api.failed': {
+    retryable: false,
+    httpStatus: 500,
+    exitCode: exitCodes.unexpected,
+    message: 'The API at {url} has failed in request {instance}: {reason}',
+    remedy:
+      'Search the API’s log for that id. A change may have taken effect, so check the status.',
+  },
   'listen.failed': {
     ...refused,
     message: 'Cannot listen at {address}: {reason}',
