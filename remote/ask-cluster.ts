@@ -10,11 +10,11 @@ import type { ServerAccess } from '../schemas/agent-config.ts';
 export type { FoundCluster, FoundServer };
 
 /** @throws `init.no-answer`, `usage.invalid` */
-export async function askCluster(access: ServerAccess): Promise<FoundCluster> {
+export async function askCluster(access: ServerAccess, isEnrolling = false): Promise<FoundCluster> {
   const { kind, url } = access;
   const api = new ServerApi(access);
   try {
-    return await serverPrograms[kind].cluster(api);
+    return await serverPrograms[kind].cluster(api, isEnrolling);
   } catch (cause) {
     if (cause instanceof Obstacle) {
       throw fail('usage.invalid', { reason: `${cause.message}; ${cause.remedy}` }, { cause });

@@ -1,9 +1,12 @@
 /** The connections to the machines of one cluster. */
-import { fail } from '../core/errors.ts';
+import { fail, hasCode, type QuorumshiftError } from '../core/errors.ts';
 import type { ClusterRollout } from '../schemas/cluster-rollout.ts';
 import type { MemberRecord } from './contract.ts';
 import { Link, type LinkOptions } from './link.ts';
 import type { Destination } from './root-shell.ts';
+
+/** Takes the error of a machine without which the command continues. */
+export type Skip = (host: string, error: QuorumshiftError) => void;
 
 export class Machines {
   /** The connections, by the machine's name in the rollout. */
@@ -18,7 +21,7 @@ export class Machines {
   /** Connects to a machine whose name is not known yet. */
   async openFirst(destination: Destination): Promise<Link> {
     const link = this.#linkTo(destination);
-    await openTogether([link]);
+    await this.#openTogether([link]);
     return link;
   }
 
@@ -40,8 +43,11 @@ export class Machines {
     }
   }
 
-  /** Uploads nothing before all are found fit. */
-  async openAll(destinations: ReadonlyMap<string, Destination>): Promise<void> {
+  /**
+   * Uploads nothing before all are found fit.
+   * @param skip without it, an unreachable machine is an error
+   */
+  async openAll(destinations: ReadonlyMap<string, Destination>, skip?: Skip): Promise<void> {
     const fresh: Link[] = [];
     for (const [host, destination] of destinations) {
       if (this.links.has(host)) continue;
@@ -53,7 +59,7 @@ export class Machines {
       this.links.set(host, link);
       fresh.push(link);
     }
-    await openTogether(fresh);
+    await this.#openTogether(fresh, skip);
   }
 
   each<T>(work: (link: Link, host: string) => Promise<T>): Promise<T[]> {
@@ -93,25 +99,35 @@ export class Machines {
     this.#opened.set(destination, link);
     return link;
   }
-}
 
-/**
- * Opens the connections.
- * @throws `migrate.refused` with every obstacle of every machine, before any upload
- */
-async function openTogether(links: readonly Link[]): Promise<void> {
-  const found: { name: string; obstacle: string }[] = [];
-  // One at a time, because `ssh` may ask about a host key, and sudo for a password.
-  for (const link of links)
-    for (const obstacle of await link.inspect()) found.push({ name: link.name, obstacle });
-  if (found.length > 0) {
-    const machine = [...new Set(found.map(({ name }) => name))].join(', ');
-    const lines = found.map(({ name, obstacle }) =>
-      found.length > 1 ? `\n  ${name}: ${obstacle}` : obstacle,
-    );
-    throw fail('migrate.refused', { machine, reason: lines.join('') });
+  /** @throws `migrate.refused` with every obstacle of every machine, before any upload */
+  async #openTogether(links: readonly Link[], skip?: Skip): Promise<void> {
+    const reached = new Set(links);
+    const without =
+      (link: Link) =>
+      (error: unknown): [] => {
+        if (skip === undefined || !hasCode(error, 'migrate.unreachable')) throw error;
+        const [host = ''] = [...this.links].find(([, named]) => named === link) ?? [];
+        reached.delete(link);
+        this.links.delete(host);
+        skip(host, error);
+        return [];
+      };
+    const found: { name: string; obstacle: string }[] = [];
+    // One at a time, because `ssh` may ask about a host key, and sudo for a password.
+    for (const link of links) {
+      const obstacles = await link.inspect().catch(without(link));
+      found.push(...obstacles.map((obstacle) => ({ name: link.name, obstacle })));
+    }
+    if (found.length > 0) {
+      const machine = [...new Set(found.map(({ name }) => name))].join(', ');
+      const lines = found.map(({ name, obstacle }) =>
+        found.length > 1 ? `\n  ${name}: ${obstacle}` : obstacle,
+      );
+      throw fail('migrate.refused', { machine, reason: lines.join('') });
+    }
+    await allEnded([...reached].map((link) => link.open().catch(without(link))));
   }
-  await allEnded(links.map((link) => link.open()));
 }
 
 /**

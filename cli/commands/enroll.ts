@@ -14,6 +14,7 @@ import { planEnrollment } from '../enroll/plan-enrollment.ts';
 import { planRemoval } from '../enroll/plan-removal.ts';
 import { planText, resultOf, resultText, type Result } from '../enroll/plan-text.ts';
 import { hasWork, storedCluster, type EnrollOptions, type Run } from '../enroll/plan.ts';
+import { unreachedCheck } from '../enroll/unreached.ts';
 import { declaredIn } from '../enroll/wanted-by-inventory.ts';
 import { readGiven, requireSiteOptions, usage } from '../migrate/options.ts';
 import { Display } from '../migrate/text/display.ts';
@@ -50,11 +51,13 @@ export async function enroll(
       display.write(
         `If the servers require a token, give --token-file one with this policy:\n${policy}\n`,
       );
+    const enrollment =
+      storedCluster({ control, cluster }) && (await control.store.inventories.enrollment(cluster));
     const upload = await packUpload(say);
     const machines = new Machines({ purpose: 'enroll', upload, password, directory, tools, say });
     try {
       return await planAndRun(
-        { options, cluster, declared, control, machines, digest: upload.digest, say },
+        { options, cluster, declared, enrollment, control, machines, digest: upload.digest, say },
         display,
       );
     } catch (error) {
@@ -73,7 +76,8 @@ async function planAndRun(run: Run, display: Display): Promise<Result> {
   const { remove = false, dryRun = false, yes = false } = run.options;
   const plan = await (remove ? planRemoval(run) : planEnrollment(run));
   display.write(`\n${planText(plan)}\n`);
-  if (dryRun) return resultOf(plan, 'planned');
+  const unreached = (plan.unreached ?? []).map(unreachedCheck);
+  if (dryRun) return resultOf(plan, 'planned', unreached);
   if (hasWork(plan)) {
     const question = `${remove ? 'Remove this' : `Enroll ${plan.cluster}`}? No server is stopped.`;
     if (!yes && (await ask(question, 'yes', 'no')) === 'no') return resultOf(plan, 'declined');
@@ -83,7 +87,7 @@ async function planAndRun(run: Run, display: Display): Promise<Result> {
   return resultOf(
     plan,
     hasWork(plan) ? done : 'unchanged',
-    remove ? [] : [...(await checkEnrolled(run, plan)), ...(await checkHooks(plan))],
+    remove ? [] : [...unreached, ...(await checkEnrolled(run, plan)), ...(await checkHooks(plan))],
   );
 }
 
@@ -98,6 +102,8 @@ function requireUsable(options: EnrollOptions): void {
     throw usage('name a program, as in "enroll vault", or give --inventory');
   if (remove !== true && (options.departed ?? options.without) !== undefined)
     throw usage('--departed and --without require --remove');
+  if (remove === true && options.replaces !== undefined)
+    throw usage('--replaces cannot be combined with --remove');
   requireSiteOptions(options);
   if (user !== undefined) requireUserName(user);
   if (!(yes ?? dryRun ?? process.stdin.isTTY))

@@ -58,9 +58,15 @@ export function leftNote(
   { member, host }: DeclaredMember,
   isMigrating: boolean,
 ): string {
-  const left = `Warning: ${member} on ${host} has left the cluster.`;
-  if (isMigrating) return `${left} It stays in the inventory while a rollout runs.`;
-  return `${left} Its machine keeps the agent until you run
+  const left = `Warning: ${member} on ${host} has left the cluster ${cluster}.`;
+  return isMigrating ? `${left} It stays in the inventory while a rollout runs.` : left;
+}
+
+export const oldDiskNote =
+  'its old disk still has the agents’ token and other credentials, so wipe it or replace them';
+
+export function departedAdvice(cluster: string, host: string): string {
+  return `If it has left for good, run
   quorumshift enroll --remove --departed --cluster ${cluster} --ssh <that machine>
 or, if the machine is gone,
   quorumshift key revoke ${host}`;

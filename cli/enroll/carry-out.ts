@@ -2,6 +2,7 @@
 import { followInventory } from '../../client/schedules/follow-inventory.ts';
 import { HealthChecks, type HealthCheck } from '../../client/temporal/health-checks.ts';
 import { MachineClient } from '../../client/temporal/machine-client.ts';
+import type { DepartedMachine } from '../../control/inventory/enrollment-record.ts';
 import { moduleSchemes } from '../../control/inventory/module-schemes.ts';
 import { appendKeys, readTrustedKeys } from '../../control/signing/key-directory.ts';
 import { fail, hasCode, messageOf, QuorumshiftError } from '../../core/errors.ts';
@@ -9,7 +10,10 @@ import { oneLine } from '../../core/text/one-line.ts';
 import { identity } from '../connection/identity.ts';
 import { audited } from '../options/audited.ts';
 import { packageVersion } from '../package-version.ts';
+import { whyNoAnswer } from './agent-answer.ts';
+import { openRuns } from './open-runs.ts';
 import { requireNoMigration } from './plan-removal.ts';
+import { planRevocations } from './plan-revocations.ts';
 import { actionsText } from './plan-text.ts';
 import {
   changesMachine,
@@ -21,7 +25,8 @@ import {
   type Run,
 } from './plan.ts';
 
-const agentStartMs = 120_000;
+/** Longer than the control plane takes to report that an agent is silent. */
+const askMs = 30_000;
 
 /**
  * Applies the plan to the machines, the inventory and the schedules. The inventory has a cluster
@@ -29,14 +34,14 @@ const agentStartMs = 120_000;
  */
 export function carryOut(
   run: Run,
-  { cluster: name, machines, before, after, schedules = [] }: Plan,
+  { cluster: name, machines, before, after, schedules = [], enrollment, revoked = [] }: Plan,
 ): Promise<void> {
   const { store } = run.control;
   const { remove = false } = run.options;
   const changed = new Set<string>();
   const storeCluster = async (): Promise<void> => {
-    if (!isSame(before, after)) {
-      await store.inventories.replaceCluster({ name, before, after, by: identity() });
+    if (!isSame(before, after) || enrollment !== undefined) {
+      await store.inventories.replaceCluster({ name, before, after, enrollment, by: identity() });
       changed.add('the inventory');
     } else if (schedules.length === 0) return;
     const followed = await followInventory({ ...run.control, identity: identity() });
@@ -47,7 +52,10 @@ export function carryOut(
         throw refused(`the schedule ${schedule}`, problem);
     }
   };
-  const reason = machines.map((one) => `${one.host}: ${actionsText(one)}`).join('; ');
+  const reason = [
+    ...machines.map((one) => `${one.host}: ${actionsText(one)}`),
+    ...revoked.map(({ host }) => `${host}: revoke its key`),
+  ].join('; ');
   return audited(
     store,
     { action: remove ? 'cluster.remove' : 'cluster.enroll', name, reason },
@@ -64,10 +72,28 @@ export function carryOut(
       }
       for (const machine of machines) await changeMachine(run, machine, changed);
       if (!remove) await storeCluster();
+      if (revoked.length > 0) await revoke(run, revoked);
     },
   ).catch((error: unknown) => {
     throw failureAfter([...changed], error);
   });
+}
+
+/** Decides again, because a revocation is final, and the plan may be hours old. */
+async function revoke(run: Run, planned: readonly DepartedMachine[]): Promise<void> {
+  const { store, agentsOf, keyDir } = run.control;
+  const { inventory } = (await store.inventories.current()) ?? run.control;
+  const users = { inventory, agentsOf, openRuns: () => openRuns(run) };
+  const { revoked } = await planRevocations(run.cluster, planned, users);
+  const kept = planned.find((one) => !revoked.includes(one));
+  if (kept !== undefined)
+    throw refused(kept.host, 'it may be in use again since the plan, so no key was revoked');
+  await appendKeys(
+    keyDir,
+    revoked.flatMap(({ host: name, keys }) =>
+      keys.map((key) => ({ role: 'machine' as const, name, key, isRevoked: true })),
+    ),
+  );
 }
 
 /**
@@ -121,25 +147,28 @@ async function changeMachine(
   if (keys.length > 0) changed.add('the trusted keys');
 }
 
-/**
- * Waits for the machine's agent to answer, and undoes the change and throws if it does not. It
- * queries the agent through Temporal, as a rollout will. Each query waits for some seconds.
- */
-async function requireAnswer({ control }: Run, { link, host }: Linked<MachinePlan>): Promise<void> {
-  const untilMs = performance.now() + agentStartMs;
-  for (;;) {
-    const [asked] = await new MachineClient(control.client).machines([host]);
-    if (asked?.answer != null) return;
-    const { isRunning, log } = await link.call('agentState');
-    if (isRunning && performance.now() < untilMs) continue;
-    await link.call('undoChange');
-    const what = isRunning ? 'does not answer through Temporal' : 'has exited';
-    const lines = log.split('\n').map((line) => `\n  ${oneLine(line)}`);
-    throw refused(
-      link.name,
-      `its agent ${what}, so its program and configuration are as before. Its log ends with:${lines.join('')}`,
-    );
-  }
+/** Waits for the machine's agent to answer, and undoes the change and throws if it does not. */
+async function requireAnswer(
+  { control: { client }, say }: Run,
+  { link, host }: Linked<MachinePlan>,
+): Promise<void> {
+  const problem = await whyNoAnswer({
+    answers: () =>
+      client.withDeadline(Date.now() + askMs, async () => {
+        const [asked] = await new MachineClient(client).machines([host]);
+        return asked?.answer != null;
+      }),
+    isRunning: async () => (await link.call('agentState')).isRunning,
+    say: (line) => say(`${host}: ${line}`),
+  });
+  if (problem === null) return;
+  const { log } = await link.call('agentState');
+  await link.call('undoChange');
+  const lines = log.split('\n').map((line) => `\n  ${oneLine(line)}`);
+  throw refused(
+    link.name,
+    `its agent ${problem}, so its program and configuration are as before. Its log ends with:${lines.join('')}`,
+  );
 }
 
 /**
@@ -148,10 +177,13 @@ async function requireAnswer({ control }: Run, { link, host }: Linked<MachinePla
  */
 export async function checkEnrolled(
   { control: { client, keyDir } }: Run,
-  { after }: Plan,
+  { after, unreached = [] }: Plan,
 ): Promise<HealthCheck[]> {
   const needed = moduleSchemes(after === null ? [] : [after]);
-  const machines = (after?.members ?? []).map(({ host, agentId }) => ({
+  const reached = (after?.members ?? []).filter(
+    ({ member }) => !unreached.some((one) => one.member === member),
+  );
+  const machines = reached.map(({ host, agentId }) => ({
     host,
     agentId,
     schemes: [...(needed.get(host) ?? [])],

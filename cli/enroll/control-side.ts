@@ -6,6 +6,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { WorkflowNotFoundError } from '@temporalio/client';
 
 import { FleetClient } from '../../client/temporal/fleet-client.ts';
+import { MachineClient } from '../../client/temporal/machine-client.ts';
 import { recentPollers } from '../../client/temporal/recent-pollers.ts';
 import { ScheduleClient } from '../../client/temporal/schedule-client.ts';
 import { readControlConfig } from '../../control/control-config-file.ts';
@@ -60,8 +61,13 @@ export async function withControl<T>(
         version: 1,
         clusters: [],
       };
-      const agentsOf = (host: string): Promise<string[]> =>
-        recentPollers(client, { name: hostControlTaskQueue(host), kind: 'activity' });
+      const agentsOf: Control['agentsOf'] = async (host, how) => {
+        const queue = { name: hostControlTaskQueue(host), kind: 'activity' } as const;
+        const pollers = await recentPollers(client, queue);
+        if (pollers.length > 0 || how?.asks !== true) return pollers;
+        const asked = await new MachineClient(client).machinesPatiently([host]);
+        return asked.flatMap(({ answer }) => answer?.agentId ?? []);
+      };
       return work({ client, store, keyDir, keys, inventory, agentsOf });
     });
   });

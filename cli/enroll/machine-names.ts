@@ -5,12 +5,8 @@
 import { machineKeys } from '../../control/signing/key-directory.ts';
 import { isName } from '../../core/ids.ts';
 import type { Survey } from '../../remote/enrollment.ts';
-import { refused, storedCluster, type Control } from './plan.ts';
-
-interface Fleet {
-  readonly cluster: string;
-  readonly control: Pick<Control, 'keys' | 'inventory' | 'agentsOf'>;
-}
+import { refused, storedCluster } from './plan.ts';
+import { requireSameCluster, type Fleet } from './same-cluster.ts';
 
 interface Unnamed {
   readonly link: { readonly name: string };
@@ -23,8 +19,9 @@ interface Unnamed {
 export async function withNames<One extends Unnamed>(
   run: Fleet,
   machines: readonly One[],
+  identity: string | null = null,
 ): Promise<(One & { host: string })[]> {
-  requireSameCluster(run, machines);
+  await requireSameCluster(run, machines, identity);
   const named: (One & { host: string })[] = [];
   for (const machine of machines) {
     const host = await nameOf(
@@ -35,24 +32,6 @@ export async function withNames<One extends Unnamed>(
     named.push({ ...machine, host });
   }
   return named;
-}
-
-/** Another cluster of that name would be replaced, and lose its keys. */
-function requireSameCluster(run: Fleet, machines: readonly Unnamed[]): void {
-  const { cluster, control } = run;
-  const stored = storedCluster(run)?.members ?? [];
-  const hosts = stored.map(({ host }) => host);
-  const hasKeys = hosts.some((host) => machineKeys(control.keys, host).length > 0);
-  const isAmong = machines.some(({ survey, member }) =>
-    hasKeys
-      ? hosts.includes(survey.config?.host ?? '')
-      : stored.some((one) => one.member === member),
-  );
-  if (stored.length === 0 || isAmong) return;
-  throw refused(
-    cluster,
-    `the inventory has a cluster of that name on other machines (${hosts.join(', ')}); choose another name with --cluster, or remove that cluster`,
-  );
 }
 
 async function nameOf(run: Fleet, machine: Unnamed, taken: readonly string[]): Promise<string> {

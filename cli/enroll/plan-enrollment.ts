@@ -7,14 +7,16 @@ import { assert } from '../../core/errors.ts';
 import { launcher } from '../../remote/enrollment.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { variableWarnings } from '../../worker/temporal/temporal-variables.ts';
-import { sshHostOf } from '../migrate/options.ts';
 import { packageVersion } from '../package-version.ts';
 import { credentialsNote, insteadOfMigrate, leftNote, weeklyCommand } from './advice.ts';
 import { agentTemporal, requireReach } from './agent-temporal.ts';
 import { controlWorkers, runningRollout, whyAhead } from './control-side.ts';
+import { openRuns } from './open-runs.ts';
 import { planMachine } from './plan-machine.ts';
+import { planRevocations } from './plan-revocations.ts';
 import { planSchedules } from './plan-schedules.ts';
-import { refused, storedCluster, type Plan, type Run, type WantedCluster } from './plan.ts';
+import { isSame, refused, storedCluster, type Plan, type Run, type WantedCluster } from './plan.ts';
+import { recordAfter, withTrustedKeys } from './replacements.ts';
 import { wantedByDiscovery } from './wanted-by-discovery.ts';
 import { wantedByInventory } from './wanted-by-inventory.ts';
 
@@ -27,9 +29,10 @@ export async function planEnrollment(run: Run): Promise<Plan> {
     ...parseLabels(options.label ?? []),
   };
   const wanted = await wantedCluster(run);
+  const { unreached = [], addresses = {} } = wanted;
   const found = wanted.machines.flatMap(({ members }) => members);
   const left = (before?.members ?? []).filter(
-    ({ member }) => !found.some((one) => one.member === member),
+    ({ member }) => ![...found, ...unreached].some((one) => one.member === member),
   );
   // Autopilot removes a server that a rollout has stopped, and adds it again later.
   const isMigrating = left.length > 0 && (await runningRollout(run)) !== null;
@@ -40,9 +43,6 @@ export async function planEnrollment(run: Run): Promise<Plan> {
 
   const connected = await Promise.all(
     wanted.machines.map(async (one) => ({ ...one, temporal: await agentTemporal(options, one) })),
-  );
-  const addresses = Object.fromEntries(
-    [...run.machines.links].map(([name, link]) => [name, sshHostOf(link.name)]),
   );
   const terms = {
     cluster,
@@ -72,11 +72,17 @@ export async function planEnrollment(run: Run): Promise<Plan> {
     isCompacted,
     notes: ofSchedules,
   } = await planSchedules(run, after, wanted.canTransfer);
+  const departures = await planDepartures(run, after, wanted);
   const isLive = wanted.machines.some(({ storageHost }) => storageHost !== null);
   const notes = [
     ...credentialsNote(options),
     ...wanted.notes,
     ...left.map((one) => leftNote(cluster, one, isMigrating)),
+    ...departures.notes,
+    ...unreached.map(
+      ({ member, reason }) =>
+        `Warning: ${member} ${members.some((one) => one.member === member) ? 'stays in the inventory as it is' : 'gets no agent'}, because it was not reached (${reason}).`,
+    ),
     ...ofSchedules,
     ...(members.length < 3
       ? ['Warning: a rollout needs three voters, or "smallGroup: true" in its policy.']
@@ -84,7 +90,39 @@ export async function planEnrollment(run: Run): Promise<Plan> {
     ...(machines.some(({ keys }) => keys.length > 0) ? [insteadOfMigrate(run)] : []),
   ];
   const next = isCompacted || isLive || members.length < 3 ? null : weeklyCommand(run, wanted);
-  return { cluster, machines, before, after, notes, schedules, next };
+  return { ...departures, cluster, machines, before, after, notes, schedules, unreached, next };
+}
+
+async function planDepartures(
+  run: Run,
+  after: DeclaredCluster,
+  { identity = null, machines }: WantedCluster,
+): Promise<Pick<Plan, 'enrollment' | 'revoked' | 'notes'>> {
+  const { cluster, control, enrollment: last = null } = run;
+  const { keys, agentsOf } = control;
+  const hostsOf = (one: DeclaredCluster | null): string[] => [
+    ...new Set(one?.members.map(({ host }) => host)),
+  ];
+  const enrollment = recordAfter(last, {
+    identity,
+    before: hostsOf(storedCluster(run)),
+    after: hostsOf(after),
+    isWhole: machines.length === hostsOf(after).length,
+    keys,
+    nowMs: Date.now(),
+  });
+  const { revoked, notes } = await planRevocations(cluster, enrollment.departed, {
+    inventory: withCluster(control.inventory, cluster, after),
+    agentsOf,
+    openRuns: () => openRuns(run),
+  });
+  if (identity !== null && identity !== last?.identity)
+    notes.push(`Later runs recognize ${cluster} by its identity ${identity}.`);
+  const isKnown = isSame(
+    enrollment,
+    last && { ...last, departed: withTrustedKeys(last.departed, keys) },
+  );
+  return { revoked, notes, ...(!isKnown && { enrollment }) };
 }
 
 function wantedCluster(run: Run): Promise<WantedCluster> {

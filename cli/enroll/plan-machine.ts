@@ -29,6 +29,7 @@ import {
 } from '../../remote/enrollment.ts';
 import { isOlder } from '../../remote/upload-needs.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
+import { oldDiskNote } from './advice.ts';
 import { agentSettings, agentUser, handWrittenEntries } from './agent-settings.ts';
 import { settingsIn, unitedLists, withSettings } from '../../install/kept-edits.ts';
 import {
@@ -301,7 +302,9 @@ class Planning {
     const enrolled = machineKeys(keys, name);
     if (enrolled.includes(key)) return [];
     if (enrolled.length > 0)
-      this.#notes.push('it lacks the key that is enrolled for its name, so that key is revoked');
+      this.#notes.push(
+        `it lacks the key that is enrolled for its name, so that key is revoked; ${oldDiskNote}`,
+      );
     return [...enrolled.map((earlier) => ({ ...own, key: earlier, isRevoked: true })), own];
   }
 

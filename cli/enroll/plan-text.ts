@@ -4,7 +4,7 @@ import { isSameText } from '../../remote/concealed-files.ts';
 import { checkText } from '../text/check-text.ts';
 import { oneLine } from '../text/output.ts';
 import { textTable } from '../text/text-table.ts';
-import { changesMachine, isSame, type MachinePlan, type Plan } from './plan.ts';
+import { changesMachine, isSame, type MachinePlan, type Plan, type Unreached } from './plan.ts';
 
 interface ShownFile {
   readonly path: string;
@@ -26,6 +26,9 @@ export interface Result {
   /** The members that enter and leave the inventory. */
   readonly added: readonly string[];
   readonly removed: readonly string[];
+  readonly unreached?: readonly Unreached[];
+  /** The machines that have left the cluster, and lose their keys. */
+  readonly revoked?: readonly string[];
   readonly notes: readonly string[];
   readonly checks: readonly HealthCheck[];
   readonly next: string | null;
@@ -59,6 +62,8 @@ export function resultOf(
     machines,
     added,
     removed,
+    unreached: plan.unreached ?? [],
+    revoked: (plan.revoked ?? []).map(({ host }) => host),
     notes,
     checks,
     next,

@@ -2,6 +2,10 @@
 import type { Client } from '@temporalio/client';
 
 import type {
+  DepartedMachine,
+  EnrollmentRecord,
+} from '../../control/inventory/enrollment-record.ts';
+import type {
   DeclaredCluster,
   DeclaredInventory,
   DeclaredMember,
@@ -33,6 +37,7 @@ export interface EnrollOptions extends MigrateOptions, TemporalOptions {
   readonly remove?: boolean;
   readonly departed?: boolean;
   readonly without?: readonly string[];
+  readonly replaces?: readonly string[];
   readonly agentAddress?: string;
   readonly temporalEnv?: string;
   readonly user?: string;
@@ -47,8 +52,11 @@ export interface Control {
   readonly keyDir: string;
   readonly keys: readonly TrustedKey[];
   readonly inventory: DeclaredInventory;
-  /** The identities that have recently polled under a machine's name. */
-  readonly agentsOf: (host: string) => Promise<string[]>;
+  /**
+   * The identities that have recently polled under a machine's name. With `asks`, it also waits
+   * some seconds for an answer, because a Temporal that has just restarted lists nobody.
+   */
+  readonly agentsOf: (host: string, how?: { readonly asks: boolean }) => Promise<string[]>;
 }
 
 export interface Run {
@@ -56,6 +64,8 @@ export interface Run {
   readonly cluster: string;
   /** The cluster from `--inventory`. */
   readonly declared: DeclaredCluster | null;
+  /** What the last run has noted of the stored cluster. */
+  readonly enrollment?: EnrollmentRecord | null;
   readonly control: Control;
   readonly machines: Machines;
   /** The digest of the upload. */
@@ -89,7 +99,17 @@ export interface WantedMachine {
 
 export type Linked<T> = T & { readonly link: Link };
 
+/** A member whose machine or server does not answer. */
+export interface Unreached {
+  readonly member: string;
+  readonly reason: string;
+}
+
 export interface WantedCluster {
+  readonly identity?: string | null;
+  readonly unreached?: readonly Unreached[];
+  /** The SSH host of each machine, also of those that were not reached. */
+  readonly addresses?: Readonly<Record<string, string>>;
   readonly machines: readonly Linked<WantedMachine>[];
   readonly canTransfer: boolean;
   readonly notes: readonly string[];
@@ -117,6 +137,10 @@ export interface Plan {
   readonly before: DeclaredCluster | null;
   readonly after: DeclaredCluster | null;
   readonly notes: readonly string[];
+  /** Absent if it stays as it is. */
+  readonly enrollment?: EnrollmentRecord;
+  readonly revoked?: readonly DepartedMachine[];
+  readonly unreached?: readonly Unreached[];
   /** Those that follow the inventory, and change with it. */
   readonly schedules?: readonly FollowedSchedule[];
   /** The command for a weekly compaction; null if there is no use for it. */
@@ -150,8 +174,11 @@ export function changesMachine({ files, agent, storageHost, former }: MachineCha
   return files.length + former.length > 0 || agent !== 'keep' || storageHost !== 'keep';
 }
 
-export function hasWork({ before, after, machines, schedules = [] }: Plan): boolean {
+export function hasWork(plan: Plan): boolean {
+  const { before, after, machines, schedules = [], enrollment, revoked = [] } = plan;
   return (
+    enrollment !== undefined ||
+    revoked.length > 0 ||
     schedules.some(({ problem }) => problem === null) ||
     !isSame(before, after) ||
     machines.some(

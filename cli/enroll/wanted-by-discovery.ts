@@ -3,6 +3,7 @@
 import type { DeclaredMember } from '../../control/inventory/inventory-file.ts';
 import { assert } from '../../core/errors.ts';
 import type { ProgramName } from '../../core/raft/programs.ts';
+import type { FoundServer } from '../../remote/ask-cluster.ts';
 import { home, secretNames, type Secrets } from '../../remote/contract.ts';
 import { clusterDirectory, launcher, type Survey } from '../../remote/enrollment.ts';
 import { shellCredentials } from '../../remote/shell-credentials.ts';
@@ -16,7 +17,7 @@ import {
   setupOf,
   type AskedServer,
 } from '../migrate/discovered-cluster.ts';
-import { firstDestination, overridesOf, readSecrets } from '../migrate/options.ts';
+import { firstDestination, overridesOf, readSecrets, sshHostsOf } from '../migrate/options.ts';
 import { withNames } from './machine-names.ts';
 import {
   secretPath,
@@ -26,6 +27,7 @@ import {
   type WantedCluster,
   type WantedMachine,
 } from './plan.ts';
+import { SkippedMachines } from './unreached.ts';
 
 interface NamedServer extends AskedServer {
   readonly survey: Survey;
@@ -47,20 +49,24 @@ export async function wantedByDiscovery(run: Run, program: ProgramName): Promise
   });
   if (usual.sources.length > 0) run.say(`using ${usual.sources.join(', ')}`);
   const secrets = { ...usual.secrets, ...named };
-  const options = { ...run.options, program, enrolledAs: cluster };
+  const skipped = new SkippedMachines(run);
+  const options = { ...run.options, program, enrolledAs: cluster, skip: skipped.skip };
   const first = await machines.openFirst(firstDestination(options));
   await first.call('keepSecrets', secrets);
   const servers = await findServers(machines, first, options);
   const asked = await askServers(machines, servers, { ...options, secrets });
+  skipped.requireSome(asked);
+  const identity = asked.map(({ found }) => found.cluster.identity).find(Boolean) ?? null;
   const members = storedCluster(run)?.members ?? [];
+  // A server that joins again with an empty disk may have a new id.
+  const storedAs = ({ name, raftId }: FoundServer): DeclaredMember | undefined =>
+    members.find((it) => it.raftId === raftId) ?? members.find((it) => it.member === name);
   const surveyed = await Promise.all(
     asked
       .toSorted((a, b) => (a.server.name < b.server.name ? -1 : 1))
       .map(async (one) => {
-        const { name, raftId } = one.server;
-        // A server that joins again with an empty disk may have a new id.
-        const stored =
-          members.find((it) => it.raftId === raftId) ?? members.find((it) => it.member === name);
+        const { name } = one.server;
+        const stored = storedAs(one.server);
         const survey = await one.link.call('survey');
         return {
           ...one,
@@ -72,10 +78,18 @@ export async function wantedByDiscovery(run: Run, program: ProgramName): Promise
       }),
   );
   const wanted = await Promise.all(
-    (await withNames(run, surveyed)).map((one) => wantedMachine(run, one, secrets)),
+    (await withNames(run, surveyed, identity)).map((one) => wantedMachine(run, one, secrets)),
   );
   return {
     machines: wanted,
+    identity,
+    addresses: sshHostsOf(options, servers.lasting),
+    unreached: skipped.among(
+      [...servers.servers, ...servers.unknown].map((one) => ({
+        name: one.name,
+        member: storedAs(one)?.member ?? one.name,
+      })),
+    ),
     canTransfer: wanted.every(({ canTransfer }) => canTransfer),
     notes: [...revertedNotes(asked), ...(await ownTokenNotes(program, named))],
   };

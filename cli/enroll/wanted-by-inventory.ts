@@ -17,7 +17,13 @@ import { readConfiguration } from '../../schemas/parsing/configuration-file.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { configFileOf } from '../migrate/declared-cluster.ts';
-import { destinationsOf, overridesOf, requireKnownNames, usage } from '../migrate/options.ts';
+import {
+  destinationsOf,
+  overridesOf,
+  requireKnownNames,
+  sshHostsOf,
+  usage,
+} from '../migrate/options.ts';
 import { withNames } from './machine-names.ts';
 import {
   storedCluster,
@@ -27,6 +33,7 @@ import {
   type WantedCluster,
   type WantedMachine,
 } from './plan.ts';
+import { SkippedMachines } from './unreached.ts';
 
 /** Null without `--inventory`. */
 export async function declaredIn({
@@ -52,9 +59,9 @@ export async function wantedByInventory(
   requireKnownNames(options, hosts);
   // A mistake in a file is reported before the upload.
   for (const host of hosts) await readMachine(options, declared, host);
-  await machines.openAll(
-    destinationsOf(options, Object.fromEntries(hosts.map((host) => [host, host]))),
-  );
+  const addresses = Object.fromEntries(hosts.map((host) => [host, host]));
+  const skipped = new SkippedMachines(run);
+  await machines.openAll(destinationsOf(options, addresses), skipped.skip);
   const surveyed = await machines.each(async (link, host) => {
     const wanted = await readMachine(options, declared, host);
     const survey = await link.call('survey');
@@ -74,7 +81,14 @@ export async function wantedByInventory(
       member: members[0]?.member ?? '',
     };
   });
-  return { machines: await withNames(run, surveyed), canTransfer: true, notes: [] };
+  skipped.requireSome(surveyed);
+  return {
+    machines: await withNames(run, surveyed),
+    addresses: sshHostsOf(options, addresses),
+    unreached: skipped.among(declared.members.map(({ member, host }) => ({ member, name: host }))),
+    canTransfer: true,
+    notes: [],
+  };
 }
 
 /** The file may be from before a migration. One that is open may still roll back. */

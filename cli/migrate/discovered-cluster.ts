@@ -3,11 +3,11 @@ import { migrateLauncher } from '../../core/migrate-launcher.ts';
 import type { FoundServer } from '../../remote/ask-cluster.ts';
 import { settingText } from '../../activities/server/store-setting.ts';
 import { parseInventory, parsePolicy } from '../../control/inventory/inventory-file.ts';
-import { assert, fail } from '../../core/errors.ts';
+import { assert, fail, QuorumshiftError } from '../../core/errors.ts';
 import type { LogStore, ProgramName } from '../../core/raft/programs.ts';
 import { home, type Discovered, type Job, type Secrets } from '../../remote/contract.ts';
 import type { Link } from '../../remote/link.ts';
-import type { Machines } from '../../remote/machines.ts';
+import type { Machines, Skip } from '../../remote/machines.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { clusterFiles, machineFiles } from '../../install/cluster-files.ts';
 import {
@@ -30,7 +30,7 @@ import {
   type MigrateOptions,
 } from './options.ts';
 
-type Options = MigrateOptions & { readonly program: ProgramName };
+type Options = MigrateOptions & { readonly program: ProgramName; readonly skip?: Skip | undefined };
 
 /** Asks the first machine for the others, and connects to them. Without SSH there are no others. */
 export async function findServers(machines: Machines, first: Link, options: Options) {
@@ -43,6 +43,12 @@ export async function findServers(machines: Machines, first: Link, options: Opti
     const reason = `its server ${oneLine(raftId)} is not in the cluster's Raft configuration`;
     throw fail('migrate.refused', { machine: first.name, reason });
   }
+  for (const { name } of cluster.unknown ?? []) {
+    const reason = `it does not know the server at ${name}`;
+    const error = fail('migrate.refused', { machine: first.name, reason });
+    if (options.skip === undefined) throw error;
+    options.skip(name, error);
+  }
   const servers = options.ssh === undefined ? [own] : all;
   // If the first machine goes by its server's name, the user's SSH configuration knows such names.
   const domain = `${asked}.`.startsWith(`${own.name}.`) ? asked.slice(own.name.length) : null;
@@ -52,11 +58,14 @@ export async function findServers(machines: Machines, first: Link, options: Opti
   addresses[own.name] = asked;
   requireKnownNames(options, Object.entries(addresses).flat());
   machines.links.set(own.name, first);
-  await machines.openAll(destinationsOf(options, addresses));
-  return { servers, addresses };
+  await machines.openAll(destinationsOf(options, addresses), options.skip);
+  // The first machine may have been reached by a name that all servers share.
+  const usesRaftHosts = domain === null && options.ssh?.length === 1 && servers.length > 1;
+  const lasting = usesRaftHosts ? { ...addresses, [own.name]: own.host } : addresses;
+  return { servers, addresses, lasting, unknown: cluster.unknown ?? [] };
 }
 
-type FoundServers = Awaited<ReturnType<typeof findServers>>;
+type FoundServers = Pick<Awaited<ReturnType<typeof findServers>>, 'servers' | 'addresses'>;
 
 export interface AskedServer {
   readonly link: Link;
@@ -70,14 +79,22 @@ export async function askServers(
   { servers, addresses }: FoundServers,
   { secrets, ...options }: Options & { readonly secrets: Secrets },
 ): Promise<AskedServer[]> {
-  const asked = await machines.each(async (link, host) => {
+  const ask = async (link: Link, host: string): Promise<AskedServer> => {
     await link.call('keepSecrets', secrets);
     const found = await link.call('discover', questionOf(options, host, addresses[host] ?? ''));
     const server = servers.find(({ name }) => name === host);
     if (server?.raftId === found.raftId) return { link, server, found };
     const reason = `it does not run the server ${host}; name that machine with --ssh ${host}=<destination>`;
     throw fail('migrate.refused', { machine: link.name, reason });
-  });
+  };
+  const answers = await machines.each((link, host) =>
+    ask(link, host).catch((error: unknown) => {
+      if (options.skip === undefined || !(error instanceof QuorumshiftError)) throw error;
+      options.skip(host, error);
+      return null;
+    }),
+  );
+  const asked = answers.filter((one) => one !== null);
   if (options.url !== undefined) requireOwnUrls(asked.map(({ found }) => found.access.url));
   return asked;
 }

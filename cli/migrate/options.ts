@@ -154,6 +154,16 @@ export function destinationsOf(
   );
 }
 
+/** The SSH host of each machine, after what `--ssh` says of it. */
+export function sshHostsOf(
+  options: PerMachine,
+  addresses: Readonly<Record<string, string>>,
+): Record<string, string> {
+  return Object.fromEntries(
+    [...destinationsOf(options, addresses)].map(([name, to]) => [name, sshHostOf(to)]),
+  );
+}
+
 /** Such as `vault --to wal`; only its beginning if the options do not say more. */
 export function goalOf({ program, to, compact }: MigrateOptions): string {
   const words = [program ?? '--inventory', to && `--to ${to}`, compact && '--compact'];

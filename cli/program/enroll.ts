@@ -19,7 +19,7 @@ const help = `
 Run it on the control machine. It stops no server. The credentials that the options name stay on
 the servers, and your shell's token is never sent. Run it again to finish an interrupted run, add a
 server, replace a token or upgrade the agents.
-Exit code ${exitCodes.needsOperator}: the cluster is enrolled, but "doctor" has found a problem.
+Exit code ${exitCodes.needsOperator}: the cluster is enrolled, but a server was not reached, or "doctor" has found a problem.
 Exit code ${exitCodes.partly}: it has stopped after some changes.
 
 Examples:
@@ -40,6 +40,11 @@ export function addCommands(program: Command): void {
     .option('--label <name=value>', 'a label of the cluster; repeatable', repeated)
     .option('-y, --yes', 'ask nothing')
     .option('--dry-run', 'show the plan, and change nothing')
+    .option(
+      '--replaces <machines>',
+      'the cluster’s previous machines, with commas, if all were replaced and it has no identity',
+      repeated,
+    )
     .option('--remove', 'undo the enrollment; the records stay')
     .option('--departed', 'with --remove: only on this machine, whose server has left the cluster')
     .option(

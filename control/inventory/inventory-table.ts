@@ -5,6 +5,7 @@ import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { Blake3Hasher } from '../../storage/bulk/native-packages.ts';
 import { count, text } from '../store/control-tables.ts';
 import type { Row, StoreDatabase } from '../store/store-database.ts';
+import type { EnrollmentRecord } from './enrollment-record.ts';
 import { inventoryChanges, withCluster, type InventoryChanges } from './inventory-changes.ts';
 import type { DeclaredCluster, DeclaredInventory } from './inventory-file.ts';
 
@@ -41,6 +42,9 @@ export interface InventoryReplacement {
 
 const columns = 'revision, digest, at, by';
 const mostRevisions = 1000;
+
+/** The row with what `enroll` has last found. Other kinds are those of health-table.ts. */
+const enrollmentRow = "last_check WHERE kind = 'enrollment' AND name = ?";
 
 export class InventoryTable {
   readonly #tables: StoreDatabase;
@@ -94,8 +98,10 @@ export class InventoryTable {
     readonly before: DeclaredCluster | null;
     readonly after: DeclaredCluster | null;
     readonly by: string;
+    /** Is stored in the same transaction. */
+    readonly enrollment?: EnrollmentRecord | undefined;
   }): InventoryRevision {
-    const { name, before, after, by } = change;
+    const { name, before, after, by, enrollment } = change;
     const revision = this.#tables.change(() => {
       const current = this.current();
       const found = current?.inventory.clusters.find(({ cluster }) => cluster === name) ?? null;
@@ -103,11 +109,22 @@ export class InventoryTable {
         const actual = current === null ? 'none' : revisionTag(current);
         throw fail('inventory.changed', { expected: `one with ${name} as in the plan`, actual });
       }
+      if (after === null || enrollment) this.#tables.run(`DELETE FROM ${enrollmentRow}`, name);
+      if (enrollment) {
+        const sql = "INSERT INTO last_check VALUES ('enrollment', ?, ?)";
+        this.#tables.run(sql, name, canonicalJson(enrollment));
+      }
       const content = canonicalJson(withCluster(current?.inventory ?? null, name, after));
       return this.#insert({ content, digest: inventoryDigest(content), by });
     });
     this.#tables.syncLog();
     return revision;
+  }
+
+  /** Null if the cluster was last enrolled before 0.11.0, or never. */
+  enrollment(name: string): EnrollmentRecord | null {
+    const row = this.#tables.one(`SELECT content FROM ${enrollmentRow}`, name);
+    return row === null ? null : (JSON.parse(text(row, 'content')) as EnrollmentRecord);
   }
 
   #insert(given: Pick<InventoryReplacement, 'content' | 'digest' | 'by'>): InventoryRevision {

@@ -64,7 +64,7 @@ export async function findAccess(
         error.issues.map(({ path, message }) => `${path.join('.')} ${message}`).join('; '),
       );
     try {
-      return { access, cluster: await askCluster(access) };
+      return { access, cluster: await askCluster(access, given.enrolledAs !== undefined) };
     } catch (failure) {
       failures.push(failure);
     }

@@ -100,6 +100,9 @@ const healthSchema = z.object({
   Servers: z.array(z.object({ ID: z.string(), Healthy: z.boolean() })).nullable(),
 });
 
+const rootsSchema = z.object({ TrustDomain: z.string().regex(/^[^.]/) });
+const datacenterSchema = z.object({ Config: z.object({ Datacenter: z.string() }) });
+
 /** True if the list names an address. */
 const hasAddress = z
   .array(z.string())
@@ -178,7 +181,7 @@ export function consulNomadProgram(program: Program): ServerProgram {
   const { self, mayTransfer } = dialects[program];
   return {
     adapter: (access) => consulNomadAdapter(program, access),
-    cluster: (api) => clusterOf(program, api),
+    cluster: (api, isEnrolling) => clusterOf(program, api, isEnrolling),
     release: async (api) => ({ version: versionOf((await api.get('agent/self', self)).version) }),
     rejoins: (api, manner) => rejoins(program, api, manner),
     mayTransfer,
@@ -250,20 +253,47 @@ async function viewWithPeers(program: Program, api: ServerApi): Promise<RaftView
   return withPeerHealth(view, peers);
 }
 
-async function clusterOf(program: Program, api: ServerApi): Promise<FoundCluster> {
+async function clusterOf(
+  program: Program,
+  api: ServerApi,
+  isEnrolling = false,
+): Promise<FoundCluster> {
   const { version, raftDir, logStore, servers, nameSuffix } = await askServer(program, api);
+  const known = servers.filter(({ Node }) => Node !== '(unknown)');
+  const unknown = servers
+    .filter((server) => !known.includes(server))
+    .map(({ ID, Address }) => ({ name: Address, raftId: ID, host: hostOf(Address), url: null }));
+  if (unknown[0] !== undefined && !isEnrolling)
+    throw new Error(`it does not know the server at ${unknown[0].name}`);
   return {
     version: versionOf(version),
     raftDir,
     logStore,
-    servers: servers.map(({ ID, Node, Address }) => {
-      if (Node === '(unknown)') throw new Error(`it does not know the server at ${Address}`);
+    ...(isEnrolling && {
+      unknown,
+      identity: program === 'consul' ? await consulIdentity(api) : null,
+    }),
+    servers: known.map(({ ID, Node, Address }) => {
       const name = Node.endsWith(nameSuffix)
         ? Node.slice(0, Node.length - nameSuffix.length)
         : Node;
       return { name, raftId: ID, host: hostOf(Address), url: null };
     }),
   };
+}
+
+/**
+ * The trust domain of Consul's service mesh, with the datacenter, because federated datacenters
+ * share that domain. Null if the mesh is disabled, or the server does not tell.
+ */
+async function consulIdentity(api: ServerApi): Promise<string | null> {
+  try {
+    const { TrustDomain } = await api.get('connect/ca/roots?stale', rootsSchema);
+    const { Config } = await api.get('agent/self', datacenterSchema);
+    return `${Config.Datacenter}.${TrustDomain}`;
+  } catch {
+    return null;
+  }
 }
 
 /**

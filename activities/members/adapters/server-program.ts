@@ -20,6 +20,10 @@ export interface FoundCluster extends Release {
   /** Absent if it does not report it. */
   readonly logStore?: LogStore | undefined;
   readonly servers: readonly FoundServer[];
+  /** Only for `enroll`: an id that outlasts the cluster's servers; null if it reports none. */
+  readonly identity?: string | null;
+  /** Only for `enroll`: the peers that this server has never seen, named by their addresses. */
+  readonly unknown?: readonly FoundServer[];
 }
 
 /** How a server is stopped. A signal counts as sent unless its unit is known not to send it. */
@@ -35,7 +39,7 @@ export interface StopManner {
 /** The questions change nothing. An `Obstacle` means "no", and any other error "unknown". */
 export interface ServerProgram {
   adapter(access: ServerAccess): MemberAdapter;
-  cluster(api: ServerApi): Promise<FoundCluster>;
+  cluster(api: ServerApi, isEnrolling?: boolean): Promise<FoundCluster>;
   release(api: ServerApi): Promise<Release>;
   /** Whether the server is a member again after a stop and a start. */
   rejoins(api: ServerApi, manner?: StopManner): Promise<string | Warning>;

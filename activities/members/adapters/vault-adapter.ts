@@ -34,6 +34,7 @@ const healthSchema = z.object({
   sealed: z.boolean(),
   // A listener may redact the version and the addresses.
   version: z.string().default(''),
+  cluster_id: z.string().optional(),
   enterprise: z.boolean().optional(),
   replication_dr_mode: z.string().optional(),
   removed_from_cluster: z.boolean().nullish(),
@@ -113,7 +114,8 @@ export async function askVault(api: ServerApi) {
   if (health.sealed) throw new Sealed('it is sealed: unseal it with "vault operator unseal"');
   const leader = await api.get('sys/leader', leaderSchema);
   const { data } = await api.get('sys/storage/raft/configuration', configurationSchema);
-  return { version: health.version, leader, servers: data.config.servers };
+  const identity = health.cluster_id || null;
+  return { version: health.version, identity, leader, servers: data.config.servers };
 }
 
 /** A cluster address as the Raft configuration has it. */
@@ -154,8 +156,8 @@ async function viewOf(api: ServerApi, { withPeers = false } = {}): Promise<RaftV
   return withPeerHealth(view, peers);
 }
 
-async function clusterOf(api: ServerApi): Promise<FoundCluster> {
-  const { servers } = await askVault(api);
+async function clusterOf(api: ServerApi, isEnrolling = false): Promise<FoundCluster> {
+  const { servers, identity } = await askVault(api);
   const { nodes } = await api.get('sys/ha-status', haStatusSchema);
   // An address that several servers advertise is that of a load balancer.
   const own = nodes.filter(
@@ -163,6 +165,7 @@ async function clusterOf(api: ServerApi): Promise<FoundCluster> {
   );
   return {
     ...(await releaseOf(api)),
+    ...(isEnrolling && { identity }),
     raftDir: null,
     servers: servers.map(({ node_id: raftId, address }) => {
       const node = own.find((one) => raftAddressOf(one.cluster_address) === address);

@@ -28,5 +28,13 @@ export async function discoverAgain(given: Question): Promise<Discovered> {
   }
   const receipt = (await receipts()).find(({ cluster }) => cluster === given.enrolledAs);
   const usualName = access?.serverName;
-  return discover({ ...receipt?.overrides, ...given, ...(usualName && { usualName }) }, files);
+  const question = { ...receipt?.overrides, ...given, ...(usualName && { usualName }) };
+  const found = await discover(question, files);
+  const { url, serverName, caFile } = found.access;
+  const isUsual =
+    url === access?.url &&
+    serverName === usualName &&
+    [access.caFile, files.caFile].includes(caFile);
+  // After one failed request, the discovery takes its next choice, which would restart the agent.
+  return access == null || isUsual ? found : discover(question, files);
 }

@@ -1,0 +1,49 @@
+/** The servers of a stored cluster that a run continues without (ENROLL-1). */
+import type { HealthCheck } from '../../client/temporal/health-checks.ts';
+import type { QuorumshiftError } from '../../core/errors.ts';
+import { oneLine } from '../../core/text/one-line.ts';
+import type { Skip } from '../../remote/machines.ts';
+import { storedCluster, type Run, type Unreached } from './plan.ts';
+
+export class SkippedMachines {
+  /** Absent for a new cluster, which needs all of its servers. */
+  readonly skip: Skip | undefined;
+  readonly #errors = new Map<string, QuorumshiftError>();
+
+  constructor(run: Run) {
+    const skip: Skip = (name, error) => {
+      this.#errors.set(name, error);
+      run.say(`continuing without ${name} (${reasonOf(error)})`);
+    };
+    this.skip = storedCluster(run) === null ? undefined : skip;
+  }
+
+  /** @throws the first machine's error if all were skipped */
+  requireSome(reached: readonly unknown[]): void {
+    const [first] = this.#errors.values();
+    if (reached.length === 0 && first !== undefined) throw first;
+  }
+
+  /** @param members each with its machine's name in the options */
+  among(members: readonly { readonly member: string; readonly name: string }[]): Unreached[] {
+    return members.flatMap(({ member, name }) => {
+      const error = this.#errors.get(name);
+      return error === undefined ? [] : { member, reason: reasonOf(error) };
+    });
+  }
+}
+
+function reasonOf({ details: { machine, reason } }: QuorumshiftError): string {
+  return oneLine(`${machine}: ${reason}`);
+}
+
+export function unreachedCheck({ member, reason }: Unreached): HealthCheck {
+  return {
+    check: `server ${member}`,
+    ok: false,
+    status: 'failed',
+    measured: reason,
+    remedy:
+      'Repair it, or if it is gone for good, remove it from the Raft configuration, as with "operator raft remove-peer". Then run this command again.',
+  };
+}
