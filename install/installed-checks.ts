@@ -11,6 +11,7 @@ import { configPath, environmentPath, unitPath, type Role } from '../core/instal
 import { quoted } from '../core/text/shell-word.ts';
 import { run } from './change-files.ts';
 import { variablesIn } from './environment-file.ts';
+import { mayAccess } from './run-as.ts';
 import type { HealthCheck } from '../client/temporal/health-checks.ts';
 import { markPostgres } from '../control/postgres/postgres-marker.ts';
 import {
@@ -156,10 +157,7 @@ async function requireAccess(
 ): Promise<string | Warning> {
   if (process.geteuid?.() !== 0)
     return unchecked(`only root can act as ${user}`, 'Run this command as root.');
-  const may = (flag: string, path: string): Promise<boolean> =>
-    run('runuser', '-u', user, '--', 'test', flag, path)
-      .then(() => true)
-      .catch(() => false);
+  const may = (flag: string, path: string): Promise<boolean> => mayAccess(user, flag, path);
   for (const path of reads) {
     if (await may('-r', path)) continue;
     const problem = `${user} cannot read ${path}`;

@@ -12,6 +12,7 @@ import {
   type OperatorCalls,
   type Purpose,
 } from './contract.ts';
+import { Logins } from './logins.ts';
 import { fitsOnlyInMemory, obstaclesIn, valuesOf, warningsIn } from './machine-obstacles.ts';
 import {
   inspectScript,
@@ -21,14 +22,9 @@ import {
   type Placement,
 } from './machine-scripts.ts';
 import { Disconnected, Peer } from './peer.ts';
-import {
-  startAsRoot,
-  toEnd,
-  type Destination,
-  type RootShell,
-  type SudoPassword,
-} from './root-shell.ts';
+import { send, toEnd, type Destination, type RootShell, type SudoPassword } from './root-shell.ts';
 import type { Upload } from './upload.ts';
+import { callSteps, shellSteps, Wait } from './waits.ts';
 
 /** Doubles up to a minute, because many failed logins get an address or an account blocked. */
 export function reconnectMs(failures: number): number {
@@ -56,7 +52,7 @@ export class Link {
   job: Job | null = null;
   /** The inspection found that only {@link openInMemory} can work. */
   needsMemory = false;
-  readonly #destination: Destination;
+  readonly #logins: Logins;
   readonly #options: LinkOptions;
   readonly #placement: Placement;
   readonly #served: Partial<OperatorCalls> = {};
@@ -64,11 +60,13 @@ export class Link {
     null;
   #has: readonly string[] = [];
   #isClaimed = false;
+  /** The calls that were given up, and that the machine may still be working on. */
+  readonly #overdue = new Set<Promise<unknown>>();
   readonly #closing = new AbortController();
 
   constructor(destination: Destination, options: LinkOptions) {
     this.name = destination ?? 'this machine';
-    this.#destination = destination;
+    this.#logins = new Logins(destination, options);
     this.#options = options;
     this.#placement = { digest: options.upload.digest, directory: options.directory };
   }
@@ -77,7 +75,9 @@ export class Link {
   async inspect(): Promise<string[]> {
     const { upload, tools, say } = this.#options;
     const script = inspectScript(this.#placement, ['tar', 'gzip', 'sha256sum', ...tools]);
-    const facts = await this.#run(script, 'migrate.unreachable');
+    const { output: facts, reason } = await this.#logins.run(script, shellSteps.inspect);
+    if (reason !== null) throw fail('migrate.unreachable', { machine: this.name, reason });
+    [this.#logins.boot] = valuesOf(facts, 'boot');
     for (const warning of warningsIn(facts, upload.needs)) say(`${this.name}: warning: ${warning}`);
     this.#has = valuesOf(facts, 'has');
     this.needsMemory = fitsOnlyInMemory(facts, upload.needs);
@@ -91,11 +91,20 @@ export class Link {
       const hasBuild = this.#has.includes('build');
       if (!hasBuild)
         say(`${this.name}: uploading the agent (${Math.round(bytes.length / 1e6)} MB)`);
-      await this.#run(
-        unpackScript(this.#placement, hasBuild),
-        'migrate.refused',
-        hasBuild ? undefined : bytes,
+      const script = unpackScript(this.#placement, hasBuild);
+      const { reason, isLost } = await this.#logins.start(
+        script,
+        hasBuild ? shellSteps.unpack : shellSteps.upload,
+        async (shell) => ({
+          ...(await toEnd(shell, hasBuild ? undefined : bytes)),
+          isLost: shell.wait.isExpired,
+        }),
       );
+      if (reason !== null)
+        throw fail(isLost ? 'migrate.unreachable' : 'migrate.refused', {
+          machine: this.name,
+          reason,
+        });
     }
     await this.#connect();
   }
@@ -104,9 +113,7 @@ export class Link {
   async openInMemory(): Promise<void> {
     const { upload, say } = this.#options;
     say(`${this.name}: the agent does not fit on the disk, so the server is examined from memory`);
-    const shell = this.#start(memoryScript(upload));
-    shell.input.write(upload.bytes);
-    await this.#connect(shell);
+    await this.#connect(memoryScript(upload), upload.bytes);
   }
 
   /** Whether it has been opened, and not only inspected. */
@@ -125,9 +132,19 @@ export class Link {
     const [machine, session] = [this.name, this.#session];
     if (session === null || (!this.#isClaimed && name !== 'claim'))
       throw fail('migrate.unreachable', { machine, reason: 'it is not connected' });
+    const wait = new Wait(callSteps[name], this.#logins.say);
+    const answer = session.peer.call(name, ...given);
+    const expired = wait.expired.then((reason) => {
+      this.#overdue.add(answer);
+      answer.finally(() => this.#overdue.delete(answer)).catch(() => {});
+      // The removal would wait behind this call, and the next session for this one's lock.
+      if (name === 'claim' || this.#closing.signal.aborted) session.peer.close();
+      throw fail('migrate.unreachable', { machine, reason });
+    });
     try {
-      return await session.peer.call(name, ...given);
+      return await Promise.race([answer, expired]).finally(() => wait.end());
     } catch (cause) {
+      if (wait.isExpired) throw cause;
       const reason = messageOf(cause).split('\n').map(oneLine).join('\n  ');
       const known = cause instanceof QuorumshiftError && { machineCode: cause.code };
       if (!(cause instanceof Disconnected))
@@ -151,6 +168,9 @@ export class Link {
       if (signal.aborted) return;
       if (failures === 0) say(`${this.name}: disconnected; its agent restarts a stopped server`);
       failures += 1;
+      this.#logins.isUnshared = true;
+      // It may have been rebooted, and its job identifies it.
+      this.#logins.boot = undefined;
       try {
         await this.#connect();
         const reason = 'another command has taken the migration over';
@@ -178,14 +198,28 @@ export class Link {
   async close(): Promise<void> {
     this.#closing.abort();
     // The session would do that too, but only after this command has returned.
-    if (this.job === null) await this.call('uninstall').catch(() => {});
+    if (this.job === null && this.#overdue.size === 0) await this.call('uninstall').catch(() => {});
     this.#session?.peer.close();
     await this.#session?.ended;
   }
 
+  /** @param input precedes the session's messages */
   async #connect(
-    shell: RootShell = this.#start(sessionScript(this.#placement, this.#options.purpose)),
+    script: string = sessionScript(this.#placement, this.#options.purpose),
+    input?: Buffer,
   ): Promise<void> {
+    const step = input === undefined ? shellSteps.greeting : shellSteps.upload;
+    const { reason } = await this.#logins.start(script, step, async (shell) => {
+      if (input !== undefined) send(shell, input);
+      return { reason: await this.#greet(shell) };
+    });
+    if (reason !== null) throw fail('migrate.unreachable', { machine: this.name, reason });
+    this.job = jobSchema.nullable().parse(await this.call('claim', ownIdentity()));
+    this.#isClaimed = true;
+  }
+
+  /** @returns null once the session has started, or else why it has ended */
+  #greet(shell: RootShell): Promise<string | null> {
     const peer = new Peer<MachineCalls>(shell.output, shell.input, this.#served);
     const ended = peer.closed.then(async () => {
       await this.#served.hangUp?.();
@@ -193,21 +227,9 @@ export class Link {
     });
     this.#isClaimed = false;
     this.#session = { shell, peer, ended };
-    this.job = jobSchema.nullable().parse(await this.call('claim', ownIdentity()));
-    this.#isClaimed = true;
-  }
-
-  #start(script: string): RootShell {
-    return startAsRoot(this.#destination, script, this.#options.password);
-  }
-
-  async #run(
-    script: string,
-    code: 'migrate.unreachable' | 'migrate.refused',
-    input?: Buffer,
-  ): Promise<string> {
-    const { output, reason } = await toEnd(this.#start(script), input);
-    if (reason !== null) throw fail(code, { machine: this.name, reason });
-    return output;
+    return Promise.race([
+      peer.greeted.then(() => null),
+      ended.then((reason) => reason ?? 'the connection was lost'),
+    ]).finally(() => shell.wait.end());
   }
 }

@@ -20,6 +20,19 @@ const otherDirectories = '/usr/local/lib /usr/local/share /var/lib /srv /root';
 
 const runtime = (digest: string, within = home): string => `${within}/${digest.slice(0, 16)}`;
 
+/** The line on standard error with which a script begins its next step (waits.ts). */
+export const stepMark = (name: 'unpack' | 'greeting'): string => `quorumshift-step-${name}`;
+
+const bootId = '$(cat /proc/sys/kernel/random/boot_id)';
+
+export const otherMachine =
+  'its name leads to another machine than a moment ago, or it was rebooted';
+
+/** Ends with {@link otherMachine} unless it runs where the inspection has printed that `boot`. */
+export function onlyOn(boot: string, script: string): string {
+  return `[ "${bootId}" = ${quoted(boot)} ] || { echo "${otherMachine}" >&2; exit 1; }; ${script}`;
+}
+
 /** Changes nothing, and prints `name=value` lines for machine-obstacles.ts. */
 export function inspectScript(
   { digest, directory = dirname(home) }: Placement,
@@ -29,6 +42,7 @@ export function inspectScript(
     'set +e',
     'PATH=$PATH:/usr/sbin:/sbin',
     'echo',
+    `echo "boot=${bootId}"`,
     'echo "platform=$(uname -sm)"',
     'echo "libc=$(getconf GNU_LIBC_VERSION 2>/dev/null)"',
     '[ -d /run/systemd/system ] && echo has=systemd',
@@ -105,12 +119,18 @@ export function memoryScript({ digest, bytes, needs }: Upload): string {
     'cd "$new"',
     `head -c ${bytes.length} >upload`,
     ...verifyAndUnpack(digest),
+    `echo ${stepMark('greeting')} >&2`,
     'bin/node dist/remote/machine/trim-main.js',
   ].join('; ');
 }
 
 function verifyAndUnpack(digest: string): string[] {
-  return [`echo '${digest}  upload' | sha256sum -c --quiet >&2`, 'tar -xzif upload', 'rm upload'];
+  return [
+    `echo ${stepMark('unpack')} >&2`,
+    `echo '${digest}  upload' | sha256sum -c --quiet >&2`,
+    'tar -xzif upload',
+    'rm upload',
+  ];
 }
 
 /** Changes nothing. An installation of 6acfd42 prints only its job. */

@@ -1,9 +1,10 @@
 /** The connections to the machines of one cluster. */
-import { fail, hasCode, type QuorumshiftError } from '../core/errors.ts';
+import { fail, hasCode, messageOf, QuorumshiftError } from '../core/errors.ts';
 import type { ClusterRollout } from '../schemas/cluster-rollout.ts';
 import type { MemberRecord } from './contract.ts';
 import { Link, type LinkOptions } from './link.ts';
 import type { Destination } from './root-shell.ts';
+import { tellIfLate } from './waits.ts';
 
 /** Takes the error of a machine without which the command continues. */
 export type Skip = (host: string, error: QuorumshiftError) => void;
@@ -12,6 +13,7 @@ export class Machines {
   /** The connections, by the machine's name in the rollout. */
   readonly links = new Map<string, Link>();
   readonly #opened = new Map<Destination, Link>();
+  readonly #told = new Set<unknown>();
   readonly #options: LinkOptions;
 
   constructor(options: LinkOptions) {
@@ -63,7 +65,7 @@ export class Machines {
   }
 
   each<T>(work: (link: Link, host: string) => Promise<T>): Promise<T[]> {
-    return allEnded([...this.links].map(([host, link]) => work(link, host)));
+    return this.#allEnded([...this.links].map(([host, link]) => work(link, host)));
   }
 
   async records(rollout: ClusterRollout): Promise<MemberRecord[]> {
@@ -77,7 +79,7 @@ export class Machines {
    */
   async uninstall(): Promise<void> {
     const [first, ...others] = this.links.values();
-    await allEnded(others.map((link) => link.call('uninstall')));
+    await this.#allEnded(others.map((link) => link.call('uninstall')));
     await first?.call('uninstall');
   }
 
@@ -90,8 +92,11 @@ export class Machines {
     }
   }
 
-  async close(): Promise<void> {
-    await Promise.all([...this.#opened.values()].map((link) => link.close()));
+  /** @param failure the error that ends the command, which a machine that hangs must not hide */
+  async close(failure?: unknown): Promise<void> {
+    await tellIfLate(Promise.all([...this.#opened.values()].map((link) => link.close())), () => {
+      if (failure !== undefined) this.#tell(failure);
+    });
   }
 
   #linkTo(destination: Destination): Link {
@@ -116,7 +121,9 @@ export class Machines {
     const found: { name: string; obstacle: string }[] = [];
     // One at a time, because `ssh` may ask about a host key, and sudo for a password.
     for (const link of links) {
-      const obstacles = await link.inspect().catch(without(link));
+      const obstacles = await tellIfLate(link.inspect(), () => {
+        for (const { name, obstacle } of found) this.#tell(`${name}: ${obstacle}`);
+      }).catch(without(link));
       found.push(...obstacles.map((obstacle) => ({ name: link.name, obstacle })));
     }
     if (found.length > 0) {
@@ -126,15 +133,22 @@ export class Machines {
       );
       throw fail('migrate.refused', { machine, reason: lines.join('') });
     }
-    await allEnded([...reached].map((link) => link.open().catch(without(link))));
+    await this.#allEnded([...reached].map((link) => link.open().catch(without(link))));
   }
-}
 
-/**
- * Waits for all promises. It fails only when all have ended, so that nothing is installed after the
- * clean-up.
- */
-async function allEnded<T>(work: readonly Promise<T>[]): Promise<T[]> {
-  await Promise.allSettled(work);
-  return Promise.all(work);
+  /** Fails only when all have ended, so that nothing is installed after the clean-up. */
+  async #allEnded<T>(work: readonly Promise<T>[]): Promise<T[]> {
+    const ended = Promise.allSettled(work);
+    for (const one of work)
+      one.catch((error: unknown) => tellIfLate(ended, () => this.#tell(error)));
+    await ended;
+    return Promise.all(work);
+  }
+
+  #tell(error: unknown): void {
+    if (this.#told.has(error)) return;
+    this.#told.add(error);
+    const { machine, reason } = error instanceof QuorumshiftError ? error.details : {};
+    this.#options.say(`error: ${machine && reason ? `${machine}: ${reason}` : messageOf(error)}`);
+  }
 }

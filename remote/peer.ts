@@ -37,6 +37,8 @@ export class Disconnected extends Error {}
 export class Peer<Remote extends Calls<Remote>> {
   /** Resolves when the other side has ended or fallen silent, or its lines are out of order. */
   readonly closed: Promise<void>;
+  /** Resolves when the other side has sent its key. Its silence counts only from then on. */
+  readonly greeted: Promise<void>;
   readonly #output: Writable;
   readonly #waiting = new Map<number, (answer: Message | null) => void>();
   readonly #closing = new AbortController();
@@ -74,6 +76,9 @@ export class Peer<Remote extends Calls<Remote>> {
       missed = 0;
       if (message.call === undefined) this.#waiting.get(message.id)?.(message);
       else void this.#serve(served, message);
+    });
+    this.greeted = new Promise((resolve) => {
+      lines.on('line', () => this.#cipher.isReady && resolve());
     });
     output.write(`\n${this.#cipher.greeting}\n`);
   }

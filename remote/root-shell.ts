@@ -11,8 +11,13 @@ import { PassThrough, type Readable, type Writable } from 'node:stream';
 import { text as readText } from 'node:stream/consumers';
 
 import { fail, messageOf } from '../core/errors.ts';
+import type { Log } from '../core/log.ts';
 import { oneLine } from '../core/text/one-line.ts';
 import { quoted } from '../core/text/shell-word.ts';
+import { runTool } from '../storage/os/run-command.ts';
+import { stepMark } from './machine-scripts.ts';
+import { isPrompting } from './ssh-prompt.ts';
+import { shellSteps, Wait, type Step } from './waits.ts';
 
 /** Null is this machine. */
 export type Destination = string | null;
@@ -27,7 +32,19 @@ export interface RootShell {
   readonly problem: Promise<string | null>;
   /** Another attempt could lock the account. */
   lacksPassword(): boolean;
+  /** It was given up before the machine had run anything. */
+  isStuckInLogin(): boolean;
+  /** It ends with the script, unless the caller ends it earlier. */
+  readonly wait: Wait;
   kill(): void;
+}
+
+export interface ShellOptions {
+  /** What the script does first. It announces any later step with `stepMark`. */
+  readonly step?: Step;
+  readonly say?: Log;
+  /** Does not use the user's `ControlMaster`. */
+  readonly isUnshared?: boolean;
 }
 
 /** A user's own `RemoteCommand` and forwardings are meant for logins. The level hides banners. */
@@ -40,6 +57,7 @@ const sshOptions = [
 ].flatMap((option) => ['-o', option]);
 
 const keptCharacters = 4_000;
+const pieceBytes = 65_536;
 
 /** A question that nothing follows for this long waits for an answer. */
 const questionMs = 3_000;
@@ -73,14 +91,25 @@ export function rootCommand(
   return ['ssh', '-T', ...options, '--', plain, command.map(quoted).join(' ')];
 }
 
+/** Tells whether a `ControlMaster` runs for the destination. It sends nothing to the machine. */
+export async function hasMaster(destination: Destination): Promise<boolean> {
+  if (destination === null) return false;
+  const [ssh, ...args] = rootCommand(destination, 'true');
+  return runTool(ssh, ['-O', 'check', ...args], { timeout: 10_000 }).then(
+    () => true,
+    ({ killed }: { killed?: boolean }) => killed === true,
+  );
+}
+
 export function startAsRoot(
   destination: Destination,
   script: string,
   password: SudoPassword,
+  { step = shellSteps.inspect, say = () => {}, isUnshared = false }: ShellOptions = {},
 ): RootShell {
   const mark = randomUUID();
   const [program, ...args] = rootCommand(destination, script, mark);
-  const child = spawn(program, args);
+  const child = spawn(program, isUnshared && destination !== null ? ['-S', 'none', ...args] : args);
   const input = new PassThrough();
   /** Since the last mark. */
   let said = '';
@@ -93,9 +122,16 @@ export function startAsRoot(
     String.raw`(?<!\[sudo: )${mark}-prompt$|${mark}-prompt\] [^\n]*Password[^\n]*: ?$`,
   );
   let noPassword: string | null = null;
+  let isAsking = false;
+  const wait = new Wait(
+    shellSteps.login,
+    say,
+    () => isAsking || (!isLoggedIn && isPrompting(child.pid ?? 0)),
+  );
 
-  function passes(name: string): boolean {
-    const [, rest] = said.split(`${mark}-${name}`);
+  function passes(line: string, next: Step): boolean {
+    const [, rest] = said.split(`${line}\n`);
+    if (rest !== undefined) wait.begin(next);
     said = rest ?? said;
     return rest !== undefined;
   }
@@ -103,12 +139,26 @@ export function startAsRoot(
   async function answerPrompt(): Promise<void> {
     said = '';
     if (noPassword !== null) return;
+    isAsking = true;
     try {
       const text = await password(destination, prompts++);
       if (!isRoot) child.stdin.write(`${text}\n`);
     } catch (error) {
       giveUp(messageOf(error));
     }
+    isAsking = false;
+  }
+
+  /** A `ControlMaster` has got our pipes, and may keep them open long after `ssh` has ended. */
+  function kill(): void {
+    wait.end();
+    child.kill();
+    child.unref();
+    for (const stream of child.stdio) stream?.destroy();
+  }
+
+  function followScript(): void {
+    for (const name of ['unpack', 'greeting'] as const) passes(stepMark(name), shellSteps[name]);
   }
 
   function giveUp(reason: string): void {
@@ -129,21 +179,37 @@ export function startAsRoot(
   child.stdin.on('error', () => {});
   child.stderr.setEncoding('utf8').on('data', (text: string) => {
     said = `${said.slice(-keptCharacters)}${text}`;
-    if (isRoot) return;
+    if (isRoot) return followScript();
     clearTimeout(unanswered);
-    isLoggedIn ||= passes('login\n');
-    isRoot = passes('root\n');
-    if (isRoot) input.pipe(child.stdin);
-    else if (prompt.test(said)) void answerPrompt();
+    isLoggedIn ||= passes(`${mark}-login`, shellSteps.sudo);
+    isRoot = passes(`${mark}-root`, step);
+    if (isRoot) {
+      input.pipe(child.stdin);
+      followScript();
+    } else if (prompt.test(said)) void answerPrompt();
     else if (isLoggedIn && said.trim() !== '') awaitMore();
   });
   child.on('close', () => clearTimeout(unanswered));
   const problem = new Promise<string | null>((resolve) => {
     child.on('error', ({ message }) => resolve(message));
     child.on('close', (code) => resolve(code === 0 ? null : (noPassword ?? lastWords(said))));
-  });
+    void wait.expired.then((reason) => {
+      resolve(noPassword ?? reason);
+      kill();
+    });
+  }).finally(() => wait.end());
   const lacksPassword = (): boolean => noPassword !== null;
-  return { input, output: child.stdout, problem, lacksPassword, kill: () => void child.kill() };
+  const isStuckInLogin = (): boolean => wait.isExpired && !isLoggedIn;
+  return { input, output: child.stdout, problem, lacksPassword, isStuckInLogin, wait, kill };
+}
+
+/** Queues the bytes in pieces, so that each one that the machine takes counts as progress. */
+export function send({ input, wait }: RootShell, bytes: Buffer): void {
+  for (let at = 0; at < bytes.length; at += pieceBytes)
+    input.write(bytes.subarray(at, at + pieceBytes), () => {
+      if (at > 0)
+        wait.progress(`${Math.round(at / 1e6)} of ${Math.round(bytes.length / 1e6)} MB sent`);
+    });
 }
 
 /** `reason` is null after a success. */
@@ -151,7 +217,8 @@ export async function toEnd(
   shell: RootShell,
   input?: Buffer,
 ): Promise<{ output: string; reason: string | null }> {
-  shell.input.end(input);
+  if (input !== undefined) send(shell, input);
+  shell.input.end();
   const [output, reason] = await Promise.all([
     readText(shell.output).catch(() => ''),
     shell.problem,

@@ -55,17 +55,19 @@ export async function enroll(
       storedCluster({ control, cluster }) && (await control.store.inventories.enrollment(cluster));
     const upload = await packUpload(say);
     const machines = new Machines({ purpose: 'enroll', upload, password, directory, tools, say });
+    let failure: unknown;
     try {
       return await planAndRun(
         { options, cluster, declared, enrollment, control, machines, digest: upload.digest, say },
         display,
       );
     } catch (error) {
+      failure = error;
       if (!hasCode(error, 'migrate.refused')) throw error;
       const { machine: subject = '', reason = '', ...more } = error.details;
       throw fail('enroll.refused', { subject, reason, ...more });
     } finally {
-      await machines.close();
+      await machines.close(failure);
     }
   });
   print(output, result, () => resultText(result));

@@ -34,6 +34,7 @@ export async function migrate(program: ProgramName | undefined, given: MigrateOp
   }
   const tools = program === undefined ? [] : ['curl'];
   const machines = new Machines({ upload: await packUpload(say), password, directory, tools, say });
+  let failure: unknown;
   try {
     const found = await findJob(machines, options, say);
     const { cluster, rolloutId } = found.rollout;
@@ -45,8 +46,11 @@ export async function migrate(program: ProgramName | undefined, given: MigrateOp
       const result = { t: 'migrate', cluster, rolloutId, outcome: 'open' };
       print(options.output, result, () => `Migration ${rolloutId} is open, and would continue.`);
     } else await runJob({ options, machines, display }, found);
+  } catch (error) {
+    failure = error;
+    throw error;
   } finally {
-    await machines.close();
+    await machines.close(failure);
   }
 }
 

@@ -2,22 +2,21 @@
 import { exitCodes } from '../../core/error-registry.ts';
 import { fail } from '../../core/errors.ts';
 import { jobSchema, type MemberRecord } from '../../remote/contract.ts';
+import { Logins } from '../../remote/logins.ts';
 import { valuesOf } from '../../remote/machine-obstacles.ts';
 import { statusScript } from '../../remote/machine-scripts.ts';
-import {
-  startAsRoot,
-  toEnd,
-  type Destination,
-  type SudoPassword,
-} from '../../remote/root-shell.ts';
+import type { Destination, SudoPassword } from '../../remote/root-shell.ts';
+import { shellSteps } from '../../remote/waits.ts';
 import { oneLine, print } from '../text/output.ts';
 import { destinationsOf, firstDestination, type MigrateOptions } from './options.ts';
+import { Display } from './text/display.ts';
 import { progressTable } from './text/progress-text.ts';
 import { memberResults } from './text/result-text.ts';
 
 export async function showStatus(options: MigrateOptions, password: SudoPassword): Promise<void> {
-  const read = (destination: Destination): ReturnType<typeof toEnd> =>
-    toEnd(startAsRoot(destination, statusScript, password));
+  const { say } = new Display(process.stderr);
+  const read = (destination: Destination): ReturnType<Logins['run']> =>
+    new Logins(destination, { password, say }).run(statusScript, shellSteps.status);
   const asked = firstDestination(options);
   const machine = asked ?? 'this machine';
   const first = await read(asked);

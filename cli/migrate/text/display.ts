@@ -33,6 +33,8 @@ export class Display {
   write(text: string): void {
     if (this.#below === null) this.#stream.write(`${text}\n`);
     else this.#below.push(...text.split('\n'));
+    // The next table may be waiting for the machine that this line is about.
+    this.#drawRecent();
   }
 
   /** Writes one line, with the time. */
@@ -55,8 +57,7 @@ export class Display {
     if (this.#screen !== null) this.#below ??= [];
     this.#table = table;
     this.tell(events);
-    const room = (this.#stream.rows || 24) - table.split('\n').length - 3;
-    this.#draw(Math.max(1, Math.min(recentLines, room)));
+    this.#drawRecent();
   }
 
   /** Leaves the table and all lines in the scrollback. */
@@ -71,6 +72,11 @@ export class Display {
     for (const text of this.#open.get(topic) ?? [])
       this.#below &&= this.#below.filter((line) => !line.endsWith(` ${oneLine(text)}`));
     return this.#open.delete(topic);
+  }
+
+  #drawRecent(): void {
+    const room = (this.#stream.rows || 24) - this.#table.split('\n').length - 3;
+    this.#draw(Math.max(1, Math.min(recentLines, room)));
   }
 
   #draw(lines: number): void {

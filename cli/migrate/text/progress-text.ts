@@ -141,10 +141,12 @@ function quorumText(progress: Progress): string {
   const up = count('up', 'denied');
   const leads =
     leader === undefined ? `${hasLeader ? 'a' : 'no'} leader is known` : `${leader} leads`;
+  const unknown = count('silent') + progress.unreachable.length;
+  const known = unknown === 0 ? `${up} up` : `${up} up, ${unknown} unknown`;
   if (voters > members.length)
-    return `${members.length} of ${voters} voters watched, ${up} up; ${leads}`;
-  const isLost = up + count('silent') + progress.unreachable.length < needed;
-  return `${up} of ${voters} voters up, ${needed} needed; ${isLost ? 'THE CLUSTER IS DOWN' : leads}`;
+    return `${members.length} of ${voters} voters watched, ${known}; ${leads}`;
+  const counted = unknown === 0 ? `${up} of ${voters} voters up` : `${voters} voters: ${known}`;
+  return `${counted}, ${needed} needed; ${up + unknown < needed ? 'THE CLUSTER IS DOWN' : leads}`;
 }
 
 function stepOf(

@@ -1,6 +1,6 @@
 /** Tries, as the agent's user, what a scheduled run will need. */
 import { messageOf } from '../../../core/errors.ts';
-import { run } from '../../../install/change-files.ts';
+import { failureAs } from '../../../install/run-as.ts';
 import type { AgentConfig } from '../../../schemas/agent-config.ts';
 import { serviceOf } from './services.ts';
 
@@ -15,10 +15,8 @@ async function tryAsAgent(commands: readonly (readonly string[])[]): Promise<(st
   if (user === undefined) return [];
   return Promise.all(
     commands.map((command) =>
-      run('timeout', '60', 'runuser', '-u', user, '--', ...command).then(
-        () => null,
-        (error: { code?: number; stderr?: string }) =>
-          error.code === cannotTell ? null : error.stderr?.trim() || messageOf(error),
+      failureAs(user, command).then((failed) =>
+        failed === null || failed.code === cannotTell ? null : failed.said || failed.message,
       ),
     ),
   );
@@ -35,5 +33,6 @@ export async function hookProblems(config: AgentConfig | null, cluster: string):
     .flatMap(([, { hooks }]) => [hooks?.stop, hooks?.probe])
     .map((hook) => (hook === 'none' ? [] : (hook?.check ?? [])))
     .filter((check) => generatedChecks.has(check[1] ?? ''));
-  return (await tryAsAgent(checks)).filter((problem) => problem !== null);
+  const problems: (string | null)[] = await tryAsAgent(checks).catch((error: unknown) => [messageOf(error)]);
+  return problems.filter((problem) => problem !== null);
 }

@@ -4,6 +4,7 @@ import { dirname } from 'node:path';
 
 import type { StorageOwner, StorageQuestion } from '../../enrollment.ts';
 import { run } from '../../../install/change-files.ts';
+import { mayAccess } from '../../../install/run-as.ts';
 
 /** systemd allocates these for `DynamicUser`, and they are gone while their service is stopped. */
 const isDynamic = (uid: number): boolean => uid >= 61_184 && uid <= 65_519;
@@ -24,11 +25,7 @@ export async function storageOwner({
   if (uid === 0) return root('root owns the storage');
   const user = await run('id', '-nu', `${uid}`).catch(() => null);
   if (user === null || isDynamic(uid)) return root('the storage’s owner has no permanent account');
-  const mayWrite = (path: string): Promise<boolean> =>
-    run('runuser', '-u', user, '--', 'test', '-w', path).then(
-      () => true,
-      () => false,
-    );
+  const mayWrite = (path: string): Promise<boolean> => mayAccess(user, '-w', path);
   for (const path of roots)
     if (!(await mayWrite(path))) return root(`${user} cannot write ${path}`);
   if (serverConfig === undefined || !existsSync(serverConfig))

@@ -1,0 +1,19 @@
+/** `ssh` asks for a password or a passphrase on the terminal, or through a program, but not us. */
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+
+/** Tells whether this `ssh`, or that of its jump host, waits for a person's answer. */
+export function isPrompting(pid: number | string): boolean {
+  const at = `/proc/${pid}`;
+  try {
+    const askpass = process.env['SSH_ASKPASS'] || 'ssh-askpass';
+    const children = readFileSync(`${at}/task/${pid}/children`, 'utf8').match(/\d+/g) ?? [];
+    return (
+      readFileSync(`${at}/cmdline`, 'utf8').includes(askpass) ||
+      readdirSync(`${at}/fd`).some((fd) => readlinkSync(`${at}/fd/${fd}`) === '/dev/tty') ||
+      children.some(isPrompting)
+    );
+  } catch {
+    // The process cannot be examined, so it may ask anybody who is there.
+    return process.stdin.isTTY || process.stderr.isTTY;
+  }
+}
