@@ -87,11 +87,11 @@ listener "tcp" {
 
 storage "raft" {
   path = "/opt/vault/data"
-  node_id = "${isPlain ? name : `raft_${'abc'[names.indexOf(name)] ?? 'd'}`}"
+  node_id = "${isPlain ? name : `raft_${'abcdefg'[Number(name.at(-1)) - 1] ?? name}`}"
   performance_multiplier = 2
   autopilot_reconcile_interval = "3s"
   retry_join {
-    leader_api_addr = "${scheme}://vault-1:8200"
+    leader_api_addr = "${scheme}://${names[0]}:8200"
     leader_ca_cert_file = "/etc/tls/ca.pem"
   }
 }
