@@ -87,6 +87,10 @@ export class Wait {
     });
   }
 
+  get step(): Step {
+    return this.#step;
+  }
+
   begin(step: Step): void {
     [this.#step, this.#detail, this.#seconds, this.#progressAt] = [step, '', 0, 0];
   }

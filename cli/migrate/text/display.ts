@@ -34,7 +34,7 @@ export class Display {
     if (this.#below === null) this.#stream.write(`${text}\n`);
     else this.#below.push(...text.split('\n'));
     // The next table may be waiting for the machine that this line is about.
-    this.#drawRecent();
+    queueMicrotask(() => this.#drawRecent());
   }
 
   /** Writes one line, with the time. */

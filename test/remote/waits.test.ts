@@ -1,0 +1,186 @@
+/** Machines that hang, behind a stand-in for `ssh`. The tests move the clock of the waits. */
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
+
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+
+import { progressTable, type Progress } from '../../cli/migrate/text/progress-text.ts';
+import { Link, type LinkOptions } from '../../remote/link.ts';
+import { Logins } from '../../remote/logins.ts';
+import { Machines } from '../../remote/machines.ts';
+import { startAsRoot, toEnd } from '../../remote/root-shell.ts';
+import { isPrompting } from '../../remote/ssh-prompt.ts';
+import { shellSteps, Wait } from '../../remote/waits.ts';
+import { eventually } from '../e2e/support/eventually.ts';
+
+const hang = 'exec sleep 600';
+const asRoot = 'echo $mark-login >&2; echo $mark-root >&2';
+
+let directory = '';
+let lines: string[] = [];
+const options: LinkOptions = {
+  say: (line) => void lines.push(line),
+  password: async () => '',
+  tools: [],
+  upload: {
+    bytes: Buffer.alloc(0),
+    digest: '0',
+    needs: { platform: '', diskBytes: 0, libraries: [], glibc: null, addonGlibc: null },
+  },
+};
+
+beforeEach(() => {
+  [directory, lines] = [mkdtempSync(join(tmpdir(), 'quorumshift-waits-')), []];
+  vi.stubEnv('PATH', `${directory}:${process.env['PATH']}`);
+});
+
+afterEach(() => {
+  vi.useRealTimers().unstubAllEnvs();
+  rmSync(directory, { recursive: true });
+});
+
+function sshDoes(script: string): void {
+  const mark = `mark=$(echo "$*" | grep -oE '[0-9a-f-]{36}' | head -n 1)`;
+  writeFileSync(join(directory, 'ssh'), `#!/bin/sh\ncd ${directory}; ${mark}\n${script}\n`, {
+    mode: 0o755,
+  });
+}
+
+const holdClock = (): unknown => vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
+const pass = (seconds: number): unknown => vi.advanceTimersByTime(seconds * 1000);
+
+test.for([
+  ['login', 'true'],
+  ['sudo', 'echo $mark-login >&2'],
+  ['upload', asRoot],
+  ['greeting', `${asRoot}; echo quorumshift-step-greeting >&2`],
+] as const)('a hanging %s is shown, and then given up', async ([name, before]) => {
+  sshDoes(`${before}; ${hang}`);
+  holdClock();
+  const { what, limitSeconds } = shellSteps[name];
+  const shell = startAsRoot('m1', 'true', options.password, {
+    ...options,
+    step: shellSteps.upload,
+  });
+  const ended = toEnd(shell, Buffer.alloc(2 ** 23));
+  await eventually(what, async () => shell.wait.step.what === what);
+  pass(30);
+  expect(lines).toEqual([expect.stringContaining(`still waiting for ${what} (30 s`)]);
+  pass(limitSeconds);
+  expect((await ended).reason).toContain(`gave up waiting for ${what}`);
+});
+
+test('a slow upload is shown, but not given up', () => {
+  holdClock();
+  const wait = new Wait(shellSteps.upload, options.say);
+  for (let mb = 1; mb <= 10; mb += 1) {
+    wait.progress(`${mb} MB`);
+    pass(100);
+  }
+  expect([wait.isExpired, lines.at(-1)]).toEqual([
+    false,
+    'still waiting for the upload (990 s, 10 MB)',
+  ]);
+});
+
+test('a person may take an hour for the password of sudo', async () => {
+  sshDoes('echo $mark-login >&2; printf $mark-prompt >&2; read word; echo $word');
+  holdClock();
+  const shell = startAsRoot(
+    'm1',
+    'true',
+    async () => {
+      pass(3_600);
+      return 'late';
+    },
+    options,
+  );
+  expect([await toEnd(shell), lines]).toEqual([{ output: 'late\n', reason: null }, []]);
+});
+
+test('a prompt of ssh itself, or of its children, stops the clock', async () => {
+  const asks = spawn('script', ['-qec', 'exec 3</dev/tty; echo; read word', '/dev/null']);
+  onTestFinished(() => void asks.stdin.end('\n'));
+  await once(asks.stdout, 'data');
+  expect(isPrompting(asks.pid ?? 0)).toBe(true);
+
+  vi.stubEnv('SSH_ASKPASS', 'a-dialog');
+  sshDoes(`mkfifo answer; sh -c ': >asked; read word <answer' a-dialog; ${asRoot}`);
+  holdClock();
+  const ended = toEnd(startAsRoot('m1', 'true', options.password, options));
+  await eventually('the dialog', async () => existsSync(join(directory, 'asked')));
+  pass(600);
+  writeFileSync(join(directory, 'answer'), '\n');
+  expect([(await ended).reason, lines]).toEqual([null, []]);
+});
+
+test('a login that hangs in a ControlMaster is repeated without it', async () => {
+  sshDoes(`case "$1 $2" in '-O check') ;; '-S none') echo alone ;; *) ${hang} ;; esac`);
+  holdClock();
+  const ended = new Logins('m1', options).run('true', shellSteps.inspect);
+  pass(shellSteps.login.limitSeconds);
+  expect(await ended).toEqual({ output: 'alone\n', reason: null });
+});
+
+test('a call that reads is given up, and one that changes is not', async () => {
+  const session = `import { Peer } from '${resolve('dist/remote/peer.js')}';
+    let finish;
+    new Peer(process.stdin, process.stdout, {
+      claim: async () => null,
+      survey: () => new Promise(() => {}),
+      uninstall: () => new Promise(() => {}),
+      undoChange: () => new Promise((done) => (finish = done)),
+      agentState: async () => finish('done'),
+    });`;
+  writeFileSync(join(directory, 'session.mjs'), session);
+  sshDoes(`${asRoot}; case "$*" in *session-main*) exec '${process.execPath}' session.mjs ;; esac`);
+  const link = new Link('m1', options);
+  await link.open();
+  holdClock();
+  const [read, change] = [link.call('survey'), link.call('undoChange')];
+  pass(3_600);
+  await expect(read).rejects.toThrow('m1: gave up waiting for the list of its installed files');
+  expect(lines.at(-1)).toBe('m1: still waiting for the change to be undone (3570 s)');
+  await link.call('agentState');
+  expect(await change).toBe('done');
+  vi.useRealTimers();
+  await link.close();
+});
+
+test('one machine’s error is reported while another hangs', async () => {
+  vi.useFakeTimers();
+  const machines = new Machines(options);
+  for (const name of ['m1', 'm2']) machines.links.set(name, new Link(name, options));
+  void machines.each((_, host) =>
+    host === 'm1' ? new Promise(() => {}) : Promise.reject(new Error('m2 is full')),
+  );
+  await vi.runAllTimersAsync();
+  expect(lines).toEqual(['error: m2 is full']);
+});
+
+test('an unreachable machine is skipped only if the caller allows that [ENROLL-1]', async () => {
+  sshDoes('echo Host key verification failed. >&2; exit 255');
+  const destinations = new Map([['n1', 'm1']]);
+  await expect(new Machines(options).openAll(destinations)).rejects.toThrow('Host key');
+  const machines = new Machines(options);
+  await machines.openAll(destinations, (host) => void lines.push(host));
+  expect([lines, machines.links.size]).toEqual([['n1'], 0]);
+});
+
+test('a voter whose SSH is lost is unknown, and not down', () => {
+  const members = ['n1', 'n2', 'n3'].map((member) => ({ member, host: member }));
+  const condition = { kind: 'up', role: 'follower', hasLeader: true, voters: 3 };
+  const records = members.map(({ member }) => ({ member, condition, state: 'untouched' }));
+  const seen = {
+    job: { rollout: { members }, addresses: {} },
+    records,
+    report: null,
+    unreachable: ['n2', 'n3'],
+  };
+  expect(progressTable(seen as unknown as Progress)).toContain(
+    '3 voters: 1 up, 2 unknown, 2 needed; a leader is known',
+  );
+});
