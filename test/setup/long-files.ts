@@ -264,6 +264,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'decisions/in-place and activities/steps/in-place-crash have the steps, and e2e/failures/recover the command',
   'e2e/machines/enroll-again.test.ts':
     'Runs enroll some thirty times. cli/enroll-plan has the rules',
+  'e2e/machines/enroll-timer.test.ts':
+    'Replaces every server of two clusters. cli/enroll-replacements has the rules',
   'e2e/machines/migrate-faults.test.ts':
     'Waits out a cut connection and a reboot. e2e/machines/migrate has a rescue too',
   'e2e/machines/migrate-full-disk.test.ts':
@@ -274,6 +276,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/machines/migrate-upgrade.test.ts': 'Builds earlier releases, and boots five clusters',
   'e2e/machines/migrate-versions.test.ts':
     'Boots four clusters of older servers. storage/families/hashicorp/msgpack-versions runs their libraries',
+  'e2e/machines/migrate-waits.test.ts': 'Waits out real time limits. remote/waits has the rules',
   'e2e/machines/production.test.ts': 'Deploys by hand what e2e/machines/enroll installs',
   'e2e/machines/sites.test.ts':
     'activities/preflight/ and simulation/availability have the checks of a site',
