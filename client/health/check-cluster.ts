@@ -15,6 +15,7 @@ import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
 import type { SurveyedPlan, planCluster } from '../../workflows/cluster/plan-cluster.ts';
 import { HealthChecks, type HealthCheck } from '../temporal/health-checks.ts';
 import { runPlan } from '../temporal/run-plan.ts';
+import { keysNotifiedBy } from './check-news.ts';
 import { failedRun, type FailedRun, type FleetFailures } from './failed-run.ts';
 import type { CheckSubject, NextRun } from './fleet-subjects.ts';
 
@@ -24,6 +25,8 @@ export interface ClusterFindings extends Pick<
 > {
   /** Checks that could not be made, and that would not keep a run from starting. */
   readonly unchecked: readonly string[];
+  /** The keys of the problems of which an open run notifies by itself. */
+  readonly notifiedByRun?: readonly string[];
 }
 
 export const clustersAtOnce = 8;
@@ -120,7 +123,8 @@ async function askCluster(
       });
     });
     const ofMachines = (await Promise.all(asked)).flatMap((checks) => checks ?? []);
-    const found = judgeCluster(present, { plans, runs, failed, ofMachines });
+    const notifiedByRun = [own, failed].flatMap(keysNotifiedBy);
+    const found = { ...judgeCluster(present, { plans, runs, failed, ofMachines }), notifiedByRun };
     if (errors[0] !== undefined) return partlyChecked(found, errors[0]);
     const silent = (fleets?.silent ?? []).map((id) => `${id} does not report its failed clusters`);
     return { ...found, unchecked: [...found.unchecked, ...silent] };

@@ -15,6 +15,7 @@ import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { hasFailedRun, waitingKey } from '../../core/view/health-view.ts';
 import { inParallel } from '../in-parallel.ts';
 import { checkCluster, clustersAtOnce, type MachineProblems } from './check-cluster.ts';
+import { newsOf } from './check-news.ts';
 import { fleetFailures, listedAsFailed, type FleetFailures } from './failed-run.ts';
 import { fleetSubjects, type CheckSubject } from './fleet-subjects.ts';
 
@@ -93,18 +94,21 @@ async function recordCluster(
   const waits = found.problems.filter(({ key }) => key === waitingKey);
   const present = found.problems.filter(({ key }) => key !== waitingKey);
   const earlier = before?.problems.filter(({ key }) => key !== waitingKey) ?? [];
-  const problems = isPartial && present.length === 0 ? earlier : present;
-  const [was, is] = [earlier, problems].map((some) =>
-    digestOf(some.map(({ key }) => key).toSorted()),
-  );
+  const notified = before?.notified ?? earlier.map(({ key }) => key);
+  const problems =
+    isPartial && present.length === 0
+      ? earlier.filter(({ key }) => notified.includes(key))
+      : present;
+  const keys = problems.map(({ key }) => key).toSorted();
+  const news = newsOf(keys, notified, found.notifiedByRun ?? []);
   const isFine = problems.length === 0;
-  if (was !== is) {
+  if (news.isNews) {
     const names = runs.map(({ schedule }) => schedule).join(', ');
     const state = names === '' ? 'has a problem' : `is not ready for the next run of ${names}`;
     const text = isFine
       ? 'passes its checks again'
       : `${state}: ${problems.map((one) => one.text).join('; ')}`;
-    const id = `${before?.checkedMs ?? 0}/${is}`;
+    const id = `${before?.checkedMs ?? 0}/${digestOf(keys)}`;
     await notify(checker, {
       subject: clusterWorkflowId(cluster),
       id,
@@ -128,6 +132,7 @@ async function recordCluster(
     sampledMs: isSampled ? usage.atMs : sampledMs,
     subject: subjectDigest(subject),
     isListed,
+    notified: news.notified,
   });
 }
 

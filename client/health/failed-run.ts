@@ -40,6 +40,10 @@ export interface FailedRun {
   readonly command: string;
   /** Nothing has failed, but the run needs a person. */
   readonly isWaiting?: boolean;
+  /** No workflow is left that could have notified of it. */
+  readonly isOrphan?: boolean;
+  /** The member whose outage the run has notified. */
+  readonly lostMember?: string | undefined;
 }
 
 export interface FleetFailures {
@@ -130,9 +134,10 @@ export async function failedRun(
   if (rollout !== null) {
     const reason = whyStuck(rollout);
     const command = `quorumshift cluster status ${cluster}`;
-    if (reason !== null) return { reason, command };
+    const lostMember = lostMemberOf(rollout);
+    if (reason !== null) return { reason, command, lostMember };
     return rollout.attention
-      ? { reason: rollout.attention.reason, command, isWaiting: true }
+      ? { reason: rollout.attention.reason, command, lostMember, isWaiting: true }
       : null;
   }
   let waits: FailedRun | null = null;
@@ -143,17 +148,33 @@ export async function failedRun(
       const command = settled.includes(member)
         ? resumeOrphansCommand(cluster, [{ member, host }])
         : `quorumshift orphans --host ${host}`;
-      return { reason, command };
+      return { reason, command, isOrphan: true };
     }
     if (own.waiting === null) continue;
     const run = {
       reason: `${member}: ${own.waiting.reason}`,
       command: `quorumshift status ${cluster}/${member}`,
+      ...(own.waiting.kind === 'host-unreachable' && { lostMember: member }),
     };
     if (failedWaits.includes(own.waiting.kind)) return run;
     if (needsPerson(own.waiting)) waits ??= { ...run, isWaiting: true };
   }
   return waits;
+}
+
+/** A rollout notifies once of a wait, so the outage of a second member may be news. */
+function lostMemberOf(rollout: ClusterStatus): string | undefined {
+  const { departed, attention, finalizeRefusal, members, refusals } = rollout;
+  if (departed !== undefined) return departed[0];
+  const isOfOutage =
+    finalizeRefusal != null ||
+    attention?.kind === 'health' ||
+    attention?.kind === 'host-unreachable';
+  if (!isOfOutage) return undefined;
+  const troubled = members.find(
+    ({ report }) => report?.soakProblem != null || report?.waiting?.kind === 'host-unreachable',
+  );
+  return (troubled ?? refusals.find(({ member }) => member !== null))?.member ?? undefined;
 }
 
 function whyStuck({ waiting, members, finalizeRefusal, departed }: ClusterStatus): string | null {

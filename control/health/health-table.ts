@@ -25,6 +25,8 @@ export interface ClusterCheck extends Pick<
   readonly subject: string;
   /** Whether Temporal listed a failed run of it. */
   readonly isListed?: boolean;
+  /** The keys of its problems, or none if only a run has notified of them. Absent before 0.11.0. */
+  readonly notified?: readonly string[];
 }
 
 export interface ScheduleCheck {

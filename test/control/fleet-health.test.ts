@@ -4,6 +4,7 @@ import { expect, test } from 'vitest';
 
 import { checkCredentials } from '../../activities/preflight/token-checks.ts';
 import { judgeCluster } from '../../client/health/check-cluster.ts';
+import { keysNotifiedBy, newsOf } from '../../client/health/check-news.ts';
 import { fleetHealth } from '../../control/health/fleet-health.ts';
 import { keptSizes } from '../../control/health/health-table.ts';
 import { isUnchecked, isWarning } from '../../core/migration/warnings.ts';
@@ -94,4 +95,23 @@ test('a certificate is a problem if it ends before the next run; a stopped serve
 test('an agent that is away, or does not know the check, does not pass it [OPS-12]', () => {
   expect(problemsOf({ problem: 'it does not answer' }, 1)).toEqual(['n1/unreachable']);
   expect(problemsOf({}, 1)).toEqual(['n1/release']);
+});
+
+test('the check notifies only of what a run has not [OPS-12]', () => {
+  const run = { reason: '', command: '', lostMember: 'n2' };
+  const byRun = keysNotifiedBy(run);
+  const lost = ['/failed', '/not-as-declared', 'n2/unreachable'];
+  expect(newsOf(lost, [], byRun)).toEqual({ isNews: false, notified: [] });
+  for (const other of ['n3/unreachable', 'n2/kv token'])
+    expect(newsOf([...lost, other], [], byRun).isNews).toBe(true);
+  expect(newsOf(['/failed'], [], keysNotifiedBy({ ...run, isOrphan: true })).isNews).toBe(true);
+  // The run has ended, and the server is still missing.
+  expect(newsOf(['n2/unreachable'], [], []).isNews).toBe(true);
+  // The check was first, so it also tells of the repair.
+  const { isNews, notified } = newsOf(lost, ['n2/unreachable'], byRun);
+  expect([isNews, newsOf([], notified, []).isNews, newsOf([], [], []).isNews]).toEqual([
+    false,
+    true,
+    false,
+  ]);
 });

@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { open, readFile, rename, writeFile } from 'node:fs/promises';
+import { open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 
 import { expect, onTestFinished, test, vi } from 'vitest';
 
@@ -221,5 +221,51 @@ test.skipIf(missing('temporal') || !isExhaustive)(
     await fleet.temporal.workflow.start('silent', { workflowId: 'cluster/a', taskQueue: 'none' });
     await fleet.changeViews('a', { changePending: true });
     expect(await check()).toMatch(/^a +unhealthy [^]*check is incomplete/m);
+  },
+);
+
+test.skipIf(missing('temporal') || !isExhaustive)(
+  'a server that is lost and rebuilt in a rollout is notified once, and fails the check [OPS-12]',
+  { timeout: timeLimits.journey },
+  async () => {
+    const fleet = await FleetEnvironment.create({
+      machines: 3,
+      clusters: ['a'],
+      withOneLeft: ['a'],
+    });
+    onTestFinished(() => fleet.close());
+    const cli = (line: string): Promise<string> => fleet.cli(...line.split(' '));
+    const voters = (...ids: string[]): Promise<unknown> =>
+      fleet.changeViews('a', { members: ids.map((raftId) => ({ raftId, voter: true })) });
+    await fleet.run();
+    await fleet.cli(
+      'fleet',
+      'start',
+      'f',
+      ...(await fleet.files({ finalize: 'manual', replica: { probeEverySeconds: 15 } })),
+    );
+    await fleet.until('f', 'a has soaked', ({ waiting }) => waiting?.kind === 'finalize');
+    await fleet.kill('m2');
+    await voters('n1', 'n3');
+    await fleet.untilNotified(/n2 has left the Raft configuration/);
+    // Only now, so that no check precedes the rollout's notification.
+    await cli(`inventory put ${fleet.path('inventory.yaml')}`);
+    expect(await cli('fleet health --check')).toMatch(/^a +unhealthy[^]*n2 has left/m);
+
+    await rm(fleet.path('state', 'm2'), { recursive: true });
+    await voters('n1', 'n2', 'n3');
+    await fleet.run(['m2']);
+    await fleet.untilCluster('a', 'n2 is rebuilt', ({ attention }) =>
+      /no record/.test(attention?.reason ?? ''),
+    );
+    expect(await cli('fleet health --check')).toContain('A run has failed');
+
+    await fleet.kill('m3');
+    await cli('fleet health --check');
+    await fleet.untilNotified(/cluster a has a problem.*machine m3 does not answer/);
+    expect((await fleet.notices()).filter((text) => / failed: /.test(text))).toEqual([
+      expect.stringContaining('n2 has left'),
+      expect.stringContaining('machine m3'),
+    ]);
   },
 );
