@@ -37,7 +37,7 @@ test(
   'an operator who looks only when notified ends every wait with the printed commands [OPS-14] [ROLL-7] [ROLL-9]',
   { timeout: timeLimits.journey },
   async () => {
-    expect(await search('servers', { first: seed, count: 10 })).toEqual({
+    expect(await search('servers', { first: seed, count: 11 })).toEqual({
       code: 0,
       failures: '',
       unreached: [],

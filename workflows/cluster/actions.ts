@@ -8,7 +8,7 @@ import type { ActionTable } from '../shared/actions.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
 import { unlessAbandoned, untilStored } from '../shared/audit-log.ts';
-import { failureOf, hasFailedWith } from '../shared/failures.ts';
+import { failureOn, hasFailedWith } from '../shared/failures.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
@@ -191,7 +191,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     try {
       await agentCalls(spec.host).ask.transferLeadership({ ...request, ...order });
     } catch (error) {
-      problem = failureOf(error).reason;
+      problem = failureOn(spec.host, error).reason;
       isImpossible =
         hasFailedWith(error, ['member.no-adapter', 'member.cannot-transfer']) &&
         rules.notesImpossibleTransfer();

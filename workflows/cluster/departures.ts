@@ -7,6 +7,7 @@ import { condition } from '@temporalio/workflow';
 import { whyNotDeparted, whyNotRejoined } from '../../core/raft/departure.ts';
 import { askAgents } from '../replica/second-agent.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
+import { firstBack } from '../shared/agent-return.ts';
 import { isUntouched } from './blocked.ts';
 import type { GroupHealth } from '../../core/raft/quorum.ts';
 import { checkGroup, unpinned, type GroupCheck } from './check-group.ts';
@@ -33,9 +34,28 @@ export async function watchDepartures(state: ClusterState): Promise<never> {
   for (;;) {
     if (isCalm()) delete state.departures;
     await condition(() => !isCalm() && rules.knowsDepartures());
-    const { sinceMs } = (state.departures ??= { sinceMs: Date.now(), members: [] });
-    const pauseMs = Math.max(shortestPauseMs, Math.floor((Date.now() - sinceMs) / 4));
-    if (await condition(isCalm, Math.min(longestPauseMs, pauseMs))) continue;
+    const {
+      sinceMs,
+      silent = [],
+      returned = [],
+    } = (state.departures ??= { sinceMs: Date.now(), members: [] });
+    const pauseMs = Math.min(
+      longestPauseMs,
+      Math.max(shortestPauseMs, Math.floor((Date.now() - sinceMs) / 4)),
+    );
+    // An agent with another id or key answers a ping, but still counts as away.
+    const awaited = silent.filter((host) => !returned.includes(host));
+    if (awaited.length > 0 && rules.noticesReturn()) {
+      const back = await firstBack(awaited, isCalm, Date.now() + pauseMs);
+      // The pauses become short again, because its server may follow soon.
+      if (back !== null)
+        state.departures = {
+          ...state.departures,
+          sinceMs: Date.now(),
+          returned: [...returned, back],
+        };
+      if (back !== null || isCalm()) continue;
+    } else if (await condition(isCalm, pauseMs)) continue;
     const group = await askGroup(state);
     // Autopilot also removes a server that is only stopped, and adds it again later.
     const members = suspects()
@@ -48,8 +68,11 @@ export async function watchDepartures(state: ClusterState): Promise<never> {
       if (rules.knowsRebuilt() && (await whyNotRebuilt(state, one)) === null)
         rebuilt.push(one.spec.member);
     }
+    const away = suspects().flatMap((one) => (isAway(group, one) ? one.spec.host : []));
     state.departures = {
       sinceMs,
+      silent: away,
+      returned: returned.filter((host) => away.includes(host)),
       members: [...new Set([...members, ...deleted, ...rebuilt])],
       deleted,
       rebuilt,

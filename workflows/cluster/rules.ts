@@ -128,6 +128,8 @@ export const rules = {
   notifies: (): boolean => patched('cluster-notices'),
   /** Before 0.5.0, a cluster in a fleet did not notify of its own waits. */
   notifiesInFleet: (): boolean => patched('waits-in-fleets'),
+  /** Before 0.11.0, the return of a troubled member's agent was noticed up to an hour later. */
+  noticesReturn: (): boolean => patched('returned-agent'),
   /** Before 0.6.0, a plan did not verify the machines' signatures. */
   verifiesKeysInPlan: (): boolean => patched('signed-plan'),
   /** Before 0.6.0 (0764423), a pause did not delay a restarted rollout's rollback. */

@@ -149,6 +149,9 @@ export class ClusterState extends ReplayedRules {
     readonly rebuilt?: readonly string[];
     /** The group has a server that the rollout does not know, as after a replacement. */
     readonly hasNewServer?: boolean;
+    /** The machines that gave the last check no valid answer, and those that answer pings again. */
+    readonly silent?: readonly string[];
+    readonly returned?: readonly string[];
   };
   /** Who has requested that the deleted members are given up. */
   dropsDeletedFor?: string;

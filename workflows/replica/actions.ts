@@ -8,6 +8,7 @@ import { carryOut, type ActionTable } from '../shared/actions.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
 import {
   failureOf,
+  failureOn,
   hasRunOutOfSpace,
   hasFailedWith,
   requirePassed,
@@ -321,7 +322,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       else afterProbe(state, failure);
     } catch (error) {
       if (isCancellation(error)) throw error;
-      const { kind, reason } = failureOf(error);
+      const { kind, reason } = failureOn(input.host, error);
       if (kind === 'other-computer') {
         soak.probedMs = probedMs;
         throw error;

@@ -10,7 +10,7 @@ import { lowSpaceRemedy, type LowSpace } from '../../core/migration/space-budget
 import { factsOf } from '../../core/migration/step-facts.ts';
 import type { StepResult } from '../../schemas/binding-record.ts';
 import type { AgentCalls } from '../shared/agent-calls.ts';
-import { failureOf, hasFailedWith } from '../shared/failures.ts';
+import { failureOn, hasFailedWith } from '../shared/failures.ts';
 import type { NoticeEvent } from '../shared/notices.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import type { ReplicaAction } from './action.ts';
@@ -59,7 +59,10 @@ export async function watchSpace({
     .catch((error: unknown) => {
       if (hasFailedWith(error, ['record.reverted'])) throw error;
       // The probes and the steps deal with a machine that does not answer.
-      return { space: { low: state.space?.low ?? null }, trimFailure: failureOf(error).reason };
+      return {
+        space: { low: state.space?.low ?? null },
+        trimFailure: failureOn(input.host, error).reason,
+      };
     });
   noteFreeSpace(state, answer);
   if (trims && state.space?.low?.mayTrim === true)

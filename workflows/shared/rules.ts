@@ -17,4 +17,6 @@ export const rules = {
   carriesSignedOrders: (): boolean => patched('signed-orders'),
   /** Before 0.5.0, a missing pinned configuration appeared as any store failure. */
   reportsMissingConfiguration: (): boolean => patched('missing-configuration'),
+  /** Before 0.11.0, a call that no agent had answered was reported in Temporal's words. */
+  namesSilentAgent: (): boolean => patched('silent-agent'),
 };

@@ -125,7 +125,7 @@ async function returnAndRebuild(fleet: FleetEnvironment): Promise<void> {
   await fleet.kill('m2');
   await fleet.changeViews('a', voters('n1', 'n3'));
   await fleet.untilCluster('a', 'a probe fails', ({ members }) =>
-    members.some(({ report }) => report?.soakProblem != null),
+    members.some(({ report }) => report?.soakProblem === 'the agent of machine m2 does not answer'),
   );
   const off = await untilDeparture();
   expect(off).toMatchObject({

@@ -11,6 +11,7 @@ export const fates = [
   'is given up and returns',
   'is replaced',
   'is rebuilt',
+  'is lost and rebuilt later',
   'is rebuilt without a reboot',
   'has its cluster paused',
   'has its migration paused',

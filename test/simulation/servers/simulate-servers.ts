@@ -27,6 +27,7 @@ export class ServerSimulation implements AgentObserver, Site {
   readonly #finalized = new Set<RaftNode>();
   #probes = 0;
   #hasStruck = false;
+  #isRebuilding = false;
 
   constructor(world: World, plan: Plan) {
     this.#world = world;
@@ -96,6 +97,22 @@ export class ServerSimulation implements AgentObserver, Site {
     Object.assign(this.victim, { downUntilMs: Infinity, listedAs });
   }
 
+  /** The operator waits for the new machine, and so neither starts it nor gives it up. */
+  #rebuildLater(): void {
+    const [world, { victim }] = [this.#world, this];
+    this.#switchOff('off', null);
+    this.#isRebuilding = true;
+    world.after(world.between(30, 50) * 60_000, async () => {
+      await this.agents.rebuild(victim, true);
+      this.switchOn();
+      this.condition = 'rebuilt';
+      await world.sleep(90_000);
+      const { remedy = '' } = this.#operator.viewOf('cluster/c1')?.waiting ?? {};
+      if (/^start /i.test(remedy)) world.violate('a running agent is to be started', remedy);
+      this.#isRebuilding = false;
+    });
+  }
+
   #strike(): void {
     if (this.#hasStruck) return;
     this.#hasStruck = true;
@@ -110,6 +127,7 @@ export class ServerSimulation implements AgentObserver, Site {
       'is given up and returns': () => this.#switchOff('gone', null),
       'is replaced': () => this.#switchOff('gone', 'new'),
       'is rebuilt': () => rebuild(true),
+      'is lost and rebuilt later': () => this.#rebuildLater(),
       'is rebuilt without a reboot': () => rebuild(false),
       'has its cluster paused': () => this.#operator.request('cluster/c1', 'pause'),
       'has its migration paused': () => this.#operator.request(`replica/${victim.name}`, 'pause'),
@@ -142,10 +160,12 @@ export class ServerSimulation implements AgentObserver, Site {
     void server.start({ type: 'migrateFleet', workflowId: fleetId, args, memo: { rolloutId } });
     this.#finalized.clear();
     for (const endMs = world.nowMs + limitMs; server.runningIds().length > 0;) {
-      const unread = notifications.splice(0);
+      const unread = this.#isRebuilding ? [] : notifications.splice(0);
       await world.sleep(world.between(20_000, 90_000));
       for (const notice of unread) {
         world.note('notice', `${notice.subject}: ${notice.text}`);
+        if (/activity \w+ timeout|SCHEDULE_TO|timed out/i.test(notice.text))
+          world.violate('a notification has Temporal’s words', notice.text);
         await this.#operator.answer(notice);
         await world.sleep(20_000);
       }
