@@ -20,6 +20,8 @@ import { recordAfter, withTrustedKeys } from './replacements.ts';
 import { wantedByDiscovery } from './wanted-by-discovery.ts';
 import { wantedByInventory } from './wanted-by-inventory.ts';
 
+const unconfirmed = 'it seems to have left, but no majority of the servers confirms that';
+
 export async function planEnrollment(run: Run): Promise<Plan> {
   const { options, cluster, control, digest } = run;
   const before = storedCluster(run);
@@ -29,14 +31,18 @@ export async function planEnrollment(run: Run): Promise<Plan> {
     ...parseLabels(options.label ?? []),
   };
   const wanted = await wantedCluster(run);
-  const { unreached = [], addresses = {} } = wanted;
+  const { unreached: skipped = [], addresses = {}, mayBeOutdated = false } = wanted;
   const found = wanted.machines.flatMap(({ members }) => members);
-  const left = (before?.members ?? []).filter(
-    ({ member }) => ![...found, ...unreached].some((one) => one.member === member),
+  const unlisted = (before?.members ?? []).filter(
+    ({ member }) => ![...found, ...skipped].some((one) => one.member === member),
   );
+  const [left, doubted] = mayBeOutdated ? [[], unlisted] : [unlisted, []];
+  const unreached = [...skipped, ...doubted.map(({ member }) => ({ member, reason: unconfirmed }))];
   // Autopilot removes a server that a rollout has stopped, and adds it again later.
   const isMigrating = left.length > 0 && (await runningRollout(run)) !== null;
-  const stored = (before?.members ?? []).filter((one) => isMigrating || !left.includes(one));
+  const stored = (before?.members ?? []).filter(
+    (one) => isMigrating || !left.some((gone) => gone === one),
+  );
   const members = [...new Map([...stored, ...found].map((one) => [one.member, one])).values()];
   const after = { cluster, labels, members };
   requireValid(run, after);

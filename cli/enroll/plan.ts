@@ -107,6 +107,8 @@ export interface Unreached {
 
 export interface WantedCluster {
   readonly identity?: string | null;
+  /** A member that these servers do not list may still be one. */
+  readonly mayBeOutdated?: boolean;
   readonly unreached?: readonly Unreached[];
   /** The SSH host of each machine, also of those that were not reached. */
   readonly addresses?: Readonly<Record<string, string>>;

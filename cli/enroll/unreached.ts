@@ -2,8 +2,9 @@
 import type { HealthCheck } from '../../client/temporal/health-checks.ts';
 import type { QuorumshiftError } from '../../core/errors.ts';
 import { oneLine } from '../../core/text/one-line.ts';
+import type { FoundCluster } from '../../remote/ask-cluster.ts';
 import type { Skip } from '../../remote/machines.ts';
-import { storedCluster, type Run, type Unreached } from './plan.ts';
+import { isSame, storedCluster, type Run, type Unreached } from './plan.ts';
 
 export class SkippedMachines {
   /** Absent for a new cluster, which needs all of its servers. */
@@ -31,6 +32,17 @@ export class SkippedMachines {
       return error === undefined ? [] : { member, reason: reasonOf(error) };
     });
   }
+}
+
+/**
+ * Tells whether a majority of the servers has reported, and all the same configuration. A Consul or
+ * Nomad server reports its own copy, which is outdated if the server is cut off.
+ */
+export function isAgreed(reports: readonly Pick<FoundCluster, 'servers' | 'unknown'>[]): boolean {
+  const lists = reports.map(({ servers, unknown = [] }) =>
+    [...servers, ...unknown].map(({ raftId }) => raftId).toSorted(),
+  );
+  return lists.every((ids) => isSame(ids, lists[0]) && 2 * lists.length > ids.length);
 }
 
 function reasonOf({ details: { machine, reason } }: QuorumshiftError): string {

@@ -27,7 +27,7 @@ import {
   type WantedCluster,
   type WantedMachine,
 } from './plan.ts';
-import { SkippedMachines } from './unreached.ts';
+import { isAgreed, SkippedMachines } from './unreached.ts';
 
 interface NamedServer extends AskedServer {
   readonly survey: Survey;
@@ -83,6 +83,8 @@ export async function wantedByDiscovery(run: Run, program: ProgramName): Promise
   return {
     machines: wanted,
     identity,
+    // Every Vault server forwards the question to the active one.
+    mayBeOutdated: program !== 'vault' && !isAgreed(asked.map(({ found }) => found.cluster)),
     addresses: sshHostsOf(options, servers.lasting),
     unreached: skipped.among(
       [...servers.servers, ...servers.unknown].map((one) => ({

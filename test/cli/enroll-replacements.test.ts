@@ -7,6 +7,7 @@ import { whyNoAnswer } from '../../cli/enroll/agent-answer.ts';
 import { planRevocations, type KeyUsers } from '../../cli/enroll/plan-revocations.ts';
 import { recordAfter } from '../../cli/enroll/replacements.ts';
 import { requireSameCluster } from '../../cli/enroll/same-cluster.ts';
+import { isAgreed } from '../../cli/enroll/unreached.ts';
 import type { EnrollmentRecord } from '../../control/inventory/enrollment-record.ts';
 import type { TrustedKey } from '../../control/signing/key-directory.ts';
 import { askCluster } from '../../remote/ask-cluster.ts';
@@ -162,5 +163,19 @@ test('one slow answer of the control plane does not fail an agent [ENROLL-2]', a
     null,
     'could not be asked (late)',
     'has exited',
+  ]);
+});
+
+test('a server that is cut off takes no member out of the inventory [ENROLL-1]', () => {
+  const agree = (...lists: string[]): boolean =>
+    isAgreed(
+      lists.map((list) => ({
+        servers: list.split('').map((name) => ({ name, raftId: name, host: name, url: null })),
+      })),
+    );
+  expect([agree('abc', 'cba'), agree('abc'), agree('abc', 'bcd', 'bcd')]).toEqual([
+    true,
+    false,
+    false,
   ]);
 });
