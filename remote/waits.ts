@@ -104,9 +104,9 @@ export class Wait {
   }
 }
 
-const heldBackMs = 5_000;
+const heldBackMs = 15_000;
 
-/** Calls `tell` if the work delays the report of an error for more than a moment. */
+/** Calls `tell` if the work delays the report of an error for longer than a clean-up takes. */
 export function tellIfLate<T>(work: Promise<T>, tell: () => void): Promise<T> {
   const timer = setTimeout(tell, heldBackMs);
   return work.finally(() => clearTimeout(timer));

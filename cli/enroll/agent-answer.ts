@@ -31,8 +31,11 @@ export async function whyNoAnswer(
     if (problem === null) return null;
     if (!(await isRunning())) return 'has exited';
     if (asks >= fewestAsks && performance.now() >= untilMs) return problem;
-    if (problem !== told) say(`waiting for its agent, which ${problem}`);
-    told = problem;
+    // An agent that is still starting often misses the first question.
+    if (asks > 1 && problem !== told) {
+      say(`waiting for its agent, which ${problem}`);
+      told = problem;
+    }
     await delay(pauseMs);
   }
 }

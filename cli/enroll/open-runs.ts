@@ -16,6 +16,7 @@ export async function openRuns({
 }: Run): Promise<Map<string, string[] | null>> {
   const calls = new WorkflowCalls({ client });
   const runs = new Map<string, string[] | null>();
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- it types the query's answer
   async function read<Status extends ClusterStatus | FleetStatus | MigrationStatus>(
     { type, query, also = [] }: { type: string; query: string; also?: string[] },
     membersOf: (status: Status) => Promise<readonly { readonly host: string }[]>,
@@ -40,6 +41,8 @@ export async function openRuns({
     { type: 'migrateCluster', query: 'clusterStatus', also },
     async ({ members }) => members,
   );
-  await read<MigrationStatus>({ type: 'migrateReplica', query: 'status' }, async ({ input }) => [input]);
+  await read<MigrationStatus>({ type: 'migrateReplica', query: 'status' }, async ({ input }) => [
+    input,
+  ]);
   return runs;
 }

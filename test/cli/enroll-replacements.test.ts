@@ -114,7 +114,7 @@ test('without a survivor, a cluster needs its identity and silent agents [ENROLL
 test('Vault and Consul’s mesh have an identity, and a datacenter’s name is none [ENROLL-4]', async () => {
   const ask = async (kind: 'vault' | 'consul', answers: Answers): ReturnType<typeof askCluster> =>
     askCluster({ kind, url: (await standIn(answers)).url, timeoutSeconds: 60 }, true);
-  const health = { ...vault()['sys/health'], cluster_id: 'v' };
+  const health = { initialized: true, sealed: false, version: '2.0.1', cluster_id: 'v' };
   expect((await ask('vault', { ...vault(), 'sys/health': health })).identity).toBe('v');
   const dead = {
     ID: 'x',
@@ -124,10 +124,9 @@ test('Vault and Consul’s mesh have an identity, and a datacenter’s name is n
     Voter: true,
   };
   const answers = {
-    'agent/self': {
-      ...consul('')['agent/self'],
+    'agent/self': Object.assign({}, consul('')['agent/self'], {
       Config: { NodeID: 'id-2', Version: '1.20.1', Datacenter: 'dc1' },
-    },
+    }),
     'operator/raft/configuration': { Servers: [dead] },
   };
   expect(await ask('consul', answers)).toMatchObject({
