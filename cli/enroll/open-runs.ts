@@ -5,7 +5,7 @@ import { WorkflowCalls } from '../../client/temporal/workflow-calls.ts';
 import { pinnedClusters } from '../../control/rollouts/outdated-schedule.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
 import type { ClusterStatus, FleetStatus, MigrationStatus } from '../../workflows/messages.ts';
-import type { Run } from './plan.ts';
+import type { Control } from './plan.ts';
 
 const runsAtOnce = 8;
 
@@ -13,7 +13,10 @@ const runsAtOnce = 8;
 export async function openRuns({
   cluster,
   control: { client, store },
-}: Run): Promise<Map<string, string[] | null>> {
+}: {
+  readonly cluster: string;
+  readonly control: Pick<Control, 'client' | 'store'>;
+}): Promise<Map<string, string[] | null>> {
   const calls = new WorkflowCalls({ client });
   const runs = new Map<string, string[] | null>();
   // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- it types the query's answer

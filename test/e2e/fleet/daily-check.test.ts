@@ -3,6 +3,7 @@ import { open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 
 import { expect, onTestFinished, test, vi } from 'vitest';
 
+import { openRuns } from '../../../cli/enroll/open-runs.ts';
 import { ScheduleClient } from '../../../client/temporal/schedule-client.ts';
 import { fleetHealth } from '../../../control/health/fleet-health.ts';
 import { openControlStore } from '../../../control/store/control-store.ts';
@@ -245,6 +246,13 @@ test.skipIf(missing('temporal') || !isExhaustive)(
       ...(await fleet.files({ finalize: 'manual', replica: { probeEverySeconds: 15 } })),
     );
     await fleet.until('f', 'a has soaked', ({ waiting }) => waiting?.kind === 'finalize');
+    const store = await openControlStore(fleet);
+    onTestFinished(() => store.close());
+    const run = { cluster: 'other', control: { client: fleet.temporal, store } };
+    const all = ['m1', 'm2', 'm3'];
+    await expect
+      .poll(async () => Object.fromEntries(await openRuns(run)))
+      .toEqual({ 'fleet/f': all, 'cluster/a': all, 'replica/a/n2': ['m2'] });
     await fleet.kill('m2');
     await voters('n1', 'n3');
     await fleet.untilNotified(/n2 has left the Raft configuration/);
