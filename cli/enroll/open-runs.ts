@@ -19,7 +19,7 @@ export async function openRuns({
 }): Promise<Map<string, string[] | null>> {
   const calls = new WorkflowCalls({ client });
   const runs = new Map<string, string[] | null>();
-  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- it types the query's answer
+  // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- types the answer
   async function read<Status extends ClusterStatus | FleetStatus | MigrationStatus>(
     { type, query, also = [] }: { type: string; query: string; also?: string[] },
     membersOf: (status: Status) => Promise<readonly { readonly host: string }[]>,

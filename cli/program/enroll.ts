@@ -19,7 +19,8 @@ const help = `
 Run it on the control machine. It stops no server. The credentials that the options name stay on
 the servers, and your shell's token is never sent. Run it again to finish an interrupted run, add a
 server, replace a token or upgrade the agents.
-Exit code ${exitCodes.needsOperator}: the cluster is enrolled, but a server was not reached, or "doctor" has found a problem.
+Exit code ${exitCodes.needsOperator}: the cluster is enrolled, but a server was not reached,
+or "doctor" has found a problem.
 Exit code ${exitCodes.partly}: it has stopped after some changes.
 
 Examples:

@@ -33,6 +33,8 @@ export async function hookProblems(config: AgentConfig | null, cluster: string):
     .flatMap(([, { hooks }]) => [hooks?.stop, hooks?.probe])
     .map((hook) => (hook === 'none' ? [] : (hook?.check ?? [])))
     .filter((check) => generatedChecks.has(check[1] ?? ''));
-  const problems: (string | null)[] = await tryAsAgent(checks).catch((error: unknown) => [messageOf(error)]);
+  const problems: (string | null)[] = await tryAsAgent(checks).catch((error: unknown) => [
+    messageOf(error),
+  ]);
   return problems.filter((problem) => problem !== null);
 }

@@ -120,7 +120,8 @@ test.skipIf(isMissing)(
     await shell.enroll(`${catalog} --label env=prod`);
     await shell.run(`${await guideBlock('OnCalendar', 'enroll')}
       systemctl stop enroll-payments.timer
-      quorumshift schedule create weekly --fleet prod --label env=prod --every 7d --paused --follow-inventory --policy policy.yaml`);
+      quorumshift schedule create weekly --fleet prod --label env=prod --every 7d --paused \
+        --follow-inventory --policy policy.yaml`);
     const pids = await shown(old, 'quorumshift-agent', 'MainPID');
     expect.soft(await tick(shell)).toEqual(ended(0, /enrolled already/));
     expect.soft(await shown(old, 'quorumshift-agent', 'MainPID')).toEqual(pids);

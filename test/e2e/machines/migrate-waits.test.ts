@@ -30,8 +30,9 @@ describe.skipIf(isMissing)('migrate', { timeout: timeLimits.longJourney }, () =>
       await machine.run(`chmod +x ${path}`);
       onTestFinished(async () => void (await machine.run(`rm ${path}`)));
     };
-    await wrap(others[0], 'cat', "''");
     await wrap(others[0], 'runuser', '*');
+    // This comes last, because writing a file there needs `cat` too.
+    await wrap(others[0], 'cat', "''");
     await others[1].write(
       '/opt/hang.cjs',
       "if (process.argv[1].includes('session')) require('fs').readFileSync(0);",
