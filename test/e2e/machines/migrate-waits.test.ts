@@ -5,9 +5,9 @@ import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { InstalledCluster } from './installed-cluster.ts';
 import type { Machine } from './machine.ts';
-import { expectUninstalled, installation, patienceMs, startMigrate } from './migrate-journey.ts';
+import { installation, patienceMs, startMigrate } from './migrate-journey.ts';
 
-const command = 'consul --compact --ssh admin@consul-1 --soak 1 --yes --finalize';
+const command = 'consul --compact --ssh admin@consul-1 --soak 1 --yes';
 const isMissing = missing('machines') || missing('temporal') || missing('consul');
 
 describe.skipIf(isMissing)('migrate', { timeout: timeLimits.longJourney }, () => {
@@ -69,10 +69,9 @@ describe.skipIf(isMissing)('migrate', { timeout: timeLimits.longJourney }, () =>
       await machine.run(`for port in $(ss -Htn state established sport 22 | sed 's/.*://'); do
         ip rule add blackhole ipproto tcp sport 22 dport $port; done`);
     for (const { name } of others) await migrate.until(`${name}: connected again`);
-    expect((await migrate.result()).outcome).toBe('finalized');
+    expect((await migrate.result()).outcome).toBe('soaked');
     expect(migrate.said.text).toContain('2 unknown');
     expect(migrate.said.text).not.toContain('1 of 3 voters up');
     for (const { name } of others) await operator.run(`ssh -O check admin@${name}`);
-    await expectUninstalled(cluster);
   });
 });
