@@ -218,7 +218,8 @@ export async function toEnd(
   input?: Buffer,
 ): Promise<{ output: string; reason: string | null }> {
   if (input !== undefined) send(shell, input);
-  shell.input.end();
+  // An ended stream would take all pieces at once, and hide the upload's progress.
+  shell.input.write('', () => shell.input.end());
   const [output, reason] = await Promise.all([
     readText(shell.output).catch(() => ''),
     shell.problem,

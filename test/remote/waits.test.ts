@@ -13,7 +13,7 @@ import { Logins } from '../../remote/logins.ts';
 import { Machines } from '../../remote/machines.ts';
 import { startAsRoot, toEnd } from '../../remote/root-shell.ts';
 import { isPrompting } from '../../remote/ssh-prompt.ts';
-import { shellSteps, Wait } from '../../remote/waits.ts';
+import { shellSteps } from '../../remote/waits.ts';
 import { eventually } from '../e2e/support/eventually.ts';
 
 const hang = 'exec sleep 600';
@@ -69,21 +69,23 @@ test.for([
   await eventually(what, async () => shell.wait.step.what === what);
   pass(30);
   expect(lines).toEqual([expect.stringContaining(`still waiting for ${what} (30 s`)]);
+  expect(lines.join()).not.toContain('8 of 8 MB');
   pass(limitSeconds);
   expect((await ended).reason).toContain(`gave up waiting for ${what}`);
 });
 
-test('a slow upload is shown, but not given up', () => {
+test('a slow upload is shown, but not given up', async () => {
+  const take = 'until [ -e go$n ]; do sleep 0.02; done; head -c 2000000 >/dev/null; : >took$n';
+  sshDoes(`${asRoot}; for n in 1 2 3 4; do ${take}; done; cat`);
   holdClock();
-  const wait = new Wait(shellSteps.upload, options.say);
-  for (let mb = 1; mb <= 10; mb += 1) {
-    wait.progress(`${mb} MB`);
+  const ended = new Logins('m1', options).run('true', shellSteps.upload, Buffer.alloc(8e6));
+  for (const n of [1, 2, 3, 4]) {
     pass(100);
+    writeFileSync(join(directory, `go${n}`), '');
+    await eventually('a part', async () => existsSync(join(directory, `took${n}`)));
   }
-  expect([wait.isExpired, lines.at(-1)]).toEqual([
-    false,
-    'still waiting for the upload (990 s, 10 MB)',
-  ]);
+  expect(await ended).toEqual({ output: '', reason: null });
+  expect(lines.at(-1)).toMatch(/the upload \(270 s, [67] of 8 MB sent/);
 });
 
 test('a person may take an hour for the password of sudo', async () => {

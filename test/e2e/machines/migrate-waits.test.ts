@@ -67,7 +67,7 @@ describe.skipIf(isMissing)('migrate', { timeout: timeLimits.longJourney }, () =>
     // The packets of the present connections are dropped, as by a firewall that has forgotten them.
     for (const machine of others)
       await machine.run(`for port in $(ss -Htn state established sport 22 | sed 's/.*://'); do
-        ip rule add blackhole ipproto tcp sport 22 dport $port; done`);
+        ip rule add blackhole sport 22 dport $port; done`);
     for (const { name } of others) await migrate.until(`${name}: connected again`);
     expect((await migrate.result()).outcome).toBe('soaked');
     expect(migrate.said.text).toContain('2 unknown');
