@@ -1,14 +1,19 @@
 /** The connections to the machines of one cluster. */
-import { fail } from '../core/errors.ts';
+import { fail, hasCode, messageOf, QuorumshiftError } from '../core/errors.ts';
 import type { ClusterRollout } from '../schemas/cluster-rollout.ts';
 import type { MemberRecord } from './contract.ts';
 import { Link, type LinkOptions } from './link.ts';
 import type { Destination } from './root-shell.ts';
+import { tellIfLate } from './waits.ts';
+
+/** Takes the error of a machine without which the command continues. */
+export type Skip = (host: string, error: QuorumshiftError) => void;
 
 export class Machines {
   /** The connections, by the machine's name in the rollout. */
   readonly links = new Map<string, Link>();
   readonly #opened = new Map<Destination, Link>();
+  readonly #told = new Set<unknown>();
   readonly #options: LinkOptions;
 
   constructor(options: LinkOptions) {
@@ -18,7 +23,7 @@ export class Machines {
   /** Connects to a machine whose name is not known yet. */
   async openFirst(destination: Destination): Promise<Link> {
     const link = this.#linkTo(destination);
-    await openTogether([link]);
+    await this.#openTogether([link]);
     return link;
   }
 
@@ -40,8 +45,11 @@ export class Machines {
     }
   }
 
-  /** Uploads nothing before all are found fit. */
-  async openAll(destinations: ReadonlyMap<string, Destination>): Promise<void> {
+  /**
+   * Uploads nothing before all are found fit.
+   * @param skip without it, an unreachable machine is an error
+   */
+  async openAll(destinations: ReadonlyMap<string, Destination>, skip?: Skip): Promise<void> {
     const fresh: Link[] = [];
     for (const [host, destination] of destinations) {
       if (this.links.has(host)) continue;
@@ -53,11 +61,11 @@ export class Machines {
       this.links.set(host, link);
       fresh.push(link);
     }
-    await openTogether(fresh);
+    await this.#openTogether(fresh, skip);
   }
 
   each<T>(work: (link: Link, host: string) => Promise<T>): Promise<T[]> {
-    return allEnded([...this.links].map(([host, link]) => work(link, host)));
+    return this.#allEnded([...this.links].map(([host, link]) => work(link, host)));
   }
 
   async records(rollout: ClusterRollout): Promise<MemberRecord[]> {
@@ -71,7 +79,7 @@ export class Machines {
    */
   async uninstall(): Promise<void> {
     const [first, ...others] = this.links.values();
-    await allEnded(others.map((link) => link.call('uninstall')));
+    await this.#allEnded(others.map((link) => link.call('uninstall')));
     await first?.call('uninstall');
   }
 
@@ -84,8 +92,11 @@ export class Machines {
     }
   }
 
-  async close(): Promise<void> {
-    await Promise.all([...this.#opened.values()].map((link) => link.close()));
+  /** @param failure the error that ends the command, which a machine that hangs must not hide */
+  async close(failure?: unknown): Promise<void> {
+    await tellIfLate(Promise.all([...this.#opened.values()].map((link) => link.close())), () => {
+      if (failure !== undefined) this.#tell(failure);
+    });
   }
 
   #linkTo(destination: Destination): Link {
@@ -93,32 +104,51 @@ export class Machines {
     this.#opened.set(destination, link);
     return link;
   }
-}
 
-/**
- * Opens the connections.
- * @throws `migrate.refused` with every obstacle of every machine, before any upload
- */
-async function openTogether(links: readonly Link[]): Promise<void> {
-  const found: { name: string; obstacle: string }[] = [];
-  // One at a time, because `ssh` may ask about a host key, and sudo for a password.
-  for (const link of links)
-    for (const obstacle of await link.inspect()) found.push({ name: link.name, obstacle });
-  if (found.length > 0) {
-    const machine = [...new Set(found.map(({ name }) => name))].join(', ');
-    const lines = found.map(({ name, obstacle }) =>
-      found.length > 1 ? `\n  ${name}: ${obstacle}` : obstacle,
-    );
-    throw fail('migrate.refused', { machine, reason: lines.join('') });
+  /** @throws `migrate.refused` with every obstacle of every machine, before any upload */
+  async #openTogether(links: readonly Link[], skip?: Skip): Promise<void> {
+    const reached = new Set(links);
+    const without =
+      (link: Link) =>
+      (error: unknown): [] => {
+        if (skip === undefined || !hasCode(error, 'migrate.unreachable')) throw error;
+        const [host = ''] = [...this.links].find(([, named]) => named === link) ?? [];
+        reached.delete(link);
+        this.links.delete(host);
+        skip(host, error);
+        return [];
+      };
+    const found: { name: string; obstacle: string }[] = [];
+    // One at a time, because `ssh` may ask about a host key, and sudo for a password.
+    for (const link of links) {
+      const obstacles = await tellIfLate(link.inspect(), () => {
+        for (const { name, obstacle } of found) this.#tell(`${name}: ${obstacle}`);
+      }).catch(without(link));
+      found.push(...obstacles.map((obstacle) => ({ name: link.name, obstacle })));
+    }
+    if (found.length > 0) {
+      const machine = [...new Set(found.map(({ name }) => name))].join(', ');
+      const lines = found.map(({ name, obstacle }) =>
+        found.length > 1 ? `\n  ${name}: ${obstacle}` : obstacle,
+      );
+      throw fail('migrate.refused', { machine, reason: lines.join('') });
+    }
+    await this.#allEnded([...reached].map((link) => link.open().catch(without(link))));
   }
-  await allEnded(links.map((link) => link.open()));
-}
 
-/**
- * Waits for all promises. It fails only when all have ended, so that nothing is installed after the
- * clean-up.
- */
-async function allEnded<T>(work: readonly Promise<T>[]): Promise<T[]> {
-  await Promise.allSettled(work);
-  return Promise.all(work);
+  /** Fails only when all have ended, so that nothing is installed after the clean-up. */
+  async #allEnded<T>(work: readonly Promise<T>[]): Promise<T[]> {
+    const ended = Promise.allSettled(work);
+    for (const one of work)
+      one.catch((error: unknown) => tellIfLate(ended, () => this.#tell(error)));
+    await ended;
+    return Promise.all(work);
+  }
+
+  #tell(error: unknown): void {
+    if (this.#told.has(error)) return;
+    this.#told.add(error);
+    const { machine, reason } = error instanceof QuorumshiftError ? error.details : {};
+    this.#options.say(`error: ${machine && reason ? `${machine}: ${reason}` : messageOf(error)}`);
+  }
 }
