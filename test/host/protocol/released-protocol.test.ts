@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { expect, test } from 'vitest';
 
 // Each golden file is the output of `buf build host/proto --exclude-source-info`.
-test.each(['1.10'])('the protocol keeps every call and field of version %s', (version) => {
+test.each(['1.10', '1.11'])('the protocol keeps every call and field of version %s', (version) => {
   const args = [
     'breaking',
     'host/proto',
