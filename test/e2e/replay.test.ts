@@ -233,7 +233,7 @@ describe('the workflow of today', () => {
 
   test.each(releases)('replays the histories that %s wrote', async (release) => {
     const types = await replay(historiesIn(join(histories, release)), await workflowBundle());
-    expect(types.size).toBe(14);
+    expect(types.size).toBe(release === '3cb28c4' ? 15 : 14);
   });
 
   test('replays a choice of rollback with all its reasons and remedies reworded', async () => {
