@@ -3,10 +3,11 @@ import { fail } from '../core/errors.ts';
 import { contractVersion, inPlaceContractVersion, parseReplica, replicaText } from '../core/ids.ts';
 import type { Log } from '../core/log.ts';
 import type { AgentConfig } from '../schemas/agent-config.ts';
-import type { BindingRecord, MigrationState } from '../schemas/binding-record.ts';
+import type { BindingRecord } from '../schemas/binding-record.ts';
 import { familiesBetween } from '../storage/binding/fences/in-place.ts';
 import type { findHolders } from '../storage/binding/fences/open-files.ts';
 import { requireUnderRoots } from '../storage/binding/locations/allowed-roots.ts';
+import { copiesOf, type Migration } from '../storage/binding/migration/copies.ts';
 import { RecordStore } from '../storage/binding/record/record-store.ts';
 import type { InstanceUris } from '../storage/contracts.ts';
 import type { FamilyRegistry } from '../storage/family-registry.ts';
@@ -107,9 +108,10 @@ export function viewOf(record: BindingRecord, migrationId: string): BindingView 
 }
 
 /** In place, the directory that is fenced may enclose those of one side (CUT-15). */
-export function contextOf(agent: AgentContext, migration: MigrationState | null): AgentContext {
+export function contextOf(agent: AgentContext, migration: Migration | null): AgentContext {
   if (migration === null || !isInPlace(migration)) return agent;
-  const sides = { source: migration.source.uris, target: migration.target.uris };
+  const { from, to } = copiesOf(migration);
+  const sides = { source: from.uris, target: to.uris };
   return { ...agent, families: familiesBetween(agent.families, sides) };
 }
 

@@ -1,8 +1,14 @@
 /** The steps that run an operator's command: stop, repoint, replace, start, probe. */
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
+import type { Side } from '../../core/migration/losses.ts';
 import type { Phase } from '../../core/phases.ts';
 import type { HookName } from '../../schemas/agent-config.ts';
-import type { MigrationState } from '../../schemas/binding-record.ts';
+import {
+  copiesOf,
+  recordedAs,
+  type CopyName,
+  type Migration,
+} from '../../storage/binding/migration/copies.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import type { AgentContext } from '../agent-context.ts';
 import type { StepBody } from '../step-runner/step.ts';
@@ -21,13 +27,13 @@ const shownOutputCharacters = 500;
 const firstWaitMs = 3_000;
 
 /** A step that runs `hook` with the URIs of the instance that the replica is or will be on. */
-export function hookStep(hook: HookName, side: 'source' | 'target'): StepBody {
+export function hookOn(hook: HookName, on: CopyName): StepBody {
   return async ({ context, store, guard, attempt, phase }) => {
     const { migration } = guard;
     const effect = <T>(launch: () => Promise<T>) => guard.effect(launch);
     const { signal } = attempt;
-    const asked = { hook, side, store, migration, phase, signal, effect };
-    const ran = await runHookOf(context, { ...asked, isFirstAttempt: attempt.attempt === 1 });
+    const asked = { hook, on, store, migration, phase, signal, effect };
+    const ran = await runHookOn(context, { ...asked, isFirstAttempt: attempt.attempt === 1 });
     if (ran === null) return { outcome: 'done', info: { hook: 'none' } };
     const output = ran.stdoutTail.trim().slice(-shownOutputCharacters);
     return { outcome: 'done', info: { hook, ms: Math.round(ran.durationMs), output } };
@@ -37,9 +43,9 @@ export function hookStep(hook: HookName, side: 'source' | 'target'): StepBody {
 /** A run of one of the replica's hooks on behalf of a migration. */
 interface MigrationHook {
   readonly hook: HookName;
-  readonly side: 'source' | 'target';
+  readonly on: CopyName;
   readonly store: RecordStore;
-  readonly migration: MigrationState;
+  readonly migration: Migration;
   readonly phase: Phase;
   readonly signal: AbortSignal;
   readonly isFirstAttempt?: boolean;
@@ -51,13 +57,13 @@ interface MigrationHook {
  * Returns null if the hook is not configured. A probe also confirms the backend in use (CUT-16).
  * @throws `hook.still-running`, `hook.failed`, `probe.wrong-backend`, `probe.backend-unused`
  */
-export async function runHookOf(
+export async function runHookOn(
   context: AgentContext,
   asked: MigrationHook,
 ): Promise<HookResult | null> {
-  const { hook, side, store, migration, signal } = asked;
+  const { hook, on, store, migration, signal } = asked;
   if (hook !== 'probe' || migration.mode === 'live') return runConfigured(context, asked);
-  const expected = { replica: store.replica, uris: migration[side].uris };
+  const expected = { replica: store.replica, uris: copiesOf(migration)[on].uris };
   const ran = await runConfigured(context, asked).catch(async (error: unknown) => {
     if (hasCode(error, 'hook.failed')) await refuseOtherBackend(context, expected);
     throw error;
@@ -108,15 +114,29 @@ export function hooksOf(
 
 function hookEnvironment(
   { families }: AgentContext,
-  { migration, side, phase, store }: MigrationHook,
+  { migration, on, phase, store }: MigrationHook,
 ): Record<string, string> {
+  const copies = copiesOf(migration);
   return hookVariables(families, {
     replica: store.replica,
     migrationId: migration.id,
     direction: migration.rollback === null ? 'forward' : 'back',
-    source: migration.source.uris,
-    target: migration.target.uris,
-    side,
+    source: copies.original.uris,
+    target: copies.new.uris,
+    side: copies[on].side,
     phase,
   });
+}
+
+/** {@link hookOn} in earlier releases, with the record's names. @public */
+export function hookStep(hook: HookName, side: Side): StepBody {
+  return hookOn(hook, recordedAs[side]);
+}
+
+/** {@link runHookOn} in earlier releases, with the record's names. @public */
+export function runHookOf(
+  context: AgentContext,
+  asked: Omit<MigrationHook, 'on'> & { readonly side: Side },
+): Promise<HookResult | null> {
+  return runHookOn(context, { ...asked, on: recordedAs[asked.side] });
 }

@@ -1,8 +1,8 @@
 /** Runs the probe of a migration that has cut over, outside a step. */
 import { fail, hasCode, messageOf } from '../../core/errors.ts';
-import type { MigrationState } from '../../schemas/binding-record.ts';
+import type { Migration } from '../../storage/binding/migration/copies.ts';
 import { recordStore, type AgentContext } from '../agent-context.ts';
-import { runHookOf } from './hook-step.ts';
+import { runHookOn } from './hook-step.ts';
 
 const failures = ['hook.failed', 'probe.wrong-backend', 'probe.backend-unused'] as const;
 
@@ -12,7 +12,7 @@ const failures = ['hook.failed', 'probe.wrong-backend', 'probe.backend-unused'] 
  */
 export async function probeTarget(
   context: AgentContext,
-  migration: MigrationState,
+  migration: Migration,
   signal: AbortSignal,
 ): Promise<string | null> {
   const { id, claim, phase, input } = migration;
@@ -23,8 +23,8 @@ export async function probeTarget(
       throw fail('record.superseded', { step: phase, migration: id, actual: 'it has moved on' });
     });
   try {
-    const probe = { hook: 'probe', side: 'target', phase: 'soak' } as const;
-    await runHookOf(context, { ...probe, store, migration, signal, effect });
+    const probe = { hook: 'probe', on: 'new', phase: 'soak' } as const;
+    await runHookOn(context, { ...probe, store, migration, signal, effect });
     return null;
   } catch (error) {
     if (failures.some((code) => hasCode(error, code))) return messageOf(error);

@@ -8,6 +8,7 @@ import { ownPaths, urisNow } from '../../storage/binding/fences/parking.ts';
 import { existingParent } from '../../storage/binding/locations/access-checks.ts';
 import { bytesText } from '../../core/text/amount-text.ts';
 import { unlessFailing } from '../../storage/binding/locations/location-marker.ts';
+import { copiesOf } from '../../storage/binding/migration/copies.ts';
 import { resultsOf } from '../../storage/binding/migration/migration-history.ts';
 import { locationDoubt, type Inspection } from '../steps/checks/copy-findings.ts';
 import { replacedTarget } from '../steps/checks/repair-checks.ts';
@@ -54,7 +55,8 @@ async function checkStrayFiles(
   { files, families, migration }: Inspection,
   check: Check,
 ): Promise<void> {
-  for (const ref of [migration.target, migration.source]) {
+  const copies = copiesOf(migration);
+  for (const { ref } of [copies.new, copies.original]) {
     const uris = urisNow(families, ref);
     await check('no stray files', 'only files that a copy carries', async () => {
       await families
@@ -72,15 +74,18 @@ async function checkStrayFiles(
 /** The target is copied back if the node has written to it, which a node that has soaked has. */
 async function checkRoom({ files, families, migration }: Inspection, check: Check): Promise<void> {
   if (resultsOf(migration, 'probe').length === 0) return;
-  const { uris } = migration.target;
+  const {
+    original,
+    new: { uris },
+  } = copiesOf(migration);
   const compacted = await families
     .familyOf(uris)
-    .compactedBytes?.(uris, { files }, families.familyOf(migration.source.uris).name)
+    .compactedBytes?.(uris, { files }, families.familyOf(original.uris).name)
     .catch(() => null);
   const bytes =
     compacted ?? (await unlessFailing(() => fileBytes(files, ownPaths(families, uris))));
   if (bytes === null) return;
-  const paths = ownPaths(families, migration.source.uris);
+  const paths = ownPaths(families, original.uris);
   await check('room to copy back', bytesText(bytes), async () => {
     const parents = await Promise.all(paths.map((path) => existingParent(files, path)));
     return requireFreeBytes(parents, bytes).catch((cause: unknown) => {

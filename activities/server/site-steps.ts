@@ -12,7 +12,7 @@ import {
   type WithSiteTerms,
 } from '../../core/migration/overrides.ts';
 import type { StepFacts } from '../../core/migration/step-facts.ts';
-import type { MigrationState } from '../../schemas/binding-record.ts';
+import type { Migration } from '../../storage/binding/migration/copies.ts';
 import { resultsOf } from '../../storage/binding/migration/migration-history.ts';
 import { recoveredBy } from '../../storage/binding/migration/operator-recovery.ts';
 import { isInPlace } from '../../storage/binding/migration/path-occupant.ts';
@@ -37,7 +37,7 @@ const shownCharacters = 900;
  */
 export async function requireStoppable(
   context: AgentContext,
-  { input }: MigrationState,
+  { input }: Migration,
   request: WithSiteTerms,
 ): Promise<void> {
   if (addOverrides(request).warnsOnly) return;
@@ -50,7 +50,7 @@ export async function requireStoppable(
  */
 export async function requireSettingKept(
   context: AgentContext,
-  migration: MigrationState,
+  migration: Migration,
   request: WithSiteTerms,
 ): Promise<void> {
   const found = await revertedSetting(context, migration, request);
@@ -63,7 +63,7 @@ export async function requireSettingKept(
  */
 export async function revertedSetting(
   context: AgentContext,
-  migration: MigrationState,
+  migration: Migration,
   request: WithSiteTerms,
 ): Promise<Finding | undefined> {
   const { input, mode } = migration;
@@ -81,7 +81,7 @@ export async function revertedSetting(
  * Returns the terms for site checks after the stop, which only warn unless the stop checked the
  * site. The record shows which release began the migration, even to a replacement workflow.
  */
-function termsAfterStop(migration: MigrationState, request: WithSiteTerms): SiteTerms {
+function termsAfterStop(migration: Migration, request: WithSiteTerms): SiteTerms {
   const { allow } = addOverrides(request, migration.input.policy.allow);
   const isStrict = resultsOf(migration, 'stop').some(({ info }) => info.siteChecked);
   return isStrict ? { allow } : warningTerms;
@@ -105,7 +105,7 @@ async function objections(
 
 function refuse(
   action: string,
-  { replica }: MigrationState['input'],
+  { replica }: Migration['input'],
   findings: readonly Finding[],
 ): void {
   const failed = findings.filter(({ ok }) => !ok);
@@ -124,7 +124,7 @@ function refuse(
  */
 async function siteOf(
   context: AgentContext,
-  input: MigrationState['input'],
+  input: Migration['input'],
   side: 'source' | 'target',
 ): Promise<Site | null> {
   const found = context.sites?.find({ replica: input.replica, uris: input[side] });

@@ -1,9 +1,9 @@
 /** Finds a migration's disks, and the files of its source that a trim concerns. */
-import type { MigrationState } from '../../schemas/binding-record.ts';
 import { innerPaths } from '../../storage/binding/fences/in-place.ts';
 import { urisNow } from '../../storage/binding/fences/parking.ts';
 import { holdsData, vaultDbNames } from '../../storage/binding/fences/vault-db-fence.ts';
 import { existingParent } from '../../storage/binding/locations/access-checks.ts';
+import { copiesOf, type Migration } from '../../storage/binding/migration/copies.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import { trimmingOf } from '../../storage/trimming.ts';
 import type { AgentContext } from '../agent-context.ts';
@@ -55,11 +55,13 @@ export async function boltFiles(
 /** Only parked names, at which no node can open a file. */
 export async function parkedBoltFiles(
   context: AgentContext,
-  { source, vaultDb, id, mode, direction }: MigrationState,
+  migration: Migration,
 ): Promise<string[]> {
-  if (mode !== 'stopped' || direction !== 'forward' || source.parkedTag === null) return [];
+  const { vaultDb, id, mode, direction } = migration;
+  const { ref } = copiesOf(migration).original;
+  if (mode !== 'stopped' || direction !== 'forward' || ref.parkedTag === null) return [];
   const names = vaultDb === undefined ? null : vaultDbNames(vaultDb, id);
-  return boltFiles(context, urisNow(context.families, source), [names?.parked, names?.retired]);
+  return boltFiles(context, urisNow(context.families, ref), [names?.parked, names?.retired]);
 }
 
 export async function trimmableBytes(

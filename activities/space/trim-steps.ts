@@ -8,9 +8,9 @@ import { addOverrides, isAllowed, type WithSiteTerms } from '../../core/migratio
 import { trimTime, type TrimTime } from '../../core/migration/space-budget.ts';
 import type { StepFacts } from '../../core/migration/step-facts.ts';
 import { bytesText } from '../../core/text/amount-text.ts';
-import type { MigrationState } from '../../schemas/binding-record.ts';
 import { innerPaths } from '../../storage/binding/fences/in-place.ts';
 import { urisNow } from '../../storage/binding/fences/parking.ts';
+import { copiesOf, type Migration } from '../../storage/binding/migration/copies.ts';
 import { resultsOf } from '../../storage/binding/migration/migration-history.ts';
 import type { AuditNote } from '../../storage/binding/record/record-store.ts';
 import { allocatedBytes } from '../../storage/files/disk-usage.ts';
@@ -22,11 +22,11 @@ import { parkedBoltFiles, targetDisk } from './source-files.ts';
 
 export const trimEvent = 'trim-source';
 
-export function isTrimAllowed({ input }: MigrationState, request: WithSiteTerms): boolean {
+export function isTrimAllowed({ input }: Migration, request: WithSiteTerms): boolean {
   return isAllowed(addOverrides(request, input.policy.allow), 'trim-source');
 }
 
-export function trimNote({ claim }: MigrationState, trimmed: readonly TrimmedFile[]): AuditNote {
+export function trimNote({ claim }: Migration, trimmed: readonly TrimmedFile[]): AuditNote {
   const reason = `${bytesText(freedBytes(trimmed))} freed in ${trimmed.map(({ path }) => path).join(', ')}`;
   return { event: trimEvent, by: claim, details: { reason } };
 }
@@ -56,7 +56,7 @@ export function makeRoomForSoak(body: StepBody): StepBody {
     const isDue =
       resultsOf(migration, 'copy').some(({ info }) => info.trim === 'after-admission') &&
       resultsOf(migration, 'start').length === 0;
-    if (!isDue || migration.direction === 'back') return body(step);
+    if (!isDue) return body(step);
     const facts: StepFacts['start'] = await trimSource(step).then(
       () => ({}),
       (error: unknown) => ({ warning: `the source was not trimmed: ${messageOf(error)}` }),
@@ -71,7 +71,7 @@ async function neededTrim({ context, guard: { migration } }: Step): Promise<Trim
   const { input } = migration;
   const paths = await parkedBoltFiles(context, migration);
   if (paths.length === 0 || resultsOf(migration, 'validate').length > 0) return null;
-  const source = urisNow(families, migration.source);
+  const source = urisNow(families, copiesOf(migration).original.ref);
   const vaultDb = vaultDbOf(migration)?.parked;
   const stored = await allocatedBytes(files, innerPaths(families, source).concat(vaultDb ?? []));
   const disk = await targetDisk(context, input);

@@ -6,9 +6,10 @@ import { fail, messageOf } from '../../core/errors.ts';
 import { ampleBytes, lowMarkBytes, type TightSpace } from '../../core/migration/space-budget.ts';
 import type { StepFacts } from '../../core/migration/step-facts.ts';
 import { bytesText } from '../../core/text/amount-text.ts';
-import type { BindingRecord, MigrationState } from '../../schemas/binding-record.ts';
+import type { BindingRecord } from '../../schemas/binding-record.ts';
 import { innerPaths } from '../../storage/binding/fences/in-place.ts';
 import { urisNow } from '../../storage/binding/fences/parking.ts';
+import { copiesOf, type Migration } from '../../storage/binding/migration/copies.ts';
 import { resultsOf } from '../../storage/binding/migration/migration-history.ts';
 import type { OwnedRecord } from '../../storage/binding/migration/step-guard.ts';
 import { readJournal } from '../../storage/binding/record/journal.ts';
@@ -39,7 +40,6 @@ export function thenMeasureRoom(body: StepBody): StepBody {
       context,
       guard: { migration },
     } = step;
-    if (migration.direction === 'back') return ending;
     const roomBytes = await roomOf(context, migration).catch(() => null);
     if (roomBytes === null) return ending;
     const { space } = await spaceOf(context, migration, roomBytes);
@@ -52,7 +52,7 @@ export function thenMeasureRoom(body: StepBody): StepBody {
 }
 
 /** Estimates the room that the node had before its migration. */
-async function roomOf(context: AgentContext, migration: MigrationState): Promise<number | null> {
+async function roomOf(context: AgentContext, migration: Migration): Promise<number | null> {
   const disk = migration.mode === 'binary' ? null : await targetDisk(context, migration.input);
   if (disk === null) return null;
   const isMeasured = disk.hasSource && disk.freeBytes < mostRoomBytes;
@@ -63,7 +63,7 @@ async function roomOf(context: AgentContext, migration: MigrationState): Promise
 /** Runs {@link checkDisk} with a status request of its own to the storage host. */
 export function spaceOf(
   context: AgentContext,
-  migration: MigrationState,
+  migration: Migration,
   roomBytes?: number,
 ): Promise<SpaceAnswer> {
   return checkDisk(context, migration, { roomBytes });
@@ -72,7 +72,7 @@ export function spaceOf(
 /** Reports low space and hindered writes. It never fails, since other checks report a bad disk. */
 export async function checkDisk(
   context: AgentContext,
-  migration: MigrationState,
+  migration: Migration,
   known: { readonly roomBytes?: number | undefined; readonly status?: StatusSource },
 ): Promise<SpaceAnswer> {
   const { roomBytes = resultsOf(migration, 'probe')[0]?.info.roomBytes, status } = known;
@@ -84,14 +84,14 @@ export async function checkDisk(
 
 async function tightSpace(
   context: AgentContext,
-  migration: MigrationState,
+  migration: Migration,
   recordedRoom: number | undefined,
 ): Promise<TightSpace | null> {
   const { files, families } = context;
   const disk = migration.mode === 'binary' ? null : await targetDisk(context, migration.input);
   if (disk === null) return null;
   const isShared = disk.hasSource && migration.mode === 'stopped';
-  const target = innerPaths(families, urisNow(families, migration.target));
+  const target = innerPaths(families, urisNow(families, copiesOf(migration).new.ref));
   const copyBackBytes = isShared ? await allocatedBytes(files, target) : 0;
   const paths = isShared ? await parkedBoltFiles(context, migration) : [];
   // An earlier release has recorded none.
@@ -104,7 +104,7 @@ async function tightSpace(
   return { low: { reason, mayTrim: paths.length > 0 && !(await wasTrimmed(context, migration)) } };
 }
 
-async function wasTrimmed(context: AgentContext, { id, input }: MigrationState): Promise<boolean> {
+async function wasTrimmed(context: AgentContext, { id, input }: Migration): Promise<boolean> {
   const { journal } = recordStore(context, input).directory;
   const lines = await readJournal(context.files, journal).catch(() => []);
   return lines.some((line) => line['event'] === trimEvent && line['migration'] === id);

@@ -1,19 +1,22 @@
 /**
- * The code of each step and compensation, in one table for each mode. The rows follow
- * `core/migration-steps.ts`, and each row reads in the order in which it runs.
+ * The code of each step and compensation, in one table for each mode, and one for its copy back.
+ * The rows follow `core/migration-steps.ts`, and each row reads in the order in which it runs.
  */
 import { assert } from '../../core/errors.ts';
 import { isStepPhase, phaseNames, type MigrationMode, type StepPhase } from '../../core/phases.ts';
+import type { CopyName } from '../../storage/binding/migration/copies.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
-import { hookStep } from '../hooks/hook-step.ts';
+import { hookOn } from '../hooks/hook-step.ts';
 import { notingDependents, thenDependents } from '../server/site-steps.ts';
 import { makeRoomForCopy, makeRoomForSoak } from '../space/trim-steps.ts';
 import { thenMeasureRoom } from '../space/watch-space.ts';
 import { admit } from '../steps/admit.ts';
 import {
-  ifPrimaryIsSound,
-  suspectCopyBack,
-  guardCopyBack,
+  ifFreshIsSound,
+  suspectFresh,
+  unlessDiskIsLost,
+  unlessFreshIsLost,
+  unlessNewIsLost,
 } from '../steps/checks/copy-back-checks.ts';
 import {
   readWholeSource,
@@ -26,9 +29,10 @@ import {
   startingAgain,
   unlessRecovering,
 } from '../steps/checks/stop-checks.ts';
+import { ifNewIsSound } from '../steps/checks/target-checks.ts';
 import { ifNothingIsLost, thenRecordState } from '../steps/checks/upgrade-checks.ts';
-import { copy } from '../steps/copy.ts';
-import { digestAgain } from '../steps/digest-again.ts';
+import { copy, copyBack, copyForward } from '../steps/copy.ts';
+import { readAgain, readAgainInCopyBack } from '../steps/digest-again.ts';
 import { discard, thenDeleteTarget } from '../steps/discard.ts';
 import { fence, fenceTarget } from '../steps/fence.ts';
 import { finalize, thenNameSurvivor } from '../steps/finalize.ts';
@@ -37,22 +41,24 @@ import { unlessTargetIsFull } from '../steps/live/full-target.ts';
 import { reportingPauses } from '../steps/live/host-reports.ts';
 import { thenDeleteMirror } from '../steps/live/live-removal.ts';
 import {
-  beginMirror,
   cutBack,
   cutOver,
   dropMirror,
   finalizeLive,
+  startMirror,
+  startMirrorBack,
   validateInSoak,
-  validatePair,
+  validateMirror,
+  validateMirrorBack,
   validateWayBack,
 } from '../steps/live/live-steps.ts';
 import { lookAtSource, lookAtTarget } from '../steps/look-for-open-files.ts';
 import { publish } from '../steps/publish.ts';
-import { repoint } from '../steps/repoint.ts';
+import { repoint, repointTo } from '../steps/repoint.ts';
 import { rollbackDigest } from '../steps/rollback-digest.ts';
-import { swap, swapBack } from '../steps/swap.ts';
+import { swap, swapBack, swapToFresh, swapToNew } from '../steps/swap.ts';
 import { unfence } from '../steps/unfence.ts';
-import { validate } from '../steps/validate.ts';
+import { validate, validateCopy, validateCopyBack } from '../steps/validate.ts';
 import {
   writeNewVaultDb,
   parkVaultDb,
@@ -75,10 +81,10 @@ interface Row {
 type Table = Readonly<Partial<Record<StepPhase, Row>>>;
 
 const live: Table = {
-  mirror: { before: [reportingPauses], run: beginMirror },
-  validate: { before: [reportingPauses], run: validatePair },
+  mirror: { before: [reportingPauses], run: startMirror },
+  validate: { before: [reportingPauses], run: validateMirror },
   swap: { before: [reportingPauses], run: cutOver },
-  probe: { run: hookStep('probe', 'target'), after: [thenMeasureRoom] },
+  probe: { run: hookOn('probe', 'new'), after: [thenMeasureRoom] },
   'soak-validate': { before: [reportingPauses], run: validateInSoak },
   finalize: { before: [reportingPauses], run: finalizeLive, after: [thenNameSurvivor] },
 
@@ -87,64 +93,86 @@ const live: Table = {
   discard: { before: [reportingPauses], run: dropMirror },
   'probe-back': {
     before: [reportingPauses],
-    run: hookStep('probe', 'source'),
+    run: hookOn('probe', 'original'),
     after: [thenDeleteMirror],
   },
+};
+
+/** Mirrors `new` to a fresh instance at the paths of `original`, which has failed. */
+const liveCopyBack: Table = {
+  mirror: { before: [reportingPauses], run: startMirrorBack },
+  validate: { before: [reportingPauses], run: validateMirrorBack },
 };
 
 const stopped: Table = {
   stop: {
     before: [unlessRecovering, notingDependents, ifStillAbsent],
-    run: hookStep('stop', 'source'),
+    run: hookOn('stop', 'original'),
   },
   fence: { before: [unlessRecovering, parkVaultDb], run: fence },
-  'stop-again': { run: hookStep('stop', 'source') },
+  'stop-again': { run: hookOn('stop', 'original') },
   look: { run: lookAtSource },
-  copy: { before: [guardCopyBack, makeRoomForCopy, writeNewVaultDb], run: copy },
-  publish: { before: [guardCopyBack], run: publish },
-  validate: { before: [guardCopyBack], run: validate },
-  'digest-again': { before: [guardCopyBack], run: digestAgain },
-  swap: { before: [guardCopyBack], run: swap },
-  repoint: { run: repoint('target') },
-  admit: {
-    before: [ifPrimaryIsSound, putVaultDbInPlace],
-    run: admit,
-    after: [thenNameVaultDb],
-  },
+  copy: { before: [makeRoomForCopy, writeNewVaultDb], run: copyForward },
+  publish: { run: publish },
+  validate: { run: validateCopy },
+  'digest-again': { run: readAgain },
+  swap: { run: swapToNew },
+  repoint: { run: repointTo('to') },
+  admit: { before: [ifNewIsSound, putVaultDbInPlace], run: admit, after: [thenNameVaultDb] },
   start: {
-    before: [ifPrimaryIsSound, unlessRecovering, ifVaultDbIsThere, makeRoomForSoak],
-    run: withDependents('start', 'target'),
+    before: [ifNewIsSound, unlessRecovering, ifVaultDbIsThere, makeRoomForSoak],
+    run: withDependents('start', 'new'),
   },
   probe: {
     before: [restarting('start')],
-    run: withDependents('probe', 'target'),
-    after: [suspectCopyBack, thenMeasureRoom],
+    run: withDependents('probe', 'new'),
+    after: [thenMeasureRoom],
   },
   finalize: { run: finalize, after: [thenNameSurvivor] },
 
   'rollback-stop': {
     before: [unlessRecovering, checkWayBack, notingDependents, ifStillAbsent],
-    run: hookStep('stop', 'target'),
+    run: hookOn('stop', 'new'),
   },
   'rollback-fence': { before: [unlessRecovering], run: fenceTarget },
-  'rollback-stop-again': { run: hookStep('stop', 'target') },
+  'rollback-stop-again': { run: hookOn('stop', 'new') },
   'rollback-look': { run: lookAtTarget },
   'rollback-digest': { run: rollbackDigest },
   'rollback-swap': { run: swapBack },
   discard: { before: [readWholeSource], run: discard },
-  'repoint-back': { run: repoint('source') },
+  'repoint-back': { run: repointTo('from') },
   unfence: { before: [ifSourceIsWhole, putVaultDbInPlace], run: unfence },
   'start-back': {
     before: [ifSourceIsThere, unlessRecovering, ifVaultDbIsThere],
-    run: withDependents('start', 'source'),
+    run: withDependents('start', 'original'),
   },
   'probe-back': {
     // The check covers only the probe, because the deletion makes its own.
     run: bodyOf({
       before: [ifSourceIsThere, restarting('start-back')],
-      run: withDependents('probe', 'source'),
+      run: withDependents('probe', 'original'),
     }),
     after: [thenDeleteTarget],
+  },
+};
+
+/** From `new`, which the node ran on, to a fresh instance at the paths of `original`. */
+const stoppedCopyBack: Table = {
+  copy: { before: [unlessNewIsLost], run: copyBack },
+  publish: { before: [unlessDiskIsLost], run: publish },
+  validate: { before: [unlessFreshIsLost], run: validateCopyBack },
+  'digest-again': { before: [unlessFreshIsLost], run: readAgainInCopyBack },
+  swap: { before: [unlessFreshIsLost], run: swapToFresh },
+  repoint: { run: repointTo('to') },
+  admit: { before: [ifFreshIsSound, putVaultDbInPlace], run: admit, after: [thenNameVaultDb] },
+  start: {
+    before: [ifFreshIsSound, unlessRecovering, ifVaultDbIsThere],
+    run: withDependents('start', 'original'),
+  },
+  probe: {
+    before: [restarting('start')],
+    run: withDependents('probe', 'original'),
+    after: [suspectFresh],
   },
 
   'forward-digest': { run: forwardDigest },
@@ -154,40 +182,45 @@ const stopped: Table = {
 const binary: Table = {
   stop: {
     before: [unlessRecovering, notingDependents, ifStillAbsent],
-    run: hookStep('stop', 'source'),
+    run: hookOn('stop', 'original'),
     after: [thenRecordState],
   },
-  replace: { run: hookStep('replace', 'target') },
+  replace: { run: hookOn('replace', 'new') },
   start: {
     before: [ifNothingIsLost, unlessRecovering, ifVaultDbIsThere],
-    run: withDependents('start', 'target'),
+    run: withDependents('start', 'new'),
   },
-  probe: { before: [restarting('start')], run: withDependents('probe', 'target') },
+  probe: { before: [restarting('start')], run: withDependents('probe', 'new') },
   finalize: { run: nothingToRetire },
 
   'rollback-stop': {
     before: [unlessRecovering, checkWayBack, notingDependents, ifStillAbsent],
-    run: hookStep('stop', 'target'),
+    run: hookOn('stop', 'new'),
   },
-  'replace-back': { run: hookStep('replace', 'source') },
+  'replace-back': { run: hookOn('replace', 'original') },
   'start-back': {
     before: [ifNothingIsLost, unlessRecovering, ifVaultDbIsThere],
-    run: withDependents('start', 'source'),
+    run: withDependents('start', 'original'),
   },
-  'probe-back': { before: [restarting('start-back')], run: withDependents('probe', 'source') },
+  'probe-back': { before: [restarting('start-back')], run: withDependents('probe', 'original') },
 };
 
 export const stepTables: Readonly<Record<MigrationMode, Table>> = { live, stopped, binary };
 
-/** The body of each phase, which chooses its row by the migration's mode. */
+const tablesByDirection = {
+  forward: stepTables,
+  back: { live: { ...live, ...liveCopyBack }, stopped: stoppedCopyBack, binary },
+} as const;
+
+/** The body of each phase, which chooses its row by the migration's mode and direction. */
 export const stepBodies = Object.fromEntries(
   phaseNames.filter(isStepPhase).map((phase) => [phase, byMode(phase)]),
 ) as Readonly<Record<StepPhase, StepBody>>;
 
 function byMode(phase: StepPhase): StepBody {
   return (step) => {
-    const { mode } = step.guard.migration;
-    const row = stepTables[mode][phase];
+    const { mode, direction } = step.guard.migration;
+    const row = tablesByDirection[direction][mode][phase];
     assert(row !== undefined, `a ${mode} migration has no phase ${phase}`);
     return bodyOf(row)(step);
   };
@@ -198,8 +231,8 @@ function bodyOf({ before = [], run, after = [] }: Row): StepBody {
 }
 
 /** Runs the node's hook, and then starts the units that stopped with the node. */
-function withDependents(hook: 'start' | 'probe', side: 'source' | 'target'): StepBody {
-  return thenDependents(hook, hookStep(hook, side));
+function withDependents(hook: 'start' | 'probe', on: CopyName): StepBody {
+  return thenDependents(hook, hookOn(hook, on));
 }
 
 /** Repeats the start, with its checks, if a resumed probe finds no process. */

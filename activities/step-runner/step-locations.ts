@@ -16,18 +16,17 @@ import {
   writeMarkers,
   writeMarking,
 } from '../../storage/binding/locations/location-marker.ts';
+import { copiesOf, copyOn } from '../../storage/binding/migration/copies.ts';
 import { needsChoice } from '../../storage/binding/migration/loss-choice-error.ts';
 import { hasDecidedOn, resultsOf } from '../../storage/binding/migration/migration-history.ts';
 import { readFence } from '../../storage/files/fence-text.ts';
 import type { PathAccess } from '../../storage/files/file-layer.ts';
 import {
   bothStates,
-  copyOf,
   inspectionOf,
   locationDoubt,
   type Inspection,
 } from '../steps/checks/copy-findings.ts';
-import { copiesOf } from './copies.ts';
 import type { Step } from './step.ts';
 
 /**
@@ -118,7 +117,7 @@ async function mayHaveSource(inspection: Inspection): Promise<boolean> {
 
 async function holdsSomething(inspection: Inspection, side: Side): Promise<boolean> {
   const { files, families, migration } = inspection;
-  const paths = ownPaths(families, copyOf(migration, side).uris);
+  const paths = ownPaths(families, copyOn(migration, side).uris);
   return (await unlessFailing(() => holdsAnything(files, paths))) === true;
 }
 
@@ -166,7 +165,7 @@ export async function markLocations(step: Step): Promise<void> {
 /** From now on, whatever is mounted at this side's locations counts as its disk. */
 export async function markSide(step: Step, side: Side): Promise<void> {
   const inspection = inspect(step);
-  const { uris } = copyOf(inspection.migration, side);
+  const { uris } = copyOn(inspection.migration, side);
   const access = await replicaAccess(inspection);
   await step.guard.effect(() => writeMarkers(inspection, { uris, access }));
 }

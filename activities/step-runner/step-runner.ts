@@ -6,6 +6,7 @@ import { assert, hasCode } from '../../core/errors.ts';
 import { mayBegin, nextPhase, phases, type StepPhase } from '../../core/phases.ts';
 import { parkedUris } from '../../storage/binding/fences/parking.ts';
 import { removeMarkers } from '../../storage/binding/locations/location-marker.ts';
+import { copiesOf } from '../../storage/binding/migration/copies.ts';
 import {
   beginStep,
   type StepDecision,
@@ -30,7 +31,6 @@ import { noteAttempt } from '../orphaned-attempts.ts';
 import { requireStoppable } from '../server/site-steps.ts';
 import { judgeFinalize } from '../steps/checks/finalize-checks.ts';
 import { dropOldVaultDb } from '../steps/vault-db.ts';
-import { copiesOf } from './copies.ts';
 import { stepBodies } from './step-bodies.ts';
 import { inspect, markLocations, requireLocations } from './step-locations.ts';
 import { afterStepError, reserveRoom } from './step-space.ts';
@@ -86,7 +86,8 @@ async function attemptStep(agent: AgentContext, call: StepCall): Promise<StepAns
   const { guard } = begun;
   // Under the lock: a late attempt must not replace its successor's note.
   await guard.effect(() => noteAttempt(context.files, store.directory, attempt.taskToken));
-  await checkRoots(context, [guard.migration.source.uris, guard.migration.target.uris]);
+  const { from, to } = copiesOf(guard.migration);
+  await checkRoots(context, [from.uris, to.uris]);
   const step = { phase, context, request, store, guard, attempt, targetDoubt };
   const ending = await withLocations(step, body).catch(async (error: unknown) => {
     // A late attempt may fail because its successor has moved the directories. The step has not
@@ -113,7 +114,6 @@ async function withLocations(step: Step, body: StepBody): Promise<StepEnding> {
 /**
  * Checks that no stamp is newer than the record. A state directory may be restored while its
  * workflow runs (CUT-2). A storage host checks the stamps of a live replica itself.
-
  * @throws `record.stamp-newer`
  */
 async function requireCurrentRecord({

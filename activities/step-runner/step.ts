@@ -1,5 +1,6 @@
 /** One attempt of a step, as its body sees it. `step-runner.ts` makes it. */
 import type { StepPhase } from '../../core/phases.ts';
+import type { Migration } from '../../storage/binding/migration/copies.ts';
 import type { StepEnding, StepGuard } from '../../storage/binding/migration/step-guard.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import type { AgentContext, Attempt } from '../agent-context.ts';
@@ -10,7 +11,7 @@ export interface Step {
   readonly context: AgentContext;
   readonly request: StepRequest;
   readonly store: RecordStore;
-  readonly guard: StepGuard;
+  readonly guard: Omit<StepGuard, 'migration'> & { readonly migration: Migration };
   readonly attempt: Attempt;
   /** For `finalize`: what this attempt's check has found wrong with the target (CUT-18). */
   readonly targetDoubt?: string | null;
@@ -18,3 +19,8 @@ export interface Step {
 
 /** Does the phase's work through `step.guard`. Its return value ends the step. */
 export type StepBody = (step: Step) => Promise<StepEnding>;
+
+/** Chooses between a step's usual body and that of a copy back. */
+export function byDirection(bodies: Readonly<Record<Migration['direction'], StepBody>>): StepBody {
+  return (step) => bodies[step.guard.migration.direction](step);
+}

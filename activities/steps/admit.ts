@@ -4,10 +4,11 @@ import { leaveGuards } from '../../storage/binding/fences/family-guards.ts';
 import { ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
 import { parkedName } from '../../storage/binding/fences/path-fence.ts';
 import { giveInstance } from '../../storage/binding/locations/instance-access.ts';
+import { copiesOf } from '../../storage/binding/migration/copies.ts';
 import { resultsOf } from '../../storage/binding/migration/migration-history.ts';
 import { writeStamp } from '../../storage/binding/record/generation-stamp.ts';
 import { allocatedBytes } from '../../storage/files/disk-usage.ts';
-import { copiesOf } from '../step-runner/copies.ts';
+import { withMoved } from '../step-runner/copy-changes.ts';
 import { replicaAccess } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { inspectionOf } from './checks/copy-findings.ts';
@@ -34,7 +35,7 @@ export const admit: StepBody = async (step) => {
     change: (record, migration) => ({
       ...record,
       primary: { ...record.primary, parkedTag: null },
-      migration: { ...migration, target: { ...migration.target, parkedTag: null } },
+      migration: withMoved(migration, 'to', 'at its paths'),
     }),
   };
 };

@@ -1,22 +1,20 @@
-/** Reads the whole parked source once more, right before the cutover (CUT-7). */
+/** Reads all of the parked `from` once more, right before the cutover (CUT-7). */
 import { factsOf } from '../../core/migration/step-facts.ts';
-import type { InstanceRef, MigrationState } from '../../schemas/binding-record.ts';
-import { urisNow } from '../../storage/binding/fences/parking.ts';
+import type { InstanceRef } from '../../schemas/binding-record.ts';
+import { copiesOf, type Migration } from '../../storage/binding/migration/copies.ts';
 import { digestVersionOf } from '../../storage/binding/migration/migration-history.ts';
 import { digestInstance } from '../../storage/equivalence/state-digest.ts';
 import type { StateDigest } from '../../storage/image/state-section.ts';
 import { stateBytes } from '../preflight/state-size.ts';
-import { copiesOf } from '../step-runner/copies.ts';
 import { underControl } from '../step-runner/bulk-work.ts';
-import { withFreshTarget } from '../step-runner/fresh-target.ts';
-import type { Step, StepBody } from '../step-runner/step.ts';
-import { completeCopy } from './checks/copy-back-checks.ts';
-import { readAll } from './checks/read-copy.ts';
+import { byDirection, type Step, type StepBody } from '../step-runner/step.ts';
+import { completeFreshCopy, copyingAgain } from './checks/copy-back-checks.ts';
+import { openWhole, readAll } from './checks/read-copy.ts';
 
 /** Longer than a step takes to follow another, and shorter than any wait that matters. */
 const freshMs = 1_000;
 
-export const digestAgain: StepBody = async (step) => {
+export const readAgain: StepBody = async (step) => {
   const { migration } = step.guard;
   if (migration.proof && wasJustRead(step)) {
     return { outcome: 'done', info: { digest: migration.proof.digest, readBy: 'validate' } };
@@ -28,21 +26,26 @@ export const digestAgain: StepBody = async (step) => {
   }
   const damage = 'damage' in read ? `: ${read.damage.slice(0, 500)}` : '';
   const reason = `the source changed after it was validated${damage}`;
-  if ((await completeCopy(step)) !== null) {
-    return { outcome: 'done', info: { digest, reason: `${reason}; the copy back is complete` } };
-  }
   return {
     outcome: 'different',
     info: { digest, proof: migration.proof?.digest ?? null, reason },
     change: (record, state) => ({
       ...record,
       migration: {
-        ...(state.direction === 'back' ? withFreshTarget(record, state) : state),
+        ...state,
         proof: null,
         rollback: state.rollback ?? { by: 'quorumshift', reason, at: step.store.now() },
       },
     }),
   };
+};
+
+export const readAgainInCopyBack: StepBody = async (step) => {
+  const ending = await readAgain(step);
+  if (ending.outcome === 'done') return ending;
+  if ((await completeFreshCopy(step)) === null) return copyingAgain(ending);
+  const { digest = null, reason } = ending.info;
+  return { outcome: 'done', info: { digest, reason: `${reason}; the copy back is complete` } };
 };
 
 /**
@@ -57,20 +60,13 @@ function wasJustRead({ request, attempt, guard, context }: Step): boolean {
   return ageMs >= 0 && ageMs < freshMs;
 }
 
-function isProven(
-  { root, rootOfVersion1 = root }: StateDigest,
-  migration: MigrationState,
-): boolean {
+function isProven({ root, rootOfVersion1 = root }: StateDigest, migration: Migration): boolean {
   return (digestVersionOf(migration) === 1 ? rootOfVersion1 : root) === migration.proof?.digest;
 }
 
 /** Reads the instance back from its current location and returns the digest. */
 export async function digestNow(step: Step, ref: InstanceRef): Promise<string> {
-  const { files, families } = step.context;
-  const instance = await families.open(urisNow(families, ref), 'read-only', {
-    files,
-    readsAll: true,
-  });
+  const instance = await openWhole(step.context, ref);
   try {
     const bytesTotal = await stateBytes(instance);
     const digest = await underControl(step, { bytesTotal }, (options) =>
@@ -81,3 +77,6 @@ export async function digestNow(step: Step, ref: InstanceRef): Promise<string> {
     await instance.close();
   }
 }
+
+/** Both directions, as in earlier releases. @public */
+export const digestAgain: StepBody = byDirection({ forward: readAgain, back: readAgainInCopyBack });

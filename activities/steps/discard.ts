@@ -18,6 +18,7 @@ import {
   holdsAnything,
   missingLocations,
 } from '../../storage/binding/locations/location-marker.ts';
+import { copiesOf, type Copy } from '../../storage/binding/migration/copies.ts';
 import {
   acceptedLosses,
   resultsOf,
@@ -27,7 +28,6 @@ import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import { readFence } from '../../storage/files/fence-text.ts';
 import { namesText } from '../../storage/snapshots/snapshot-listing.ts';
-import { copiesOf, type Copy } from '../step-runner/copies.ts';
 import { hasReachedTarget, inspect } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { locationDoubt } from './checks/copy-findings.ts';

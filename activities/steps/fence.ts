@@ -6,7 +6,6 @@ import { dirname } from 'node:path';
 
 import { fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
-import type { MigrationState } from '../../schemas/binding-record.ts';
 import {
   describe,
   lookAt,
@@ -26,10 +25,11 @@ import {
   type FenceOwner,
 } from '../../storage/binding/fences/path-fence.ts';
 import { makeFor } from '../../storage/binding/locations/instance-access.ts';
+import { copiesOf, type Migration } from '../../storage/binding/migration/copies.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import { readFence, type Fence } from '../../storage/files/fence-text.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
-import { copiesOf } from '../step-runner/copies.ts';
+import { withMoved } from '../step-runner/copy-changes.ts';
 import { inspect, replicaAccess } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { rollbackFence } from './rollback-fence.ts';
@@ -46,7 +46,7 @@ export const fence: StepBody = async (step) => {
     change: (record, migration) => ({
       ...record,
       primary: { ...record.primary, parkedTag: from.tag },
-      migration: { ...migration, source: { ...migration.source, parkedTag: from.tag } },
+      migration: withMoved(migration, 'from', 'parked'),
     }),
   };
 };
@@ -198,6 +198,6 @@ export async function restoreInstance(
   }
 }
 
-function ownerOf(migration: MigrationState) {
+function ownerOf(migration: Migration) {
   return { replica: replicaText(migration.input.replica), migration: migration.id };
 }

@@ -13,13 +13,13 @@ import {
   removeTrash,
   trashName,
 } from '../../storage/binding/fences/path-fence.ts';
+import { copiesOf, type Copy } from '../../storage/binding/migration/copies.ts';
 import { isInPlace } from '../../storage/binding/migration/path-occupant.ts';
 import { readJournal } from '../../storage/binding/record/journal.ts';
 import { readFence, type Fence } from '../../storage/files/fence-text.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { isOutOfSpace } from '../../storage/files/system-errors.ts';
 import { revertedSetting } from '../server/site-steps.ts';
-import { copiesOf, type Copy } from '../step-runner/copies.ts';
 import { inspect, requireOrAsk } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { locationDoubt } from './checks/copy-findings.ts';

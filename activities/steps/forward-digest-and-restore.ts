@@ -7,18 +7,17 @@
  */
 import { assert } from '../../core/errors.ts';
 import { factsOf } from '../../core/migration/step-facts.ts';
-import type { LeftAside, MigrationState } from '../../schemas/binding-record.ts';
+import type { LeftAside } from '../../schemas/binding-record.ts';
+import { copiesOf, type Migration } from '../../storage/binding/migration/copies.ts';
 import { isRecordedDigest } from '../../storage/equivalence/state-digest.ts';
-import { copiesOf } from '../step-runner/copies.ts';
-import { withFreshTarget } from '../step-runner/fresh-target.ts';
+import { sourceAside, turnedForward } from '../step-runner/copy-changes.ts';
 import { inspect } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import {
+  copyingAgain,
   fencedDigest,
-  giveUp,
   fencedTargetDamage,
-  sourceAside,
-  turnedForward,
+  giveUp,
 } from './checks/copy-back-checks.ts';
 import { locationDoubt } from './checks/copy-findings.ts';
 import { readAll } from './checks/read-copy.ts';
@@ -34,11 +33,7 @@ export const forwardDigest: StepBody = async (step) => {
   if ('digest' in read && isRecordedDigest(read.digest, fenced))
     return { outcome: 'done', info: { digest } };
   const reason = 'the target changed after it was fenced, so the rollback continues';
-  return {
-    outcome: 'different',
-    info: { digest, fenced, reason },
-    change: (record, state) => ({ ...record, migration: withFreshTarget(record, state) }),
-  };
+  return copyingAgain({ outcome: 'different', info: { digest, fenced, reason } });
 };
 
 export const forwardRestore: StepBody = async (step) => {
@@ -79,6 +74,6 @@ async function discardCopy(step: Step): Promise<void> {
 }
 
 /** The results of the copy back in progress, starting with the target's digest. */
-function sinceFenced({ results }: MigrationState): MigrationState['results'] {
+function sinceFenced({ results }: Migration): Migration['results'] {
   return results.slice(results.findLastIndex(({ did }) => did === 'rollback-digest'));
 }

@@ -2,14 +2,13 @@
  * Searches, after the second stop, for processes that still have files of a parked instance open.
  * They stop the migration (CUT-7).
  */
-import type { Side } from '../../core/migration/losses.ts';
 import type { StepFacts } from '../../core/migration/step-facts.ts';
 import { describeHolders } from '../../storage/binding/fences/open-files.ts';
 import { ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
 import { parkedName } from '../../storage/binding/fences/path-fence.ts';
+import { copiesOf, type CopyName } from '../../storage/binding/migration/copies.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
-import { copyOf } from './checks/copy-findings.ts';
 import { lockingProcess } from '../../storage/binding/fences/program-lock.ts';
 import { unlessFailing } from '../../storage/binding/locations/location-marker.ts';
 import { vaultDbOf } from './vault-db.ts';
@@ -17,14 +16,14 @@ import { vaultDbOf } from './vault-db.ts';
 /** In characters. A result is one line for people to read, and stays in the workflow's history. */
 const longestText = 2000;
 
-export const lookAtSource: StepBody = (step) => look(step, ['source']);
+export const lookAtSource: StepBody = (step) => look(step, ['original']);
 
 /** Also checks the source, which a rollback may have had to fence again. */
-export const lookAtTarget: StepBody = (step) => look(step, ['target', 'source']);
+export const lookAtTarget: StepBody = (step) => look(step, ['new', 'original']);
 
-async function look(step: Step, at: readonly Side[]): Promise<StepEnding> {
-  const paths = at.flatMap((side) => {
-    const { uris, tag } = copyOf(step.guard.migration, side);
+async function look(step: Step, at: readonly CopyName[]): Promise<StepEnding> {
+  const paths = at.flatMap((name) => {
+    const { uris, tag } = copiesOf(step.guard.migration)[name];
     return ownPaths(step.context.families, uris).map((path) => parkedName(path, tag));
   });
   const vaultDb = vaultDbOf(step.guard.migration);
@@ -40,11 +39,11 @@ async function look(step: Step, at: readonly Side[]): Promise<StepEnding> {
 }
 
 /** A program's lock shows even if the agent passes over processes that it cannot inspect. */
-async function describeLocks({ context, guard }: Step, at: readonly Side[]): Promise<string> {
+async function describeLocks({ context, guard }: Step, at: readonly CopyName[]): Promise<string> {
   const { files, families } = context;
   const found: string[] = [];
-  const ofLogs = at.map((side) => {
-    const { uris, tag } = copyOf(guard.migration, side);
+  const ofLogs = at.map((name) => {
+    const { uris, tag } = copiesOf(guard.migration)[name];
     return families.familyOf(uris).programLock?.(parkedUris(families, uris, tag));
   });
   for (const file of [...ofLogs, vaultDbOf(guard.migration)?.parked]) {

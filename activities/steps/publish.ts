@@ -1,8 +1,8 @@
 /** Makes the staged target an instance, under its parked name, in one atomic step (BOOT-4). */
 import { hasCode } from '../../core/errors.ts';
 import { parkedUris } from '../../storage/binding/fences/parking.ts';
+import { copiesOf } from '../../storage/binding/migration/copies.ts';
 import { requireWhole } from '../../storage/image/copy-state.ts';
-import { copiesOf } from '../step-runner/copies.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { innerPaths } from '../../storage/binding/fences/in-place.ts';
 

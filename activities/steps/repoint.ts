@@ -10,6 +10,7 @@ import { sideOf, type Side } from '../../core/migration/losses.ts';
 import { lookAt } from '../../storage/binding/fences/fence-file.ts';
 import { isSame, ownPaths } from '../../storage/binding/fences/parking.ts';
 import { unlessFailing } from '../../storage/binding/locations/location-marker.ts';
+import { copiesOf, recordedAs, type Copy } from '../../storage/binding/migration/copies.ts';
 import {
   acceptedLosses,
   copiedOutline,
@@ -18,27 +19,24 @@ import {
 } from '../../storage/binding/migration/migration-history.ts';
 import { isAhead, outlineText } from '../../storage/binding/migration/state-outline.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
-import { hookStep } from '../hooks/hook-step.ts';
+import { hookOn } from '../hooks/hook-step.ts';
 import { unlessNeedless } from '../server/site-steps.ts';
-import { copiesOf, type Copy } from '../step-runner/copies.ts';
 import { inspect } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { giveUp } from './checks/copy-back-checks.ts';
 import { expectedOutline } from './checks/copy-findings.ts';
 import { readOutline } from './checks/read-copy.ts';
 import { hasSourceWrites, noteSourceWrites, sourceWasWritten } from './checks/source-writes.ts';
-import { isInPlace, occupantOf } from '../../storage/binding/migration/path-occupant.ts';
+import { copyAt, isInPlace } from '../../storage/binding/migration/path-occupant.ts';
 
-/** @param to as the record names the sides */
-export function repoint(to: Side): StepBody {
-  const from = to === 'source' ? 'target' : 'source';
+export function repointTo(name: 'from' | 'to'): StepBody {
   return async (step) => {
-    const left = copiesOf(step.guard.migration)[to === 'target' ? 'from' : 'to'];
-    const ending = await unlessNeedless(hookStep('repoint', to))(step);
-    const mayRun = await isOpen(step, from);
-    if (mayRun) await hookStep('stop', from)(step);
+    const left = copiesOf(step.guard.migration)[name === 'to' ? 'from' : 'to'];
+    const ending = await unlessNeedless(hookOn('repoint', name))(step);
+    const mayRun = await isOpen(step, left);
+    if (mayRun) await hookOn('stop', left.name)(step);
     const written =
-      (mayRun ? await writtenSince(step, left) : null) ?? (await writtenEarlier(step));
+      (mayRun ? await writtenSince(step, left) : null) ?? (await writtenEarlier(step, left));
     if (written !== null) return turnBack(step, written);
     if (!mayRun) return ending;
     const { log } = left.uris;
@@ -50,17 +48,18 @@ export function repoint(to: Side): StepBody {
 
 async function isOpen(
   { context, phase, guard: { migration } }: Step,
-  side: Side,
+  left: Copy<'from' | 'to'>,
 ): Promise<boolean> {
   if (resultsOf(migration, 'fence').length === 0) return false;
-  for (const path of ownPaths(context.families, migration[side].uris)) {
+  for (const path of ownPaths(context.families, left.uris)) {
     if ((await unlessFailing(() => lookAt(context.files, path)))?.kind !== 'directory') continue;
     if (!isInPlace(migration)) return true;
-    const occupant = await occupantOf({ ...context, migration }, path);
-    if (occupant === side || occupant === 'stranger') return true;
+    const occupant = await copyAt({ ...context, migration }, path);
+    if (occupant === left.name || occupant === 'stranger') return true;
     // A restore has put the source back, and the node may have started there as the target.
     const wasRepointed = phase === 'repoint-back' && resultsOf(migration, 'repoint').length > 0;
-    if (wasRepointed && !isSame(migration.source, migration.target)) return true;
+    const { from, to } = copiesOf(migration);
+    if (wasRepointed && !isSame(from.ref, to.ref)) return true;
   }
   return false;
 }
@@ -69,14 +68,13 @@ async function isOpen(
  * For a rollback that was cancelled before any node ran on the target. It may have fenced the
  * source again, so a fence does not show that the source is unchanged.
  */
-async function writtenEarlier(step: Step): Promise<string | null> {
+async function writtenEarlier(step: Step, left: Copy): Promise<string | null> {
   const { migration } = step.guard;
-  const isForward = step.phase === 'repoint' && migration.direction === 'forward';
-  if (!isForward || wasAdmitted(migration)) return null;
+  if (left.side !== 'source' || wasAdmitted(migration)) return null;
   if (!migration.results.some(({ next }) => next === 'rollback-stop')) return null;
   // An earlier release recorded no vote, so an unchanged source would seem to be ahead.
   if (copiedOutline(migration) === null) return null;
-  const written = await writtenSince(step, copiesOf(migration).original);
+  const written = await writtenSince(step, left);
   const isGivenUp = acceptedLosses(migration.results).some((loss) => sideOf(loss) === 'source');
   return written ?? (!isGivenUp && (await hasSourceWrites(step)) ? sourceWasWritten : null);
 }
@@ -98,4 +96,9 @@ async function turnBack(step: Step, reason: string): Promise<StepEnding> {
   if (step.phase === 'repoint-back') return { outcome: 'lost', info: { reason } };
   if (copiedOutline(migration) !== null) await noteSourceWrites(step, reason);
   throw fail('target.damaged', { replica: replicaText(record.replica), found: reason });
+}
+
+/** {@link repointTo} in earlier releases, with the record's names. @public */
+export function repoint(to: Side): StepBody {
+  return repointTo(recordedAs[to]);
 }

@@ -6,10 +6,12 @@
 import { lossNames, type Side } from '../../core/migration/losses.ts';
 import { rollbackVerdict } from '../../core/migration/rollback-verdict.ts';
 import type { StepFacts } from '../../core/migration/step-facts.ts';
+import { copiesOf } from '../../storage/binding/migration/copies.ts';
 import { needsChoice } from '../../storage/binding/migration/loss-choice-error.ts';
 import { hasAccepted, wasAdmitted } from '../../storage/binding/migration/migration-history.ts';
 import { isAhead, outlineToJson } from '../../storage/binding/migration/state-outline.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
+import { parkedUnder, turnedBack } from '../step-runner/copy-changes.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { mayHaveRun } from './checks/copy-back-checks.ts';
 import { examineBoth, type Examined } from './checks/examine-copies.ts';
@@ -39,7 +41,7 @@ export const rollbackDigest: StepBody = async (step) => {
     throw needsChoice({ replica: record.replica, found, choices: verdict.choices });
   }
   if (verdict.do === 'copy-back') {
-    return hasFailedOnTarget(migration) ? notFenced : copyBack(step, { source, target });
+    return hasFailedOnTarget(migration) ? notFenced : beginCopyBack(step, { source, target });
   }
   return {
     outcome: 'done',
@@ -72,23 +74,21 @@ async function ranOn(step: Step): Promise<Side | null> {
   return results.some(({ did }) => did === 'unfence') ? 'source' : null;
 }
 
-/**
- * Turns the rollback into a copy back. Source and target change roles. The old source stays parked,
- * whatever is left of it.
- */
-async function copyBack(
+/** Turns the rollback into a copy back. The old source stays parked, whatever is left of it. */
+async function beginCopyBack(
   step: Step,
   { source, target }: Readonly<Record<Side, Examined>>,
 ): Promise<StepEnding> {
   const { record, migration } = step.guard;
   const tag = `${migration.id}-reversal-${record.token.lease}_${record.token.step}`;
-  const { uris } = migration.source;
+  const copies = copiesOf(migration);
+  const { uris } = copies.original;
   await pointFences(step, uris, tag);
   const isSound = source.fit === 'proven';
   const why = isSound
     ? 'the source from before the cutover, without the writes since then'
     : 'the source from before the migration: it is damaged, gone, or differs from the proof';
-  const primary = { ...migration.target, parkedTag: migration.targetTag };
+  const from = parkedUnder(copies.new);
   return {
     outcome: 'different',
     info: {
@@ -101,16 +101,10 @@ async function copyBack(
     change: (current, state) => ({
       ...current,
       generation: current.generation + 1,
-      primary,
+      primary: from.ref,
       migration: {
-        ...state,
-        direction: 'back',
-        source: primary,
-        sourceTag: state.targetTag,
-        target: { uris, parkedTag: tag },
-        targetTag: tag,
-        proof: null,
-        leftAside: [...state.leftAside, { kind: 'instance', uris, tag: state.sourceTag, why }],
+        ...turnedBack(state, { from, to: parkedUnder({ uris, tag }) }),
+        leftAside: [...state.leftAside, { kind: 'instance', uris, tag: copies.original.tag, why }],
       },
     }),
   };

@@ -8,7 +8,7 @@ import { dirname } from 'node:path';
 import { replicaText } from '../../core/ids.ts';
 import { sides, type Side } from '../../core/migration/losses.ts';
 import type { StepFacts } from '../../core/migration/step-facts.ts';
-import type { LeftAside, MigrationState } from '../../schemas/binding-record.ts';
+import type { LeftAside } from '../../schemas/binding-record.ts';
 import { lookAt, writeFence } from '../../storage/binding/fences/fence-file.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
 import {
@@ -19,6 +19,7 @@ import {
 } from '../../storage/binding/fences/path-fence.ts';
 import { makeFor } from '../../storage/binding/locations/instance-access.ts';
 import { unlessFailing } from '../../storage/binding/locations/location-marker.ts';
+import { copiesOf, copyOn, type Migration } from '../../storage/binding/migration/copies.ts';
 import {
   hasAccepted,
   hasDecidedOn,
@@ -26,14 +27,11 @@ import {
 } from '../../storage/binding/migration/migration-history.ts';
 import { readFence } from '../../storage/files/fence-text.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
+import { withMoved } from '../step-runner/copy-changes.ts';
 import { inspect, markSide, replicaAccess } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
-import { copyOf, locationDoubt } from './checks/copy-findings.ts';
-import {
-  isInPlace,
-  isOnTarget,
-  occupantOf,
-} from '../../storage/binding/migration/path-occupant.ts';
+import { locationDoubt } from './checks/copy-findings.ts';
+import { copyAt, isInPlace, isOnTarget } from '../../storage/binding/migration/path-occupant.ts';
 
 export const rollbackFence: StepBody = async (step) => {
   const aside: LeftAside[] = [];
@@ -47,17 +45,16 @@ export const rollbackFence: StepBody = async (step) => {
     isFenced &&= found !== null;
     aside.push(...(found ?? []));
   }
-  const { sourceTag, targetTag } = step.guard.migration;
+  const { tag } = copiesOf(step.guard.migration).new;
   return {
     outcome: 'done',
-    info: { parkedUnder: isFenced ? targetTag : null } satisfies StepFacts['rollback-fence'],
+    info: { parkedUnder: isFenced ? tag : null } satisfies StepFacts['rollback-fence'],
     change: (record, migration) => {
-      const source = { ...migration.source, parkedTag: sourceTag };
-      const target = { ...migration.target, parkedTag: targetTag };
+      const parked = withMoved(withMoved(migration, 'from', 'parked'), 'to', 'parked');
       return {
         ...record,
-        primary: isOnTarget(record, migration) ? target : source,
-        migration: { ...migration, source, target, leftAside: [...migration.leftAside, ...aside] },
+        primary: copiesOf(parked)[isOnTarget(record, migration) ? 'to' : 'from'].ref,
+        migration: { ...parked, leftAside: [...migration.leftAside, ...aside] },
       };
     },
   };
@@ -70,7 +67,7 @@ export async function areBothFenced(step: Step): Promise<boolean> {
   for (const side of sides) {
     if ((side === 'target' && hasFailedOnTarget(migration)) || !(await mayWriteAt(step, side)))
       continue;
-    const { uris, tag } = copyOf(migration, side);
+    const { uris, tag } = copyOn(migration, side);
     for (const path of ownPaths(families, uris)) {
       const fence = await unlessFailing(() => readFence(files, path));
       const isShared = isInPlace(migration) && fence?.migration === migration.id;
@@ -81,7 +78,7 @@ export async function areBothFenced(step: Step): Promise<boolean> {
 }
 
 /** Whether {@link rollbackFence} could not write to the disk of a target that is given up. */
-export function hasFailedOnTarget(migration: MigrationState): boolean {
+export function hasFailedOnTarget(migration: Migration): boolean {
   return resultsOf(migration, 'rollback-fence').at(-1)?.info.parkedUnder === null;
 }
 
@@ -102,13 +99,13 @@ async function mayWriteAt(step: Step, side: Side): Promise<boolean> {
 export async function fenceSide(step: Step, side: Side): Promise<LeftAside[]> {
   const { files, families } = step.context;
   const { record, migration } = step.guard;
-  const { uris, tag } = copyOf(migration, side);
+  const { uris, tag, ref } = copyOn(migration, side);
   const owner = { replica: replicaText(record.replica), migration: migration.id };
   const foundTag = `${migration.id}-found-${record.token.lease}_${record.token.step}`;
   const access = await replicaAccess(inspect(step));
   // The node runs on what is at an admitted target's paths, so that is moved out of the way only
   // once the operator has given it up.
-  const isAdmitted = side === 'target' && migration.target.parkedTag === null;
+  const isAdmitted = side === 'target' && ref.parkedTag === null;
   const isNeeded = isAdmitted && !hasAccepted(migration, 'target-lost');
   if ((await locationDoubt(inspect(step), side)) !== null) await markSide(step, side);
   let isAside = false;
@@ -128,13 +125,14 @@ export async function fenceSide(step: Step, side: Side): Promise<LeftAside[]> {
 
 /**
  * In place, each path is fenced once: for the side whose directory is there, or else for the
- * primary. A rollback fences in the forward direction, so the record's names for the sides apply.
+ * primary.
  */
 async function isToFence(step: Step, side: Side, path: string): Promise<boolean> {
   const { record, migration } = step.guard;
-  const primary = isOnTarget(record, migration) ? 'target' : 'source';
-  const occupant = await occupantOf(inspect(step), path);
-  return side === (occupant === null || occupant === 'stranger' ? primary : occupant);
+  const primary = isOnTarget(record, migration) ? 'to' : 'from';
+  const occupant = await copyAt(inspect(step), path);
+  const name = occupant === null || occupant === 'stranger' ? primary : occupant;
+  return side === copiesOf(migration)[name].side;
 }
 
 async function standFence(

@@ -1,31 +1,32 @@
 /** The cutover of a stopped replica, and its reversal. Each is one write of the record (CUT-2). */
 import { fail } from '../../core/errors.ts';
-import type { BindingRecord } from '../../schemas/binding-record.ts';
-import type { Step, StepBody } from '../step-runner/step.ts';
+import { copiesOf, type Copy } from '../../storage/binding/migration/copies.ts';
+import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
+import { byDirection, type Step, type StepBody } from '../step-runner/step.ts';
 import { requireSoundTarget } from './checks/target-checks.ts';
 
-/**
- * Makes the target the record's primary.
- * @throws the errors of `checkProof`; `target.damaged`, since an approval may have taken days
- */
-export const swap: StepBody = async (step) => {
+/** @throws the errors of `checkProof`; `target.damaged`, since an approval may have taken days */
+export const swapToNew: StepBody = async (step) => {
   checkProof(step);
-  if (step.guard.migration.direction === 'forward') await requireSoundTarget(step);
-  return {
-    outcome: 'done',
-    info: { primary: step.guard.migration.target.uris.log },
-    change: (record, migration) => withPrimary(record, migration.target),
-  };
+  await requireSoundTarget(step);
+  return makePrimary(copiesOf(step.guard.migration).new);
 };
 
-export const swapBack: StepBody = async (step) => ({
-  outcome: 'done',
-  info: { primary: step.guard.migration.source.uris.log },
-  change: (record, migration) => withPrimary(record, migration.source),
-});
+/** The cutover of a copy back. @throws the errors of `checkProof` */
+export const swapToFresh: StepBody = async (step) => {
+  checkProof(step);
+  return swapBack(step);
+};
 
-function withPrimary(record: BindingRecord, primary: BindingRecord['primary']): BindingRecord {
-  return { ...record, primary, generation: record.generation + 1 };
+export const swapBack: StepBody = async (step) =>
+  makePrimary(copiesOf(step.guard.migration).original);
+
+function makePrimary({ ref }: Copy): StepEnding {
+  return {
+    outcome: 'done',
+    info: { primary: ref.uris.log },
+    change: (record) => ({ ...record, primary: ref, generation: record.generation + 1 }),
+  };
 }
 
 /**
@@ -49,3 +50,6 @@ export function checkProof(step: Step): void {
   if (approved?.digest === proof.digest && approved.generation === proof.generation) return;
   throw fail('proof.stale', { present, given: approved?.digest ?? 'nothing' });
 }
+
+/** Both directions, as in earlier releases. @public */
+export const swap: StepBody = byDirection({ forward: swapToNew, back: swapToFresh });

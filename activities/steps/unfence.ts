@@ -1,5 +1,6 @@
 /** Rollback: puts the source back at its paths, as the last change of paths. */
-import { copiesOf } from '../step-runner/copies.ts';
+import { copiesOf } from '../../storage/binding/migration/copies.ts';
+import { withMoved } from '../step-runner/copy-changes.ts';
 import type { StepBody } from '../step-runner/step.ts';
 import { restoreInstance } from './fence.ts';
 
@@ -14,7 +15,7 @@ export const unfence: StepBody = async (step) => {
     change: (record, migration) => ({
       ...record,
       primary: { ...record.primary, parkedTag: null },
-      migration: { ...migration, source: { ...migration.source, parkedTag: null } },
+      migration: withMoved(migration, 'from', 'at its paths'),
     }),
   };
 };

@@ -8,23 +8,21 @@ import { join } from 'node:path';
 import { exitCodes } from '../../core/error-registry.ts';
 import { QuorumshiftError } from '../../core/errors.ts';
 import type { StepFacts } from '../../core/migration/step-facts.ts';
-import type { InstanceRef } from '../../schemas/binding-record.ts';
 import { urisNow } from '../../storage/binding/fences/parking.ts';
+import { copiesOf, type Copy } from '../../storage/binding/migration/copies.ts';
 import { digestVersionOf } from '../../storage/binding/migration/migration-history.ts';
 import { isInPlace } from '../../storage/binding/migration/path-occupant.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import { compareInstances } from '../../storage/equivalence/compare.ts';
 import { makeProof, writeProof, writeReport } from '../../storage/equivalence/proof.ts';
 import { stateBytes } from '../preflight/state-size.ts';
-import { copiesOf } from '../step-runner/copies.ts';
 import { underControl } from '../step-runner/bulk-work.ts';
-import { withFreshTarget } from '../step-runner/fresh-target.ts';
-import type { Step, StepBody } from '../step-runner/step.ts';
-import { completeCopy } from './checks/copy-back-checks.ts';
-import { readAll } from './checks/read-copy.ts';
+import { byDirection, type Step, type StepBody } from '../step-runner/step.ts';
+import { completeFreshCopy, copyingAgain } from './checks/copy-back-checks.ts';
+import { openWhole, readAll } from './checks/read-copy.ts';
 import { proveVaultDb, validationParts, type ProvenVaultDb } from './vault-db.ts';
 
-export const validate: StepBody = async (step) => {
+export const validateCopy: StepBody = async (step) => {
   const { ofVaultDb, ofLog } = await validationParts(step);
   const comparison = await proveVaultDb(ofVaultDb)
     .then(async (vaultDb) => ({
@@ -34,9 +32,23 @@ export const validate: StepBody = async (step) => {
     .catch((error: unknown) => ({ error }));
   if ('equal' in comparison && comparison.equal) return prove(step, comparison, comparison.vaultDb);
   step.attempt.signal.throwIfAborted();
-  // In a copy back, the fault may be in the instance that was copied from.
-  const complete = await completeCopy(step);
+  return reportUnequal(step, comparison);
+};
+
+export const validateCopyBack: StepBody = async (step) => {
+  const comparison = await compareBoth(step).catch((error: unknown) => ({ error }));
+  if ('equal' in comparison && comparison.equal) return prove(step, comparison);
+  step.attempt.signal.throwIfAborted();
+  // The fault may be in the instance that was copied from.
+  const complete = await completeFreshCopy(step);
   if (complete !== null) return prove(step, { a: complete.digest, b: complete.digest });
+  return copyingAgain(await reportUnequal(step, comparison));
+};
+
+async function reportUnequal(
+  step: Step,
+  comparison: Extract<Comparison, { equal: false }> | { readonly error: unknown },
+): Promise<StepEnding> {
   if ('equal' in comparison) return reportDifference(step, comparison.report);
   const { error } = comparison;
   if (!(error instanceof QuorumshiftError) || error.definition.exitCode !== exitCodes.corrupt) {
@@ -44,7 +56,7 @@ export const validate: StepBody = async (step) => {
   }
   // A copy that cannot be read back is not equal. The rollback determines which side is damaged.
   return rollBack(step, { report: null }, `validation failed: ${error.message}`);
-};
+}
 
 /**
  * Reads the target, and then the whole source, which may stand for the last read before the cutover
@@ -52,25 +64,21 @@ export const validate: StepBody = async (step) => {
  */
 async function readInTurn(step: Step) {
   const { migration } = step.guard;
-  if (migration.direction === 'back' || digestVersionOf(migration) === 1) return null;
-  const target = await readAll(step, copiesOf(migration).to, [0, 2]);
+  if (digestVersionOf(migration) === 1) return null;
+  const target = await readAll(step, copiesOf(migration).new, [0, 2]);
   if ('damage' in target) return null;
-  const source = await readAll(step, copiesOf(migration).from, [1, 2]);
+  const source = await readAll(step, copiesOf(migration).original, [1, 2]);
   if ('damage' in source || source.digest.root !== target.digest.root) return null;
   const sourceReadMs = step.context.now().getTime();
   return { equal: true, a: source.digest, b: target.digest, facts: { sourceReadMs } } as const;
 }
 
-/** Compares source and target side by side. @throws the codes of unreadable state */
+/** Compares `from` and `to` side by side. @throws the codes of unreadable state */
 async function compareBoth(step: Step): Promise<Comparison> {
-  const { files, families } = step.context;
-  const { source, target } = step.guard.migration;
-  const a = await families.open(urisNow(families, source), 'read-only', { files, readsAll: true });
+  const { from, to } = copiesOf(step.guard.migration);
+  const a = await openWhole(step.context, from.ref);
   try {
-    const b = await families.open(urisNow(families, target), 'read-only', {
-      files,
-      readsAll: true,
-    });
+    const b = await openWhole(step.context, to.ref);
     try {
       const bytesTotal = 2 * (await stateBytes(a));
       const digestVersion = digestVersionOf(step.guard.migration);
@@ -96,15 +104,16 @@ async function prove(
 ): Promise<StepEnding> {
   const { record, migration } = step.guard;
   const { generation } = record;
+  const { from, to } = copiesOf(migration);
   const file = `${migration.id}-${generation}-${record.token.lease}_${record.token.step}.json`;
   // In place, only their parked names tell the two copies apart.
-  const urisOf = (ref: InstanceRef) =>
+  const urisOf = ({ ref }: Copy) =>
     isInPlace(migration) ? urisNow(step.context.families, ref) : ref.uris;
   const proof = makeProof({
     migrationId: migration.id,
     generation,
-    source: { uris: urisOf(migration.source), digest: comparison.a },
-    target: { uris: urisOf(migration.target), digest: comparison.b },
+    source: { uris: urisOf(from), digest: comparison.a },
+    target: { uris: urisOf(to), digest: comparison.b },
     vaultDb: vaultDb?.proof,
     createdAt: step.store.now(),
   });
@@ -157,7 +166,7 @@ async function removeUnfinished({ context, store }: Step): Promise<void> {
 /** The limit of a reason in characters, because the record, journal and result all hold it. */
 const longestReason = 1000;
 
-/** Ends the step with the decision to roll back or, during a rollback, to copy again. */
+/** Ends the step with the decision to roll back, unless that is recorded already. */
 function rollBack(step: Step, info: StepEnding['info'], said: string): StepEnding {
   const reason = said.slice(0, longestReason);
   return {
@@ -166,9 +175,12 @@ function rollBack(step: Step, info: StepEnding['info'], said: string): StepEndin
     change: (current, state) => ({
       ...current,
       migration: {
-        ...(state.direction === 'back' ? withFreshTarget(current, state) : state),
+        ...state,
         rollback: state.rollback ?? { by: 'quorumshift', reason, at: step.store.now() },
       },
     }),
   };
 }
+
+/** Both directions, as in earlier releases. @public */
+export const validate: StepBody = byDirection({ forward: validateCopy, back: validateCopyBack });

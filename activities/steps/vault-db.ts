@@ -7,7 +7,6 @@ import { dirname } from 'node:path';
 import { fail, hasCode } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import type { StepFacts } from '../../core/migration/step-facts.ts';
-import type { MigrationState } from '../../schemas/binding-record.ts';
 import { ownPaths, urisNow } from '../../storage/binding/fences/parking.ts';
 import {
   fenceVaultDb,
@@ -17,6 +16,7 @@ import {
   vaultDbNames,
   type VaultDbNames,
 } from '../../storage/binding/fences/vault-db-fence.ts';
+import { copiesOf, type Migration } from '../../storage/binding/migration/copies.ts';
 import type { Pace } from '../../storage/external-database.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { Pacer } from '../../storage/image/rate-limit.ts';
@@ -34,8 +34,13 @@ import {
 } from './checks/vault-db-checks.ts';
 import { isPartlyRetired } from './finalize.ts';
 
-export function vaultDbOf({ vaultDb, id }: MigrationState): VaultDbNames | null {
+export function vaultDbOf({ vaultDb, id }: Migration): VaultDbNames | null {
   return vaultDb === undefined ? null : vaultDbNames(vaultDb, id);
+}
+
+/** A copy back leaves the file alone. */
+function vaultDbToCopy(migration: Migration): VaultDbNames | null {
+  return migration.direction === 'forward' ? vaultDbOf(migration) : null;
 }
 
 /** Makes a wrapper that does `part` before a step's body, if the migration includes the file. */
@@ -56,8 +61,8 @@ export const parkVaultDb = before(({ context, guard }, names) => {
 export function writeNewVaultDb(body: StepBody): StepBody {
   return async (step) => {
     const { migration } = step.guard;
-    const names = vaultDbOf(migration);
-    if (names === null || migration.direction === 'back') return body(step);
+    const names = vaultDbToCopy(migration);
+    if (names === null) return body(step);
     const { files } = step.context;
     const bytesTotal =
       (await databaseOf(step.context, migration).sampledBytes?.({ files, path: names.parked })) ??
@@ -69,9 +74,8 @@ export function writeNewVaultDb(body: StepBody): StepBody {
 }
 
 async function logBytes({ context: { files, families }, guard }: Step): Promise<number> {
-  const source = await families.open(urisNow(families, guard.migration.source), 'read-only', {
-    files,
-  });
+  const { ref } = copiesOf(guard.migration).original;
+  const source = await families.open(urisNow(families, ref), 'read-only', { files });
   try {
     return await stateBytes(source);
   } finally {
@@ -117,12 +121,13 @@ export interface ProvenVaultDb {
  */
 export async function validationParts(step: Step): Promise<{ ofVaultDb: Step; ofLog: Step }> {
   const { migration } = step.guard;
-  const names = vaultDbOf(migration);
-  if (names === null || migration.direction === 'back') return { ofVaultDb: step, ofLog: step };
+  const names = vaultDbToCopy(migration);
+  if (names === null) return { ofVaultDb: step, ofLog: step };
   const { files, families } = step.context;
   const first = 2 * (await fileBytes(files, [names.staged]));
   const second =
-    2 * (await fileBytes(files, ownPaths(families, urisNow(families, migration.target))));
+    2 *
+    (await fileBytes(files, ownPaths(families, urisNow(families, copiesOf(migration).new.ref))));
   return partsOf(step, { first, second });
 }
 
@@ -137,8 +142,8 @@ function partsOf(step: Step, { first, second }: Readonly<Record<'first' | 'secon
 
 /** Reads both files back. Null if there is nothing to prove. @throws `data.corrupt` */
 export async function proveVaultDb(step: Step): Promise<ProvenVaultDb | null> {
-  const names = vaultDbOf(step.guard.migration);
-  if (names === null || step.guard.migration.direction === 'back') return null;
+  const names = vaultDbToCopy(step.guard.migration);
+  if (names === null) return null;
   const { path, parked, staged } = names;
   const { files } = step.context;
   const facts = {

@@ -295,6 +295,11 @@ export const events: Events = {
   'node runs': ({ world }) => (world.nodeRuns = true),
   'node is silent': (m) => answerWith(m, new Error('no answer')),
   'node is sealed': (m) => answerWith(m, new Sealed('sealed')),
+  'hooks note their URIs': (m) => {
+    const uris = ['LOG', 'SOURCE', 'TARGET'].map((name) => `$QUORUMSHIFT_${name}_URI`).join(' ');
+    for (const name of ['stop', 'repoint', 'start', 'probe'])
+      hook(m, name, `printf %s "${uris}" >${m.root}/uris`);
+  },
   'probe is broken': (m) => hook(m, 'probe', 'false'),
   'start is broken': (m) => hook(m, 'start', 'false'),
   'stop is broken': (m) => hook(m, 'stop', 'false'),

@@ -21,6 +21,7 @@ import {
   looksAgain,
   records,
   refuses,
+  stating,
   succeeds,
   touchesNothing,
   type Check,
@@ -251,8 +252,11 @@ const vault = on({ ...vaultSetting, policy: { compact: true } });
 const retiredFile = 'old/vault.db.quorumshift-retired-m1';
 
 function hasSecret(secret: string): Check {
-  return all(succeeds, async ({ machine }) =>
-    expect(await readSecret(machine.files, machine.vaultDb)).toBe(secret),
+  return stating(
+    `has the ${secret} secret`,
+    all(succeeds, async ({ machine }) =>
+      expect(await readSecret(machine.files, machine.vaultDb)).toBe(secret),
+    ),
   );
 }
 

@@ -11,12 +11,14 @@ import {
   hasFile,
   keepsBoth,
   leaves,
-  rejects,
-  runsOn,
   records,
   recordsNothing,
   refuses,
+  rejects,
+  runsOn,
+  stating,
   succeeds,
+  tellsHook,
   touchesNothing,
   type Check,
 } from './outcomes.ts';
@@ -115,14 +117,17 @@ stories('a live rollback keeps the target until the source is proven [CUT-11] [C
     runsOn('source', { former: null }),
     hasFile('new/raft', null),
   ],
-  [`${copyingBack}, at ended`]: runsOn('source', { lastEnded: { leftAside: [] } }),
+  [`${copyingBack}, hooks note their URIs, at ended`]: [
+    runsOn('source', { lastEnded: { leftAside: [] } }),
+    tellsHook('source'),
+  ],
 });
 
 function warns(code: string | undefined, remedy = ''): Check {
-  return async ({ machine: { context, record } }) => {
+  return stating(`warns of ${code ?? 'nothing'}`, async ({ machine: { context, record } }) => {
     const { writes } = record?.migration ? await writesOf(context, record.migration) : {};
     expect([writes?.code, writes?.remedy.slice(0, remedy.length) ?? '']).toEqual([code, remedy]);
-  };
+  });
 }
 
 const full = 'at soak, two devices, disk is full';

@@ -6,7 +6,6 @@ import type { AgentContext } from '../../activities/agent-context.ts';
 import type { StepRequest } from '../../activities/contract.ts';
 import { stepBodies } from '../../activities/step-runner/step-bodies.ts';
 import { runStep, type StepBody } from '../../activities/step-runner/step-runner.ts';
-import { copyOf } from '../../activities/steps/checks/copy-findings.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { sides, type Side } from '../../core/migration/losses.ts';
 import { isStepPhase, type Phase } from '../../core/phases.ts';
@@ -16,6 +15,7 @@ import type { MigrationInput } from '../../schemas/migration.ts';
 import { familiesBetween } from '../../storage/binding/fences/in-place.ts';
 import { movedUris, ownPaths } from '../../storage/binding/fences/parking.ts';
 import { parkedName } from '../../storage/binding/fences/path-fence.ts';
+import { copyOn } from '../../storage/binding/migration/copies.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import type { Instance, InstanceUris } from '../../storage/contracts.ts';
 import { createLocalFamily } from '../../storage/families/local/family.ts';
@@ -201,7 +201,7 @@ export class Machine {
   /** Where the directory of such a path is now. In a copy back, the source is the new copy. */
   locate(side: Side, path = this.paths(side)[0] ?? ''): string {
     const migration = this.record?.migration;
-    const parked = migration ? parkedName(path, copyOf(migration, side).tag) : path;
+    const parked = migration ? parkedName(path, copyOn(migration, side).tag) : path;
     return existsSync(parked) ? parked : path;
   }
 

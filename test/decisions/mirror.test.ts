@@ -246,6 +246,12 @@ const service = liveStories({ from: 'boltdb', to: 'wal' });
 const carried = `${cutOver}, source writes id, prove`;
 const conflicting = `${carried}, source rewrites id, target rewrites id`;
 
+function hidesId(side: 'source' | 'target'): Check {
+  return stating(`hides it on the ${side} too`, ({ machine }) =>
+    expect(statSync(`${machine.locate(side)}/id`).mode & 0o777).toBe(0o600),
+  );
+}
+
 function bothHave(text: string | null): Check {
   return all(succeeds, hasFile('old/raft/id', text), hasFile('new/raft/id', text));
 }
@@ -285,10 +291,8 @@ service('the newer version of a side file is carried, and none is lost [CUT-23]'
     leaves('old'),
   ],
   [`source writes id, ${differs}, ledger is deleted, drop`]: [succeeds, leaves('old')],
-  'dual write, source writes id, source hides id, prove': ({ machine }) =>
-    expect(statSync(`${machine.locate('target')}/id`).mode & 0o777).toBe(0o600),
-  'dual write, target writes id, target hides id, prove': ({ machine }) =>
-    expect(statSync(`${machine.locate('source')}/id`).mode & 0o777).toBe(0o600),
+  'dual write, source writes id, source hides id, prove': hidesId('target'),
+  'dual write, target writes id, target hides id, prove': hidesId('source'),
   [`${carried}, target writes another file, prove, source rewrites id, prove`]:
     bothHave('new on the source'),
 });

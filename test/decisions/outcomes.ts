@@ -171,3 +171,12 @@ export function rejects(text: string): Check {
 export function keepsBoth(code: string, text = ''): Check {
   return all(fails(code, text), recordsNothing, leaves('old', 'new'));
 }
+
+/** After `hooks note their URIs`. The URIs of the source and the target are never exchanged. */
+export function tellsHook(side: Side): Check {
+  return stating(`gives its hook the ${side}`, ({ machine: m }) =>
+    expect(readFileSync(`${m.root}/uris`, 'utf8')).toBe(
+      `${m[side].log} ${m.source.log} ${m.target.log}`,
+    ),
+  );
+}

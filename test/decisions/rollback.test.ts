@@ -17,6 +17,8 @@ import {
   looksAgain,
   records,
   refuses,
+  stating,
+  tellsHook,
   touchesNothing,
   type Check,
 } from './outcomes.ts';
@@ -242,6 +244,16 @@ const copiesAgain = all(
   }),
 );
 
+const noting = 'hooks note their URIs';
+
+stories('a hook is told the storage that its node uses, also in a copy back [CUT-6]', {
+  [`${repointing}, ${noting}, repoint`]: tellsHook('target'),
+  [`${early}, ${noting}, repoint-back`]: tellsHook('source'),
+  [`${reversed}, ${noting}, repoint`]: tellsHook('source'),
+  [`${reversed}, ${noting}, start`]: tellsHook('source'),
+  [`${reversed}, ${noting}, probe`]: tellsHook('source'),
+});
+
 stories('a copy back is given up if either side is lost, and deletes nothing [CUT-6] [CUT-11]', {
   [`${reversing}, target loses an entry, copy`]: [
     looksAgain(/gone backwards/),
@@ -324,12 +336,15 @@ stories('a cancelled rollback returns only to a target that has every write [CUT
 });
 
 function hasSharedVote(isThere: boolean): Check {
-  return async ({ error, machine: { files, root } }) => {
-    expect(error).toBeNull();
-    expect((await readMergedMeta(files, `${root}/data/shared/votes`, 'g_0')) !== null).toBe(
-      isThere,
-    );
-  };
+  return stating(
+    `${isThere ? 'keeps' : 'removes'} the vote`,
+    async ({ error, machine: { files, root } }) => {
+      expect(error).toBeNull();
+      expect((await readMergedMeta(files, `${root}/data/shared/votes`, 'g_0')) !== null).toBe(
+        isThere,
+      );
+    },
+  );
 }
 
 storiesOn((root) => new Machine(root, { sharesVote: 'target' }), events)(

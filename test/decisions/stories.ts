@@ -81,8 +81,9 @@ export function storiesOn<M extends Machine>(
         if (isPhase(last)) parts.push(`at ${last}`);
         for (const key of beginningsOf(parts)) uses.set(key, (uses.get(key) ?? 0) + 1);
         const check = all(...[checks].flat());
-        const name = [story, check.results?.join(', ')].filter(Boolean).join(': ');
-        test.each([name])('%s', async () => {
+        const results = check.results?.join(', ') ?? '';
+        if (results === '') throw new Error(`"${story}" names no result: use stating()`);
+        test.each([`${story}: ${results}`])('%s', async () => {
           const machine = await prepare(parts);
           const before = observe(machine);
           const error: unknown = await play(machine, last).then(

@@ -4,6 +4,7 @@
  */
 import { fail, messageOf, QuorumshiftError } from '../../../core/errors.ts';
 import { replicaText } from '../../../core/ids.ts';
+import { copiesOf } from '../../../storage/binding/migration/copies.ts';
 import type { Instance } from '../../../storage/contracts.ts';
 import type { EntryBatch } from '../../../storage/entry-batch.ts';
 import { requireContinuable } from '../../../storage/state-judge.ts';
@@ -19,11 +20,12 @@ export interface CopyCheck {
 }
 
 /** Checks everything but the entries at once. */
-export async function checkOf({ context, guard }: Step, source: Instance): Promise<CopyCheck> {
-  const { input, target, direction } = guard.migration;
-  // A copy back must not be held up: such a node loses nothing, and its leader sends it a snapshot.
-  if (direction === 'forward') requireContinuable(source, context.families.familyOf(target.uris));
-  const families = limitedAt(context.families, [source.uris, target.uris]);
+export async function beginCopyCheck(
+  { context, guard }: Step,
+  source: Instance,
+): Promise<CopyCheck> {
+  const { input } = guard.migration;
+  const families = limitedAt(context.families, [source.uris, copiesOf(guard.migration).to.uris]);
   const refuse = (cause: unknown): never => {
     if (cause instanceof QuorumshiftError) throw cause;
     const summary = messageOf(cause);
@@ -46,4 +48,12 @@ export async function checkOf({ context, guard }: Step, source: Instance): Promi
     entries: (batch) => unlessDone(() => check.entries(batch)),
     end: () => unlessDone(() => check.end()),
   };
+}
+
+/** With the check that only the forward copy makes, as in earlier releases. @public */
+export async function checkOf(step: Step, source: Instance): Promise<CopyCheck> {
+  const { direction, input } = step.guard.migration;
+  if (direction === 'forward')
+    requireContinuable(source, step.context.families.familyOf(input.target));
+  return beginCopyCheck(step, source);
 }

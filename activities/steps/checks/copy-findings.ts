@@ -3,12 +3,17 @@ import { join } from 'node:path';
 
 import { replicaText } from '../../../core/ids.ts';
 import { sides, type Side } from '../../../core/migration/losses.ts';
-import type { MigrationState } from '../../../schemas/binding-record.ts';
 import { ownPaths, parkedUris } from '../../../storage/binding/fences/parking.ts';
 import {
   missingLocations,
   type MigrationSite,
 } from '../../../storage/binding/locations/location-marker.ts';
+import {
+  copiesOf,
+  copyOn,
+  recordedAs,
+  type Migration,
+} from '../../../storage/binding/migration/copies.ts';
 import {
   firstValidation,
   recordedOutline,
@@ -24,7 +29,6 @@ import { replicaDirectory } from '../../../storage/binding/record/replica-direct
 import { readProof } from '../../../storage/equivalence/proof.ts';
 import { readFence } from '../../../storage/files/fence-text.ts';
 import type { AgentContext } from '../../agent-context.ts';
-import { copiesOf } from '../../step-runner/copies.ts';
 import { readOutline, type Outlined, type Reading, type TaggedCopy } from './read-copy.ts';
 import { isAtPath, isInPlace } from '../../../storage/binding/migration/path-occupant.ts';
 
@@ -33,24 +37,14 @@ export interface Inspection extends MigrationSite {
   readonly context: AgentContext;
 }
 
-export function inspectionOf(context: AgentContext, migration: MigrationState): Inspection {
+export function inspectionOf(context: AgentContext, migration: Migration): Inspection {
   const { files, families, config } = context;
   return { context, files, families, stateDir: config.stateDir, migration };
 }
 
-/** The copy at the paths that the migration's input names for this side, in either direction. */
-export function copyOf(migration: MigrationState, side: Side): TaggedCopy {
-  return copiesOf(migration)[side === 'source' ? 'original' : 'new'];
-}
-
-/** How earlier releases named `from` and `to` of {@link copiesOf}. @public */
-export function recordedCopy(migration: MigrationState, side: Side): TaggedCopy {
-  return copiesOf(migration)[side === 'source' ? 'from' : 'to'];
-}
-
 /** Names the locations of this side that are not recognised; null if all are. */
 export async function locationDoubt(site: MigrationSite, side: Side): Promise<string | null> {
-  const missing = await missingLocations(site, copyOf(site.migration, side).uris);
+  const missing = await missingLocations(site, copyOn(site.migration, side).uris);
   if (missing.length === 0) return null;
   return `The ${side}'s disk at ${missing.join(', ')} is not mounted, or was wiped or replaced`;
 }
@@ -70,7 +64,7 @@ export async function hasStamp(
   generation: number,
 ): Promise<boolean> {
   const { families, migration } = site;
-  const { uris, tag } = copyOf(migration, side);
+  const { uris, tag } = copyOn(migration, side);
   for (const at of [uris, parkedUris(families, uris, tag)]) {
     const stamp = await stampOf({ ...site, uris: at }).catch(() => null);
     if (stamp?.replica !== replicaText(migration.input.replica)) continue;
@@ -81,7 +75,7 @@ export async function hasStamp(
 
 /** Null if the copy has the stamp from its last admission, or was never stamped. */
 export async function stampDoubt(site: MigrationSite, side: Side): Promise<string | null> {
-  const copy = copyOf(site.migration, side);
+  const copy = copyOn(site.migration, side);
   const { uris } = copy;
   const generation = admittedGeneration(copy);
   if (generation === null || ownPaths(site.families, uris).length === 0) return null;
@@ -124,7 +118,7 @@ export async function stateDoubt(
   justRead?: Reading<Outlined>,
 ): Promise<string | null> {
   const { context, families, migration } = inspection;
-  const copy = copyOf(migration, side);
+  const copy = copyOn(migration, side);
   const paths = ownPaths(families, copy.uris);
   if (paths.length === 0) return null;
   if (!(await isFenced(inspection, side))) {
@@ -141,7 +135,7 @@ export async function stateDoubt(
 /** Whether a fence, or in place another directory, keeps a node from starting on this side. */
 export async function isFenced(site: MigrationSite, side: Side): Promise<boolean> {
   const { files, families, migration } = site;
-  const { uris, tag } = copyOf(migration, side);
+  const { uris, tag } = copyOn(migration, side);
   for (const path of ownPaths(families, uris)) {
     if ((await readFence(files, path)) !== null) return true;
     const isTaken = isInPlace(migration) && (await files.stat(path))?.kind === 'directory';
@@ -160,7 +154,7 @@ export function readingText(side: Side, reading: Reading<Outlined>): string {
 export async function bothStates(inspection: Inspection): Promise<string[]> {
   const states: string[] = [];
   for (const side of sides) {
-    const reading = await readOutline(inspection.context, copyOf(inspection.migration, side));
+    const reading = await readOutline(inspection.context, copyOn(inspection.migration, side));
     const isGone = 'damage' in reading && (await locationDoubt(inspection, side)) !== null;
     states.push(
       isGone && reading.isInUse !== true
@@ -169,4 +163,14 @@ export async function bothStates(inspection: Inspection): Promise<string[]> {
     );
   }
   return states;
+}
+
+/** {@link copyOn} in earlier releases. @public */
+export function copyOf(migration: Migration, side: Side): TaggedCopy {
+  return copyOn(migration, side);
+}
+
+/** How earlier releases named `from` and `to` of {@link copiesOf}. @public */
+export function recordedCopy(migration: Migration, side: Side): TaggedCopy {
+  return copiesOf(migration)[recordedAs[side]];
 }

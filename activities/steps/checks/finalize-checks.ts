@@ -5,11 +5,11 @@
 import { fail, hasCode, QuorumshiftError } from '../../../core/errors.ts';
 import { contractVersion, replicaText } from '../../../core/ids.ts';
 import { hasOverride, type WithSiteTerms } from '../../../core/migration/overrides.ts';
-import type { MigrationState } from '../../../schemas/binding-record.ts';
 import { describe, lookAt } from '../../../storage/binding/fences/fence-file.ts';
 import { urisBehindFences } from '../../../storage/binding/fences/find-fenced-instance.ts';
 import { ownPaths } from '../../../storage/binding/fences/parking.ts';
 import { requireNoStrays } from '../../../storage/binding/locations/other-files.ts';
+import { copiesOf, type Migration } from '../../../storage/binding/migration/copies.ts';
 import { needsChoice } from '../../../storage/binding/migration/loss-choice-error.ts';
 import { hasAccepted } from '../../../storage/binding/migration/migration-history.ts';
 import type { AgentContext } from '../../agent-context.ts';
@@ -47,7 +47,7 @@ const longestFinding = 500;
  */
 export async function judgeFinalize(
   context: AgentContext,
-  migration: MigrationState,
+  migration: Migration,
   question: FinalizeQuestion,
 ): Promise<string | null> {
   if (migration.mode === 'binary') return null;
@@ -75,7 +75,7 @@ async function requireSourceUnneeded(inspection: Inspection): Promise<void> {
   const { context, migration } = inspection;
   await requireTargetRoom(context, migration, 'finalize');
   if ((await locationDoubt(inspection, 'source')) !== null) return;
-  const source = await urisBehindFences(context, migration.source.uris);
+  const source = await urisBehindFences(context, copiesOf(migration).original.uris);
   if (source !== null) await requireNoStrays(context, source);
 }
 
@@ -146,7 +146,7 @@ async function whyNotServing(
  */
 export async function requireFinalizable(
   context: AgentContext,
-  migration: MigrationState,
+  migration: Migration,
 ): Promise<void> {
   // In that mode the source is the target. A storage host may hold it, or have moved it since.
   if (migration.mode === 'binary') return;
@@ -164,7 +164,7 @@ export async function requireFinalizable(
 
 async function requireTarget(inspection: Inspection): Promise<void> {
   const { files, families, migration } = inspection;
-  const { uris } = migration.target;
+  const { uris } = copiesOf(migration).new;
   for (const path of ownPaths(families, uris)) {
     const found = await lookAt(files, path);
     if (found.kind === 'directory') continue;
@@ -198,7 +198,7 @@ async function requireTarget(inspection: Inspection): Promise<void> {
 }
 
 /** Builds the error for a lost live target, whose mirror has every write; null in other modes. */
-function lossOfLive({ mode, input, target }: MigrationState, actual: string): Error | null {
-  const details = { replica: replicaText(input.replica), instance: target.uris.log, actual };
+function lossOfLive({ mode, input }: Migration, actual: string): Error | null {
+  const details = { replica: replicaText(input.replica), instance: input.target.log, actual };
   return mode === 'live' ? fail('replica.storage-lost', details) : null;
 }

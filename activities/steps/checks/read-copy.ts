@@ -1,8 +1,9 @@
 /** Reads a copy of the replica that may be damaged or gone. Damage is a result, not an error. */
 import { hasCode, InvariantError, messageOf } from '../../../core/errors.ts';
-import type { MigrationState } from '../../../schemas/binding-record.ts';
-import { movedUris, ownPaths } from '../../../storage/binding/fences/parking.ts';
+import type { InstanceRef } from '../../../schemas/binding-record.ts';
+import { movedUris, ownPaths, urisNow } from '../../../storage/binding/fences/parking.ts';
 import { parkedName } from '../../../storage/binding/fences/path-fence.ts';
+import type { Migration } from '../../../storage/binding/migration/copies.ts';
 import { outlineOf, type StateOutline } from '../../../storage/binding/migration/state-outline.ts';
 import type { Instance, InstanceUris, OpenContext } from '../../../storage/contracts.ts';
 import { digestInstance } from '../../../storage/equivalence/state-digest.ts';
@@ -37,7 +38,7 @@ export interface TaggedCopy {
   readonly uris: InstanceUris;
   readonly tag: string;
   /** Tells it from the other copy, if the two have the same paths. */
-  readonly migration: MigrationState;
+  readonly migration: Migration;
 }
 
 /** Opens the copy and its snapshot, and reads its last entry. */
@@ -97,6 +98,11 @@ export async function readUnlocked(
     signal.throwIfAborted();
     return asDamage(error);
   });
+}
+
+/** Opens a copy where the record has it, to read all of it. @throws the codes of unreadable state */
+export function openWhole({ files, families }: AgentContext, ref: InstanceRef): Promise<Instance> {
+  return families.open(urisNow(families, ref), 'read-only', { files, readsAll: true });
 }
 
 export function asDamage(thrown: unknown): Damaged {

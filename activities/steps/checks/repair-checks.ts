@@ -9,6 +9,7 @@ import { quoted } from '../../../core/text/shell-word.ts';
 import { ownPaths } from '../../../storage/binding/fences/parking.ts';
 import { isFile, pendingRecovery } from '../../../storage/binding/locations/changed-storage.ts';
 import { readMarking, unlessFailing } from '../../../storage/binding/locations/location-marker.ts';
+import { copiesOf } from '../../../storage/binding/migration/copies.ts';
 import { isInPlace } from '../../../storage/binding/migration/path-occupant.ts';
 import { ownReader } from '../../../storage/os/own-reader.ts';
 import type { AgentContext } from '../../agent-context.ts';
@@ -44,14 +45,14 @@ export async function signOfRepair(inspection: Inspection): Promise<string | nul
 
 /** A repair that even a requested rollback must wait for; null if there is none. */
 export async function unfinishedRepair(inspection: Inspection): Promise<string | null> {
-  const { uris } = inspection.migration.target;
+  const { uris } = copiesOf(inspection.migration).to;
   return (await pendingRecovery(inspection, uris)) ?? (await emptiedInUpgrade(inspection));
 }
 
 /** An upgrade has no stamp, and no other copy on which its rollback could start the node. */
 async function emptiedInUpgrade(inspection: Inspection): Promise<string | null> {
   const { families, migration } = inspection;
-  const { uris } = migration.target;
+  const { uris } = copiesOf(migration).new;
   const log = families.familyOf(uris).programLock?.(uris);
   if (migration.mode !== 'binary' || log === undefined) return null;
   // A file at the directory's path is a fence, behind which a storage host keeps the state.
@@ -66,7 +67,7 @@ async function emptiedInUpgrade(inspection: Inspection): Promise<string | null> 
 export async function replacedTarget(inspection: Inspection): Promise<string | null> {
   if (!isAdmitted(inspection)) return null;
   const { files, families, migration } = inspection;
-  const { uris } = migration.target;
+  const { uris } = copiesOf(migration).new;
   const family = families.familyOf(uris);
   return unlessFailing(async () => {
     const isEmpty = (await family.occupied(uris, { files })) === null;
@@ -83,7 +84,7 @@ export async function replacedTarget(inspection: Inspection): Promise<string | n
 async function revivedSource(inspection: Inspection): Promise<string | null> {
   const { context, families, migration } = inspection;
   if (!isAdmitted(inspection) || isInPlace(migration)) return null;
-  const { uris } = migration.source;
+  const { uris } = copiesOf(migration).original;
   const paths = ownPaths(families, uris);
   const found = await unlessFailing(() => Promise.all(paths.map((it) => context.files.stat(it))));
   if (found?.some((stat) => stat?.kind === 'directory') !== true) return null;
@@ -91,6 +92,6 @@ async function revivedSource(inspection: Inspection): Promise<string | null> {
   return holders.length === 0 ? null : `A process runs on ${uris.log}, whose fence was removed`;
 }
 
-function isAdmitted({ migration: { mode, direction, target } }: Inspection): boolean {
-  return mode === 'stopped' && direction === 'forward' && target.parkedTag === null;
+function isAdmitted({ migration }: Inspection): boolean {
+  return migration.mode === 'stopped' && copiesOf(migration).new.ref.parkedTag === null;
 }

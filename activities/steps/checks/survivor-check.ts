@@ -7,8 +7,9 @@
 import type { Side } from '../../../core/migration/losses.ts';
 import { ownPaths } from '../../../storage/binding/fences/parking.ts';
 import { lockingProcess } from '../../../storage/binding/fences/program-lock.ts';
+import { copyOn } from '../../../storage/binding/migration/copies.ts';
 import { regression, type StateOutline } from '../../../storage/binding/migration/state-outline.ts';
-import { copyOf, expectedOutline, readingText, type Inspection } from './copy-findings.ts';
+import { expectedOutline, readingText, type Inspection } from './copy-findings.ts';
 import { readUnlocked } from './read-copy.ts';
 
 const shortReads = 8;
@@ -53,7 +54,7 @@ async function steadyDoubt(
   const failures = new Set<string>();
   let lost: string | null = null;
   for (let left = how.isWhole ? wholeReads : shortReads; left > 0; left -= 1) {
-    const reading = await readUnlocked(context, copyOf(migration, side), how);
+    const reading = await readUnlocked(context, copyOn(migration, side), how);
     if ('outline' in reading) {
       lost = expected && lossIn(reading.outline, expected);
       if (lost === null) return null;
@@ -76,7 +77,7 @@ function lossIn(now: StateOutline, before: StateOutline): string | null {
 /** bbolt waits for its lock, so trying that does not disturb a start. */
 async function isInUse(inspection: Inspection, side: Side): Promise<boolean> {
   const { context, files, families, migration } = inspection;
-  const { uris } = copyOf(migration, side);
+  const { uris } = copyOn(migration, side);
   const locked = families.familyOf(uris).programLock?.(uris);
   if (locked !== undefined) return (await lockingProcess(files, locked)) !== null;
   const paths = ownPaths(families, uris);

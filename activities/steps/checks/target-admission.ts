@@ -3,6 +3,7 @@
  * has lost nothing, because a node that starts empty on a wiped disk can overtake that state.
  */
 import { ownPaths } from '../../../storage/binding/fences/parking.ts';
+import { copiesOf } from '../../../storage/binding/migration/copies.ts';
 import {
   copiedOutline,
   resultsOf,
@@ -10,7 +11,6 @@ import {
 } from '../../../storage/binding/migration/migration-history.ts';
 import { isAhead } from '../../../storage/binding/migration/state-outline.ts';
 import { isRecordedDigest } from '../../../storage/equivalence/state-digest.ts';
-import { copiesOf } from '../../step-runner/copies.ts';
 import { inspect } from '../../step-runner/step-locations.ts';
 import type { Step } from '../../step-runner/step.ts';
 import { admittedGeneration, hasStamp } from './copy-findings.ts';
@@ -32,9 +32,9 @@ export async function hasAdmission(step: Step): Promise<boolean> {
 
 /** Whether this step is about to stamp the target for the first time. */
 export async function isFirstAdmission(step: Step): Promise<boolean> {
-  const { direction, target } = step.guard.migration;
-  if (step.phase !== 'admit' || direction === 'back') return false;
-  return ownPaths(step.context.families, target.uris).length > 0 && !(await hasAdmission(step));
+  const { to } = copiesOf(step.guard.migration);
+  if (step.phase !== 'admit' || to.side !== 'target') return false;
+  return ownPaths(step.context.families, to.uris).length > 0 && !(await hasAdmission(step));
 }
 
 /** The node is down meanwhile, so the target is read whole only if a short read shows a change. */

@@ -2,12 +2,12 @@
 import { fail } from '../../../core/errors.ts';
 import { replicaText } from '../../../core/ids.ts';
 import type { StepFacts } from '../../../core/migration/step-facts.ts';
+import { copiesOf } from '../../../storage/binding/migration/copies.ts';
 import { needsChoice } from '../../../storage/binding/migration/loss-choice-error.ts';
 import { hasAccepted, wasAdmitted } from '../../../storage/binding/migration/migration-history.ts';
 import { outlineToJson } from '../../../storage/binding/migration/state-outline.ts';
-import { copiesOf } from '../../step-runner/copies.ts';
 import { inspect, markSide, requireLocation } from '../../step-runner/step-locations.ts';
-import type { Step } from '../../step-runner/step.ts';
+import type { Step, StepBody } from '../../step-runner/step.ts';
 import {
   bothStates,
   expectedOutline,
@@ -56,4 +56,13 @@ export async function requireSoundTarget(step: Step): Promise<StepFacts['admit']
   }
   await requireLocation(inspection, 'target');
   throw fail('target.damaged', { replica: replicaText(record.replica), found: doubt });
+}
+
+/** For `admit` and `start`. */
+export function ifNewIsSound(body: StepBody): StepBody {
+  return async (step) => {
+    const accepted = await requireSoundTarget(step);
+    const ending = await body(step);
+    return { ...ending, info: { ...ending.info, ...accepted } };
+  };
 }

@@ -5,10 +5,10 @@
  */
 import { basename } from 'node:path';
 
-import type { MigrationState } from '../../../schemas/binding-record.ts';
 import { guardsIn } from '../../../storage/binding/fences/family-guards.ts';
 import { directoryOf, ownNamesOf } from '../../../storage/binding/fences/in-place.ts';
 import { otherFilesOf } from '../../../storage/binding/locations/other-files.ts';
+import type { Migration } from '../../../storage/binding/migration/copies.ts';
 import { versionsOfCopies } from '../../../storage/binding/migration/migration-history.ts';
 import type { InstanceUris } from '../../../storage/contracts.ts';
 import { namesText, pathsThatAre } from '../../../storage/snapshots/snapshot-listing.ts';
@@ -43,7 +43,7 @@ export async function whySourceIsKept(
 /** The files that would be lost if this copy were deleted. */
 export async function uncopiedNames(
   context: Step['context'],
-  migration: MigrationState,
+  migration: Migration,
   uris: InstanceUris,
 ): Promise<string[]> {
   const beside = isInPlace(migration) ? await namesBeside(context, uris) : [];

@@ -3,13 +3,13 @@
  * stopped (CUT-12, CUT-14). There is no other copy, so an operator can only restore or accept.
  */
 import type { StepFacts } from '../../../core/migration/step-facts.ts';
+import { copiesOf } from '../../../storage/binding/migration/copies.ts';
 import { needsChoice } from '../../../storage/binding/migration/loss-choice-error.ts';
 import {
   hasAccepted,
   recordedOutline,
 } from '../../../storage/binding/migration/migration-history.ts';
 import { outlineToJson } from '../../../storage/binding/migration/state-outline.ts';
-import { copiesOf } from '../../step-runner/copies.ts';
 import { emptySourceDoubt, inspect, requireLocation } from '../../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../../step-runner/step.ts';
 import { stateDoubt } from './copy-findings.ts';

@@ -1,19 +1,16 @@
 /** Whether a server can start on the `vault.db` that a compaction has left at its path (CUT-17). */
 import { assert, fail, hasCode, messageOf } from '../../../core/errors.ts';
 import type { StepFacts } from '../../../core/migration/step-facts.ts';
-import type { MigrationState } from '../../../schemas/binding-record.ts';
 import { lockingProcess } from '../../../storage/binding/fences/program-lock.ts';
 import { requireVaultDb } from '../../../storage/binding/fences/vault-db-fence.ts';
+import { copiesOf, type Migration } from '../../../storage/binding/migration/copies.ts';
 import { resultsOf } from '../../../storage/binding/migration/migration-history.ts';
 import type { ExternalDatabase } from '../../../storage/external-database.ts';
 import type { FileLayer } from '../../../storage/files/file-layer.ts';
 import type { AgentContext } from '../../agent-context.ts';
 
-export function databaseOf(
-  { families }: AgentContext,
-  { source }: MigrationState,
-): ExternalDatabase {
-  const { externalDatabase } = families.familyOf(source.uris);
+export function databaseOf({ families }: AgentContext, migration: Migration): ExternalDatabase {
+  const { externalDatabase } = families.familyOf(copiesOf(migration).from.uris);
   assert(externalDatabase !== undefined, 'only a family that can compact the file includes it');
   return externalDatabase;
 }
@@ -23,7 +20,7 @@ export async function versionOf(files: FileLayer, path: string): Promise<string>
   return found === null ? 'missing' : `${found.bytes} bytes at ${found.modifiedNs ?? 0}`;
 }
 
-export function findValidationFacts(migration: MigrationState): StepFacts['validate'] {
+export function findValidationFacts(migration: Migration): StepFacts['validate'] {
   return resultsOf(migration, 'validate')[0]?.info ?? {};
 }
 
@@ -31,7 +28,7 @@ export function findValidationFacts(migration: MigrationState): StepFacts['valid
  * Whether `admit` or `unfence` has removed the fence of `vault.db`. The file is fenced only once,
  * so the server may have written to it ever since.
  */
-export function isUnfenced(migration: MigrationState): boolean {
+export function isUnfenced(migration: Migration): boolean {
   return (['admit', 'unfence'] as const).some((did) =>
     resultsOf(migration, did).some(({ outcome }) => outcome === 'done'),
   );
@@ -44,7 +41,7 @@ export function isUnfenced(migration: MigrationState): boolean {
  */
 export async function requireCurrentVaultDb(
   context: AgentContext,
-  migration: MigrationState,
+  migration: Migration,
 ): Promise<void> {
   const path = migration.vaultDb;
   if (path === undefined || !isUnfenced(migration)) return;
@@ -56,7 +53,7 @@ export async function requireCurrentVaultDb(
 /** Reads the whole file, unless the server has it. @throws `vault-db.misplaced` */
 export async function requireReadableVaultDb(
   context: AgentContext,
-  migration: MigrationState,
+  migration: Migration,
 ): Promise<void> {
   const { files } = context;
   const path = migration.vaultDb;
@@ -75,7 +72,7 @@ export async function requireReadableVaultDb(
  */
 export async function vaultDbDoubt(
   context: AgentContext,
-  migration: MigrationState,
+  migration: Migration,
 ): Promise<string | null> {
   const { files } = context;
   const path = migration.vaultDb;

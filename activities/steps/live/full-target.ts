@@ -5,8 +5,9 @@
  */
 import { fail, hasCode, messageOf } from '../../../core/errors.ts';
 import { replicaText } from '../../../core/ids.ts';
-import type { BindingRecord, MigrationState } from '../../../schemas/binding-record.ts';
+import type { BindingRecord } from '../../../schemas/binding-record.ts';
 import { isSame } from '../../../storage/binding/fences/parking.ts';
+import { copiesOf, type Migration } from '../../../storage/binding/migration/copies.ts';
 import type { StepEnding } from '../../../storage/binding/migration/step-guard.ts';
 import type { AgentContext } from '../../agent-context.ts';
 import { targetDisk } from '../../space/source-files.ts';
@@ -31,7 +32,7 @@ const failedWriteBytes = 128 * 1024 * 1024;
  */
 export async function fullTarget(
   context: AgentContext,
-  { input }: MigrationState,
+  { input }: Migration,
   { hasFailed = false, status = sharedStatus(context, input.replica) } = {},
 ): Promise<FullDisk | null> {
   const disk = await targetDisk(context, input).catch(() => null);
@@ -50,7 +51,7 @@ export async function fullTarget(
  */
 export async function requireTargetRoom(
   context: AgentContext,
-  migration: MigrationState,
+  migration: Migration,
   action: 'finalize' | 'roll back',
 ): Promise<void> {
   const disk = await fullTarget(context, migration);
@@ -68,7 +69,7 @@ export async function requireTargetRoom(
 export function unlessTargetIsFull(body: StepBody): StepBody {
   return async (step) => {
     const { record, migration } = step.guard;
-    if (isSame(record.primary, migration.source))
+    if (isSame(record.primary, copiesOf(migration).original.ref))
       return { outcome: 'done', info: { primary: record.primary.uris.log } };
     const disk = await fullTarget(step.context, migration);
     if (disk !== null) return promoteSource(step, disk);
@@ -92,7 +93,8 @@ export function hasPromotedSource({ former }: BindingRecord): boolean {
  * @throws `replica.disk-full`
  */
 async function promoteSource(step: Step, { path, hasSource }: FullDisk): Promise<StepEnding> {
-  const { input, rollback, source } = step.guard.migration;
+  const { input, rollback } = step.guard.migration;
+  const { original } = copiesOf(step.guard.migration);
   const replica = replicaText(input.replica);
   const refusal = (actual: string): Error =>
     fail('replica.disk-full', { action: 'roll back', replica, path, actual });
@@ -108,5 +110,5 @@ async function promoteSource(step: Step, { path, hasSource }: FullDisk): Promise
     if (hasCode(error, 'host.unreachable') || hasCode(error, 'record.superseded')) throw error;
     throw refusal(`the source cannot take over: ${messageOf(error)}`);
   }
-  return { outcome: 'done', info: { primary: source.uris.log, reason } };
+  return { outcome: 'done', info: { primary: original.uris.log, reason } };
 }

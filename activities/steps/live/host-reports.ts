@@ -3,7 +3,7 @@ import { replicaText } from '../../../core/ids.ts';
 import { slowMirrorRemedy, writesCheck } from '../../../core/migration/live-remedies.ts';
 import { commonFactsOf, type StepFacts } from '../../../core/migration/step-facts.ts';
 import type { Pauses, ReplicaStatus } from '../../../host/proto/gen/storage_host_admin.ts';
-import type { MigrationState } from '../../../schemas/binding-record.ts';
+import type { Migration } from '../../../storage/binding/migration/copies.ts';
 import type { AgentContext } from '../../agent-context.ts';
 import type { Finding, SoakAnswer } from '../../contract.ts';
 import type { Warning } from '../../preflight/findings.ts';
@@ -44,7 +44,7 @@ export function reportingPauses(body: StepBody): StepBody {
 /** Reports a full target or a slow mirror in the soak of a live replica. It fails no probe. */
 export async function writesOf(
   context: AgentContext,
-  migration: MigrationState,
+  migration: Migration,
   ask: StatusSource = sharedStatus(context, migration.input.replica),
 ): Promise<Pick<SoakAnswer, 'writes'>> {
   if (migration.mode !== 'live') return {};
@@ -93,7 +93,7 @@ function slowMirrorOf(status: ReplicaStatus | null): Warning | null {
  * Asks for the replica's status. Null if the storage host does not answer, which the steps report
  * themselves.
  */
-function statusOf(context: AgentContext, { input }: MigrationState): Promise<ReplicaStatus | null> {
+function statusOf(context: AgentContext, { input }: Migration): Promise<ReplicaStatus | null> {
   return hostStatus(context, input.replica).catch(() => null);
 }
 

@@ -6,6 +6,7 @@ import { replicaText } from '../../../core/ids.ts';
 import type { Side } from '../../../core/migration/losses.ts';
 import { urisBehindFences } from '../../../storage/binding/fences/find-fenced-instance.ts';
 import { lastMissing } from '../../../storage/binding/locations/former-mirror.ts';
+import { copiesOf } from '../../../storage/binding/migration/copies.ts';
 import type { StepEnding } from '../../../storage/binding/migration/step-guard.ts';
 import { fenceWarning, unguardedWarning } from '../../preflight/source-directory.ts';
 import { inspect, markSide, requireOrAsk } from '../../step-runner/step-locations.ts';
@@ -61,8 +62,9 @@ export function thenDeleteMirror(probe: StepBody): StepBody {
 /** The storage host ends dual write, durably, and then moves the source aside (CUT-8). */
 export const finalizeLive: StepBody = async (step) => {
   const lost = await isGivenUp(step, 'source');
-  const { input, source: ref } = step.guard.migration;
-  const now = lost ? null : await urisBehindFences(step.context, ref.uris);
+  const { input } = step.guard.migration;
+  const { original } = copiesOf(step.guard.migration);
+  const now = lost ? null : await urisBehindFences(step.context, original.uris);
   const kept = await whySourceIsKept(step, now === null ? [] : [now]);
   const deletes = input.policy.deleteSource && !lost && kept === null;
   const planned = await fenceWarning(step.context, input);

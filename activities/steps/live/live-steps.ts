@@ -14,10 +14,12 @@ import { withFreshCuts } from '../../../host/mirror/overtaken-cuts.ts';
 import type { Proof } from '../../../host/proto/gen/storage_host_admin.ts';
 import type { BindingRecord, MigrationState } from '../../../schemas/binding-record.ts';
 import { isSame } from '../../../storage/binding/fences/parking.ts';
+import { copiesOf, type Copy } from '../../../storage/binding/migration/copies.ts';
 import type { StepEnding } from '../../../storage/binding/migration/step-guard.ts';
 import { readProof } from '../../../storage/equivalence/proof.ts';
 import { digestVersion } from '../../../storage/image/digest/digest-tree.ts';
-import type { Step, StepBody } from '../../step-runner/step.ts';
+import { turnedBack } from '../../step-runner/copy-changes.ts';
+import { byDirection, type Step, type StepBody } from '../../step-runner/step.ts';
 import { checkProof } from '../swap.ts';
 import { requireTargetRoom } from './full-target.ts';
 import { requireSourceDisk } from './live-removal.ts';
@@ -26,13 +28,12 @@ import { askForBulk, askHost, unlessLost } from './storage-host-calls.ts';
 export { dropMirror, finalizeLive } from './live-removal.ts';
 
 /** Creates the mirror and begins dual write, after removing what a failed mirror left. */
-export const beginMirror: StepBody = async (step) => {
+export const startMirror: StepBody = async (step) => {
   const { record, migration } = step.guard;
-  if (migration.direction === 'back') await requireSourceDisk(step);
   if (record.mirror === null && record.former !== null) {
     await askHost(step, (client, asked) => client.drop(asked));
   }
-  const { uris } = migration.target;
+  const { uris } = copiesOf(migration).to;
   // A storage host that reports no schemes is of a release that copies only listed files.
   const copiesWholeTree = (await askHost(step, (client) => client.schemes())).length > 0;
   await askForBulk(step, (client, asked, onProgress) =>
@@ -47,22 +48,34 @@ export const beginMirror: StepBody = async (step) => {
   };
 };
 
+export const startMirrorBack: StepBody = async (step) => {
+  await requireSourceDisk(step);
+  return startMirror(step);
+};
+
 /** Reads back and compares both sides of the pair while writes continue. */
-export const validatePair: StepBody = (step) =>
+export const validateMirror: StepBody = (step) =>
   unlessLost(step, async () => {
     try {
       return proven(await prove(step, proofAge(step)));
     } catch (error) {
-      const isBack = step.guard.migration.direction === 'back';
-      const isUnfit = isBack ? isMirrorFault(error) : hasCode(error, 'state.different');
-      if (!isUnfit && !hasCode(error, 'snapshot.kept-elsewhere')) throw error;
+      if (!hasCode(error, 'state.different') && !hasCode(error, 'snapshot.kept-elsewhere'))
+        throw error;
       const reason = `validation failed: ${messageOf(error)}`;
-      if (isBack) {
-        await requireSourceDisk(step);
-        await askHost(step, (client, asked) => client.drop(asked));
-        return { outcome: 'different', info: { reason } };
-      }
       return { outcome: 'different', info: { reason }, change: withRollback(step, reason) };
+    }
+  });
+
+/** A copy back cannot be rolled back, so a mirror with any fault is dropped and made again. */
+export const validateMirrorBack: StepBody = (step) =>
+  unlessLost(step, async () => {
+    try {
+      return proven(await prove(step, proofAge(step)));
+    } catch (error) {
+      if (!isMirrorFault(error) && !hasCode(error, 'snapshot.kept-elsewhere')) throw error;
+      await requireSourceDisk(step);
+      await askHost(step, (client, asked) => client.drop(asked));
+      return { outcome: 'different', info: { reason: `validation failed: ${messageOf(error)}` } };
     }
   });
 
@@ -90,7 +103,7 @@ export const validateWayBack: StepBody = async (step) => {
     client.finalize({ ...asked, deletes: false }),
   );
   const info = { ...ending.info, aside: aside.join(', ') };
-  return { outcome: ending.outcome, info, change: turnedBack };
+  return { outcome: ending.outcome, info, change: beginCopyBack };
 };
 
 /** Checks during the soak that the source is still there and equal. Changes nothing. */
@@ -106,16 +119,16 @@ export const validateInSoak: StepBody = (step) =>
   });
 
 /** The cutover, also that of a rollback. @throws `proof.stale` without approval of this proof */
-export const cutOver: StepBody = (step) => cutOverTo(step, step.guard.migration.target);
+export const cutOver: StepBody = (step) => cutOverTo(step, copiesOf(step.guard.migration).to);
 
 /** Cuts over to the source, which stayed the mirror. */
-export const cutBack: StepBody = (step) => cutOverTo(step, step.guard.migration.source);
+export const cutBack: StepBody = (step) => cutOverTo(step, copiesOf(step.guard.migration).original);
 
-async function cutOverTo(step: Step, to: BindingRecord['primary']): Promise<StepEnding> {
+async function cutOverTo(step: Step, { ref }: Copy): Promise<StepEnding> {
   const { record, migration } = step.guard;
-  const info = { primary: to.uris.log };
+  const info = { primary: ref.uris.log };
   // An earlier attempt was killed after the cutover.
-  if (isSame(record.primary, to)) return { outcome: 'done', info };
+  if (isSame(record.primary, ref)) return { outcome: 'done', info };
   return unlessLost(step, async () => {
     const { proof } = migration;
     const stale = {
@@ -198,19 +211,16 @@ function withRollback(step: Step, reason: string): NonNullable<StepEnding['chang
   });
 }
 
-/** Exchanges source and target, so that the state now moves back. */
-function turnedBack(record: BindingRecord, migration: MigrationState): BindingRecord {
-  const { source, target, sourceTag, targetTag } = migration;
-  return {
-    ...record,
-    migration: {
-      ...migration,
-      direction: 'back',
-      source: target,
-      target: source,
-      sourceTag: targetTag,
-      targetTag: sourceTag,
-      proof: null,
-    },
-  };
+function beginCopyBack(record: BindingRecord, migration: MigrationState): BindingRecord {
+  const { new: from, original: to } = copiesOf(migration);
+  return { ...record, migration: turnedBack(migration, { from, to }) };
 }
+
+/** Both directions, as in earlier releases. @public */
+export const beginMirror: StepBody = byDirection({ forward: startMirror, back: startMirrorBack });
+
+/** Both directions, as in earlier releases. @public */
+export const validatePair: StepBody = byDirection({
+  forward: validateMirror,
+  back: validateMirrorBack,
+});

@@ -15,7 +15,6 @@ import { z } from 'zod';
 
 import { hasCode } from '../../../core/errors.ts';
 import { replicaText } from '../../../core/ids.ts';
-import type { MigrationState } from '../../../schemas/binding-record.ts';
 import type { InstancePlace, InstanceUris } from '../../contracts.ts';
 import type { FamilyRegistry } from '../../family-registry.ts';
 import { readWhole, removeDurably, writeDurably, writeSynced } from '../../files/durable-files.ts';
@@ -23,6 +22,7 @@ import { readFence } from '../../files/fence-text.ts';
 import type { FileLayer, PathAccess } from '../../files/file-layer.ts';
 import { systemFailure } from '../../files/system-errors.ts';
 import { parkedName } from '../fences/path-fence.ts';
+import { copiesOf, type Migration } from '../migration/copies.ts';
 import { stampOf } from '../record/generation-stamp.ts';
 import { replicaDirectory } from '../record/replica-directory.ts';
 import { makeFor } from './instance-access.ts';
@@ -33,7 +33,7 @@ export interface MigrationSite {
   readonly files: FileLayer;
   readonly families: FamilyRegistry;
   readonly stateDir: string;
-  readonly migration: MigrationState;
+  readonly migration: Migration;
 }
 
 const markingSchema = z.object({
@@ -89,7 +89,8 @@ export async function removeMarkers(site: MigrationSite): Promise<void> {
   const { files, migration } = site;
   const marking = markingFile(site);
   for (const path of [`${marking}.tmp`, marking]) await removeDurably(files, path);
-  for (const { uris } of [migration.source, migration.target]) {
+  const { from, to } = copiesOf(migration);
+  for (const { uris } of [from, to]) {
     for (const { marker } of locationsOf(site, uris)) {
       await unlessFailing(() => removeDurably(files, marker));
     }
@@ -158,8 +159,8 @@ function locationsOf({ families, migration }: MigrationSite, uris: InstanceUris)
 }
 
 async function hasTrace({ files, migration }: MigrationSite, at: Location): Promise<boolean> {
-  const tags = [migration.sourceTag, migration.targetTag];
-  const parked = at.paths.flatMap((path) => tags.map((tag) => parkedName(path, tag)));
+  const { from, to } = copiesOf(migration);
+  const parked = at.paths.flatMap((path) => [from, to].map(({ tag }) => parkedName(path, tag)));
   if (await holdsAnything(files, [at.marker, ...parked])) return true;
   for (const path of at.paths) {
     if ((await readFence(files, path))?.migration === migration.id) return true;

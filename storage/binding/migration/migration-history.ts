@@ -9,14 +9,15 @@ import {
   type StepFacts,
 } from '../../../core/migration/step-facts.ts';
 import type { Phase } from '../../../core/phases.ts';
-import type { MigrationState, StepResult } from '../../../schemas/binding-record.ts';
+import type { StepResult } from '../../../schemas/binding-record.ts';
 import { digestVersion, type DigestVersion } from '../../image/digest/digest-tree.ts';
+import type { Migration } from './copies.ts';
 import { outlineFromJson, type StateOutline } from './state-outline.ts';
 
 export type ResultOf<P extends Phase> = Omit<StepResult, 'info'> & { readonly info: StepFacts[P] };
 
 /** The results of the steps of this phase, oldest first, without decisions made during it. */
-export function resultsOf<P extends Phase>({ results }: MigrationState, phase: P): ResultOf<P>[] {
+export function resultsOf<P extends Phase>({ results }: Migration, phase: P): ResultOf<P>[] {
   return results.flatMap((result) => {
     const info = factsOf(result, phase);
     return info === null ? [] : [{ ...result, info }];
@@ -29,7 +30,7 @@ export function acceptedLosses(results: readonly StepResult[]): Loss[] {
 }
 
 /** The validation that allowed the first cutover; undefined if there is none. */
-export function firstValidation(migration: MigrationState): ResultOf<'validate'> | undefined {
+export function firstValidation(migration: Migration): ResultOf<'validate'> | undefined {
   const { results } = migration;
   const turn = results.findIndex(({ did }) => did === 'rollback-digest');
   const forward = { ...migration, results: turn < 0 ? results : results.slice(0, turn) };
@@ -40,14 +41,14 @@ export function firstValidation(migration: MigrationState): ResultOf<'validate'>
  * The state that a step last read from this side and continued with. The target begins with the
  * source's state. Null before the copy has ended, and if an earlier release made it.
  */
-export function recordedOutline(migration: MigrationState, side: Side): StateOutline | null {
+export function recordedOutline(migration: Migration, side: Side): StateOutline | null {
   const own = migration.results.flatMap((result) => commonFactsOf(result)[`${side}State`] ?? []);
   const json = own.at(-1);
   return json === undefined ? copiedOutline(migration) : outlineFromJson(json);
 }
 
 /** The source's state when it was first copied; null as for {@link recordedOutline}. */
-export function copiedOutline(migration: MigrationState): StateOutline | null {
+export function copiedOutline(migration: Migration): StateOutline | null {
   const [json] = resultsOf(migration, 'copy').flatMap(({ info }) => info.sourceState ?? []);
   return json === undefined ? null : outlineFromJson(json);
 }
@@ -56,12 +57,12 @@ export function copiedOutline(migration: MigrationState): StateOutline | null {
  * The rule by which the migration's two copies are compared. Earlier releases left unlisted
  * snapshot files out of a copy, and recorded no version with it.
  */
-export function digestVersionOf(migration: MigrationState | null): DigestVersion {
+export function digestVersionOf(migration: Migration | null): DigestVersion {
   return (migration && versionsOfCopies(migration).at(-1)) ?? digestVersion;
 }
 
 /** For each copy or mirror that the migration has made, oldest first. */
-export function versionsOfCopies(migration: MigrationState): DigestVersion[] {
+export function versionsOfCopies(migration: Migration): DigestVersion[] {
   return [...resultsOf(migration, 'copy'), ...resultsOf(migration, 'mirror')]
     .filter(({ outcome }) => outcome === 'done')
     .map(({ info }) => (info.digestVersion === undefined ? 1 : digestVersion));
@@ -71,7 +72,7 @@ export function versionsOfCopies(migration: MigrationState): DigestVersion[] {
  * Whether a node could have started on the target, which includes the case that a rollback came
  * during `admit`.
  */
-export function wasAdmitted({ results }: MigrationState): boolean {
+export function wasAdmitted({ results }: Migration): boolean {
   return results.some(({ did }) => did === 'admit');
 }
 
@@ -80,13 +81,13 @@ export function wasAdmitted({ results }: MigrationState): boolean {
  * question that was asked. It expires when the direction changes, a step finds that the plan has to
  * change, or a copy is admitted.
  */
-export function hasAccepted({ results }: MigrationState, loss: Loss): boolean {
+export function hasAccepted({ results }: Migration, loss: Loss): boolean {
   const since = results.slice(results.findLastIndex(endsAcceptance) + 1);
   return acceptedLosses(since).findLast((one) => sideOf(one) === sideOf(loss)) === loss;
 }
 
 /** Whether the operator has decided about this side, one way or the other. */
-export function hasDecidedOn(migration: MigrationState, side: Side): boolean {
+export function hasDecidedOn(migration: Migration, side: Side): boolean {
   return hasAccepted(migration, `${side}-lost`) || hasAccepted(migration, `${side}-behind`);
 }
 

@@ -5,64 +5,70 @@
  */
 import { inPlaceContractVersion } from '../../../core/ids.ts';
 import type { Side } from '../../../core/migration/losses.ts';
-import type { BindingRecord, MigrationState } from '../../../schemas/binding-record.ts';
+import type { BindingRecord } from '../../../schemas/binding-record.ts';
 import type { FamilyRegistry } from '../../family-registry.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
 import { isSame, parkedUris } from '../fences/parking.ts';
 import { parkedName } from '../fences/path-fence.ts';
 import { stampOf } from '../record/generation-stamp.ts';
+import { copiesOf, type Copy, type Migration } from './copies.ts';
 import { resultsOf } from './migration-history.ts';
 
 interface Site {
   readonly files: FileLayer;
   readonly families: FamilyRegistry;
-  readonly migration: MigrationState;
+  readonly migration: Migration;
 }
 
-export function isInPlace({ input }: MigrationState): boolean {
+export function isInPlace({ input }: Migration): boolean {
   return input.contractVersion === inPlaceContractVersion;
 }
 
-/** Whether the record's primary is the record's target. */
-export function isOnTarget({ primary }: BindingRecord, migration: MigrationState): boolean {
-  const { target } = migration;
-  return (
-    isSame(primary, target) && (!isInPlace(migration) || primary.parkedTag === target.parkedTag)
-  );
+/** Whether the record's primary is the copy `to`. */
+export function isOnTarget({ primary }: BindingRecord, migration: Migration): boolean {
+  const { ref } = copiesOf(migration).to;
+  return isSame(primary, ref) && (!isInPlace(migration) || primary.parkedTag === ref.parkedTag);
 }
 
 /**
- * The side, as the record names it, whose directory is at the path. `stranger`: both are parked, so
- * a node or a restore has made it. Null if no directory is there.
+ * The copy whose directory is at the path. `stranger`: both are parked, so a node or a restore has
+ * made it. Null if no directory is there.
  */
-export async function occupantOf(site: Site, path: string): Promise<Side | 'stranger' | null> {
+export async function copyAt(site: Site, path: string): Promise<'from' | 'to' | 'stranger' | null> {
   const { files, migration } = site;
+  const { from, to } = copiesOf(migration);
   const isDirectory = async (name: string) => (await files.stat(name))?.kind === 'directory';
   if (!(await isDirectory(path))) return null;
-  const isSourceParked = await isDirectory(parkedName(path, migration.sourceTag));
-  const isTargetParked = await isDirectory(parkedName(path, migration.targetTag));
-  if (isSourceParked) return isTargetParked ? 'stranger' : 'target';
-  return !isTargetParked && (await hasTargetStamp(site)) ? 'target' : 'source';
+  const isFromParked = await isDirectory(parkedName(path, from.tag));
+  const isToParked = await isDirectory(parkedName(path, to.tag));
+  if (isFromParked) return isToParked ? 'stranger' : 'to';
+  return !isToParked && (await isStamped(site, to)) ? 'to' : 'from';
 }
 
 /** Whether the directory at the path is the copy with this tag. Always so between two paths. */
 export async function isAtPath(site: Site, path: string, tag: string): Promise<boolean> {
   const { files, migration } = site;
   if (!isInPlace(migration)) return (await files.stat(path))?.kind === 'directory';
-  return (await occupantOf(site, path)) === (tag === migration.targetTag ? 'target' : 'source');
+  return (await copyAt(site, path)) === (tag === copiesOf(migration).to.tag ? 'to' : 'from');
 }
 
-/** A target is stamped before it takes the path, with a higher generation than any older copy. */
-async function hasTargetStamp(site: Site): Promise<boolean> {
+/** A copy is stamped before it takes the path, with a higher generation than any older one. */
+async function isStamped(site: Site, to: Copy<'to'>): Promise<boolean> {
   const { families, migration } = site;
-  const { target, targetTag, proof } = migration;
-  const admitted = resultsOf(migration, 'admit').find(({ info }) => info.from === targetTag);
+  const { proof } = migration;
+  const admitted = resultsOf(migration, 'admit').find(({ info }) => info.from === to.tag);
   const least = admitted ? Number(admitted.info.generation) : proof && proof.generation + 1;
   if (least === null) return false;
   // Of several directories, the one with the stamp may be parked already.
-  for (const uris of [target.uris, parkedUris(families, target.uris, targetTag)]) {
+  for (const uris of [to.uris, parkedUris(families, to.uris, to.tag)]) {
     const stamp = await stampOf({ ...site, uris }).catch(() => null);
     if (stamp !== null && stamp.generation >= least) return true;
   }
   return false;
+}
+
+/** {@link copyAt} in earlier releases, with the record's names. @public */
+export async function occupantOf(site: Site, path: string): Promise<Side | 'stranger' | null> {
+  const found = await copyAt(site, path);
+  return found && ({ from: 'source', to: 'target', stranger: 'stranger' } as const)[found];
 }

@@ -1,13 +1,19 @@
 /**
  * The two copies of a migration, as its steps name them. A copy back exchanges `source` and
- * `target` in the record, but not in the input or in messages, so those two words are ambiguous.
+ * `target` in the record, so steps do not see those fields. To a step, the two words are a
+ * {@link Side}: a disk as the input, the operator and every message call it, in both directions.
  */
-import type { Side } from '../../core/migration/losses.ts';
-import type { MigrationState } from '../../schemas/binding-record.ts';
-import type { InstanceUris } from '../../storage/contracts.ts';
+import type { Side } from '../../../core/migration/losses.ts';
+import type { InstanceRef, MigrationState } from '../../../schemas/binding-record.ts';
+import type { InstanceUris } from '../../contracts.ts';
+
+/** A record's migration, whose copies can be reached only through {@link copiesOf}. */
+export type Migration = Omit<MigrationState, 'source' | 'sourceTag' | 'target' | 'targetTag'>;
+
+export type CopyName = keyof Copies;
 
 /** Its name is a part of its type, so a function can refuse any other copy. */
-export interface Copy<Name extends keyof Copies = keyof Copies> {
+export interface Copy<Name extends CopyName = CopyName> {
   readonly name: Name;
   /** What the input and the operator call its disk. */
   readonly side: Side;
@@ -15,8 +21,8 @@ export interface Copy<Name extends keyof Copies = keyof Copies> {
   /** It is parked under this tag, or will be. */
   readonly tag: string;
   /** As the record has it, which tells whether it is parked now. */
-  readonly ref: MigrationState['source'];
-  readonly migration: MigrationState;
+  readonly ref: InstanceRef;
+  readonly migration: Migration;
 }
 
 export interface Copies {
@@ -30,8 +36,9 @@ export interface Copies {
   readonly to: Copy<'to'>;
 }
 
-export function copiesOf(migration: MigrationState): Copies {
-  const { source, sourceTag, target, targetTag, direction } = migration;
+export function copiesOf(migration: Migration): Copies {
+  // Only the type hides these fields.
+  const { source, sourceTag, target, targetTag, direction } = migration as MigrationState;
   const isForward = direction === 'forward';
   const from: Copy<'from'> = {
     name: 'from',
@@ -56,3 +63,11 @@ export function copiesOf(migration: MigrationState): Copies {
     to,
   };
 }
+
+/** The copy on this disk. */
+export function copyOn(migration: Migration, side: Side): Copy<'original' | 'new'> {
+  return copiesOf(migration)[side === 'source' ? 'original' : 'new'];
+}
+
+/** Translates the argument of a released function that takes a side as the record names it. */
+export const recordedAs = { source: 'from', target: 'to' } as const;
