@@ -47,12 +47,15 @@ async function main(): Promise<number> {
     },
   });
   const mutantMs = 1000 * countOf('--seconds', values.seconds);
-  const conditions = conditionsOf(positionals.length > 0 ? positionals : safetyChecks);
-  const all = conditions.flatMap(mutantsOf);
+  const sites = conditionsOf(positionals.length > 0 ? positionals : safetyChecks);
+  const all = sites.flatMap(mutantsOf);
   const mutants =
     values.sample === undefined
       ? all
       : sampleOf(all, countOf('--sample', values.sample), values.seed);
+  // Every switch slows the tests down, so only the sample gets one.
+  const chosen = new Set(mutants.map(({ key }) => key));
+  const conditions = sites.filter((site) => mutantsOf(site).some(({ key }) => chosen.has(key)));
   const files = quickFilesReaching(new Set(conditions.map(({ file }) => file))).filter((file) =>
     values.tests.some((part) => file.includes(part.replace(/\.ts$/, '.js'))),
   );
