@@ -131,7 +131,11 @@ class RolloutSimulation implements AgentObserver {
   }
 }
 
-function rolloutsOf({ clusters, machines, policy }: Plan): ClusterRollout[] {
+export function rolloutsOf({
+  clusters,
+  machines,
+  policy,
+}: Pick<Plan, 'clusters' | 'machines' | 'policy'>): ClusterRollout[] {
   return Array.from({ length: clusters }, (_, c) => {
     const cluster = `c${c + 1}`;
     const members = memberNames.map((member, m) => ({
@@ -148,12 +152,15 @@ function rolloutsOf({ clusters, machines, policy }: Plan): ClusterRollout[] {
   });
 }
 
-function groupOf(world: World, { cluster, members }: ClusterRollout): RaftGroup {
+export function groupOf(world: World, { cluster, members }: ClusterRollout): RaftGroup {
   const nodes = members.map(({ member, host }) => new RaftNode({ cluster, member, host }));
   return new RaftGroup(world, nodes);
 }
 
-function startOf({ scope }: Plan, [input]: readonly ClusterRollout[]): StartOptions {
+export function startOf(
+  { scope }: Pick<Plan, 'scope'>,
+  [input]: readonly ClusterRollout[],
+): StartOptions {
   const { rolloutId, policy, requestedBy } = input ?? {};
   if (scope === 'cluster') {
     const args = [{ rollout: { kind: 'given', input }, coordinator: null }];

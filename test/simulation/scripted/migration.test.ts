@@ -1,0 +1,165 @@
+/** What a single migration does to its node and its group, after each request and failure. */
+import { describe, expect, test } from 'vitest';
+
+import { minuteMs, openFleet } from './open-fleet.ts';
+
+describe('the lock of a group [AVAIL-1]', () => {
+  test('stays with a migration that is abandoned in transition, even if its node serves', async () => {
+    const fleet = await openFleet();
+    fleet.break('probe c1/n1');
+    const first = fleet.migrate('c1/n1');
+    await fleet.waits(first, 'failed');
+    await fleet.request(first, 'abandon');
+    expect(await fleet.ends(first)).toBe('abandoned');
+    const second = fleet.migrate('c1/n2');
+    await fleet.pass(5 * minuteMs);
+    expect(fleet.did('stop')).toEqual(['c1/n1']);
+    expect(await fleet.waits(second, 'lease')).toContain('is in transition, in phase probe');
+
+    fleet.repair();
+    fleet.migrate('c1/n1');
+    await fleet.waits(second, 'soak');
+    expect(fleet.did('probe')).toEqual(['c1/n1', 'c1/n2']);
+  });
+
+  test('passes on when a rollback has ended, and its workflow then ends too', async () => {
+    const fleet = await openFleet();
+    const first = fleet.migrate('c1/n1', { approval: 'manual' });
+    const second = fleet.migrate('c1/n2', { approval: 'manual' });
+    await fleet.pass(minuteMs);
+    const [holder, next] = fleet.node('c1/n1').isStopped ? [first, second] : [second, first];
+    await fleet.request(holder, 'rollback');
+    await fleet.waits(next, 'approval');
+    await fleet.request(next, 'rollback');
+    expect([await fleet.ends(first), await fleet.ends(second)]).toEqual([
+      'rolled-back',
+      'rolled-back',
+    ]);
+    await fleet.until(() => fleet.server.runningIds().length === 0);
+  });
+
+  test('is not granted again after its own workflow was lost', async () => {
+    const fleet = await openFleet();
+    fleet.break('probe c1/n1');
+    await fleet.waits(fleet.migrate('c1/n1'), 'failed');
+    fleet.server.terminate('group/c1');
+    const second = fleet.migrate('c1/n2');
+    await fleet.pass(30 * minuteMs);
+    expect(fleet.did('stop')).toEqual(['c1/n1']);
+    expect(await fleet.waits(second, 'lease')).toContain('c1/n1 is being migrated');
+  });
+});
+
+test('only the approval of the present proof cuts over, and each decision is audited', async () => {
+  const fleet = await openFleet();
+  const run = fleet.migrate('c1/n1', { approval: 'manual' });
+  await fleet.waits(run, 'approval');
+  expect(fleet.status(run)?.actions).toEqual([
+    'pause',
+    'approve',
+    'rollback',
+    'throttle',
+    'abandon',
+  ]);
+  const proof = (await fleet.during(fleet.agents.recordOf(fleet.node('c1/n1'))))?.migration?.proof;
+  await expect(fleet.request(run, 'approveCutover', { ...proof, digest: '0' })).rejects.toThrow(
+    'proof',
+  );
+  await expect(fleet.request(run, 'complete')).rejects.toThrow('it must be soaking');
+  await expect(fleet.request(run, 'cancelRollback')).rejects.toThrow('must be rolling back');
+  await expect(fleet.request(run, 'accept', { loss: 'source-lost' })).rejects.toThrow(
+    'offers none',
+  );
+  expect(fleet.did('swap')).toEqual([]);
+  await fleet.request(run, 'approveCutover', { ...proof });
+  await fleet.waits(run, 'finalize');
+  expect(fleet.status(run)?.actions).toEqual([
+    'pause',
+    'rollback',
+    'complete',
+    'throttle',
+    'abandon',
+  ]);
+  await fleet.request(run, 'complete');
+  expect(fleet.status(run)).toMatchObject({ requested: 'finalize' });
+  expect(await fleet.ends(run)).toBe('finalized');
+  expect(fleet.status(run)).toMatchObject({ actions: [], waiting: null, requested: null });
+  expect(fleet.audited(run)).toBe('start approve cutover complete finalize end');
+});
+
+test('a pause holds the next step, and the stopped node is notified as overdue', async () => {
+  const fleet = await openFleet();
+  const run = fleet.migrate('c1/n1', { finalize: 'auto' });
+  await fleet.after('c1/n1 fence');
+  await fleet.request(run, 'pause');
+  await fleet.pass(30 * minuteMs);
+  expect(fleet.did('copy')).toEqual([]);
+  expect(fleet.status(run)?.actions).toEqual(['resume', 'rollback', 'throttle', 'abandon']);
+  expect(fleet.notified).toContain(`${run} overdue`);
+  await fleet.request(run, 'resume');
+  expect(await fleet.ends(run)).toBe('finalized');
+});
+
+test('no node stops while another is down, neither to migrate nor to roll back [AVAIL-2]', async () => {
+  const fleet = await openFleet();
+  const other = fleet.node('c1/n2');
+  other.downUntilMs = Infinity;
+  const run = fleet.migrate('c1/n1');
+  expect(await fleet.waits(run, 'lease')).toContain('n2 is not healthy');
+  other.downUntilMs = 0;
+  await fleet.waits(run, 'finalize');
+  other.downUntilMs = Infinity;
+  await fleet.request(run, 'rollback');
+  expect(await fleet.waits(run, 'lease')).toContain('n2 is not healthy');
+  expect(fleet.status(run)).toMatchObject({ requested: 'rollback' });
+  await fleet.request(run, 'cancelRollback');
+  other.downUntilMs = 0;
+  await fleet.waits(run, 'finalize');
+  expect(fleet.did('rollback-stop')).toEqual([]);
+});
+
+test('a cancelled rollback starts the node on the target again', async () => {
+  const fleet = await openFleet();
+  const run = fleet.migrate('c1/n1');
+  await fleet.waits(run, 'soak');
+  await fleet.request(run, 'rollback');
+  await expect(fleet.request(run, 'rollback')).rejects.toThrow('already rolling back');
+  await fleet.after('c1/n1 rollback-stop');
+  await fleet.request(run, 'cancelRollback');
+  await fleet.waits(run, 'finalize');
+  expect([fleet.did('start'), fleet.did('start-back')]).toEqual([['c1/n1', 'c1/n1'], []]);
+});
+
+test('probes that fail in the soak roll the node back, and nothing is finalized', async () => {
+  const fleet = await openFleet();
+  const policy = { finalize: 'auto', probeEverySeconds: 30, probeFailures: 2 } as const;
+  const run = fleet.migrate('c1/n1', policy);
+  await fleet.waits(run, 'soak');
+  fleet.break('probe c1/n1');
+  await fleet.after('c1/n1 rollback-stop');
+  fleet.repair();
+  expect(await fleet.ends(run)).toBe('rolled-back');
+  expect(fleet.status(run)).toMatchObject({ reason: expect.stringContaining('probe') });
+});
+
+test('a migration waits for an absent agent, notifies that, and continues by itself', async () => {
+  const fleet = await openFleet();
+  const run = fleet.migrate('c1/n1', { finalize: 'auto' });
+  await fleet.after('c1/n1 copy');
+  fleet.break('agent m1');
+  expect(await fleet.waits(run, 'host-unreachable')).toContain('machine m1');
+  await fleet.pass(20 * minuteMs);
+  expect(fleet.notified).toEqual([`${run} waiting`, `${run} overdue`]);
+  fleet.repair();
+  expect(await fleet.ends(run)).toBe('finalized');
+});
+
+test('a migration that ends while the store is down still records and notifies its end', async () => {
+  const fleet = await openFleet();
+  const run = fleet.migrate('c1/n1', { finalize: 'auto' });
+  await fleet.after('c1/n1 finalize');
+  fleet.control.storeDownUntilMs = fleet.world.nowMs + 10_000;
+  await fleet.ends(run);
+  expect(fleet.audited(run)).toMatch(/finalize end$/);
+  expect(fleet.notified).toEqual([`${run} ended`]);
+});

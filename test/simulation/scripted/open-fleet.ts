@@ -1,0 +1,21 @@
+/**
+ * Lets a test script the real workflows and steps on the simulator's Temporal and clock. It replaces
+ * modules and timers for the whole process, so a test file imports no other code of the product.
+ */
+import { register } from 'node:module';
+
+import { useVirtualTime } from '../boundaries/timers.ts';
+import type { ScriptedFleet, Setting } from './scripted-fleet.ts';
+
+process.env['QUORUMSHIFT_NATIVE'] = 'off';
+register('../boundaries/replace-modules.js', import.meta.url);
+const loaded = await import('./scripted-fleet.ts');
+useVirtualTime();
+
+export const minuteMs = 60_000;
+
+export async function openFleet(setting: Setting = {}): Promise<ScriptedFleet> {
+  const fleet = new loaded.ScriptedFleet(setting);
+  await fleet.during(fleet.agents.start());
+  return fleet;
+}

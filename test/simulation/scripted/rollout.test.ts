@@ -1,0 +1,225 @@
+/** Which members a rollout moves, and in which order, after each request and failure. */
+import { describe, expect, test } from 'vitest';
+
+import { minuteMs, openFleet } from './open-fleet.ts';
+
+const members = ['c1/n1', 'c1/n2', 'c1/n3'];
+
+describe('a cluster', () => {
+  test('stops nobody before its approval is recorded, and its leader last', async () => {
+    const fleet = await openFleet({ approval: 'per-cluster' });
+    const run = fleet.rollOut('cluster');
+    await fleet.waits(run, 'approval');
+    await expect(fleet.request(run, 'complete')).rejects.toThrow('must be soaking');
+    fleet.control.storeDownUntilMs = Infinity;
+    await fleet.request(run, 'approve');
+    await fleet.pass(2 * minuteMs);
+    expect(fleet.steps).toEqual([]);
+    fleet.control.storeDownUntilMs = 0;
+    await fleet.after('c1/n1 stop');
+    await expect(fleet.request(run, 'skip', { member: 'n1' })).rejects.toThrow('in progress');
+    await expect(fleet.request(run, 'skip', { member: 'n9' })).rejects.toThrow('declared');
+    await fleet.waits(run, 'finalize');
+    expect([fleet.did('stop'), fleet.did('finalize')]).toEqual([members, []]);
+    await fleet.request(run, 'complete');
+    expect(await fleet.ends(run)).toBe('finalized');
+    const move = 'begin stop-member cutover';
+    expect(fleet.audited(run)).toBe(
+      `start approve ${move} ${move} transfer-leadership ${move} complete end`,
+    );
+    expect(fleet.notified.at(-1)).toBe(`${run} ended`);
+  });
+
+  test('passes a pause and a throttle on to the member in progress', async () => {
+    const fleet = await openFleet({ shape: 'binary', finalize: 'per-cluster' });
+    const run = fleet.rollOut('cluster');
+    await fleet.after('c1/n2 stop');
+    await fleet.request(run, 'pause');
+    await fleet.request(run, 'throttle', { bytesPerSecond: 5_000 });
+    await fleet.pass(5 * minuteMs);
+    expect(fleet.status('replica/c1/n1')).toMatchObject({ paused: false, bytesPerSecond: null });
+    expect(fleet.status('replica/c1/n2')).toMatchObject({ paused: true, bytesPerSecond: 5_000 });
+    expect(fleet.did('stop')).toEqual(['c1/n1', 'c1/n2']);
+    await fleet.request(run, 'resume');
+    expect(await fleet.ends(run)).toBe('finalized');
+    expect(fleet.status('replica/c1/n3')).toMatchObject({ bytesPerSecond: 5_000 });
+  });
+
+  test.each([
+    ['hold', []],
+    ['rollback-replica', ['c1/n2']],
+  ] as const)(
+    'with onFailure %s rolls back %j, and continues at a resume',
+    async (onFailure, back) => {
+      const fleet = await openFleet({
+        shape: 'binary',
+        finalize: 'per-cluster',
+        onFailure,
+        undoFailedStart: false,
+      });
+      fleet.break('probe c1/n2');
+      const run = fleet.rollOut('cluster');
+      await fleet.until(() => fleet.did('rollback-stop').length + fleet.notified.length > 0);
+      fleet.repair();
+      await fleet.pass(5 * minuteMs);
+      expect(await fleet.waits(run, 'stopped')).toContain('n2');
+      expect([fleet.did('stop'), fleet.did('probe-back')]).toEqual([['c1/n1', 'c1/n2'], back]);
+      await fleet.request(run, 'resume');
+      expect(await fleet.ends(run)).toBe('finalized');
+      expect(fleet.did('finalize').toSorted()).toEqual(members);
+    },
+  );
+
+  test('with onFailure rollback-cluster rolls back the failed member first', async () => {
+    const fleet = await openFleet({ shape: 'binary', onFailure: 'rollback-cluster' });
+    fleet.break('probe c1/n2');
+    const run = fleet.rollOut('cluster');
+    await fleet.after('c1/n2 rollback-stop');
+    fleet.repair();
+    expect(await fleet.ends(run)).toBe('rolled-back');
+    expect(fleet.did('probe-back')).toEqual(['c1/n2', 'c1/n1']);
+  });
+
+  test('waits for a member that is down, and leaves a skipped one alone [AVAIL-2]', async () => {
+    const fleet = await openFleet({ shape: 'binary', finalize: 'per-cluster' });
+    fleet.node('c1/n2').downUntilMs = Infinity;
+    const run = fleet.rollOut('cluster');
+    expect(await fleet.waits(run, 'health')).toContain('n2');
+    await fleet.request(run, 'skip', { member: 'n2' });
+    await fleet.pass(2 * minuteMs);
+    fleet.node('c1/n2').downUntilMs = 0;
+    expect(await fleet.ends(run)).toBe('partly');
+    expect(fleet.did('stop')).toEqual(['c1/n1', 'c1/n3']);
+  });
+
+  test('stops nobody before its window opens', async () => {
+    const fleet = await openFleet({ shape: 'binary', windows: [{ from: '01:00', to: '02:00' }] });
+    await fleet.waits(fleet.rollOut('cluster'), 'window');
+    await fleet.after('c1/n1 stop');
+    expect(Math.floor(fleet.world.elapsedMs / minuteMs)).toBe(60);
+  });
+
+  test.each(['cluster/c1', 'replica/c1/n2'])(
+    'repeats no step after %s was terminated',
+    async (lost) => {
+      const fleet = await openFleet({ shape: 'binary', finalize: 'per-cluster' });
+      const run = fleet.rollOut('cluster');
+      await fleet.after('c1/n2 stop');
+      fleet.server.terminate(lost);
+      if (lost === run) fleet.rollOut('cluster');
+      expect(await fleet.ends(run)).toBe('finalized');
+      expect(fleet.did('stop')).toEqual(members);
+    },
+  );
+
+  test('that is abandoned leaves its members to their operators', async () => {
+    const fleet = await openFleet({ shape: 'binary' });
+    const run = fleet.rollOut('cluster');
+    await fleet.after('c1/n1 stop');
+    await fleet.request(run, 'abandon');
+    expect(await fleet.ends(run)).toBe('abandoned');
+    await fleet.waits('replica/c1/n1', 'finalize');
+    expect(fleet.status('replica/c1/n1')).toMatchObject({ coordinator: null });
+    expect(fleet.did('stop')).toEqual(['c1/n1']);
+  });
+
+  test('gives a member up only once it has left the group', async () => {
+    const fleet = await openFleet({ shape: 'binary', replica: {} });
+    const run = fleet.rollOut('cluster');
+    await fleet.waits(run, 'finalize');
+    const giveUp = () => fleet.request(run, 'skip', { member: 'n2', departed: true });
+    await expect(giveUp()).rejects.toThrow('must have left the Raft configuration');
+    fleet.break('agent m2');
+    Object.assign(fleet.node('c1/n2'), { downUntilMs: Infinity, listedAs: null });
+    await fleet.until(() =>
+      fleet.control.notifications.some(({ text }) => text.includes('--departed')),
+    );
+    await giveUp();
+    await fleet.request(run, 'complete');
+    expect(await fleet.ends(run)).toBe('partly');
+    expect(fleet.did('finalize').toSorted()).toEqual(['c1/n1', 'c1/n3']);
+    expect(await fleet.ends('replica/c1/n2')).toBe('abandoned');
+  });
+});
+
+describe('a fleet', () => {
+  const waves = [{ clusters: 1 }, { clusters: '100%' }];
+  const two = { clusters: 2, shape: 'binary', waves } as const;
+
+  test('needs an approval for its second wave, also if every run continues as new', async () => {
+    const fleet = await openFleet({ ...two, approval: 'per-wave' });
+    const run = fleet.rollOut('fleet');
+    await fleet.after('c1/n2 stop');
+    await expect(fleet.request(run, 'complete')).rejects.toThrow('must be soaking');
+    await expect(fleet.request(run, 'approve')).rejects.toThrow('must be waiting');
+    for (const id of fleet.server.runningIds()) fleet.server.suggestContinueAsNew(id);
+    await fleet.waits(run, 'wave-approval');
+    expect(fleet.did('stop')).toEqual(members);
+    await fleet.request(run, 'approve');
+    await fleet.waits(run, 'finalize');
+    await fleet.request(run, 'complete');
+    expect(await fleet.ends(run)).toBe('finalized');
+    expect(fleet.did('finalize')).toHaveLength(6);
+    expect(fleet.audited(run)).toMatch(/^start .*approve .*complete .*end$/);
+    expect(fleet.notified.filter((line) => line.endsWith('ended'))).toEqual([`${run} ended`]);
+  });
+
+  test('stops in an emergency without its store, and then rolls back what has begun', async () => {
+    const fleet = await openFleet(two);
+    const run = fleet.rollOut('fleet');
+    await fleet.after('c1/n2 stop');
+    await expect(fleet.request(run, 'skip', { cluster: 'c1' })).rejects.toThrow('in progress');
+    fleet.control.storeDownUntilMs = fleet.world.nowMs + 3 * minuteMs;
+    await fleet.request(run, 'stop');
+    await fleet.pass(5 * minuteMs);
+    await fleet.request(run, 'rollback');
+    await fleet.pass(minuteMs);
+    await expect(fleet.request(run, 'rollback')).rejects.toThrow('must not be rolling back');
+    expect(fleet.did('rollback-stop')).toEqual([]);
+    await fleet.request(run, 'resume');
+    expect(await fleet.ends(run)).toBe('rolled-back');
+    expect(fleet.did('stop')).toEqual(['c1/n1', 'c1/n2']);
+    expect(fleet.did('probe-back')).toEqual(['c1/n2', 'c1/n1']);
+  });
+
+  test('begins no cluster beyond its failure budget, and retries at a resume', async () => {
+    const fleet = await openFleet({ ...two, finalize: 'per-cluster' });
+    fleet.break('replace c1/n1');
+    const run = fleet.rollOut('fleet');
+    await fleet.waits(run, 'budget');
+    await expect(fleet.request(run, 'skip', { cluster: 'c9' })).rejects.toThrow('part of');
+    await fleet.request(run, 'skip', { cluster: 'c2' });
+    await fleet.request(run, 'throttle', { bytesPerSecond: 5_000 });
+    fleet.repair();
+    await fleet.request(run, 'resume');
+    expect(await fleet.ends(run)).toBe('partly');
+    expect(fleet.did('stop')).toEqual(['c1/n1', ...members]);
+    expect(fleet.status('replica/c1/n3')).toMatchObject({ bytesPerSecond: 5_000 });
+    expect([...fleet.control.results.values()].map(({ outcome }) => outcome).toSorted()).toEqual([
+      'finalized',
+      'skipped',
+    ]);
+  });
+
+  test('skips a blocked cluster, says so, and serves the next [ROLL-7]', async () => {
+    const fleet = await openFleet({ ...two, finalize: 'per-wave', skipBlockedAfterSeconds: 60 });
+    fleet.break('agent m1');
+    expect(await fleet.ends(fleet.rollOut('fleet'))).toBe('partly');
+    expect(fleet.did('stop')).toEqual(['c2/n1', 'c2/n2', 'c2/n3']);
+    expect(fleet.control.notifications.map(({ text }) => text)).toContainEqual(
+      expect.stringMatching(/^c1 was skipped/),
+    );
+  });
+
+  test('takes clusters on the same machines in turn, also after it was terminated', async () => {
+    const fleet = await openFleet({ ...two, machines: 3, waves: [{ clusters: '100%' }] });
+    const run = fleet.rollOut('fleet');
+    await fleet.after('c1/n1 stop');
+    fleet.server.terminate(run);
+    fleet.rollOut('fleet');
+    await fleet.after('c2/n1 stop');
+    expect(fleet.did('probe')).toEqual(members);
+    await fleet.request(run, 'abandon');
+    expect(await fleet.ends(run)).toBe('abandoned');
+  });
+});

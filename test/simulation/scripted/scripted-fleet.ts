@@ -1,0 +1,191 @@
+/**
+ * Clusters `c1`, `c2`… of the members `n1` to `n3`, each on its own machine `m1`, `m2`… Time passes
+ * only while a test awaits a method. Every test fails if a node is stopped while another is down.
+ */
+import type { AuditEntry } from '../../../activities/contract.ts';
+import { contractVersion } from '../../../core/ids.ts';
+import { isPhase } from '../../../core/phases.ts';
+import type { ClusterRollout } from '../../../schemas/cluster-rollout.ts';
+import { migrationInputSchema, type MigrationInput } from '../../../schemas/migration.ts';
+import { inputDigest } from '../../../schemas/input-digest.ts';
+import type { ClusterStatus, FleetStatus, MigrationStatus } from '../../../workflows/messages.ts';
+import { Agents, families, type AgentObserver } from '../rollout/agents.ts';
+import { ControlPlane } from '../rollout/control-plane.ts';
+import type { Plan, Scope } from '../rollout/plan.ts';
+import type { RaftGroup, RaftNode } from '../rollout/raft-group.ts';
+import { groupOf, rolloutsOf, startOf } from '../rollout/simulate-rollout.ts';
+import type { ActivityTask } from '../temporal/activity-queues.ts';
+import { Server } from '../temporal/server.ts';
+import { World } from '../world.ts';
+
+export interface Setting extends Partial<Plan['policy']> {
+  readonly clusters?: number;
+  readonly machines?: number;
+}
+
+type Status = MigrationStatus | ClusterStatus | FleetStatus;
+
+const longestWaitMs = 3 * 60 * 60_000;
+const queries = ['status', 'clusterStatus', 'fleetStatus'];
+
+export class ScriptedFleet implements AgentObserver {
+  readonly world = (World.current = new World(1));
+  readonly server = new Server(this.world);
+  readonly agents: Agents;
+  readonly control: ControlPlane;
+  /** The steps that have ended, as `c1/n1 stop`. */
+  readonly steps: string[] = [];
+  readonly #audit: AuditEntry[] = [];
+  readonly #rollouts: readonly ClusterRollout[];
+  readonly #groups: ReadonlyMap<string, RaftGroup>;
+
+  constructor({ clusters = 1, machines = 3 * clusters, ...given }: Setting) {
+    const usual = { target: 'memory://new-{cluster}-{member}', soakSeconds: 120 };
+    const policy = { ...usual, replica: { probeEverySeconds: null }, ...given };
+    this.server.latencyMs = () => 10;
+    this.#rollouts = rolloutsOf({ clusters, machines, policy });
+    this.#groups = new Map(this.#rollouts.map((one) => [one.cluster, groupOf(this.world, one)]));
+    for (const group of this.#groups.values()) while (group.leader?.member !== 'n3') group.elect();
+    this.agents = new Agents(this.server, this.#groups, this);
+    this.control = new ControlPlane(this.server, this.#rollouts);
+    this.control.onAudit = (entry) => this.#audit.push(entry);
+  }
+
+  /** As `cluster/c1 failed`. */
+  get notified(): string[] {
+    return this.control.notifications.map(({ subject, kind }) => `${subject} ${kind}`);
+  }
+
+  /** The actions that the audit log has for this workflow. */
+  audited(workflowId: string): string {
+    return this.#audit
+      .flatMap(({ subject, action }) => (subject === workflowId ? action : []))
+      .join(' ');
+  }
+
+  node(name: string): RaftNode {
+    const [cluster = '', member = ''] = name.split('/');
+    return this.agents.nodeOf({ cluster, member });
+  }
+
+  group(cluster: string): RaftGroup {
+    const group = this.#groups.get(cluster);
+    if (group === undefined) throw new Error(`there is no cluster ${cluster}`);
+    return group;
+  }
+
+  /** The members that have taken this step, in their order. */
+  did(step: string): string[] {
+    return this.steps.flatMap((line) => (line.endsWith(` ${step}`) ? line.split(' ', 1) : []));
+  }
+
+  /** @param what as in {@link Agents.brokenUntilMs} */
+  break(what: string): void {
+    this.agents.brokenUntilMs.set(what, Infinity);
+  }
+
+  repair(): void {
+    this.agents.brokenUntilMs.clear();
+  }
+
+  /** Starts a single migration, or continues it from its record. @returns its workflow's id */
+  migrate(name: string, policy: Partial<MigrationInput['policy']> = {}): string {
+    const { cluster, member, host } = this.node(name);
+    const input = migrationInputSchema.parse({
+      contractVersion,
+      migrationId: `of-${member}`,
+      replica: { cluster, member },
+      host,
+      source: families.expand(`memory://${cluster}-${member}`),
+      target: families.expand(`memory://new-${cluster}-${member}`),
+      policy: { approval: 'none', soakSeconds: 120, probeEverySeconds: null, ...policy },
+      requestedBy: 'operator',
+    });
+    const workflowId = `replica/${name}`;
+    const args = [{ input, inputDigest: inputDigest(input), notifies: true }];
+    void this.server.start({ type: 'migrateReplica', workflowId, args });
+    return workflowId;
+  }
+
+  /** Starts the rollout of `c1` or of all clusters. @returns its workflow's id */
+  rollOut(scope: Scope): string {
+    const options = startOf({ scope }, this.#rollouts);
+    void this.server.start(options);
+    return options.workflowId;
+  }
+
+  /** Undefined until the workflow has read its configuration. */
+  status(workflowId: string): Status | undefined {
+    try {
+      const answers = queries.map((name) => this.server.runOf(workflowId)?.query(name));
+      return answers.find(Boolean) as Status | undefined;
+    } catch (error) {
+      if (String(error).includes('has not been read yet')) return undefined;
+      throw error;
+    }
+  }
+
+  /** Sends an update. @throws if the workflow refuses it */
+  async request(workflowId: string, name: string, more: object = {}): Promise<void> {
+    const usual = { operationId: this.server.newId(), by: 'operator', reason: 'a test' };
+    const given = { ...usual, member: null, ...more };
+    await this.during(this.server.update(workflowId, { name, given }));
+  }
+
+  /** Runs until the workflow shows this wait. @returns its reason */
+  async waits(workflowId: string, kind: string): Promise<string> {
+    await this.during(async () => {
+      do await this.world.sleep(3_000);
+      while (this.status(workflowId)?.waiting?.kind !== kind);
+    });
+    return this.status(workflowId)?.waiting?.reason ?? '';
+  }
+
+  /** Runs until the workflow has closed. @returns its outcome, or else how it has closed */
+  async ends(workflowId: string): Promise<unknown> {
+    await this.until(() => this.server.runOf(workflowId)?.closing != null);
+    const closing = this.server.runOf(workflowId)?.closing;
+    return closing?.as === 'completed' ? (closing.result as Status).outcome : closing?.as;
+  }
+
+  /** Runs until the agent has ended this step, of which the workflow has not heard yet. */
+  after(step: string): Promise<void> {
+    return this.until(() => this.steps.includes(step));
+  }
+
+  pass(ms: number): Promise<void> {
+    return this.during(this.world.sleep(ms));
+  }
+
+  async during<Result>(work: Promise<Result> | (() => Promise<Result>)): Promise<Result> {
+    const result = typeof work === 'function' ? work() : work;
+    let isOver = false;
+    void Promise.allSettled([result]).then(() => (isOver = true));
+    this.world.after(0, () => {});
+    await this.until(() => isOver);
+    return result;
+  }
+
+  async until(holds: () => boolean): Promise<void> {
+    const { world } = this;
+    const limit = world.after(longestWaitMs, () => {
+      const waits = this.server.runningIds().map((id) => [id, this.status(id)?.waiting]);
+      world.violate('the test waits in vain', JSON.stringify(waits));
+    });
+    await world.run(holds);
+    limit.cancel();
+    if (world.violation !== null) throw new Error(Object.values(world.violation).join(': '));
+  }
+
+  beforeTask(): void {}
+
+  afterTask(node: RaftNode, { name }: ActivityTask, answer: unknown): void {
+    if (answer !== null && isPhase(name)) this.steps.push(`${node.name} ${name}`);
+  }
+
+  beforeStop(node: RaftNode): void {
+    const group = this.group(node.cluster);
+    if (group.isUp(node) && !group.nodes.every((other) => group.isUp(other)))
+      this.world.violate('a member that the quorum needs is stopped', node.name);
+  }
+}
