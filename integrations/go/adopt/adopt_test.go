@@ -68,8 +68,10 @@ func (s *service) write() {
 }
 
 // hold keeps the file open in another process, until the test ends.
-func (s *service) hold() {
-	file, err := os.OpenFile(s.file(), os.O_RDWR, 0)
+func (s *service) hold() { s.holdFile(s.file()) }
+
+func (s *service) holdFile(path string) {
+	file, err := os.OpenFile(path, os.O_RDWR, 0)
 	s.must(err)
 	defer file.Close()
 	holder := exec.Command("cat")
@@ -159,6 +161,23 @@ var situations = map[string]func(s *service){
 		s.neitherStarts()
 		s.must(os.Rename(kept+".away", kept))
 		s.must(s.join())
+	},
+	"kept stores are not restored while they are being repaired": func(s *service) {
+		backup, err := os.ReadFile(s.file())
+		s.must(err)
+		s.write()
+		s.interruptJoin("Reopened", 1)
+		kept := s.find("*/old/store")[0]
+		s.must(os.WriteFile(kept, backup, 0o600))
+		s.holdFile(kept)
+		s.refuses(s.join(), "end that process")
+		s.neitherStarts()
+	},
+	"a second leave does not touch the stores that the first is writing": func(s *service) {
+		s.must(s.join())
+		s.at("Copied", 1, func() { s.refuses(s.leave(), "another Leave") })
+		s.must(s.leave())
+		s.onlyOriginalStarts(2)
 	},
 	"a node that has joined never gets its old stores back": func(s *service) {
 		s.must(s.join())

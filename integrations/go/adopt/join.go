@@ -94,7 +94,7 @@ func (n Node) enter(ctx context.Context, replica *raftstore.Store, begin func(id
 	if err := syncPaths(n.Directory); err != nil {
 		return err
 	}
-	if err := n.confirm(ctx, replica, id); err != nil {
+	if err := n.confirm(ctx, replica, id, hasFence); err != nil {
 		return err
 	}
 	return n.save(replica, joined, id)
@@ -110,7 +110,7 @@ func (n Node) commit(replica *raftstore.Store, id string) error {
 
 // confirm checks that the fenced stores still equal the replica, and that nobody can write to them.
 // Not every store has a lock, so the original program may have run during the copy.
-func (n Node) confirm(ctx context.Context, replica *raftstore.Store, id string) error {
+func (n Node) confirm(ctx context.Context, replica *raftstore.Store, id string, isResumed bool) error {
 	// The replica of a new member is empty.
 	if used, err := raft.HasExistingState(replica, replica, replica.Snapshots()); !used || err != nil {
 		return err
@@ -124,6 +124,10 @@ func (n Node) confirm(ctx context.Context, replica *raftstore.Store, id string) 
 	}
 	isOutdated := false
 	err := n.requireUnused(old)
+	// Stores in use cannot be compared, and may have been damaged or restored since an earlier call.
+	if isResumed && errors.Is(err, errInUse) {
+		return fmt.Errorf("%w. Neither program starts: end that process, and join again", err)
+	}
 	if err == nil {
 		err = n.using(old, func(source raftstore.Stores) error {
 			err := n.compare(ctx, replica.Stores(), source)

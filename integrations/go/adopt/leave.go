@@ -22,6 +22,15 @@ func (n Node) Leave(ctx context.Context, replica *raftstore.Store) error {
 		if err := n.Check(replica); err != nil {
 			return err
 		}
+		lock, err := lockDirectory(n.workDirectory(id))
+		if err != nil {
+			return err
+		}
+		defer lock.Close()
+		// The lock's previous holder may have left meanwhile, and the new stores are then its own.
+		if err := n.Check(replica); err != nil {
+			return err
+		}
 		if err := n.copyOut(ctx, replica, id, fresh); err != nil {
 			// The partial copy may have filled the disk.
 			err = errors.Join(err, os.RemoveAll(fresh), n.giveToService(id))
