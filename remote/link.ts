@@ -168,7 +168,8 @@ export class Link {
       if (signal.aborted) return;
       if (failures === 0) say(`${this.name}: disconnected; its agent restarts a stopped server`);
       failures += 1;
-      this.#logins.isUnshared = true;
+      // A master may hold the dead connection, but is the only way in once a new login is refused.
+      this.#logins.isUnshared = !lastProblem.includes('Permission denied');
       // It may have been rebooted, and its job identifies it.
       this.#logins.boot = undefined;
       try {

@@ -127,6 +127,32 @@ test('a login that hangs in a ControlMaster is repeated without it', async () =>
   expect(await ended).toEqual({ output: 'alone\n', reason: null });
 });
 
+test('a lost session returns through the ControlMaster if a new login is refused', async () => {
+  const source = { log: 'wal:///raft', meta: 'wal:///raft', snapshot: 'wal:///raft' };
+  const members = [{ member: 'n1', host: 'm1', agentId: null, raftId: 'n1', source, target: null }];
+  const names = { contractVersion: 1, rolloutId: 'r1', requestedBy: 'operator', cluster: 'kv' };
+  const rollout = { ...names, members, policy: { shape: 'binary' } };
+  const run = { runId: '0'.repeat(12), goal: 'upgrade', operator: 'root', isRollingBack: false };
+  const job = { ...run, rollout, addresses: {}, bytesBefore: {} };
+  const session = `import { Peer } from '${resolve('dist/remote/peer.js')}';
+    new Peer(process.stdin, process.stdout, {
+      claim: async () => (${JSON.stringify(job)}),
+      admitAgent: async () => {},
+      survey: () => process.exit(1),
+    });`;
+  writeFileSync(join(directory, 'session.mjs'), session);
+  sshDoes(`if [ "$1 $2" = '-S none' ]; then echo 'Permission denied (publickey).' >&2; exit 255; fi
+    ${asRoot}; case "$*" in *session-main*) exec '${process.execPath}' session.mjs ;; esac`);
+  const link = new Link('m1', options);
+  await link.open();
+  const staying = link.stayConnected(job.runId, 'default');
+  await expect(link.call('survey')).rejects.toHaveProperty('code', 'migrate.unreachable');
+  await eventually('the second session', async () => lines.includes('m1: connected again'));
+  expect(lines.join()).toContain('Permission denied');
+  await link.close();
+  await staying;
+});
+
 test('a call that reads is given up, and one that changes is not', async () => {
   const session = `import { Peer } from '${resolve('dist/remote/peer.js')}';
     let finish;
