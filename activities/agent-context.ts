@@ -14,7 +14,7 @@ import type { FamilyRegistry } from '../storage/family-registry.ts';
 import type { FileLayer } from '../storage/files/file-layer.ts';
 import type { StepRequest, Addressee, BindingView, StepProgress } from './contract.ts';
 import type { MemberAdapters } from './members/adapters/member-adapter.ts';
-import { isInPlace, isOnTarget } from '../storage/binding/migration/path-occupant.ts';
+import { isInPlace, primaryCopy } from '../storage/binding/migration/path-occupant.ts';
 import type { Sites } from './server/site.ts';
 
 export interface AgentContext {
@@ -103,7 +103,9 @@ export function viewOf(record: BindingRecord, migrationId: string): BindingView 
     ...(migration?.rollback && { rollbackReason: migration.rollback.reason.slice(0, 1000) }),
     lastEnded: lastEnded?.id ?? null,
     ...(migration &&
-      isInPlace(migration) && { inPlace: { isOnTarget: isOnTarget(record, migration) } }),
+      isInPlace(migration) && {
+        inPlace: { isOnTarget: primaryCopy(record, migration).side === 'target' },
+      }),
   };
 }
 

@@ -1,6 +1,6 @@
 /**
- * The code of each step and compensation, in one table for each mode, and one for its copy back.
- * The rows follow `core/migration-steps.ts`, and each row reads in the order in which it runs.
+ * The code of each step and compensation, in one table for each mode, with the rows that a copy
+ * back replaces. The rows follow `core/migration-steps.ts`, and each reads in the order of its run.
  */
 import { assert } from '../../core/errors.ts';
 import { isStepPhase, phaseNames, type MigrationMode, type StepPhase } from '../../core/phases.ts';
@@ -154,6 +154,9 @@ const stopped: Table = {
     }),
     after: [thenDeleteTarget],
   },
+
+  'forward-digest': { run: forwardDigest },
+  'forward-restore': { run: forwardRestore },
 };
 
 /** From `new`, which the node ran on, to a fresh instance at the paths of `original`. */
@@ -163,7 +166,6 @@ const stoppedCopyBack: Table = {
   validate: { before: [unlessFreshIsLost], run: validateCopyBack },
   'digest-again': { before: [unlessFreshIsLost], run: readAgainInCopyBack },
   swap: { before: [unlessFreshIsLost], run: swapToFresh },
-  repoint: { run: repointTo('to') },
   admit: { before: [ifFreshIsSound, putVaultDbInPlace], run: admit, after: [thenNameVaultDb] },
   start: {
     before: [ifFreshIsSound, unlessRecovering, ifVaultDbIsThere],
@@ -174,9 +176,6 @@ const stoppedCopyBack: Table = {
     run: withDependents('probe', 'original'),
     after: [suspectFresh],
   },
-
-  'forward-digest': { run: forwardDigest },
-  'forward-restore': { run: forwardRestore },
 };
 
 const binary: Table = {
@@ -209,7 +208,7 @@ export const stepTables: Readonly<Record<MigrationMode, Table>> = { live, stoppe
 
 const tablesByDirection = {
   forward: stepTables,
-  back: { live: { ...live, ...liveCopyBack }, stopped: stoppedCopyBack, binary },
+  back: { live: { ...live, ...liveCopyBack }, stopped: { ...stopped, ...stoppedCopyBack }, binary },
 } as const;
 
 /** The body of each phase, which chooses its row by the migration's mode and direction. */

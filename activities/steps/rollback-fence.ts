@@ -31,7 +31,7 @@ import { withMoved } from '../step-runner/copy-changes.ts';
 import { inspect, markSide, replicaAccess } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { locationDoubt } from './checks/copy-findings.ts';
-import { copyAt, isInPlace, isOnTarget } from '../../storage/binding/migration/path-occupant.ts';
+import { copyAt, isInPlace, primaryCopy } from '../../storage/binding/migration/path-occupant.ts';
 
 export const rollbackFence: StepBody = async (step) => {
   const aside: LeftAside[] = [];
@@ -53,7 +53,7 @@ export const rollbackFence: StepBody = async (step) => {
       const parked = withMoved(withMoved(migration, 'from', 'parked'), 'to', 'parked');
       return {
         ...record,
-        primary: copiesOf(parked)[isOnTarget(record, migration) ? 'to' : 'from'].ref,
+        primary: copiesOf(parked)[primaryCopy(record, migration).name].ref,
         migration: { ...parked, leftAside: [...migration.leftAside, ...aside] },
       };
     },
@@ -129,7 +129,7 @@ export async function fenceSide(step: Step, side: Side): Promise<LeftAside[]> {
  */
 async function isToFence(step: Step, side: Side, path: string): Promise<boolean> {
   const { record, migration } = step.guard;
-  const primary = isOnTarget(record, migration) ? 'to' : 'from';
+  const primary = primaryCopy(record, migration).name;
   const occupant = await copyAt(inspect(step), path);
   const name = occupant === null || occupant === 'stranger' ? primary : occupant;
   return side === copiesOf(migration)[name].side;

@@ -1,6 +1,7 @@
 /** How a step names the two copies. The compiler checks the types when it builds this file. */
 import { expect, expectTypeOf, test } from 'vitest';
 
+import { viewOf } from '../../activities/agent-context.ts';
 import type { Step } from '../../activities/step-runner/step.ts';
 import type { Inspection } from '../../activities/steps/checks/copy-findings.ts';
 import type { discardWritten } from '../../activities/steps/discard.ts';
@@ -37,4 +38,18 @@ storiesOn((root) => new Machine(root, {}), events)('`original` and `new` keep th
   'at soak': copies('source', 'target'),
   [copyingBack]: copies('target', 'source'),
   [`${copyingBack}, cancel, forward-restore`]: copies('source', 'target'),
+});
+
+function reports(side: Side): Check {
+  return stating(`reports the ${side}`, ({ machine: { record } }) =>
+    expect(record && viewOf(record, 'm1').inPlace).toEqual({ isOnTarget: side === 'target' }),
+  );
+}
+
+const inPlace = { from: 'boltdb', to: 'wal', isInPlace: true };
+
+storiesOn((root) => new Machine(root, inPlace), events)('the status names the primary [CUT-15]', {
+  'at swap': reports('source'),
+  [copyingBack]: reports('target'),
+  [`${copyingBack}, swap`]: reports('source'),
 });

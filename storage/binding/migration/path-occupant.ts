@@ -30,6 +30,10 @@ export function isOnTarget({ primary }: BindingRecord, migration: Migration): bo
   return isSame(primary, ref) && (!isInPlace(migration) || primary.parkedTag === ref.parkedTag);
 }
 
+export function primaryCopy(record: BindingRecord, migration: Migration): Copy<'from' | 'to'> {
+  return copiesOf(migration)[isOnTarget(record, migration) ? 'to' : 'from'];
+}
+
 /**
  * The copy whose directory is at the path. `stranger`: both are parked, so a node or a restore has
  * made it. Null if no directory is there.
