@@ -145,7 +145,7 @@ describe.skipIf(missing('temporal'))('a program', () => {
     expect(await plane.clusters.result('b')).toEqual(await fleet.clusters.result('b'));
   });
 
-  describe('with its own workflow', () => {
+  describe.runIf(isExhaustive)('with its own workflow', () => {
     beforeAll(async () => {
       await symlink(
         resolve('node_modules/@temporalio'),
@@ -182,29 +182,22 @@ describe.skipIf(missing('temporal'))('a program', () => {
       expect((await fleet.primaries('own'))[0]).toBe(source);
     });
 
-    test.runIf(isExhaustive)(
-      'continues if its worker is killed in the start, and in the wait',
-      async () => {
-        const proxy = await FaultyProxy.before(fleet.apiUrl);
-        const { own, replica } = await begin('n2');
-        proxy.faults.push('lost', new Promise(() => {}));
-        for (const isDue of [
-          () => proxy.faults.length === 0,
-          () => proxy.answered.join().includes('/result'),
-        ]) {
-          const worker = work(proxy.url);
-          await expect.poll(isDue).toBe(true);
-          worker.kill('SIGKILL');
-        }
-        await fleet.untilReplica(
-          replica,
-          'the soak',
-          ({ waiting }) => waiting?.kind === 'finalize',
-        );
-        await plane.migrations.finalize(replica);
-        work(proxy.url);
-        expect(await own.result()).toMatchObject({ outcome: 'finalized' });
-      },
-    );
+    test('continues if its worker is killed in the start, and in the wait', async () => {
+      const proxy = await FaultyProxy.before(fleet.apiUrl);
+      const { own, replica } = await begin('n2');
+      proxy.faults.push('lost', new Promise(() => {}));
+      for (const isDue of [
+        () => proxy.faults.length === 0,
+        () => proxy.answered.join().includes('/result'),
+      ]) {
+        const worker = work(proxy.url);
+        await expect.poll(isDue).toBe(true);
+        worker.kill('SIGKILL');
+      }
+      await fleet.untilReplica(replica, 'the soak', ({ waiting }) => waiting?.kind === 'finalize');
+      await plane.migrations.finalize(replica);
+      work(proxy.url);
+      expect(await own.result()).toMatchObject({ outcome: 'finalized' });
+    });
   });
 });

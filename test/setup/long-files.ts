@@ -69,7 +69,6 @@ export const gateAndAll: readonly string[] = [
   'e2e/failures/lost-disk.test.ts',
   'e2e/failures/process-start.test.ts',
   'e2e/failures/recover.test.ts',
-  'e2e/fleet/late-runs.test.ts',
   'e2e/fleet/schedules.test.ts',
   'control/fleet-health.test.ts',
   'e2e/fleet/upgrade.test.ts',
@@ -136,7 +135,6 @@ export const gateAndAll: readonly string[] = [
   'integrations/go/replacement.test.ts',
   'package/examples.test.ts',
   'package/library.test.ts',
-  'package/light-client.test.ts',
   'package/native-parts.test.ts',
   'simulation/availability.test.ts',
   'simulation/kept.test.ts',
@@ -243,6 +241,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/fleet/last-report.test.ts': 'simulation/rollout delays reports too',
   'e2e/fleet/late-orders.test.ts':
     'Waits for the time-outs of lost orders, which simulation/rollout loses too',
+  'e2e/fleet/late-runs.test.ts': 'simulation/scripted/schedule has the rules',
   'e2e/fleet/long-waits.test.ts':
     'Soaks in real time. e2e/replica/continued-as-new continues a run too',
   'e2e/fleet/lost-databases.test.ts':
@@ -310,6 +309,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'integrations/braft/braft-live.test.ts': 'Needs braft (BRAFT_ROOT), which no package source has',
   'integrations/cpp/earlier-host.test.ts':
     'Needs QUORUMSHIFT_LONG=1, and builds an earlier release',
+  'package/light-client.test.ts': 'Installs and bundles the client, which package/examples runs',
   'package/release.test.ts':
     'Installs and compresses every dependency. package/library tests the packed package',
   'simulation/reach.test.ts': 'Runs 600 seeds. The other files of simulation/ run a sample',

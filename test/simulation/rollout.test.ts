@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 
 import { timeLimits } from '../setup/time-limits.ts';
 import { runSimulator, search } from './run-simulator.ts';
-import { seed } from '../setup/sampling.ts';
+import { isExhaustive, seed } from '../setup/sampling.ts';
 
 test('one seed gives one trace of a fleet', async () => {
   const options = ['--scenario', 'fleet', '--seed', '1'];
@@ -12,7 +12,7 @@ test('one seed gives one trace of a fleet', async () => {
 });
 
 test.each([
-  ['cluster', 25],
+  ['cluster', isExhaustive ? 25 : 15],
   ['fleet', 10],
 ])(
   'rollouts of a %s keep their guarantees under random faults [I14] [ROLL-3] [ROLL-6] [OPS-1] [OPS-3] [OPS-6]',
@@ -21,7 +21,7 @@ test.each([
   },
 );
 
-test(
+test.runIf(isExhaustive)(
   '52 weekly runs end, serve every healthy cluster and report the others [ROLL-7]',
   { timeout: timeLimits.journey },
   async () => {

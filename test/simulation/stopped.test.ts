@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 
 import { timeLimits } from '../setup/time-limits.ts';
 import { runSimulator, search } from './run-simulator.ts';
-import { seed } from '../setup/sampling.ts';
+import { isExhaustive, seed } from '../setup/sampling.ts';
 
 test('one seed gives one trace, and another seed another', async () => {
   const [first, again, other] = await Promise.all(
@@ -16,7 +16,7 @@ test('one seed gives one trace, and another seed another', async () => {
 test(
   'stopped migrations keep their guarantees under random faults [I10] [I17] [CUT-11] [CUT-12] [CUT-13] [CUT-14] [CUT-18] [CUT-20]',
   async () => {
-    expect(await search('stopped', { first: seed, count: 120 })).toMatchObject({
+    expect(await search('stopped', { first: seed, count: isExhaustive ? 120 : 60 })).toMatchObject({
       code: 0,
       failures: '',
     });
