@@ -133,6 +133,10 @@ const sourceIsNewer = `${sourceRan}, repoint fails, rollback, at rollback-digest
 const unused = `${repointing}, rollback, at rollback-digest`;
 
 stories('a rollback returns to the copy that has every write, or asks [CUT-11] [CUT-12]', {
+  [`${deciding}, target is unmounted, target starts empty, rollback-digest`]: fails(
+    'migration.needs-choice',
+    'not mounted',
+  ),
   [`${deciding}, rollback-digest`]: returns(true),
   [`${deciding}, earlier release, rollback-digest`]: returns(true),
   [`${deciding}, target is written, rollback-digest`]: goesTo('copy', { reason: undefined }),

@@ -121,3 +121,17 @@ describe('the lock of a group [I14]', () => {
     expect(nextAction(state, nowMs)).toEqual(expected);
   });
 });
+
+test.each([
+  [true, true, 'grant'],
+  [true, false, 'check-holders'],
+  [false, true, 'check-holders'],
+])(
+  'holder only rejoining: %s, requester may pass it: %s, leads to %s [AVAIL-1]',
+  (isRejoining, passesRejoining, action) => {
+    const state = new GroupState({ group: 'kv', isUnsure: false }, nowMs);
+    grant(state, { ...first, isRejoining }, nowMs);
+    takeRequest(state, { ...second, passesRejoining });
+    expect(nextAction(state, nowMs).do).toBe(action);
+  },
+);

@@ -46,9 +46,15 @@ export function patched(): boolean {
   return true;
 }
 
-export function upsertSearchAttributes(): void {}
+export function upsertSearchAttributes(
+  pairs: readonly { key: Definition; value: unknown }[],
+): void {
+  for (const { key, value } of pairs) WorkflowRun.active.shown[key.name] = value;
+}
 
-export function upsertMemo(): void {}
+export function upsertMemo(memo: object): void {
+  Object.assign(WorkflowRun.active.shown, memo);
+}
 
 export function uuid4(): string {
   return WorkflowRun.active.server.newId();

@@ -76,6 +76,12 @@ export class Agents {
     this.#startAgent(node.host, reboots ? 'second boot' : 'first boot');
   }
 
+  /** Puts the node's machine back to before its first migration. Its agent keeps its id. */
+  async revert(node: RaftNode): Promise<void> {
+    await createReplica(node);
+    this.#startAgent(node.host, 'first boot', this.#contexts.get(node.host)?.agentId);
+  }
+
   async recordOf({ cluster, member, host }: RaftNode): Promise<BindingRecord | null> {
     const context = this.#contexts.get(host);
     return context ? recordStore(context, { replica: { cluster, member } }).read() : null;
@@ -87,10 +93,10 @@ export class Agents {
     return node;
   }
 
-  #startAgent(host: string, computer = 'first boot'): void {
+  #startAgent(host: string, computer = 'first boot', agentId = this.#server.newId()): void {
     const context: AgentContext = {
       config: agentConfigSchema.parse({ host, stateDir: '/state', roots: ['/data'], hooks }),
-      agentId: this.#server.newId(),
+      agentId,
       runsOn: { computer, process: host },
       files: new CrashFileLayer(),
       families,

@@ -26,6 +26,12 @@ export class ControlPlane {
   losesAnswersUntilMs = 0;
   readonly notifications: Notice[] = [];
   readonly results = new Map<string, ClusterResult>();
+  /** As the server describes any schedule. */
+  readonly schedule = {
+    info: { nextActionTimes: [], numActionsMissedCatchupWindow: 0, createdAt: new Date(0) },
+    state: { paused: false },
+    raw: {},
+  };
   onAudit: (entry: AuditEntry) => void = () => {};
   readonly #server: Server;
   /** The server recognizes a repeated signal only within one run. */
@@ -65,6 +71,7 @@ export class ControlPlane {
       options: { namespace: 'default', identity: 'control' },
       withDeadline: (_atMs: number, work: () => unknown) => work(),
       workflow: { getHandle: (workflowId: string) => ({ describe: () => describe(workflowId) }) },
+      schedule: { getHandle: () => ({ describe: async () => this.schedule }) },
       workflowService: { signalWorkflowExecution: (sent: SignalRequest) => this.#signal(sent) },
     };
     return client as Client;
@@ -117,11 +124,14 @@ function storeOf(rollouts: readonly ClusterRollout[], control: ControlPlane): Co
         next: from + 2 < listed.length ? from + 2 : null,
         total: listed.length,
       }),
-      cluster: async ({ cluster }: { cluster: string }) =>
-        rollouts.find((one) => one.cluster === cluster),
+      cluster: async ({ cluster, rolloutId }: Pick<ClusterRollout, 'cluster' | 'rolloutId'>) => ({
+        ...rollouts.find((one) => one.cluster === cluster),
+        rolloutId,
+      }),
     },
     rollouts: {
       open: async () => ({ fresh: startedMs === null, startedMs: (startedMs ??= Date.now()) }),
+      pinned: async () => null,
       record: async (result: ClusterResult) => void results.set(result.cluster, result),
       results: async ({ clusters }: { clusters: string[] }) =>
         clusters.flatMap((cluster) => results.get(cluster) ?? []),

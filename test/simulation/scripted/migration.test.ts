@@ -163,3 +163,49 @@ test('a migration that ends while the store is down still records and notifies i
   expect(fleet.audited(run)).toMatch(/finalize end$/);
   expect(fleet.notified).toEqual([`${run} ended`]);
 });
+
+test('a machine that has lost its record is left alone until an operator decides [CUT-20]', async () => {
+  const fleet = await openFleet();
+  const run = fleet.migrate('c1/n1', { finalize: 'auto' });
+  await fleet.waits(run, 'soak');
+  await fleet.during(fleet.agents.revert(fleet.node('c1/n1')));
+  expect(await fleet.waits(run, 'failed')).toContain('no such migration open');
+  await expect(fleet.request(run, 'complete')).rejects.toThrow('must be soaking');
+  await fleet.request(run, 'resume');
+  await fleet.pass(5 * minuteMs);
+  expect(fleet.status(run)?.actions).toEqual(['resume --allow reverted-machine', 'abandon']);
+  expect(fleet.listed(run)).toBe('waiting-failed');
+  expect(fleet.steps.at(-1)).toBe('c1/n1 probe');
+  await fleet.request(run, 'allow', { allow: ['reverted-machine'] });
+  expect(await fleet.ends(run)).toBe('finalized');
+  expect(fleet.did('copy')).toHaveLength(2);
+});
+
+test('a rollout’s late order does not repeat a rollback that was cancelled', async () => {
+  const fleet = await openFleet();
+  const run = 'replica/c1/n1';
+  await fleet.waits(fleet.rollOut('cluster'), 'finalize');
+  await fleet.request(run, 'rollback');
+  await fleet.after('c1/n1 rollback-stop');
+  await fleet.request(run, 'cancelRollback');
+  await fleet.waits(run, 'finalize');
+  await fleet.request(run, 'memberOrder', { order: 'rollback', cancelledMs: 0 });
+  await fleet.pass(minuteMs);
+  expect(fleet.did('rollback-stop')).toEqual(['c1/n1']);
+});
+
+test('a rollout’s late order does not finalize a member that waits to roll back', async () => {
+  const fleet = await openFleet({ shape: 'binary' });
+  const run = 'replica/c1/n1';
+  const order = (given: object) => fleet.request(run, 'memberOrder', given);
+  await fleet.waits(fleet.rollOut('cluster'), 'finalize');
+  await order({ order: 'abandon', migrationId: 'another' });
+  await order({ order: 'pause' });
+  await order({ order: 'resume', keepsFailuresFromMs: 0 });
+  fleet.node('c1/n2').downUntilMs = Infinity;
+  await fleet.request(run, 'rollback');
+  await fleet.waits(run, 'lease');
+  await order({ order: 'complete' });
+  fleet.node('c1/n2').downUntilMs = 0;
+  expect(await fleet.ends(run)).toBe('rolled-back');
+});

@@ -85,11 +85,74 @@ describe('a cluster', () => {
     fleet.node('c1/n2').downUntilMs = Infinity;
     const run = fleet.rollOut('cluster');
     expect(await fleet.waits(run, 'health')).toContain('n2');
+    const roles = ['follower', 'unreachable', 'leader'].map((role) => ({ standing: { role } }));
+    expect(fleet.status(run)).toMatchObject({ members: roles });
     await fleet.request(run, 'skip', { member: 'n2' });
     await fleet.pass(2 * minuteMs);
     fleet.node('c1/n2').downUntilMs = 0;
     expect(await fleet.ends(run)).toBe('partly');
     expect(fleet.did('stop')).toEqual(['c1/n1', 'c1/n3']);
+  });
+
+  test('leaves its leader running if it does not step down, until a resume', async () => {
+    const fleet = await openFleet({ shape: 'binary', finalize: 'per-cluster' });
+    fleet.group('c1').futileStepDowns = 2;
+    const run = fleet.rollOut('cluster');
+    expect(await fleet.waits(run, 'failed')).toContain('n3');
+    expect(fleet.did('stop')).toEqual(['c1/n1', 'c1/n2']);
+    fleet.group('c1').unansweredStepDowns = 0;
+    await fleet.request(run, 'resume');
+    expect(await fleet.ends(run)).toBe('finalized');
+  });
+
+  test('finalizes nobody while one member fails its probe [CUT-19]', async () => {
+    const fleet = await openFleet({ finalize: 'per-cluster' });
+    const run = fleet.rollOut('cluster');
+    await fleet.waits(run, 'soak');
+    fleet.break('probe c1/n3');
+    await fleet.pass(10 * minuteMs);
+    expect(fleet.status(run)?.waiting?.reason).toContain('n3');
+    expect(fleet.did('finalize')).toEqual([]);
+    fleet.repair();
+    await fleet.request(run, 'resume');
+    expect(await fleet.ends(run)).toBe('finalized');
+  });
+
+  test('shows and notifies a pause of one member, and resumes it', async () => {
+    const fleet = await openFleet({ shape: 'binary', finalize: 'per-cluster' });
+    const run = fleet.rollOut('cluster');
+    await fleet.after('c1/n1 stop');
+    await fleet.request('replica/c1/n1', 'pause');
+    await fleet.pass(6 * minuteMs);
+    expect([fleet.listed(run), fleet.notified]).toEqual(['waiting-paused', [`${run} waiting`]]);
+    await fleet.request(run, 'resume');
+    expect(await fleet.ends(run)).toBe('finalized');
+    expect(fleet.listed(run)).toBe('ended');
+  });
+
+  test('notices a reverted machine, although the member’s workflow was lost [CUT-20]', async () => {
+    const fleet = await openFleet({ shape: 'binary' });
+    const run = fleet.rollOut('cluster');
+    await fleet.waits(run, 'finalize');
+    await fleet.during(fleet.agents.revert(fleet.node('c1/n1')));
+    fleet.server.terminate('replica/c1/n1');
+    await fleet.pass(10 * minuteMs);
+    expect(fleet.status('replica/c1/n1')?.waiting).toMatchObject({ code: 'record.reverted' });
+    expect(fleet.did('stop')).toEqual(members);
+  });
+
+  test('gives a rebuilt server up, and changes nothing on it', async () => {
+    const fleet = await openFleet({ shape: 'binary', replica: {} });
+    const run = fleet.rollOut('cluster');
+    await fleet.waits(run, 'soak');
+    await fleet.during(fleet.agents.rebuild(fleet.node('c1/n2'), true));
+    await fleet.pass(10 * minuteMs);
+    expect(fleet.control.notifications.at(-1)?.text).toContain('--departed');
+    await fleet.request(run, 'skip', { member: 'n2', departed: true });
+    await fleet.waits(run, 'finalize');
+    await fleet.request(run, 'complete');
+    expect(await fleet.ends(run)).toBe('partly');
+    expect(fleet.did('finalize').toSorted()).toEqual(['c1/n1', 'c1/n3']);
   });
 
   test('stops nobody before its window opens', async () => {
@@ -155,8 +218,12 @@ describe('a fleet', () => {
     for (const id of fleet.server.runningIds()) fleet.server.suggestContinueAsNew(id);
     await fleet.waits(run, 'wave-approval');
     expect(fleet.did('stop')).toEqual(members);
+    await fleet.until(() => fleet.listed(run) === 'waiting-wave-approval');
     await fleet.request(run, 'approve');
+    await fleet.after('c2/n1 stop');
+    expect(fleet.status(run)?.stage).toBe('running');
     await fleet.waits(run, 'finalize');
+    expect(fleet.status(run)?.stage).toBe('finalizing');
     await fleet.request(run, 'complete');
     expect(await fleet.ends(run)).toBe('finalized');
     expect(fleet.did('finalize')).toHaveLength(6);
@@ -209,6 +276,37 @@ describe('a fleet', () => {
     expect(fleet.control.notifications.map(({ text }) => text)).toContainEqual(
       expect.stringMatching(/^c1 was skipped/),
     );
+  });
+
+  test('waits for another rollout of its cluster, and leaves that one alone', async () => {
+    const fleet = await openFleet({ shape: 'binary', approval: 'per-cluster' });
+    const input = { ...fleet.rollouts[0], rolloutId: 'other' };
+    const args = [{ rollout: { kind: 'given', input }, coordinator: null }];
+    void fleet.server.start({ type: 'migrateCluster', workflowId: 'cluster/c1', args });
+    const run = fleet.rollOut('fleet');
+    await fleet.pass(minuteMs);
+    await fleet.request(run, 'pause');
+    await fleet.pass(minuteMs);
+    expect(fleet.status('cluster/c1')).toMatchObject({ paused: false });
+    await fleet.request('cluster/c1', 'abandon');
+    await fleet.request(run, 'resume');
+    await fleet.until(() => fleet.server.memoOf('cluster/c1')?.['rolloutId'] === 'r1');
+  });
+
+  test('moves every member’s storage before it upgrades any program', async () => {
+    const fleet = await openFleet({ shape: 'staged', finalize: 'per-cluster' });
+    expect(await fleet.ends(fleet.rollOut('fleet'))).toBe('finalized');
+    const changes = fleet.steps.join().match(/swap|replace/g);
+    expect(changes?.join(' ')).toBe('swap swap swap replace replace replace');
+  });
+
+  test('waits for its window to begin, but not once every cluster soaks', async () => {
+    const windows = [{ from: '00:05', to: '00:08' }];
+    const fleet = await openFleet({ shape: 'binary', soakSeconds: 3600, windows });
+    const run = fleet.rollOut('fleet');
+    await fleet.waits(run, 'window');
+    await fleet.pass(15 * minuteMs);
+    expect([fleet.did('probe'), fleet.status(run)?.waiting?.kind]).toEqual([members, 'soak']);
   });
 
   test('takes clusters on the same machines in turn, also after it was terminated', async () => {

@@ -26,6 +26,7 @@ export interface Setting extends Partial<Plan['policy']> {
 type Status = MigrationStatus | ClusterStatus | FleetStatus;
 
 const longestWaitMs = 3 * 60 * 60_000;
+const searchAttributes = ['QuorumshiftState'];
 const queries = ['status', 'clusterStatus', 'fleetStatus'];
 
 export class ScriptedFleet implements AgentObserver {
@@ -36,18 +37,18 @@ export class ScriptedFleet implements AgentObserver {
   /** The steps that have ended, as `c1/n1 stop`. */
   readonly steps: string[] = [];
   readonly #audit: AuditEntry[] = [];
-  readonly #rollouts: readonly ClusterRollout[];
+  readonly rollouts: readonly ClusterRollout[];
   readonly #groups: ReadonlyMap<string, RaftGroup>;
 
   constructor({ clusters = 1, machines = 3 * clusters, ...given }: Setting) {
     const usual = { target: 'memory://new-{cluster}-{member}', soakSeconds: 120 };
     const policy = { ...usual, replica: { probeEverySeconds: null }, ...given };
     this.server.latencyMs = () => 10;
-    this.#rollouts = rolloutsOf({ clusters, machines, policy });
-    this.#groups = new Map(this.#rollouts.map((one) => [one.cluster, groupOf(this.world, one)]));
+    this.rollouts = rolloutsOf({ clusters, machines, policy });
+    this.#groups = new Map(this.rollouts.map((one) => [one.cluster, groupOf(this.world, one)]));
     for (const group of this.#groups.values()) while (group.leader?.member !== 'n3') group.elect();
     this.agents = new Agents(this.server, this.#groups, this);
-    this.control = new ControlPlane(this.server, this.#rollouts);
+    this.control = new ControlPlane(this.server, this.rollouts);
     this.control.onAudit = (entry) => this.#audit.push(entry);
   }
 
@@ -88,10 +89,9 @@ export class ScriptedFleet implements AgentObserver {
     this.agents.brokenUntilMs.clear();
   }
 
-  /** Starts a single migration, or continues it from its record. @returns its workflow's id */
-  migrate(name: string, policy: Partial<MigrationInput['policy']> = {}): string {
+  inputOf(name: string, policy: Partial<MigrationInput['policy']> = {}): MigrationInput {
     const { cluster, member, host } = this.node(name);
-    const input = migrationInputSchema.parse({
+    return migrationInputSchema.parse({
       contractVersion,
       migrationId: `of-${member}`,
       replica: { cluster, member },
@@ -101,17 +101,36 @@ export class ScriptedFleet implements AgentObserver {
       policy: { approval: 'none', soakSeconds: 120, probeEverySeconds: null, ...policy },
       requestedBy: 'operator',
     });
+  }
+
+  /** Starts a single migration, or continues it from its record. @returns its workflow's id */
+  migrate(name: string, policy: Partial<MigrationInput['policy']> = {}): string {
+    const input = this.inputOf(name, policy);
     const workflowId = `replica/${name}`;
-    const args = [{ input, inputDigest: inputDigest(input), notifies: true }];
+    const args = [{ input, inputDigest: inputDigest(input), notifies: true, searchAttributes }];
     void this.server.start({ type: 'migrateReplica', workflowId, args });
     return workflowId;
   }
 
   /** Starts the rollout of `c1` or of all clusters. @returns its workflow's id */
   rollOut(scope: Scope): string {
-    const options = startOf({ scope }, this.#rollouts);
-    void this.server.start(options);
+    const options = startOf({ scope }, this.rollouts);
+    void this.server.start({
+      ...options,
+      args: [{ ...(options.args[0] as object), searchAttributes }],
+    });
     return options.workflowId;
+  }
+
+  /** Runs a workflow that only reads. @returns its result */
+  async ask(type: string, ...args: unknown[]): Promise<unknown> {
+    const closing = await this.during(this.server.start({ type, workflowId: type, args }));
+    return closing.as === 'completed' ? closing.result : closing;
+  }
+
+  /** The state under which Temporal's lists, and so the alerts, find the run. */
+  listed(workflowId: string): unknown {
+    return this.server.runOf(workflowId)?.shown['QuorumshiftState'];
   }
 
   /** Undefined until the workflow has read its configuration. */

@@ -51,6 +51,8 @@ export interface StartOptions {
   readonly args: unknown[];
   readonly workflowIdReusePolicy?: string;
   readonly memo?: Readonly<Record<string, unknown>>;
+  /** What a schedule adds to the run's `workflowInfo()`. */
+  readonly info?: object;
 }
 
 /** Copies a value through JSON, because everything that crosses the server is JSON. */
@@ -61,6 +63,8 @@ export function overTheWire<Value>(value: Value): Value {
 export class WorkflowRun {
   /** As in its history: its argument, and the results of its activities. */
   readonly received: unknown[] = [];
+  /** The memo and the search attributes that it has set. */
+  readonly shown: Record<string, unknown> = {};
   static #active: WorkflowRun | null = null;
 
   readonly server: ServerOfRun;

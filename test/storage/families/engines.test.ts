@@ -198,7 +198,10 @@ describe.each([rocksdbFamily, sqliteFamily])('family $name', (family) => {
     strictEqual(second.progress?.lastIndex, 5n);
     await second.append(batchOf(entriesOf(6n, 7n, 2n)));
     await second.publish();
+    // A crash after the marker's removal leaves the checkpoint, which no later import may resume.
+    await writeFile(join(path, 'quorumshift-checkpoint.json'), checkpoint);
     const instance = await family.open(uris, 'read-write', context);
+    await rejects(readFile(join(path, 'quorumshift-checkpoint.json')), { code: 'ENOENT' });
     const entries = [...entriesOf(1n, 5n), ...entriesOf(6n, 7n, 2n)];
     deepStrictEqual(await dumpState(instance), dumpModel({ ...emptyModel, entries }));
     await instance.close();

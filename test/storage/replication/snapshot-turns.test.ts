@@ -85,6 +85,34 @@ describe('a snapshot that could not be prepared', () => {
   });
 });
 
+test('a mirror that fails during a snapshot is detached only once [DUAL-8]', async () => {
+  const [mirrorFiles, causes] = [new CrashFileLayer(2), [] as Error[]];
+  const { instance } = await openPairAt(
+    {
+      primary: local,
+      mirror: local,
+      directory: () => '/detached',
+      onFailure: 'detach',
+      detached: async (cause) => void causes.push(cause),
+      filesOf: (side) => (side === 'mirror' ? mirrorFiles : files),
+    },
+    { log: 'pair:', meta: 'pair:', snapshot: 'pair:' },
+    { mode: 'create', context: { files } },
+  );
+  async function* withFailedVote(): AsyncGenerator<Buffer> {
+    yield Buffer.from('fi');
+    mirrorFiles.failAt({ operation: 'rename', code: 'EIO', nth: 1 });
+    await instance.apply({ meta: { term: 9n } });
+    mirrorFiles.failAt({ operation: 'write', code: 'EIO', nth: 1 });
+    yield Buffer.from('ve');
+  }
+  const writer = await instance.snapshots.begin(metaAt(5n));
+  await writer.file(file, withFailedVote());
+  await instance.apply({ snapshot: await writer.prepare() });
+  expect(causes).toHaveLength(1);
+  expect(await contentOf(await instance.snapshots.latest())).toBe('five');
+});
+
 describe('the sides of a pair', () => {
   test('change between two snapshots: one that begins at that moment waits for it [CUT-2] [DUAL-7]', async () => {
     const { instance, engine } = await openPairOf(local, local);

@@ -1,0 +1,142 @@
+/** Whether a schedule's run begins, and what a plan says before any rollout. */
+import { describe, expect, test } from 'vitest';
+
+import { minuteMs, openFleet } from './open-fleet.ts';
+import type { ScriptedFleet } from './scripted-fleet.ts';
+
+const watch = 'schedule/weekly';
+
+interface Due {
+  readonly overlap: 'skip' | 'buffer-one';
+  readonly lateMs?: number;
+  /** The previous run has ended so long after this one was due. */
+  readonly busyMs?: number;
+  readonly lastFailure?: object;
+}
+
+/** Starts a run as Temporal's scheduler does, and the workflow that watches the schedule. */
+function becomeDue({ server, world, rollouts }: ScriptedFleet, due: Due): string {
+  const { overlap, lateMs = 0, busyMs = -minuteMs, lastFailure } = due;
+  const atMs = world.nowMs - lateMs;
+  const info = {
+    typedSearchAttributes: { get: () => new Date(atMs) },
+    startTime: new Date(world.nowMs),
+    lastResult: { busyUntilMs: atMs + busyMs },
+    lastFailure,
+  };
+  const pinned = { fleet: 'prod', snapshot: 'a digest', policy: rollouts[0]?.policy };
+  const args = [{ ...pinned, schedule: 'weekly', overlap }];
+  void server.start({ type: 'watchSchedule', workflowId: watch, args });
+  void server.start({ type: 'scheduledFleet', workflowId: 'run', args, info });
+  return 'run';
+}
+
+async function expectRun(fleet: ScriptedFleet, state: string): Promise<void> {
+  await fleet.pass(2_000);
+  expect(fleet.server.runOf(watch)?.shown['runs']).toMatchObject([{ state }]);
+  expect(fleet.notified.includes(`${watch} failed`)).toBe(!['began', 'waiting'].includes(state));
+}
+
+describe('a schedule’s run [OPS-13]', () => {
+  const lateMs = 10 * minuteMs;
+  const unapproved = { shape: 'binary', approval: 'per-cluster' } as const;
+
+  test.each<[Due, string]>([
+    [{ overlap: 'skip', lateMs: 80_000 }, 'began'],
+    [{ overlap: 'skip', lateMs, busyMs: 0 }, 'missed'],
+    [{ overlap: 'buffer-one', lateMs, busyMs: 0 }, 'began'],
+    [{ overlap: 'buffer-one', lateMs, busyMs: -1 }, 'missed'],
+    [{ overlap: 'buffer-one', lateMs, lastFailure: {} }, 'began'],
+  ])('with %j is listed as %s', async (due, state) => {
+    const fleet = await openFleet(unapproved);
+    becomeDue(fleet, due);
+    await expectRun(fleet, state);
+    expect(fleet.server.isRunning('fleet/prod')).toBe(state === 'began');
+    expect(fleet.server.runOf(watch)?.shown['late']).toBe(state === 'missed' ? 1 : undefined);
+  });
+
+  test('is skipped beside another rollout', async () => {
+    const fleet = await openFleet(unapproved);
+    fleet.rollOut('fleet');
+    expect(await fleet.ends(becomeDue(fleet, { overlap: 'skip' }))).toBe('skipped');
+    await expectRun(fleet, 'skipped');
+  });
+
+  test.each<[string, string, (fleet: ScriptedFleet) => unknown]>([
+    ['nothing else happens', 'began', () => {}],
+    ['Temporal pauses it', 'dropped', ({ control }) => (control.schedule.state.paused = true)],
+    [
+      'it is created anew',
+      'dropped',
+      ({ control, world }) => (control.schedule.info.createdAt = new Date(world.nowMs)),
+    ],
+    [
+      'it is paused and resumed',
+      'dropped',
+      (fleet) =>
+        fleet.request('run', 'scheduleStopped', { how: 'paused', atMs: fleet.world.nowMs }),
+    ],
+  ])('that waits for another rollout, while %s, is listed as %s', async (_, state, meanwhile) => {
+    const fleet = await openFleet(unapproved);
+    const other = fleet.rollOut('fleet');
+    fleet.server.suggestContinueAsNew(becomeDue(fleet, { overlap: 'buffer-one' }));
+    await fleet.pass(3 * minuteMs);
+    await expectRun(fleet, 'waiting');
+    await meanwhile(fleet);
+    fleet.server.terminate(other);
+    await fleet.pass(minuteMs);
+    await expectRun(fleet, state);
+    expect(fleet.server.isRunning(other)).toBe(state === 'began');
+  });
+
+  test('that Temporal has missed is notified once', async () => {
+    const fleet = await openFleet();
+    fleet.control.schedule.info.numActionsMissedCatchupWindow = 1;
+    const args = [{ schedule: 'weekly' }];
+    void fleet.server.start({ type: 'watchSchedule', workflowId: watch, args });
+    fleet.server.suggestContinueAsNew(watch);
+    await fleet.pass(minuteMs);
+    expect(fleet.notified).toEqual([`${watch} failed`]);
+  });
+});
+
+describe('a plan', () => {
+  const windows = [{ from: '01:00', to: '02:00' }];
+
+  test.each([
+    ['storage', 'hold', 3],
+    ['staged', 'restart', 0],
+    ['binary', 'hold', 0],
+  ] as const)(
+    'of shape %s with atWindowEnd %s warns of %i long stops',
+    async (shape, atWindowEnd, count) => {
+      const fleet = await openFleet({ shape, atWindowEnd, windows, order: ['n2'] });
+      const plan = await fleet.ask('planCluster', fleet.rollouts[0]);
+      expect(plan).toMatchObject({ order: ['n2', 'n1', 'n3'], refusals: [] });
+      expect(JSON.stringify(plan).match(/down until the next one/g) ?? []).toHaveLength(count);
+      expect(fleet.steps).toEqual([]);
+    },
+  );
+
+  test('names a member in transition, and a machine that does not answer', async () => {
+    const fleet = await openFleet();
+    await fleet.waits(fleet.migrate('c1/n2', { approval: 'manual' }), 'approval');
+    expect(
+      await fleet.ask('planReplica', fleet.inputOf('c1/n1', { approval: 'manual' })),
+    ).toMatchObject({
+      findings: expect.arrayContaining([
+        expect.objectContaining({ check: 'no wait while stopped' }),
+        expect.objectContaining({ measured: expect.stringContaining('n2 is not healthy') }),
+      ]),
+    });
+    fleet.break('agent m1');
+    expect(await fleet.ask('planCluster', fleet.rollouts[0], { survey: 'checks' })).toMatchObject({
+      members: [{ problem: 'the agent of machine m1 does not answer' }, {}, { problem: null }],
+      survey: { isMigrating: true, inTransition: ['n2'], open: ['n2'] },
+    });
+    expect(await fleet.ask('readMachines', { hosts: ['m1', 'm2'], isPing: true })).toMatchObject([
+      { answer: null, problem: 'its agent did not answer within 5 s' },
+      { problem: null },
+    ]);
+  });
+});
