@@ -309,6 +309,25 @@ describe('a fleet', () => {
     expect([fleet.did('probe'), fleet.status(run)?.waiting?.kind]).toEqual([members, 'soak']);
   });
 
+  test('that is started again takes its cluster over, and can pause and resume it', async () => {
+    const fleet = await openFleet({ shape: 'binary', approval: 'per-cluster' });
+    const run = fleet.rollOut('fleet');
+    await fleet.waits('cluster/c1', 'approval');
+    fleet.server.terminate(run);
+    fleet.rollOut('fleet');
+    await fleet.pass(5_000);
+    const found = { cluster: 'c1', waiting: { kind: 'approval' } };
+    expect(fleet.status(run)).toMatchObject({ clusters: [found] });
+    for (const [request, paused] of [
+      ['pause', true],
+      ['resume', false],
+    ] as const) {
+      await fleet.request(run, request);
+      await fleet.pass(5_000);
+      expect(fleet.status('cluster/c1')).toMatchObject({ paused });
+    }
+  });
+
   test('takes clusters on the same machines in turn, also after it was terminated', async () => {
     const fleet = await openFleet({ ...two, machines: 3, waves: [{ clusters: '100%' }] });
     const run = fleet.rollOut('fleet');
