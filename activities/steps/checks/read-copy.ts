@@ -100,7 +100,7 @@ export async function readUnlocked(
   });
 }
 
-/** Opens a copy where the record has it, to read all of it. @throws the codes of unreadable state */
+/** Opens a copy for a full read, where the record has it. @throws the codes of unreadable state */
 export function openWhole({ files, families }: AgentContext, ref: InstanceRef): Promise<Instance> {
   return families.open(urisNow(families, ref), 'read-only', { files, readsAll: true });
 }

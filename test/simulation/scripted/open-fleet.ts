@@ -1,5 +1,5 @@
 /**
- * Lets a test script the real workflows and steps on the simulator's Temporal and clock. It replaces
+ * Lets a test script the real workflows on the simulator's Temporal and clock. It replaces
  * modules and timers for the whole process, so a test file imports no other code of the product.
  */
 import { register } from 'node:module';
