@@ -31,7 +31,7 @@ import {
 } from '../steps/checks/stop-checks.ts';
 import { ifNewIsSound } from '../steps/checks/target-checks.ts';
 import { ifNothingIsLost, thenRecordState } from '../steps/checks/upgrade-checks.ts';
-import { copy, copyBack, copyForward } from '../steps/copy.ts';
+import { copyBack, copyForward } from '../steps/copy.ts';
 import { readAgain, readAgainInCopyBack } from '../steps/digest-again.ts';
 import { discard, thenDeleteTarget } from '../steps/discard.ts';
 import { fence, fenceTarget } from '../steps/fence.ts';
@@ -54,11 +54,11 @@ import {
 } from '../steps/live/live-steps.ts';
 import { lookAtSource, lookAtTarget } from '../steps/look-for-open-files.ts';
 import { publish } from '../steps/publish.ts';
-import { repoint, repointTo } from '../steps/repoint.ts';
+import { repointTo } from '../steps/repoint.ts';
 import { rollbackDigest } from '../steps/rollback-digest.ts';
-import { swap, swapBack, swapToFresh, swapToNew } from '../steps/swap.ts';
+import { swapBack, swapToFresh, swapToNew } from '../steps/swap.ts';
 import { unfence } from '../steps/unfence.ts';
-import { validate, validateCopy, validateCopyBack } from '../steps/validate.ts';
+import { validateCopy, validateCopyBack } from '../steps/validate.ts';
 import {
   writeNewVaultDb,
   parkVaultDb,

@@ -13,7 +13,7 @@ import { stating, type Check } from './outcomes.ts';
 import { storiesOn } from './stories.ts';
 
 test('a step can neither read the record’s names, nor discard the copy that it reads', () => {
-  type Visible = keyof Step['guard']['migration'] | keyof Inspection['migration'];
+  type Visible = keyof (Step['guard'] & Inspection)['migration'];
   expectTypeOf<Extract<Visible, `${Side}${string}`>>().toBeNever();
   expectTypeOf<Copy<'from'>>().not.toExtend<Parameters<typeof discardWritten>[1]>();
   expectTypeOf<Copy<'new'>>().not.toExtend<Copy<'original'>>();
