@@ -240,6 +240,14 @@ describe('a replica has one owner [OPS-5] [CUT-1]', () => {
       uris: families.expand(`sqlite://${m.root}/data/old/raft/log2`),
     });
   });
+
+  test('no path counts as free while a cluster’s records cannot be listed', async () => {
+    const m = emptyMachine();
+    put(`${m.root}/state/replicas/notes`);
+    symlinkSync('c1', `${m.root}/state/replicas/c1`);
+    const site = { ...where, stateDir: `${m.root}/state`, uris: m.target };
+    await expect(requireUnnamed(site)).rejects.toThrow('ELOOP');
+  });
 });
 
 describe('the record', () => {

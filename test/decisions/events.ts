@@ -1,5 +1,6 @@
 /** What operators, nodes and disks do in the stories of stories.ts. */
 import {
+  chmodSync,
   cpSync,
   mkdirSync,
   readdirSync,
@@ -157,6 +158,7 @@ const diskEvents = ofSides({
       holds: 'nothing',
     });
   },
+  'is private': (m, side) => m.paths(side).forEach((path) => chmodSync(path, 0o700)),
   'is deleted': (m, side) => m.paths(side).forEach((path) => remove(m.locate(side, path))),
   'is emptied': (m, side) =>
     m

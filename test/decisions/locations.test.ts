@@ -1,5 +1,6 @@
 /** The checks of fences and of locations. */
 import { mkdirSync, readFileSync, symlinkSync } from 'node:fs';
+import { dirname } from 'node:path';
 
 import { describe, expect, test } from 'vitest';
 
@@ -24,6 +25,7 @@ import {
 import { checkCarried } from '../../storage/binding/locations/access-checks.ts';
 import { requireUnderRoots } from '../../storage/binding/locations/allowed-roots.ts';
 import { snapshotLeftBehind } from '../../storage/binding/locations/external-snapshot.ts';
+import { requireRecognised } from '../../storage/binding/locations/former-location.ts';
 import { missingStorage, missingVote } from '../../storage/binding/locations/missing-storage.ts';
 import { nodeFileLayer as files } from '../../storage/files/node-file-layer.ts';
 import { lies } from '../storage/binding/small-instance.ts';
@@ -247,4 +249,16 @@ describe('a location', () => {
       expect.stringContaining('cannot be set'),
     ]);
   });
+});
+
+test('the disk of a deleted primary is recognized by its fence alone', async () => {
+  const m = emptyMachine();
+  const [path = ''] = m.paths('source');
+  const former = { ref: { family: 'local', uris: m.source, parkedTag: null }, wasPrimary: true };
+  const check = () => requireRecognised(m.store, families, former);
+  mkdirSync(dirname(path), { recursive: true });
+  await expectRefusal(m, 'mirror.location-missing', check);
+  const fence = { replica: 'c1/m1', migration: 'm1', parked: `${path}.quorumshift-m1` };
+  await writeFence(files, path, { ...fence, holds: 'deleted' });
+  await expect(check()).resolves.toBeUndefined();
 });

@@ -9,7 +9,16 @@ import { nodeFileLayer as files } from '../../storage/files/node-file-layer.ts';
 import { holdOpen } from '../host/support/hold-open.ts';
 import { events, fileOf } from './events.ts';
 import { families, Machine } from './machine.ts';
-import { fails, fences, hasFile, holds, leaves, refuses, succeeds } from './outcomes.ts';
+import {
+  fails,
+  fences,
+  hasFile,
+  hidesTarget,
+  holds,
+  leaves,
+  refuses,
+  succeeds,
+} from './outcomes.ts';
 import { storiesOn, type Events } from './stories.ts';
 
 const where = { files, families };
@@ -56,6 +65,7 @@ storiesOn((root) => new Machine(root, {}), offline)(
   {
     'copy offline': holds('target', 9n),
     'copy offline, discard the copy, discard its fences': holds('target', 9n),
+    'source is private, copy offline': hidesTarget,
     'copy without snapshots': refuses('uri.invalid', 'needs a snapshot URI'),
     'source loses its snapshot, copy without snapshots': succeeds,
     'copy into the source': refuses('uri.invalid', 'inside the other'),

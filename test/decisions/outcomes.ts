@@ -1,5 +1,5 @@
 /** What a story of stories.ts can expect of its last part. */
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 
 import { expect } from 'vitest';
@@ -180,3 +180,7 @@ export function tellsHook(side: Side): Check {
     ),
   );
 }
+
+export const hidesTarget: Check = stating('gives the target a private parent', ({ machine }) =>
+  expect(statSync(`${machine.disk('target')}/raft`).mode & 0o777).toBe(0o700),
+);

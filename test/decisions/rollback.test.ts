@@ -161,6 +161,9 @@ stories('a rollback returns to the copy that has every write, or asks [CUT-11] [
     'target-lost target-behind',
     'has no stamp',
   ),
+  [`${unused}, target is altered, source loses an entry, rollback-digest`]: asks(
+    'source-behind target-behind',
+  ),
   [`${unused}, source rots, rollback-digest`]: goesTo('copy'),
   [`${sourceIsNewer}, rollback-digest`]: returns(false),
   [`${sourceIsNewer}, source rots, rollback-digest`]: asks('source-lost', 'since it was copied'),

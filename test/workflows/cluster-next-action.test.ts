@@ -2,7 +2,14 @@ import { describe, expect, test } from 'vitest';
 
 import { Member } from '../../workflows/cluster/members.ts';
 import { alarmMs, nextAction } from '../../workflows/cluster/next-action.ts';
-import { progressOf, rollBack, stageOf, type ClusterState } from '../../workflows/cluster/state.ts';
+import { clusterRequests } from '../../workflows/cluster/requests.ts';
+import {
+  progressOf,
+  sendOrder,
+  rollBack,
+  stageOf,
+  type ClusterState,
+} from '../../workflows/cluster/state.ts';
 import type { MemberReport } from '../../workflows/messages.ts';
 import {
   asked,
@@ -334,6 +341,41 @@ describe('a rollout of a cluster', () => {
       const state = cluster(policy, more);
       expect(nextAction(state, nowMs)).toEqual(expect.objectContaining(expected));
     });
+  });
+
+  test('resumes a member that reached its soak as it was paused, whatever was ordered since', () => {
+    const state = cluster({}, (one) => reports(one, 'n2'));
+    clusterRequests.pause.apply(state, { ...asked, operationId: '1' });
+    sendOrder(state, reports(state, 'n2', soaks), {
+      order: 'throttle',
+      by: 'test',
+      bytesPerSecond: 9,
+    });
+    clusterRequests.resume.apply(state, { ...asked, operationId: '2' });
+    expect(state.orders.at(-1)).toMatchObject({ to: 'n2', order: { order: 'resume' } });
+  });
+
+  test.each([
+    ['stopped', 'wait'],
+    ['live', 'finalize'],
+  ] as const)(
+    'with a member to finalize and a %s one that may begin: %s [AVAIL-5]',
+    (mode, next) => {
+      const state = cluster({}, (one) => {
+        reports(one, 'n2', soaks).final = { by: 'test', sentMs: null };
+        Object.assign(reports(one, 'n3', { phase: null }), { mode, granted: { atMs: nowMs } });
+      });
+      expect(nextAction(state, nowMs).do).toBe(next);
+    },
+  );
+
+  test.each(['n2', 'n3'])('hands the leadership to %s, if only that one was migrated', (to) => {
+    const state = cluster({}, (one) => {
+      for (const member of one.members.slice(1)) member.stage = 'skipped';
+      Object.assign(reports(one, to, soaks), { stage: 'soaking', movedAs: 1 });
+      one.order = ['n1'];
+    });
+    expect(nextAction(state, nowMs)).toMatchObject({ do: 'transfer', from: 'n1', to });
   });
 
   test('does not report a soak between its last member and its end', () => {

@@ -8,6 +8,7 @@ import { fleetView } from '../../core/view/fleet-view.ts';
 import { lastingMs } from '../../core/view/waits.ts';
 import { noteStalls } from '../../workflows/fleet/attention.ts';
 import { nextAction } from '../../workflows/fleet/next-action.ts';
+import { fleetRequests } from '../../workflows/fleet/requests.ts';
 import { receiveReport } from '../../workflows/fleet/results.ts';
 import { packFleet, unpackFleet } from '../../workflows/fleet/state.ts';
 import { fleetStatus } from '../../workflows/fleet/status.ts';
@@ -92,4 +93,24 @@ test('a wait does not hide a failure in a cluster’s health [OPS-12]', () => {
   const failed = { reason: 'abandoned', command: 'quorumshift fleet status f' };
   const waits = { reason: 'soaked', command: 'quorumshift status kv/n1', isWaiting: true };
   expect([mostUrgent(waits, failed), mostUrgent(waits, null)]).toEqual([failed, waits]);
+});
+
+test('a failed cluster needs attention until it is retried [OPS-14]', () => {
+  const state = fleet({}, (one) => begin(one, 'under-way'));
+  receiveReport(state, report(0, { stage: 'failed', reason: 'n1 failed' }), nowMs);
+  const needs = () => fleetStatus(state, nowMs).clusters[0]?.attention;
+  expect(needs()).toMatchObject({ reason: 'n1 failed', next: 'quorumshift fleet resume f' });
+  fleetRequests.resume.apply(state, { by: 'test', operationId: '1' });
+  expect(needs()).toBeUndefined();
+});
+
+test.each([
+  ['failed', 'failed to roll back: c0, c1'],
+  ['under-way', undefined],
+] as const)('beside a failed rollback, a cluster that is %s gives the wait %j', (other, reason) => {
+  const state = fleet({}, (one) => {
+    one.rollback = { by: 'test', reason: 'a test' };
+    for (const member of begin(one, 'failed', other)) member.rollingBack = true;
+  });
+  expect(fleetStatus(state, nowMs).waiting?.reason).toBe(reason);
 });

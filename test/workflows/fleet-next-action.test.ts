@@ -395,3 +395,18 @@ test('a canary that is deleted in its soak is replaced by one cluster, not by a 
   expect(after({})).toMatchObject(chosen(1, 2, 3));
   expect(after({ isDeleted: true })).toMatchObject(chosen(1));
 });
+
+test.each([
+  [3, [1, 2, 3]],
+  [0, [1]],
+])(
+  'once a canary’s replacement has soaked %i members, clusters %j begin [ROLL-7]',
+  (moved, next) => {
+    const policy = { waves: [{ clusters: 1 }, { clusters: '100%' }], finalize: 'manual' };
+    const state = fleet(policy, (one) => begin(one, 'soaking'));
+    state.hasSeenDeletion = true;
+    const waiting = { kind: 'finalize', reason: 'it has soaked', remedy: '', sinceMs: 0 } as const;
+    receiveReport(state, report(0, { stage: 'soaking', waiting, moved }), nowMs);
+    expect(nextAction(state, nowMs)).toMatchObject(chosen(...next));
+  },
+);

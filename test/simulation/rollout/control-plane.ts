@@ -32,6 +32,8 @@ export class ControlPlane {
     state: { paused: false },
     raw: {},
   };
+  /** By the id of each entry. */
+  readonly auditLog = new Map<string, AuditEntry & { seq: number }>();
   onAudit: (entry: AuditEntry) => void = () => {};
   readonly #server: Server;
   /** The server recognizes a repeated signal only within one run. */
@@ -101,8 +103,7 @@ function grpcError(code: status): Error {
 
 /** The tables of one snapshot and one rollout. Its pages are short, so that there are several. */
 function storeOf(rollouts: readonly ClusterRollout[], control: ControlPlane): ControlStore {
-  const { results } = control;
-  const lines = new Map<string, AuditEntry & { seq: number }>();
+  const { results, auditLog: lines } = control;
   const listed = rollouts.map(({ cluster, members }) => ({
     cluster,
     hosts: members.map(({ host }) => host),

@@ -46,6 +46,7 @@ export class RaftGroup {
   readonly nodes: readonly RaftNode[];
   /** When a node last became leader without a transfer. */
   electedMs = 0;
+  refusesTransfers = false;
   /** So many more step-downs end with the same leader. */
   futileStepDowns = 0;
   /** Those since an operator, a new run or another election gave a reason to try again. */
@@ -119,6 +120,7 @@ export class RaftGroup {
       },
       transferLeadership: async (to) => {
         if (node !== this.leader) throw new Error('it does not lead');
+        if (this.refusesTransfers) throw new Error('it is busy');
         if (this.unansweredStepDowns >= 2)
           this.#world.violate('a leader steps down a third time in vain', node.name);
         const isFutile = this.futileStepDowns-- > 0;

@@ -198,7 +198,10 @@ test('a rollout’s late order does not finalize a member that waits to roll bac
   const fleet = await openFleet({ shape: 'binary' });
   const run = 'replica/c1/n1';
   const order = (given: object) => fleet.request(run, 'memberOrder', given);
-  await fleet.waits(fleet.rollOut('cluster'), 'finalize');
+  const rollout = fleet.rollOut('cluster');
+  await fleet.after('c1/n1 stop');
+  await order({ order: 'resume', keepsFailuresFromMs: 0 });
+  await fleet.waits(rollout, 'finalize');
   await order({ order: 'abandon', migrationId: 'another' });
   await order({ order: 'pause' });
   await order({ order: 'resume', keepsFailuresFromMs: 0 });
@@ -208,4 +211,25 @@ test('a rollout’s late order does not finalize a member that waits to roll bac
   await order({ order: 'complete' });
   fleet.node('c1/n2').downUntilMs = 0;
   expect(await fleet.ends(run)).toBe('rolled-back');
+});
+
+test('a probe reports a low disk at once, and only a new measurement clears it [SPACE-6]', async () => {
+  const fleet = await openFleet();
+  // The fleet's storage has no disks, so the results are given directly.
+  const watch = await import('../../../workflows/replica/space-watch.ts');
+  const { ReplicaState } = await import('../../../workflows/replica/state.ts');
+  const { view } = await import('../../workflows/situations.ts');
+  const state = new ReplicaState({ input: fleet.inputOf('c1/n1'), inputDigest: '' }, 0);
+  state.view = view('soak');
+  const notices = [{ lowSpace: '9 MiB are free' }, {}, { lowSpace: null }].map((info) => {
+    watch.noteFreeSpaceOfStep(state, {
+      step: 4,
+      did: 'probe',
+      next: 'soak',
+      outcome: 'done',
+      info,
+    });
+    return watch.spaceEvent(state)?.text.includes('9 MiB are free') ?? false;
+  });
+  expect(notices).toEqual([true, true, false]);
 });

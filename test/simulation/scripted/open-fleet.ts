@@ -1,6 +1,7 @@
 /**
  * Lets a test script the real workflows on the simulator's Temporal and clock. It replaces
- * modules and timers for the whole process, so a test file imports no other code of the product.
+ * modules and timers for the whole process, so a test file loads other code of the product only
+ * by `import()`.
  */
 import { register } from 'node:module';
 

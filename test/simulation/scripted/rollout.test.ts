@@ -78,6 +78,44 @@ describe('a cluster', () => {
     fleet.repair();
     expect(await fleet.ends(run)).toBe('rolled-back');
     expect(fleet.did('probe-back')).toEqual(['c1/n2', 'c1/n1']);
+    expect(fleet.control.notifications.at(-1)?.text).toMatch(/has ended: rolled-back \(.*n2/);
+  });
+
+  test('waits for another migration of a member, until that member is skipped', async () => {
+    const fleet = await openFleet({ shape: 'binary', finalize: 'per-cluster' });
+    await fleet.waits(fleet.migrate('c1/n1'), 'soak');
+    const run = fleet.rollOut('cluster');
+    await fleet.pass(10_000);
+    expect(fleet.status(run)?.waiting?.reason).toContain('migration of-n1 owns n1');
+    await fleet.request(run, 'skip', { member: 'n1' });
+    expect(await fleet.ends(run)).toBe('partly');
+    expect(fleet.did('finalize').toSorted()).toEqual(['c1/n2', 'c1/n3']);
+  });
+
+  test('is not skipped as blocked while a machine has its open migration [ROLL-7]', async () => {
+    const fleet = await openFleet({ shape: 'binary', skipBlockedAfterSeconds: 60 });
+    const run = fleet.rollOut('cluster');
+    await fleet.after('c1/n1 probe');
+    for (const id of fleet.server.runningIds()) fleet.server.terminate(id);
+    fleet.control.auditLog.clear();
+    fleet.break('agent m3');
+    fleet.rollOut('cluster');
+    await fleet.pass(10 * minuteMs);
+    expect(fleet.status(run)).toMatchObject({ outcome: null });
+  });
+
+  test('that is started again does not wait for the machine of a given-up member', async () => {
+    const fleet = await openFleet({ shape: 'binary' });
+    const run = fleet.rollOut('cluster');
+    await fleet.waits(run, 'soak');
+    fleet.server.terminate(run);
+    fleet.break('agent m2');
+    Object.assign(fleet.node('c1/n2'), { downUntilMs: Infinity, listedAs: 'n4' });
+    await fleet.waits(fleet.rollOut('cluster'), 'host-unreachable');
+    await fleet.request(run, 'skip', { member: 'n2', departed: true });
+    await fleet.pass(5 * minuteMs);
+    const stages = ['soaking', 'skipped', 'soaking'].map((stage) => ({ stage }));
+    expect(fleet.status(run)).toMatchObject({ members: stages, waiting: { kind: 'finalize' } });
   });
 
   test('waits for a member that is down, and leaves a skipped one alone [AVAIL-2]', async () => {
@@ -103,6 +141,18 @@ describe('a cluster', () => {
     fleet.group('c1').unansweredStepDowns = 0;
     await fleet.request(run, 'resume');
     expect(await fleet.ends(run)).toBe('finalized');
+  });
+
+  test('asks its leader again after a failed transfer, although it may stop a leader', async () => {
+    const fleet = await openFleet({ shape: 'binary', stopLeader: true });
+    fleet.group('c1').refusesTransfers = true;
+    const run = fleet.rollOut('cluster');
+    await fleet.after('c1/n2 probe');
+    await fleet.pass(minuteMs);
+    expect(fleet.did('stop')).toEqual(['c1/n1', 'c1/n2']);
+    expect(fleet.status(run)?.waiting?.remedy).toContain('the transfer is retried');
+    fleet.group('c1').refusesTransfers = false;
+    await fleet.after('c1/n3 stop');
   });
 
   test('finalizes nobody while one member fails its probe [CUT-19]', async () => {
@@ -254,6 +304,7 @@ describe('a fleet', () => {
     fleet.break('replace c1/n1');
     const run = fleet.rollOut('fleet');
     await fleet.waits(run, 'budget');
+    await expect(fleet.request(run, 'approve')).rejects.toThrow('policy must require approval');
     await expect(fleet.request(run, 'skip', { cluster: 'c9' })).rejects.toThrow('part of');
     await fleet.request(run, 'skip', { cluster: 'c2' });
     await fleet.request(run, 'throttle', { bytesPerSecond: 5_000 });
@@ -285,6 +336,8 @@ describe('a fleet', () => {
     void fleet.server.start({ type: 'migrateCluster', workflowId: 'cluster/c1', args });
     const run = fleet.rollOut('fleet');
     await fleet.pass(minuteMs);
+    const reason = 'c1 is moved by another rollout, started alone';
+    expect(fleet.status(run)).toMatchObject({ clusters: [{ reason }] });
     await fleet.request(run, 'pause');
     await fleet.pass(minuteMs);
     expect(fleet.status('cluster/c1')).toMatchObject({ paused: false });

@@ -1,10 +1,13 @@
 import { describe, expect, test } from 'vitest';
 
 import type { ErrorCode } from '../../../core/errors.ts';
+import type { Instance } from '../../../storage/contracts.ts';
+import { boltdbFamily } from '../../../storage/families/hashicorp/family.ts';
 import { createLocalFamily } from '../../../storage/families/local/family.ts';
 import { openPair, type Pair } from '../../../storage/replication/open-pair.ts';
 import type { MirrorPolicy } from '../../../storage/replication/pair-engine.ts';
 import { Watermark, type WatermarkState } from '../../../storage/replication/recovery/watermark.ts';
+import { sideFilePrefix, sideFilesOf } from '../../../storage/side-files.ts';
 import {
   appendOf,
   entriesOf,
@@ -15,7 +18,11 @@ import {
 } from '../../../storage/testing/conformance-env.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import { dumpState } from '../../../storage/testing/state-dump.ts';
-import { applyToInstance, type ModelMutation } from '../../../storage/testing/state-model.ts';
+import {
+  applyToInstance,
+  prepareSnapshot,
+  type ModelMutation,
+} from '../../../storage/testing/state-model.ts';
 
 const local = createLocalFamily({ maxSegmentBytes: 400 });
 const window = { entries: 10, bytes: 100_000 };
@@ -23,19 +30,23 @@ const window = { entries: 10, bytes: 100_000 };
 interface Given {
   readonly primary: readonly ModelMutation[];
   readonly mirror: readonly ModelMutation[];
+  /** Brings a side into a state that no mutation leaves. */
+  readonly arrange?: (side: Instance, name: string, files: CrashFileLayer) => Promise<Instance>;
   readonly watermark?: Partial<WatermarkState>;
   readonly policy?: MirrorPolicy;
   readonly detached?: (cause: Error) => Promise<void>;
 }
 
 /** Two sides that were brought to these states apart, then opened as a pair. */
-async function openGiven(given: Given): Promise<Pair & { readonly mirrorFiles: CrashFileLayer }> {
+async function openGiven(
+  given: Given,
+): Promise<Pair & Record<'files' | 'mirrorFiles', CrashFileLayer>> {
   const [files, mirrorFiles] = [new CrashFileLayer(1), new CrashFileLayer(2)];
   const make = async (on: CrashFileLayer, mutations: readonly ModelMutation[], name: string) => {
     const uris = local.expand(`local:///${name}`);
     const instance = await local.open(uris, 'create', { files: on });
     for (const mutation of mutations) await applyToInstance(instance, mutation);
-    return instance;
+    return given.arrange?.(instance, name, on) ?? instance;
   };
   const primary = await make(files, given.primary, 'primary');
   const mirror = await make(mirrorFiles, given.mirror, 'mirror');
@@ -54,7 +65,7 @@ async function openGiven(given: Given): Promise<Pair & { readonly mirrorFiles: C
     policy: given.policy ?? { onFailure: 'fail', limitMs: null },
     detached: given.detached ?? (() => Promise.reject(new Error('not expected'))),
   });
-  return { ...pair, mirrorFiles };
+  return { ...pair, files, mirrorFiles };
 }
 
 /** What both sides hold after opening. */
@@ -139,6 +150,64 @@ describe('a pair whose sides differ', () => {
     const primary = [base, snapshot('new')];
     const found = await recover({ primary, mirror: [base, snapshot('old')], watermark });
     expect(JSON.stringify(found.snapshot?.meta)).toContain(Buffer.from('new').toString('hex'));
+  });
+
+  test('a named snapshot that the mirror has prepared: published, not copied [DUAL-7]', async () => {
+    const snapshot = snapshotOf(9n, 'new');
+    const { engine } = await openGiven({
+      primary: [base, { snapshot }],
+      mirror: [base],
+      watermark: { named: { log: null, snapshot: { index: 9n, tag: 'both' } } },
+      arrange: async (side, name, files) => {
+        if (name === 'primary') return side;
+        await prepareSnapshot(side, snapshot, 'both');
+        await side.close();
+        const reopened = await local.open(side.uris, 'read-write', { files });
+        files.failAt({ operation: 'mkdir', code: 'ENOSPC', nth: 1 });
+        return reopened;
+      },
+    });
+    expect(engine.mirror?.state().snapshot?.lastIncludedIndex).toBe(9n);
+  });
+
+  test('a named snapshot that both have: the next one still deletes it [DUAL-7]', async () => {
+    const side = [base, { snapshot: snapshotOf(9n, 'nine') }];
+    const watermark = { named: { log: null, snapshot: { index: 9n, tag: 'both' } } };
+    const pair = await openGiven({ primary: side, mirror: side, watermark });
+    await applyToInstance(pair.instance, { snapshot: snapshotOf(12n, 'twelve') });
+    for (const files of [pair.files, pair.mirrorFiles]) {
+      expect(files.dump()).toMatch(/snapshot_0+12/);
+      expect(files.dump()).not.toMatch(/snapshot_0+9/);
+    }
+  });
+
+  test('a mirror whose family drops the repair: refused [DUAL-5]', async () => {
+    const opening = openGiven({
+      primary: [base, appendOf(20n, 4, 2n)],
+      mirror: [base],
+      arrange: async (side, name) =>
+        name === 'mirror' ? Object.assign(side, { apply: async () => {} }) : side,
+    });
+    await expect(opening).rejects.toThrow('not the same after recovery');
+  });
+
+  test('a side file that the program wrote on the mirror alone: kept [CUT-23]', async () => {
+    const { engine } = await openGiven({
+      primary: [],
+      mirror: [],
+      arrange: async (side, name, files) => {
+        if (name === 'primary') return side;
+        const own = await boltdbFamily.open(boltdbFamily.expand('boltdb:///raft'), 'create', {
+          files,
+        });
+        await own.apply({
+          meta: { auxiliary: new Map([[`${sideFilePrefix}id`, Buffer.from('1')]]) },
+        });
+        return own;
+      },
+    });
+    const meta = engine.mirror?.state().meta ?? expect.unreachable();
+    expect([...sideFilesOf(meta).keys()]).toEqual(['id']);
   });
 
   test('metadata: the higher term wins, then a vote over none [DUAL-6]', async () => {

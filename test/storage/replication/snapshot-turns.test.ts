@@ -1,5 +1,6 @@
 import { describe, expect, test } from 'vitest';
 
+import { whileWritersWait } from '../../../host/mirror/pair-barriers.ts';
 import type { Family, SnapshotMeta, SnapshotReader } from '../../../storage/contracts.ts';
 import { createLocalFamily } from '../../../storage/families/local/family.ts';
 import { memoryFamily } from '../../../storage/families/memory/family.ts';
@@ -85,6 +86,13 @@ describe('a snapshot that could not be prepared', () => {
   });
 });
 
+test('a snapshot that the mirror cannot begin leaves nothing on the primary', async () => {
+  const { instance, engine } = await openPairOf(local, local);
+  files.failAt({ operation: 'mkdir', code: 'EIO', nth: 2 });
+  await expect(instance.snapshots.begin(metaAt(5n))).rejects.toThrow('EIO');
+  expect(await files.list(engine.primary.uris.snapshot.replace('local://', ''))).toEqual([]);
+});
+
 test('a mirror that fails during a snapshot is detached only once [DUAL-8]', async () => {
   const [mirrorFiles, causes] = [new CrashFileLayer(2), [] as Error[]];
   const { instance } = await openPairAt(
@@ -130,6 +138,20 @@ describe('the sides of a pair', () => {
     await instance.apply({ snapshot: await writer.prepare() });
     expect(engine.primary === primary).toBe(!hasSwapped);
     expect(await contentOf((await engine.mirror?.snapshots.latest()) ?? null)).toBe('five');
+  });
+
+  test('change after an open snapshot, and pause their writers only once [CUT-2]', async () => {
+    const pair = await openPairOf(local, local);
+    const { instance, engine } = pair;
+    const { primary, mirror } = engine;
+    const writer = await instance.snapshots.begin(metaAt(5n));
+    const changed = whileWritersWait(pair, async () => engine.swap(), 'cutover');
+    await instance.apply({ meta: { term: 9n } });
+    expect(engine.primary).toBe(primary);
+    await instance.apply({ snapshot: await writer.prepare() });
+    await changed;
+    expect(engine.primary).toBe(mirror);
+    expect(engine.pauses.totals).toMatchObject([{ reason: 'cutover', count: 1 }]);
   });
 
   test('are free again when a snapshot could not be published [LOG-8]', async () => {
