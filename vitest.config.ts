@@ -1,5 +1,6 @@
 import { defineConfig } from 'vitest/config';
 
+import { lightNode } from './test/setup/process-environment.ts';
 import { LongestFirst } from './test/setup/run/longest-first.ts';
 import { RunReport } from './test/setup/run/run-report.ts';
 import { filesAtOnce } from './test/setup/run/slots.ts';
@@ -32,6 +33,7 @@ export default defineConfig({
     // As Node loads them by itself: vitest rewrites the test files alone.
     server: { deps: { external: [/\/dist\/(?!.*\.test\.js$)/] } },
     pool: 'forks',
+    execArgv: lightNode,
     maxWorkers: filesAtOnce,
     testTimeout: timeLimits.test,
     hookTimeout: timeLimits.test,
