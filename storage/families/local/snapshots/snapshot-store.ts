@@ -189,8 +189,9 @@ export class SnapshotStore implements SnapshotStorage {
     letGo: (result: Result) => Promise<void> = async () => {},
   ): Promise<Result> {
     for (;;) {
-      await this.#moving;
+      // Counted first, because another move may begin during the wait.
       const moves = this.#moves;
+      await this.#moving;
       try {
         const result = await look();
         if (moves === this.#moves) return result;
