@@ -289,15 +289,17 @@ export class SnapshotStore implements SnapshotStorage {
   }
 
   async #retire(tree: Tree): Promise<void> {
+    if (tree.readers > 0 && tree.stored.path === join(this.#directory, temporaryName)) {
+      // The name `temp` is needed for the next one; the reader follows.
+      const path = await this.#freeName();
+      await this.#move(async () => {
+        await this.#files.rename(tree.stored.path, path);
+        tree.stored = { ...tree.stored, path };
+      });
+    }
+    // Only now, or a reader that closes would remove `temp`, perhaps with the next snapshot in it.
     tree.replaced = true;
-    if (tree.readers === 0) return this.#remove(tree.stored.path);
-    if (tree.stored.path !== join(this.#directory, temporaryName)) return;
-    // The name `temp` is needed for the next one; the reader follows.
-    const path = await this.#freeName();
-    await this.#move(async () => {
-      await this.#files.rename(tree.stored.path, path);
-      tree.stored = { ...tree.stored, path };
-    });
+    if (tree.readers === 0) await this.#remove(tree.stored.path);
   }
 
   async #freeName(): Promise<string> {
