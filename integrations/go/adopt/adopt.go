@@ -47,6 +47,9 @@ type Node struct {
 	// OneWay lets a node join although Leave could not fill new stores, for example because their log
 	// must begin at index 1.
 	OneWay bool
+	// AssumeStopped lets a node join although Join cannot tell whether another process has the stores
+	// open. You must then make sure that none has, because its later writes would be lost.
+	AssumeStopped bool
 	// Logf, if set, gets a line for each step and warning.
 	Logf func(format string, values ...any)
 }

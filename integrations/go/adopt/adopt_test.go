@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
+	"golang.org/x/sys/unix"
 
 	"quorumshift.dev/integrations/go/adopt"
 	"quorumshift.dev/integrations/go/internal/hosttest"
@@ -28,6 +29,8 @@ type service struct {
 	flaws
 	node    adopt.Node
 	replica *raftstore.Store
+	// user runs the original program; nil for the user of the test.
+	user *syscall.Credential
 }
 
 func (s *service) open(directory string) (raftstore.Stores, func() error, error) {
@@ -76,9 +79,55 @@ func (s *service) holdFile(path string) {
 	defer file.Close()
 	holder := exec.Command("cat")
 	holder.ExtraFiles = []*os.File{file}
+	holder.SysProcAttr = &syscall.SysProcAttr{Credential: s.user}
 	input, err := holder.StdinPipe()
 	s.must(errors.Join(err, holder.Start()))
 	s.Cleanup(func() { s.must(errors.Join(input.Close(), holder.Wait())) })
+}
+
+// holdUnseen keeps the file open in a message that nobody receives. No process in /proc has it then,
+// as if its holder were in another container.
+func (s *service) holdUnseen() {
+	file, err := os.OpenFile(s.file(), os.O_RDWR, 0)
+	s.must(err)
+	defer file.Close()
+	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC, 0)
+	s.must(err)
+	s.Cleanup(func() { s.must(errors.Join(unix.Close(pair[0]), unix.Close(pair[1]))) })
+	s.must(unix.Sendmsg(pair[0], []byte{0}, unix.UnixRights(int(file.Fd())), nil, 0))
+}
+
+// asRootWithout gives the stores to another user, and takes capabilities from the test's thread.
+func (s *service) asRootWithout(capabilities ...int) {
+	if os.Geteuid() != 0 {
+		s.Skip("it needs root")
+	}
+	s.user = &syscall.Credential{Uid: 1234, Gid: 2345}
+	for _, path := range append(s.find("*"), s.find("*/old/*")...) {
+		s.must(os.Lchown(path, 1234, 2345))
+	}
+	// At least one process cannot be inspected.
+	s.holdFile(os.DevNull)
+	runtime.LockOSThread()
+	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
+	var before [2]unix.CapUserData
+	s.must(unix.Capget(&header, &before[0]))
+	after := before
+	for _, capability := range capabilities {
+		after[0].Effective &^= 1 << capability
+	}
+	s.must(unix.Capset(&header, &after[0]))
+	s.Cleanup(func() {
+		s.must(unix.Capset(&header, &before[0]))
+		runtime.UnlockOSThread()
+	})
+}
+
+// warnings counts the warnings of the node from now on.
+func (s *service) warnings() *int {
+	count := new(int)
+	s.node.Logf = func(format string, _ ...any) { *count += strings.Count(format, "Warning") }
+	return count
 }
 
 // at acts once, at the nth line of the log that begins with the text.
@@ -133,6 +182,48 @@ var situations = map[string]func(s *service){
 		s.at("Copied", 1, s.hold)
 		s.refuses(s.join(), "back at their paths")
 		s.onlyOriginalStarts(2)
+	},
+	"root in a container finds a node that it may not inspect": func(s *service) {
+		s.asRootWithout(unix.CAP_SYS_PTRACE, unix.CAP_LEASE)
+		s.hold()
+		s.node.AssumeStopped = true
+		s.refuses(s.join(), "a process that cannot be inspected has")
+		s.onlyOriginalStarts(2)
+	},
+	"root in a container joins a stopped node": func(s *service) {
+		s.asRootWithout(unix.CAP_SYS_PTRACE, unix.CAP_LEASE)
+		s.must(errors.Join(s.join(), s.node.Check(s.replica)))
+	},
+	"a join that cannot tell needs the option": func(s *service) {
+		s.asRootWithout(unix.CAP_SYS_PTRACE, unix.CAP_LEASE, unix.CAP_SETUID)
+		s.refuses(s.join(), "set AssumeStopped")
+		s.onlyOriginalStarts(2)
+		s.node.AssumeStopped = true
+		s.must(errors.Join(s.join(), s.node.Check(s.replica)))
+	},
+	"a join that cannot tell behind the fences only warns": func(s *service) {
+		s.interruptJoin("Reopened", 1)
+		s.asRootWithout(unix.CAP_SYS_PTRACE, unix.CAP_LEASE, unix.CAP_SETUID)
+		warnings := s.warnings()
+		s.must(errors.Join(s.join(), s.node.Check(s.replica)))
+		if *warnings != 1 {
+			s.Fatalf("%d warnings", *warnings)
+		}
+	},
+	"an unseen node that starts during the copy gets its stores back": func(s *service) {
+		s.at("Copied", 1, s.holdUnseen)
+		s.refuses(s.join(), "back at their paths")
+		s.onlyOriginalStarts(2)
+	},
+	"the program's own descriptors are no holder": func(s *service) {
+		keep := func(flag int) {
+			file, err := os.OpenFile(s.file(), flag, 0)
+			s.must(err)
+			s.Cleanup(func() { s.must(file.Close()) })
+		}
+		keep(os.O_RDONLY)
+		s.at("Copied", 1, func() { keep(os.O_RDWR) })
+		s.must(errors.Join(s.join(), s.node.Check(s.replica)))
 	},
 	"a write of an unseen process is kept": func(s *service) {
 		s.at("Copied", 1, s.write)
@@ -237,8 +328,9 @@ func TestAStoreWithoutALock(t *testing.T) {
 	}
 	host := hosttest.Start(t, members...)
 	for name, situation := range situations {
-		options := raftstore.Options{
-			Socket: host.Socket, Cluster: hosttest.Cluster, Member: members[0], Logger: hclog.NewNullLogger()}
+		var warned strings.Builder
+		logger := hclog.New(&hclog.LoggerOptions{Level: hclog.Warn, Output: &warned})
+		options := raftstore.Options{Socket: host.Socket, Cluster: hosttest.Cluster, Member: members[0], Logger: logger}
 		members = members[1:]
 		t.Run(name, func(t *testing.T) {
 			replica, err := raftstore.Open(context.Background(), options)
@@ -250,6 +342,9 @@ func TestAStoreWithoutALock(t *testing.T) {
 			s.write()
 			s.onlyOriginalStarts(2)
 			situation(s)
+			if s.must(replica.Close()); warned.Len() > 0 {
+				t.Fatalf("the store has warned: %s", &warned)
+			}
 		})
 	}
 }

@@ -20,13 +20,14 @@ const rejoin = `run "quorumshift replica delete <replica> --reason <text>", rest
 // [raftstore.ErrTargetNotEmpty], the original files are still in use, so delete the replica first.
 //
 // It refuses stores that another process has open, and puts them back if they change during the join.
+// Unless [Node.AssumeStopped] is set, it also refuses to begin if it cannot tell whether they are open.
 func (n Node) Join(ctx context.Context, replica *raftstore.Store) error {
 	return n.enter(ctx, replica, func(id string) error {
 		if err := n.requireMovable(); err != nil {
 			return err
 		}
-		if err := n.requireUnused(n.Directory); err != nil {
-			return fmt.Errorf("%w (stop the node first)", err)
+		if err := n.requireStopped(); err != nil {
+			return err
 		}
 		if err := n.tryNewStores(); err != nil {
 			return err
@@ -123,7 +124,8 @@ func (n Node) confirm(ctx context.Context, replica *raftstore.Store, id string, 
 		}
 	}
 	isOutdated := false
-	err := n.requireUnused(old)
+	// A refusal would leave the node without a program that starts.
+	err := n.warnIfCannotTell(n.requireUnused(old))
 	// Stores in use cannot be compared, and may have been damaged or restored since an earlier call.
 	if isResumed && errors.Is(err, errInUse) {
 		return fmt.Errorf("%w. Neither program starts: end that process, and join again", err)
@@ -175,12 +177,30 @@ func (n Node) restore(replica *raftstore.Store, id string, cause error) error {
 		" Stop the node and its supervisor, %s", cause, rejoin)
 }
 
-var errInUse = errors.New("adopt: the stores are in use")
+var (
+	errInUse      = errors.New("adopt: the stores are in use")
+	errCannotTell = errors.New("adopt: cannot tell whether the stores are in use")
+)
 
-func (n Node) requireUnused(directory string) error {
-	pid, file, err := n.findHolder(directory)
-	if pid != "" {
-		return fmt.Errorf("%w, because process %s has %s open", errInUse, pid, file)
+func (n Node) requireStopped() error {
+	err := n.requireUnused(n.Directory)
+	if n.AssumeStopped {
+		err = n.warnIfCannotTell(err)
 	}
-	return err
+	switch {
+	case errors.Is(err, errCannotTell):
+		return fmt.Errorf("%w. Run Join as the owner of the stores, before this program opens them."+
+			" If that does not help, make sure that the node is stopped, and set AssumeStopped", err)
+	case err != nil:
+		return fmt.Errorf("%w (stop the node first)", err)
+	}
+	return nil
+}
+
+func (n Node) warnIfCannotTell(err error) error {
+	if !errors.Is(err, errCannotTell) {
+		return err
+	}
+	n.logf("Warning: %v", err)
+	return nil
 }

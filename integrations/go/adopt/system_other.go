@@ -14,6 +14,6 @@ func lockDirectory(string) (io.Closer, error) { return nil, errors.ErrUnsupporte
 
 func isMountPoint(string) bool { return false }
 
-func (Node) findHolder(string) (pid, file string, err error) { return "", "", errors.ErrUnsupported }
+func (Node) requireUnused(string) error { return errors.ErrUnsupported }
 
 func (Node) giveToService(string) error { return nil }

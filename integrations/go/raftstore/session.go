@@ -49,7 +49,7 @@ type session struct {
 	limits *hostpb.DescribeResponse
 	ready  chan struct{}
 	// restart breaks the present stream.
-	restart context.CancelFunc
+	restart context.CancelCauseFunc
 
 	// sending is held by whoever sends; stream is nil while none is up.
 	sending     sync.Mutex
@@ -74,7 +74,7 @@ func newSession(options Options, client hostpb.StorageHostClient) *session {
 		queue:       queue,
 		answers:     newAnswers(queue),
 		ready:       make(chan struct{}),
-		restart:     func() {},
+		restart:     func(error) {},
 	}
 }
 
@@ -230,7 +230,7 @@ func (s *session) await() (uint64, error) {
 func (s *session) reopen() (*hostpb.ReplicaState, error) {
 	before := s.epoch()
 	s.mu.Lock()
-	s.restart()
+	s.restart(errReopening)
 	s.mu.Unlock()
 	for {
 		epoch, err := s.await()
@@ -260,7 +260,7 @@ func (s *session) expireWrites(ctx context.Context, timeout time.Duration) {
 		case now := <-ticker.C:
 			if s.queue.expire(now.Add(-timeout)) {
 				s.mu.Lock()
-				s.restart()
+				s.restart(ErrTimeout)
 				s.mu.Unlock()
 			}
 		}

@@ -2,16 +2,20 @@ package raftstore
 
 import (
 	"context"
+	"errors"
 
 	"google.golang.org/grpc/metadata"
 
 	"quorumshift.dev/integrations/go/hostpb"
 )
 
+// errReopening ends a stream that has no fault.
+var errReopening = errors.New("the store opens its session again")
+
 // serve runs one stream to its end; nil: open again.
 func (s *session) serve(ctx context.Context) error {
-	streamContext, cancel := context.WithCancel(ctx)
-	defer cancel()
+	streamContext, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	s.mu.Lock()
 	s.restart = cancel
 	s.mu.Unlock()
@@ -20,7 +24,7 @@ func (s *session) serve(ctx context.Context) error {
 	}
 	stream, err := s.openStream(streamContext)
 	if err != nil {
-		return s.broken(ctx, err, nil)
+		return s.broken(ctx, streamContext, err, nil)
 	}
 	s.setReady(true)
 	defer s.setReady(false)
@@ -29,7 +33,7 @@ func (s *session) serve(ctx context.Context) error {
 	if s.answers.read.Load() != before {
 		s.pause = 0
 	}
-	return s.broken(ctx, err, stream.Trailer())
+	return s.broken(ctx, streamContext, err, stream.Trailer())
 }
 
 func (s *session) openStream(ctx context.Context) (writeStream, error) {
@@ -107,7 +111,7 @@ func (s *session) flushLocked() (sent int, isUp bool) {
 }
 
 // broken acts on the end of a stream; nil: open again.
-func (s *session) broken(ctx context.Context, err error, trailer metadata.MD) error {
+func (s *session) broken(ctx, streamContext context.Context, err error, trailer metadata.MD) error {
 	if ctx.Err() != nil {
 		return ErrClosed
 	}
@@ -117,6 +121,8 @@ func (s *session) broken(ctx context.Context, err error, trailer metadata.MD) er
 		s.log.Warn("write refused", "error", failed)
 		return nil
 	}
-	s.line("session broken", failed)
+	if !errors.Is(context.Cause(streamContext), errReopening) {
+		s.line("session broken", failed)
+	}
 	return s.backOff(ctx)
 }

@@ -51,7 +51,8 @@ describe.skipIf(missing('go'))('the Go modules', () => {
       const module = 'test/integrations/go/two-files';
       const recipe = await readFile(join(module, 'recipe.go'), 'utf8');
       const guide = await readFile('docs/integrate/go-integration.md', 'utf8');
-      expect(guide).toContain(recipe.slice(recipe.indexOf('\nfunc ')));
+      expect(guide).toContain(`\`\`\`go${recipe.slice(recipe.indexOf('\npackage '))}\`\`\``);
+      expect(await go(module, ['build', 'recipe.go'])).toEqual({ code: 0, output: '' });
       const { code, output } = await go(module, ['test', '-count=1', '.']);
       expect(code, output).toBe(0);
     },

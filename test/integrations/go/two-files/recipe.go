@@ -1,5 +1,5 @@
 // Package twofiles tests the Go guide's recipe on a service that keeps its log and its stable keys
-// in two BoltDB files. The guide shows these functions.
+// in two BoltDB files. The guide shows this file, which must compile alone.
 package twofiles
 
 import (
@@ -37,7 +37,12 @@ func describe(dir string) adopt.Node {
 	}
 }
 
-func run(ctx context.Context, command string, node adopt.Node, options raftstore.Options) error {
+// newRaft is your call of raft.NewRaft.
+type newRaft func(raft.LogStore, raft.StableStore, raft.SnapshotStore) (*raft.Raft, error)
+
+// Exit when run returns, with a failure if it returns an error.
+func run(ctx context.Context, command string, node adopt.Node, options raftstore.Options, start newRaft) error {
+	options.AppendTimeout = 10 * time.Second
 	// A command that names a running member must not stop that node.
 	options.RefuseInUse = command == "join" || command == "leave" || command == "create"
 	store, err := raftstore.Open(ctx, options)
@@ -56,5 +61,19 @@ func run(ctx context.Context, command string, node adopt.Node, options raftstore
 	if err := node.Check(store); err != nil {
 		return err
 	}
-	return serve(store.Stores()) // Your call of raft.NewRaft.
+	logs, err := raft.NewLogCache(512, store)
+	if err != nil {
+		return err
+	}
+	running, err := start(logs, store, store.Snapshots())
+	if err != nil {
+		return err
+	}
+	select {
+	case <-ctx.Done():
+	case <-store.Done(): // The store has failed for good.
+		err = store.Err()
+	}
+	stopped := running.Shutdown()
+	return errors.Join(err, store.Close(), stopped.Error())
 }

@@ -40,7 +40,11 @@ func program(command, directory, socket, member string, killAt int) error {
 		if err != nil {
 			return err
 		}
-		return serve(stores)
+		running, err := serve(stores.Logs, stores.Stable, stores.Snapshots)
+		if err != nil {
+			return err
+		}
+		return running.Shutdown().Error()
 	}
 	step := func() {
 		if killAt--; killAt == 0 {
@@ -58,7 +62,21 @@ func program(command, directory, socket, member string, killAt int) error {
 	if command == "join-some" {
 		command, node.Names = "join", node.Names[:2]
 	}
-	return run(context.Background(), command, node, raftstore.Options{Socket: socket, Cluster: hosttest.Cluster, Member: member})
+	options := raftstore.Options{Socket: socket, Cluster: hosttest.Cluster, Member: member}
+	ctx, stop := context.WithCancel(context.Background())
+	defer stop()
+	start := func(logs raft.LogStore, stable raft.StableStore, snapshots raft.SnapshotStore) (*raft.Raft, error) {
+		running, err := serve(logs, stable, snapshots)
+		if command != "replaced" {
+			stop()
+			return running, err
+		}
+		_, openErr := raftstore.Open(ctx, options)
+		// The store notices its successor at its next write.
+		_ = stable.SetUint64([]byte("schema"), 7)
+		return running, errors.Join(err, openErr)
+	}
+	return run(ctx, command, node, options, start)
 }
 
 type steppingSnapshots struct {
@@ -218,6 +236,7 @@ func TestRefusalsAndTheirRemedies(t *testing.T) {
 	host.Run()
 	s.must("join")
 	s.startsOnly("new")
+	s.refuses("replaced", "session.fenced")
 }
 
 func TestAWalReplicaNeedsTheKeysInItsURI(t *testing.T) {
