@@ -13,12 +13,14 @@ import { replicaText } from '../core/ids.ts';
 import type { Log } from '../core/log.ts';
 import { withTimeLimit } from '../core/time/time-limit.ts';
 import { adminSocketOf, type HostConfig } from '../schemas/host-config.ts';
+import { ownPaths } from '../storage/binding/fences/parking.ts';
 import type { FamilyRegistry } from '../storage/family-registry.ts';
 import { isErrno } from '../storage/files/durable-files.ts';
 import type { FileLayer } from '../storage/files/file-layer.ts';
 import { listenFailure } from '../storage/files/system-errors.ts';
 import { reopenElsewhere } from './disk-checks/reopen-check.ts';
 import { digestElsewhere } from './disk-checks/restart-check.ts';
+import { explainDenial } from './foreign-files.ts';
 import { adoptAll } from './handover/claims.ts';
 import { initializeState } from './handover/initialize-state.ts';
 import { ProcessReplicas } from './handover/process-replicas.ts';
@@ -97,13 +99,19 @@ export class StorageHost {
    * Opens every replica of the configuration, then listens. A replica that cannot be served safely
    * is refused individually, and its calls return the reason. A replica whose disk does not answer
    * is refused until it does.
-   * @throws `listen.failed` when another storage host listens on a socket
+   * @throws `listen.failed` when another storage host listens on a socket, `host.foreign-files`
    */
-  static async start(options: StorageHostOptions): Promise<StorageHost> {
+  static start(options: StorageHostOptions): Promise<StorageHost> {
+    return StorageHost.#start(options).catch(async (error: unknown) => {
+      throw await explainDenial(error, () => pathsOf(options));
+    });
+  }
+
+  static async #start(options: StorageHostOptions): Promise<StorageHost> {
     const { config, families, log, patienceMs } = options;
     const { socket, socketMode, adminSocketMode } = config;
     const adminSocket = adminSocketOf(config);
-    for (const path of [socket, adminSocket, ...metricsSocketOf(config)]) await freeSocket(path);
+    for (const path of socketsOf(config)) await freeSocket(path);
     const { idleMs, most } = config.snapshotStreams;
     const activity = new HostActivity({ mostSnapshotStreams: most });
     const metrics = await newMetrics(config);
@@ -171,10 +179,7 @@ export class StorageHost {
     await withTimeLimit(Promise.all(stopped), lastConnectionsMs, () => null);
     await this.#metrics?.stop();
     this.#activity.stop();
-    const { socket } = this.#config;
-    for (const path of [socket, adminSocketOf(this.#config), ...metricsSocketOf(this.#config)]) {
-      await rm(path, { force: true });
-    }
+    for (const path of socketsOf(this.#config)) await rm(path, { force: true });
     return late;
   }
 
@@ -195,8 +200,22 @@ function newServer(): Server {
   });
 }
 
-function metricsSocketOf({ metrics }: HostConfig): readonly string[] {
-  return metrics !== null && 'socket' in metrics ? [metrics.socket] : [];
+function socketsOf(config: HostConfig): readonly string[] {
+  const { socket, metrics } = config;
+  const ofMetrics = metrics !== null && 'socket' in metrics ? [metrics.socket] : [];
+  return [socket, adminSocketOf(config), ...ofMetrics];
+}
+
+/** The paths that the configuration names. A replica with an invalid URI has none. */
+function pathsOf({ config, families }: StorageHostOptions): readonly string[] {
+  const ofReplicas = config.replicas.flatMap(({ uri }) => {
+    try {
+      return ownPaths(families, typeof uri === 'string' ? families.expand(uri) : uri);
+    } catch {
+      return [];
+    }
+  });
+  return [...socketsOf(config), config.stateDir, ...ofReplicas];
 }
 
 /** Creates the metrics. Null unless metrics are configured. Only then is prom-client loaded. */

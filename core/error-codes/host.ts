@@ -108,6 +108,13 @@ export const hostErrors = {
     message: 'Cannot reach the storage host at {socket}: {reason}',
     remedy: 'Start it ("quorumshift host"), or name its admin socket with --socket.',
   },
+  'host.foreign-files': {
+    ...refused,
+    message:
+      'The storage host runs as user {user}, and may not write these files of another user: {files}. This command gives them to it: {command}',
+    remedy:
+      'A storage host that ran as another user, such as root, leaves such files. Stop it if it still runs, run that command as root, and start the storage host again.',
+  },
   'session.fenced': {
     ...refused,
     message:

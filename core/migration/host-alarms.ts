@@ -17,6 +17,8 @@ export function alarmRemedy(alarm: string, replica: string): string {
       return 'only the target has every write; finalize, or repair the source’s disk and roll back into a new copy';
     case 'mirror detached':
       return 'check the mirror’s disk; the migration copies the state again before a cutover';
+    case 'snapshot lost':
+      return `do not stop the node, but make it take a new snapshot; if it is down, run "quorumshift replica show ${replica}" on its machine`;
     default:
       return `run "quorumshift replica show ${replica}" on its machine`;
   }

@@ -6,6 +6,7 @@ import { assert, fail, hasCode, QuorumshiftError, messageOf } from '../../core/e
 import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import type { InstanceRef } from '../../schemas/binding-record.ts';
+import { ownPaths, urisNow } from '../../storage/binding/fences/parking.ts';
 import { NamedPlaces, namingAlone } from '../../storage/binding/record/named-instances.ts';
 import { RecordStore } from '../../storage/binding/record/record-store.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
@@ -13,6 +14,7 @@ import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { makeDirectories } from '../../storage/files/durable-files.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { isLoss } from '../disk-checks/lost-state.ts';
+import { explainDenial } from '../foreign-files.ts';
 import { whyInUse } from '../handover/handover.ts';
 import { promoteSide, requireRollback, type Promotion } from '../mirror/promote-side.ts';
 import {
@@ -388,13 +390,24 @@ export class HostedReplicas {
     return started;
   }
 
+  async #pathsOf(name: string): Promise<string[]> {
+    const { families } = this.#options;
+    const store = this.recordOf(name);
+    const record = await store.read().catch(() => null);
+    const refs = [record?.primary, record?.mirror?.ref].filter((ref) => ref !== undefined);
+    const sides = refs.map((ref) => urisNow(families, ref));
+    if (record === null) sides.push(this.#find(name).options().uris);
+    return [store.directory.root, ...sides.flatMap((uris) => ownPaths(families, uris))];
+  }
+
   async #startNow(name: string, how: Start): Promise<void> {
     const { log } = this.#options;
     const { options } = this.#find(name);
     try {
       this.#all.set(name, await ServedReplica.start({ ...options(), ...how }));
     } catch (error) {
-      const cause = error instanceof Error ? error : new Error(String(error));
+      const thrown = error instanceof Error ? error : new Error(String(error));
+      const cause = await explainDenial(thrown, () => this.#pathsOf(name)).catch(() => thrown);
       this.#all.set(name, cause);
       if (hasCode(cause, 'replica.with-process')) {
         log(`${name} is owned by its process`, { replica: name });

@@ -24,6 +24,8 @@ export interface Advised {
   readonly holdsProof: boolean;
   /** Describes what its primary has lost while being served. */
   readonly loss?: string | null;
+  /** Describes the loss of the files of its primary's snapshot. */
+  readonly lostSnapshot?: string | null;
   /** Describes a mirror that delays the appends. */
   readonly slowMirror?: string | undefined;
   /** The failure after which it takes no writes, although it is served. */
@@ -64,6 +66,7 @@ function adviceOnState(advised: Advised): Advice {
     return { ...diskFull(advised, record, failure), alarms };
   if (refusal !== null) return { ...refusedAdvice(advised, refusal), alarms };
   if (advised.loss) return { ...damaged(advised), alarms };
+  if (advised.lostSnapshot) return { ...withoutSnapshot(advised), alarms };
   if (record?.migration) return { ...owned(advised, record.migration), alarms };
   if (record?.mirror) return { ...mirrored(advised, record.mirror), alarms };
   if (record?.former) return { ...left(advised, record.former), alarms };
@@ -74,7 +77,11 @@ function adviceOnState(advised: Advised): Advice {
 type Told = Omit<Advice, 'alarms'>;
 
 /** Lists the alarms about the replica's two sides. */
-export function alarmsOf({ record, loss }: Pick<Advised, 'record' | 'loss'>): string[] {
+export function alarmsOf({
+  record,
+  loss,
+  lostSnapshot,
+}: Pick<Advised, 'record' | 'loss' | 'lostSnapshot'>): string[] {
   const former = record?.former;
   // Earlier releases refuse a record with other alarms than their own, so this one is derived.
   const detached = former?.wasPrimary === true ? 'rollback target lost' : 'mirror detached';
@@ -82,6 +89,7 @@ export function alarmsOf({ record, loss }: Pick<Advised, 'record' | 'loss'>): st
   const name = former?.alarm ?? (hasFailed ? detached : null);
   return [
     ...(loss ? [`primary damaged: ${loss}`] : []),
+    ...(lostSnapshot && !loss ? [`snapshot lost: ${lostSnapshot}`] : []),
     ...(former && name ? [`${name}: ${former.ref.uris.log}: ${former.why}`] : []),
   ];
 }
@@ -132,9 +140,8 @@ function diskFull(advised: Advised, { mirror, migration }: BindingRecord, failur
 const withoutMirror =
   'Mount or restore its disk and restart the storage host. If the state is permanently lost, remove the node from its Raft group; "replica delete" then lets it start empty.';
 
-function damaged(advised: Advised): Told {
+function damaged(advised: Advised, found = 'Its primary is missing or damaged on disk.'): Told {
   const { name, record } = advised;
-  const found = 'Its primary is missing or damaged on disk.';
   if (record?.mirror?.stage !== 'dual') return { situation: `${found} ${withoutMirror}`, next: [] };
   const promote = command(advised, 'promote', '--reason "…"');
   return {
@@ -142,6 +149,12 @@ function damaged(advised: Advised): Told {
     // A waiting migration detects the promotion only then.
     next: record.migration === null ? [promote] : [promote, `quorumshift resume ${name}`],
   };
+}
+
+function withoutSnapshot(advised: Advised): Told {
+  const found =
+    'Its snapshot is missing on disk, so its node could not start again. Do not stop the node, but make it take a new snapshot, which repairs this. The following applies only if the node is down or its disk is lost.';
+  return damaged(advised, found);
 }
 
 /**

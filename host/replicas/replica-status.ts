@@ -34,7 +34,12 @@ export async function replicaAlarms(hosted: HostedReplicas, name: string): Promi
   if (served === undefined) return [];
   if (served instanceof Error) return (await refusedStatus(hosted, name, served)).alarms;
   if (served.refusal !== null) return (await refusedStatus(hosted, name, served.refusal)).alarms;
-  return alarmsOf({ record: await served.store.read(), loss: served.mirror.knownLoss });
+  const lostSnapshot = await served.lostSnapshot();
+  return alarmsOf({
+    record: await served.store.read(),
+    loss: served.mirror.knownLoss,
+    lostSnapshot,
+  });
 }
 
 /** The status of a refused replica, from its record if that is readable. */
@@ -92,6 +97,7 @@ async function servedStatus(name: string, served: ServedReplica): Promise<Replic
       refusal: null,
       holdsProof,
       loss,
+      lostSnapshot: await served.lostSnapshot(),
       slowMirror,
       failure: served.failure,
       isUnwanted: !served.hasSession && (await isDeletionRequested(served.store)),

@@ -23,6 +23,7 @@ import { LatencyWindow, type LatencySummary } from '../../storage/replication/la
 import { entryTerm } from '../../storage/replication/log-match.ts';
 import { PairLatencies } from '../../storage/replication/pair-engine.ts';
 import type { PauseTotal } from '../../storage/replication/writer-pauses.ts';
+import { snapshotLoss } from '../disk-checks/lost-snapshot.ts';
 import { changeOnDisk } from '../disk-checks/unchanged-storage.ts';
 import { holdByHost, requireWithHost, takeFromProcess } from '../handover/handover.ts';
 import { EntryRate } from '../metrics/entry-rate.ts';
@@ -362,6 +363,11 @@ export class ServedReplica {
 
   latestSnapshot(): Promise<SnapshotReader | null> {
     return this.#serving.instance.snapshots.latest();
+  }
+
+  /** Describes the loss of the primary's snapshot; null if its files are there. */
+  lostSnapshot(): Promise<string | null> {
+    return snapshotLoss(this.#options, this.#serving.engine.primary);
   }
 
   /** Advances the watermark to the acknowledged state. Called periodically. */

@@ -1,8 +1,18 @@
 /** The directories in a snapshot's tree while its files are written. */
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 
 import type { FileLayer } from '../files/file-layer.ts';
 import { isDirectoryPath, parentsOf, placeInTree } from './snapshot-path.ts';
+
+/**
+ * Creates the directory of an instance's snapshots again if it was deleted, so that the next
+ * snapshot repairs the loss. A parent that is empty or missing is a lost disk, and stays so (CUT-13).
+ */
+export async function restoreSnapshotsDirectory(files: FileLayer, path: string): Promise<void> {
+  if ((await files.stat(path)) !== null || (await files.list(dirname(path))).length === 0) return;
+  await files.makeDirectory(path);
+  await files.syncDirectory(dirname(path));
+}
 
 export class SnapshotDirectories {
   readonly #files: FileLayer;

@@ -36,7 +36,7 @@ import {
 } from '../files/durable-files.ts';
 import type { FileLayer } from '../files/file-layer.ts';
 import { fillFile } from './fill-file.ts';
-import { SnapshotDirectories } from './snapshot-directories.ts';
+import { restoreSnapshotsDirectory, SnapshotDirectories } from './snapshot-directories.ts';
 import { nameOf } from './snapshot-listing.ts';
 import { byPathBytes, hasContent, requireNoBytes, SnapshotPaths } from './snapshot-path.ts';
 import type { SnapshotRecord, StoredSnapshotFile } from './snapshot-record.ts';
@@ -140,6 +140,7 @@ export class SnapshotTrees {
     const { files, directory } = this.#options;
     const id = this.#nextId;
     this.#nextId += 1;
+    await restoreSnapshotsDirectory(files, directory);
     await files.makeDirectory(join(directory, String(id)));
     await files.makeDirectory(this.#tree(id));
     const remove = () => this.#remove(id);

@@ -110,6 +110,7 @@ export const gateAndAll: readonly string[] = [
   'host/protocol/whole-tree.test.ts',
   'host/protocol/write-connection.test.ts',
   'host/replicas/external-snapshots.test.ts',
+  'host/replicas/foreign-files.test.ts',
   'host/replicas/hung-disk.test.ts',
   'host/replicas/idle-groups.test.ts',
   'host/replicas/moved-parts.test.ts',
@@ -312,6 +313,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'package/light-client.test.ts': 'Installs and bundles the client, which package/examples runs',
   'package/release.test.ts':
     'Installs and compresses every dependency. package/library tests the packed package',
+  'storage/engines/other-openers.test.ts':
+    'Builds an earlier release. failing-recovery has the same power losses',
   'simulation/reach.test.ts': 'Runs 600 seeds. The other files of simulation/ run a sample',
   'web/starting.test.ts': 'web/steering plans and starts a rollout too',
   'worker/certificate-rotation.test.ts': 'Waits for each process to read its certificates again',

@@ -15,19 +15,21 @@
  * 3. Delete the files that the recovery has replaced.
  *
  * After a crash at any point, any RocksDB finds the old or the new files complete. The subdirectory
- * is never read again.
+ * is never read again. The next writer deletes it, also in C++, because its hard links would keep
+ * deleted tables on the disk.
  */
-import { copyFile, symlink } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import type RocksDb from '@salto-io/rocksdb';
 
 import { fail, messageOf } from '../../../core/errors.ts';
 import type { StoreOpenOptions } from '../../engines/chunk-store.ts';
-import { isErrno, removeTree } from '../../files/durable-files.ts';
+import { removeTree } from '../../files/durable-files.ts';
 import { nodeFileLayer as files } from '../../files/node-file-layer.ts';
+import { systemFailure } from '../../files/system-errors.ts';
 import { closeDatabase, hungClose, openDatabase } from './database.ts';
 import { closeInTime } from './hung-closes.ts';
+import { linkFile } from './linked-file.ts';
 import { namedManifest } from './lost-manifest.ts';
 import { readManifest } from './manifest.ts';
 import { withoutFailedEdit } from './torn-manifest-edit.ts';
@@ -66,6 +68,8 @@ export async function recoverLogs(options: StoreOpenOptions, writes: Writes): Pr
       await recovery.prepare(writes);
     });
     await recovery.publish();
+  } catch (error) {
+    throw systemFailure(error) ?? error;
   } finally {
     // If the disk refuses this, the next opening tries again.
     await recovery.discard().catch(() => {});
@@ -116,13 +120,8 @@ class Recovery {
     return (await readManifest(this.#work))?.tableSequence ?? 0;
   }
 
-  /** A leftover symbolic link, unlike a hard link, keeps no deleted table on the disk. */
-  async #link(name: string): Promise<void> {
-    await symlink(join('..', name), join(this.#work, name)).catch((error: unknown) => {
-      const hasNoLinks = ['EPERM', 'ENOTSUP', 'ENOSYS'].some((code) => isErrno(error, code));
-      if (!hasNoLinks) throw error;
-      return copyFile(join(this.#path, name), join(this.#work, name));
-    });
+  #link(name: string): Promise<void> {
+    return linkFile(join(this.#path, name), join(this.#work, name));
   }
 
   /**

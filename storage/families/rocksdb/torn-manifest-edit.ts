@@ -12,11 +12,12 @@
  * Later damage to an acknowledged edit looks the same, so the caller first checks that those files
  * are there (table-metadata.ts, write-ahead-log.ts).
  */
-import { copyFile, mkdtemp, rm, symlink, truncate } from 'node:fs/promises';
+import { copyFile, mkdtemp, rm, truncate } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 import { nodeFileLayer as files } from '../../files/node-file-layer.ts';
+import { pointToFile } from './linked-file.ts';
 import { namedManifest } from './lost-manifest.ts';
 import { walkLog } from './record-log.ts';
 
@@ -62,7 +63,10 @@ async function linkedFiles(
   const release = () => rm(directory, { recursive: true, force: true });
   try {
     for (const name of await files.list(original)) {
-      await (name === manifest ? copyFile : symlink)(join(original, name), join(directory, name));
+      await (name === manifest ? copyFile : pointToFile)(
+        join(original, name),
+        join(directory, name),
+      );
     }
     await truncate(join(directory, manifest), bytes);
   } catch (error) {

@@ -76,6 +76,28 @@ test('"replica show" says that the primary is damaged once a check has found it 
   expect((await show()).alarms).toEqual([]);
 });
 
+test.each(families)(
+  'deleted snapshots on %s raise an alarm, and the next snapshot repairs them [FAM-10]',
+  async (scheme) => {
+    const node = await ServedNode.start([scheme, 'local']);
+    const show = () => node.operator.ask((admin) => admin.show('kv/n1'));
+    expect((await show()).alarms).toEqual([]);
+    const name = scheme === 'local' ? 'snapshot' : 'snapshots';
+    await rm(join(node.source.mount, 'n1', name), { recursive: true });
+    expect(await show()).toMatchObject({
+      alarms: [expect.stringMatching(/^snapshot lost: .*n1\/snapshot/)],
+      situation: expect.stringContaining('take a new snapshot'),
+    });
+    await node.append();
+    await node.takeSnapshot();
+    expect((await show()).alarms).toEqual([]);
+    await node.source.loseFile('snapshot');
+    expect((await show()).alarms).toEqual([expect.stringMatching(/^snapshot lost: .*data/)]);
+    await node.takeSnapshot();
+    await node.expectAllOn(node.source);
+  },
+);
+
 test('a check leaves the write-ahead log that SQLite has just begun anew [CUT-11]', async () => {
   const node = await ServedNode.start(['sqlite', 'local']);
   const copy = new Disk('sqlite', `${node.source.mount}.copy`);

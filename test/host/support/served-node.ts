@@ -118,11 +118,15 @@ export class ServedNode {
     onTestFinished(() => node.#stopHost());
     await node.restartHost();
     await node.append();
-    const { give, call, end } = beginSnapshot(node.client, 'n1', node.#epoch);
+    await node.takeSnapshot();
+    return node;
+  }
+
+  async takeSnapshot(): Promise<void> {
+    const { give, call, end } = beginSnapshot(this.client, 'n1', this.#epoch);
     give({ $case: 'end', value: { sequence: 1n, mutation: undefined } });
     call.end();
     expect(await end).toMatch(/^published/);
-    return node;
   }
 
   get client(): StorageHostClient {

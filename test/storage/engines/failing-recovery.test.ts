@@ -164,7 +164,7 @@ describe.skipIf(missing('cc'))('opening RocksDB after a kill', () => {
     });
   });
 
-  test('succeeds without symbolic links, and frees a partial table on a full disk', async () => {
+  test('succeeds without links, and frees a partial table on a full disk', async () => {
     const faults: EngineFault[] = [
       { kind: 'link', nth: 1, code: 'EPERM', always: true },
       { kind: 'mkdir', nth: 1, code: 'ENOSPC', always: false },

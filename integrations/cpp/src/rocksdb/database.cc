@@ -110,7 +110,12 @@ Status Database::open_for(Access access) {
                   ? rocksdb_open_for_read_only(options.get(), path_.c_str(), 0, &error)
                   : rocksdb_open(options.get(), path_.c_str(), &error));
   }
-  if (is_open() && access != Access::kRead) PoolWatch::of_process().add(db_.get());
+  if (is_open() && access != Access::kRead) {
+    PoolWatch::of_process().add(db_.get());
+    // A storage host that was killed while it opened the database has left hard links to tables.
+    const std::string recovery = path_ + "/quorumshift-recovery";
+    if (is_directory(recovery)) (void)remove_tree(recovery);
+  }
   rocksdb_writeoptions_set_sync(synced_.get(), 1);
   return status_of("open", error);
 }

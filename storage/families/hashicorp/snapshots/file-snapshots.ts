@@ -21,6 +21,7 @@ import type {
 } from '../../../contracts.ts';
 import { makeDirectories, readWhole, removeTree } from '../../../files/durable-files.ts';
 import type { FileLayer } from '../../../files/file-layer.ts';
+import { restoreSnapshotsDirectory } from '../../../snapshots/snapshot-directories.ts';
 import { refuseStrays } from '../../../side-files.ts';
 import {
   canonicalMeta,
@@ -174,8 +175,9 @@ export class FileSnapshots implements SnapshotStorage {
   }
 
   async begin(meta: SnapshotMeta): Promise<SnapshotWriter> {
-    const { files, family } = this.#options;
+    const { files, family, directory } = this.#options;
     const fields = fieldsOf(family, meta);
+    await restoreSnapshotsDirectory(files, directory);
     const path = await this.#temporaryPath();
     await files.makeDirectory(path);
     const prepared = (stored: StoredSnapshot, tag: string) =>

@@ -17,6 +17,7 @@ import type {
 } from '../../../contracts.ts';
 import { removeTree } from '../../../files/durable-files.ts';
 import type { FileLayer } from '../../../files/file-layer.ts';
+import { restoreSnapshotsDirectory } from '../../../snapshots/snapshot-directories.ts';
 import { hasContent } from '../../../snapshots/snapshot-path.ts';
 import { syncTree } from '../sync-tree.ts';
 import { findPrepared, type TaggedSnapshot } from './prepared-snapshot.ts';
@@ -77,6 +78,8 @@ export class SnapshotStore implements SnapshotStorage {
   #draft: object | null = null;
   #found: readonly FoundSnapshot[] = [];
   #retired = 0;
+  /** False in an import, whose directory may have been discarded on purpose. */
+  #isRepaired = false;
   /** Incremented when names begin to change, so that a concurrent lookup retries. */
   #moves = 0;
   #moving: Promise<void> = Promise.resolve();
@@ -94,6 +97,7 @@ export class SnapshotStore implements SnapshotStorage {
   static async repaired(files: FileLayer, directory: string): Promise<SnapshotStore> {
     const { current, names } = await findSnapshots(files, directory);
     const store = new SnapshotStore({ files, directory, current });
+    store.#isRepaired = true;
     const stale = current === null ? [] : names.filter((name) => isOlder(name, current));
     const prepared = await findPrepared(files, directory);
     if (prepared === null) stale.push(temporaryName);
@@ -222,6 +226,7 @@ export class SnapshotStore implements SnapshotStorage {
       throw fail('limit.exceeded', { family: 'local', what, limit: 'at least 1', actual });
     }
     const path = join(this.#directory, temporaryName);
+    if (this.#isRepaired) await restoreSnapshotsDirectory(this.#files, this.#directory);
     await removeTree(this.#files, path);
     await this.#files.makeDirectory(path);
     const draft = {};
