@@ -50,6 +50,11 @@ export interface ExternalDatabase {
   lastTransaction(file: DatabaseFile): Promise<bigint>;
   digest(file: DatabaseFile, pace: Pace): Promise<DatabaseDigest>;
   /**
+   * Reads both files, and returns their digest, or null if their contents differ. If present, a
+   * proof uses it instead of {@link digest} for each.
+   */
+  compare?(one: DatabaseFile, other: DatabaseFile, pace: Pace): Promise<DatabaseDigest | null>;
+  /**
    * Writes a compacted copy of the database into `target`.
    * @param target an empty file, whose contents are durable when this resolves
    */

@@ -153,14 +153,16 @@ export async function proveVaultDb(step: Step): Promise<ProvenVaultDb | null> {
   };
   const bytesTotal = 2 * ((await files.stat(staged))?.bytes ?? 0);
   const database = databaseOf(step.context, step.guard.migration);
-  const [copied, { digest }] = await paced(step, { bytesTotal }, async (pace) => {
-    // One file is hashed while the other waits for its disk. Neither read outlives the step.
-    const ofCopy = database.digest({ files, path: staged }, pace);
-    const ofOld = database.digest({ files, path: parked }, pace);
-    await Promise.allSettled([ofCopy, ofOld]);
-    return [await ofCopy, await ofOld] as const;
+  const [copy, old] = [
+    { files, path: staged },
+    { files, path: parked },
+  ];
+  const digest = await paced(step, { bytesTotal }, async (pace) => {
+    if (database.compare !== undefined) return database.compare(copy, old, pace);
+    const ofCopy = await database.digest(copy, pace);
+    return ofCopy.digest === (await database.digest(old, pace)).digest ? ofCopy : null;
   });
-  if (copied.digest === digest) return { proof: { path, ...copied }, facts };
+  if (digest !== null) return { proof: { path, ...digest }, facts };
   throw fail('data.corrupt', { file: staged, offset: 0, reason: `it differs from ${parked}` });
 }
 

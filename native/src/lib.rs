@@ -1,11 +1,23 @@
 //! Quorumshift's native part. Each function does in one call what storage/ does entry by entry in
 //! TypeScript, with the same result. What it refuses, the TypeScript path looks at again.
 
+/// Arrays that are changed. Calls are synchronous, so JavaScript touches none of them meanwhile.
+/// That no two arguments overlap is for the caller to see to.
+macro_rules! changed {
+    ($array:ident) => {
+        // SAFETY: as above.
+        unsafe { $array.as_mut() }
+    };
+}
+
 mod comparing;
+pub mod converting;
 pub mod crc64;
 mod decoding;
+pub mod hashing;
 mod murmur;
 mod packing;
+mod raft_entry;
 pub mod ranges;
 mod reading;
 mod records;
@@ -24,7 +36,7 @@ use napi_derive::napi;
 
 /// Raised when a function changes; storage/bulk/native-addon.ts asks for this very one.
 #[napi]
-pub const INTERFACE_VERSION: u32 = 8;
+pub const INTERFACE_VERSION: u32 = 9;
 
 /// A panic is a refusal too: it must not end the process.
 fn refusing<T>(work: impl FnOnce() -> Option<T>) -> Option<T> {
@@ -34,15 +46,6 @@ fn refusing<T>(work: impl FnOnce() -> Option<T>) -> Option<T> {
 /// -1 for a refusal.
 fn count_of(count: Option<usize>) -> i32 {
     count.and_then(|n| i32::try_from(n).ok()).unwrap_or(-1)
-}
-
-/// Arrays that are changed. Calls are synchronous, so JavaScript touches none of them meanwhile.
-/// That no two arguments overlap is for the caller to see to.
-macro_rules! changed {
-    ($array:ident) => {
-        // SAFETY: as above.
-        unsafe { $array.as_mut() }
-    };
 }
 
 /// [`reading::Wanted`], and where in the file the run begins.

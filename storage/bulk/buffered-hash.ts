@@ -4,6 +4,7 @@ import { createHash, type Hash } from 'node:crypto';
 /** Stays in the processor's cache. */
 const bufferBytes = 64 * 1024;
 
+/** Unused since 0.12.0. @public */
 export class BufferedHash {
   readonly #hash: Hash;
   readonly #buffer = Buffer.allocUnsafeSlow(bufferBytes);

@@ -61,6 +61,9 @@ export interface EqualRecords {
   readonly configurations: readonly Uint8Array[];
 }
 
+/** The start and the end of each of several pieces of a buffer. */
+export type Spans = Uint32Array;
+
 /** What native/src/lib.rs exports; counts are -1, and numbers 0, for a refusal. */
 export interface NativePart {
   /**
@@ -105,6 +108,36 @@ export interface NativePart {
     target: Uint8Array,
   ) => boolean;
   readonly parseCanonical: (bytes: Uint8Array, firstIndex: bigint, offsets: Uint32Array) => number;
+  /**
+   * Appends the entries at `spans` to `target` in canonical form, up to the first that does not fit,
+   * has another term, or has to be checked in TypeScript. Returns their number.
+   * @param ends receives the end of each in `target`
+   */
+  readonly gatherEntries: (
+    store: 'boltdb' | 'wal',
+    source: Uint8Array,
+    spans: Spans,
+    nextIndex: bigint,
+    term: bigint,
+    target: Uint8Array,
+    at: number,
+    ends: Uint32Array,
+  ) => number;
+  /** Fills each span with an entry of raft-wal, or an item of raft-boltdb in that time format. */
+  readonly encodeEntries: (
+    form: 'wal' | 'long' | 'short' | 'none',
+    bytes: Uint8Array,
+    offsets: Uint32Array,
+    target: Uint8Array,
+    spans: Spans,
+  ) => boolean;
+  readonly copySpans: (source: Uint8Array, from: Spans, target: Uint8Array, to: Spans) => boolean;
+  /** Writes the digested form of the bbolt leaves at `starts`, and returns its bytes. */
+  readonly listKeys: (source: Uint8Array, starts: Uint32Array, target: Uint8Array) => number;
+  /** The concatenated hashes of the digest's leaves between the bounds. Null for a refusal. */
+  readonly hashLeaves: (bytes: Uint8Array, bounds: Uint32Array) => Promise<Uint32Array | null>;
+  /** Null if this build of Node does not export OpenSSL. Wait for each `add` before the next. */
+  readonly newSha256: () => { add(bytes: Uint8Array): Promise<void>; hex(): string } | null;
   readonly Crc64: new () => { add(bytes: Uint8Array): void; hex(): string };
   readonly crc32c: (bytes: Uint8Array) => number;
   /** Bytes of `target` that are used; 0 where packing gains little. */
@@ -114,7 +147,7 @@ export interface NativePart {
 }
 
 /** `INTERFACE_VERSION` in native/src/lib.rs. */
-const interfaceVersion = 8;
+const interfaceVersion = 9;
 
 /** Set this to `off` for a comparison, or to work around a problem. */
 const variable = 'QUORUMSHIFT_NATIVE';

@@ -17,6 +17,7 @@ import {
   type DigestVersion,
   type KnownFile,
 } from './digest/digest-tree.ts';
+import { withLeafHashes } from './digest/hashed-leaves.ts';
 import type { LeafRun } from './digest/leaf-run.ts';
 import { StateDigester } from './digest/state-digester.ts';
 import { Pacer, type GiveWay, type RateLimit } from './rate-limit.ts';
@@ -67,7 +68,9 @@ export async function* exportState(
   const state = instance.state();
   const digester = options.digester ?? new StateDigester();
   const how = { ...options, from: digester.resumesAt, hashesLeaves: true };
-  for await (const section of readState(instance, how)) {
+  for await (const read of readState(instance, how)) {
+    const section =
+      read.kind === 'entries' ? { ...read, batch: await withLeafHashes(read.batch) } : read;
     digester.add(section);
     yield section;
   }

@@ -1,7 +1,7 @@
 /** What a Raft directory can hold: only a state of hashicorp/raft (FAM-10). */
 import { fail } from '../../../core/errors.ts';
 import type { FamilyLimits } from '../../contracts.ts';
-import { LogFields, payloadProblem } from './log-payload.ts';
+import { isBuilt, LogFields, payloadProblem } from './log-payload.ts';
 import type { StoreFormat } from './raft-store.ts';
 import type { RaftUri } from './raft-uri.ts';
 import { fieldsOf } from './snapshots/snapshot-meta.ts';
@@ -22,6 +22,7 @@ export function limitsOf(format: StoreFormat, uri?: RaftUri): FamilyLimits {
     path: (path) => (path === stateName ? null : `a snapshot has only the file ${stateName}`),
     form: {
       entries: (batch) => {
+        if (isBuilt(batch)) return;
         const fields = new LogFields();
         for (let i = 0; i < batch.count; i += 1) {
           const problem = payloadProblem(batch, i, fields);

@@ -2,6 +2,7 @@
 import type { ExternalDatabase } from '../../../external-database.ts';
 import { withBoltFile } from './bolt-file.ts';
 import { BucketWalk, digestBolt } from './bucket-walk.ts';
+import { compareContents } from './contents.ts';
 import { liveBytes, measureBolt } from './live-bytes.ts';
 import { rewriteBolt } from './rewrite-file.ts';
 import { sampledBytes } from './sampled-bytes.ts';
@@ -18,6 +19,12 @@ export const boltDatabase: ExternalDatabase = {
   lastTransaction: ({ files, path }) => withBoltFile(files, path, async ({ meta }) => meta.txid),
   digest: ({ files, path }, pace) =>
     withBoltFile(files, path, (file) => digestBolt(new BucketWalk(file, pace))),
+  compare: (one, other, pace) =>
+    withBoltFile(one.files, one.path, (a) =>
+      withBoltFile(other.files, other.path, (b) =>
+        compareContents(new BucketWalk(a, pace), new BucketWalk(b, pace)),
+      ),
+    ),
   rewrite: ({ files, path }, pace, target) =>
     withBoltFile(files, path, (file) => rewriteBolt(new BucketWalk(file, pace), target)),
 };

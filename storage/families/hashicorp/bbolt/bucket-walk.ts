@@ -1,21 +1,8 @@
 /** Reads every bucket, key and value of any bbolt file, in memory that does not grow with it. */
-import { BufferedHash } from '../../../bulk/buffered-hash.ts';
 import type { DatabaseDigest, Pace } from '../../../external-database.ts';
 import type { BoltFile, Bucket } from './bolt-file.ts';
-import {
-  bucketHeaderBytes,
-  childOf,
-  hasOrderedKeys,
-  isBucket,
-  itemOf,
-  itemsIn,
-  keyAndValue,
-  keyBytes,
-  keyOf,
-  valueBytes,
-  type Item,
-  type TreePage,
-} from './pages.ts';
+import { digestContents } from './contents.ts';
+import { childOf, hasOrderedKeys, itemsIn, keyOf, type Item, type TreePage } from './pages.ts';
 
 export const maxBucketDepth = 32;
 
@@ -82,40 +69,7 @@ function separate(separators: readonly string[], below: string, first: string): 
   return below === '' || separators.every((key) => key > below && key <= first);
 }
 
-/**
- * Hashes `<k or b><key length>,<value length>:<key><value>` for each item. A bucket has its sequence
- * as its value, and is followed by its own items and a full stop.
- */
-export async function digestBolt(walk: BucketWalk): Promise<DatabaseDigest> {
-  const hash = new BufferedHash('sha256');
-  const counts = { buckets: 0, keys: 0 };
-  const addKey = (leaf: TreePage, i: number): void => {
-    hash.addLatin1('k');
-    hash.addLatin1(String(keyBytes(leaf, i)));
-    hash.addLatin1(',');
-    hash.addLatin1(String(valueBytes(leaf, i)));
-    hash.addLatin1(':');
-    hash.add(keyAndValue(leaf, i));
-    counts.keys += 1;
-  };
-  const addBucket = async ({ key, value }: Item): Promise<void> => {
-    const sequence = value.subarray(8, bucketHeaderBytes);
-    hash.addLatin1(`b${key.length},${sequence.length}:${key}`);
-    hash.add(sequence);
-    counts.buckets += 1;
-    await add(await walk.file.bucketIn(value));
-  };
-  const add = async (bucket: Bucket): Promise<void> => {
-    for await (const leaves of walk.leaves(bucket)) {
-      for (const leaf of leaves) {
-        for (let i = 0; i < leaf.count; i += 1) {
-          if (isBucket(leaf, i)) await addBucket(itemOf(leaf, i));
-          else addKey(leaf, i);
-        }
-      }
-    }
-    hash.addLatin1('.');
-  };
-  await add(await walk.file.rootBucket());
-  return { digest: hash.hex(), ...counts };
+/** The digest of the walk's file (contents.ts). */
+export function digestBolt(walk: BucketWalk): Promise<DatabaseDigest> {
+  return digestContents(walk);
 }

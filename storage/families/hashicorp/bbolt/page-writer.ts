@@ -1,4 +1,5 @@
 /** Writes new leaves, branches and freelists to free pages of a bbolt file. */
+import type { Spans } from '../../../bulk/native-addon.ts';
 import type { FilePart, WriteBehind } from '../write-behind.ts';
 import { writeLE } from '../words.ts';
 import type { Extent, FreePages } from './free-pages.ts';
@@ -21,6 +22,13 @@ export interface Items {
   isBucket(i: number): boolean;
   /** Writes the key, followed by the value. */
   write(i: number, target: Buffer, at: number): void;
+  /** Writes each item to its span at once. After false, each is written by {@link write}. */
+  writeAll?(target: Buffer, spans: Spans): boolean;
+}
+
+function writeItems(items: Items, target: Buffer, spans: Spans): void {
+  if (items.writeAll?.(target, spans) === true) return;
+  for (let i = 0; i < items.count; i += 1) items.write(i, target, spans[2 * i] as number);
 }
 
 export function itemsOf(list: readonly Item[]): Items {
@@ -46,6 +54,11 @@ export function joinItems(a: Items, b: Items): Items {
     valueBytes: (i) => (i < count ? a.valueBytes(i) : b.valueBytes(i - count)),
     isBucket: (i) => (i < count ? a.isBucket(i) : b.isBucket(i - count)),
     write: (i, target, at) => (i < count ? a.write(i, target, at) : b.write(i - count, target, at)),
+    writeAll: (target, spans) => {
+      writeItems(a, target, spans.subarray(0, 2 * count));
+      writeItems(b, target, spans.subarray(2 * count));
+      return true;
+    },
   };
 }
 
@@ -72,6 +85,9 @@ interface Planned extends Extent {
   readonly to: number;
   readonly used: number;
 }
+
+/** Fills a page, which begins at `start` in the memory of all that are written together. */
+type Fill = (bytes: Buffer, planned: Planned, start: number) => void;
 
 /**
  * An import fills a log's leaves to this size, which wastes less than single pages do. bbolt splits
@@ -145,7 +161,8 @@ export class PageWriter {
     const plan: Planned[] = cutLeaves(items, { ...shape, pageSize: this.pageSize }).map((leaf) =>
       Object.assign(leaf, this.#extent(leaf.used, shape.bulk)),
     );
-    await this.#write(plan, PageFlag.leaf, (bytes, { from, to }) => {
+    const spans = new Uint32Array(2 * items.count);
+    const fill: Fill = (bytes, { from, to }, start) => {
       let at = pageHeaderBytes + (to - from) * elementBytes;
       for (let i = from, element = pageHeaderBytes; i < to; i += 1, element += elementBytes) {
         const [keyBytes, valueBytes] = [items.keyBytes(i), items.valueBytes(i)];
@@ -153,10 +170,12 @@ export class PageWriter {
         writeLE(bytes, at - element, element + 4);
         writeLE(bytes, keyBytes, element + 8);
         writeLE(bytes, valueBytes, element + 12);
-        items.write(i, bytes, at);
+        spans[2 * i] = start + at;
         at += keyBytes + valueBytes;
+        spans[2 * i + 1] = start + at;
       }
-    });
+    };
+    await this.#write(plan, PageFlag.leaf, fill, (memory) => writeItems(items, memory, spans));
     return plan.map(({ from, to, page, pages, used }) => {
       const [key, lastKey] = to > from ? [items.key(from), items.key(to - 1)] : ['', ''];
       return { page, pages, key, lastKey, used, children: noChildren, isGivenUp: false };
@@ -217,7 +236,8 @@ export class PageWriter {
   async #write(
     plan: readonly Planned[],
     flags: number,
-    fill: (bytes: Buffer, planned: Planned) => void,
+    fill: Fill,
+    finish?: (memory: Buffer) => void,
   ): Promise<void> {
     const { pageSize } = this;
     const total = plan.reduce((sum, { pages }) => sum + pages, 0);
@@ -228,13 +248,14 @@ export class PageWriter {
       const { page, pages, from, to, used } = planned;
       const bytes = memory.subarray(at, (at += pages * pageSize));
       writePageHeader(bytes, 0, { page, flags, count: to - from, pages });
-      fill(bytes, planned);
+      fill(bytes, planned, at - bytes.length);
       bytes.fill(0, used);
       if (plan[i + 1]?.page === page + pages) continue;
       const position = (page + pages) * pageSize - (at - runStart);
       parts.push({ bytes: memory.subarray(runStart, at), position });
       runStart = at;
     }
+    finish?.(memory);
     this.#output.write(parts);
   }
 }

@@ -187,6 +187,32 @@ export function keyAndValue(leaf: TreePage, i: number): Uint8Array {
   );
 }
 
+/**
+ * The start and the end of each item's key and value, in the bytes of the first leaf. An item has
+ * an empty span if it is a bucket, is in other bytes, or has a key of another length than `ofKey`.
+ */
+export function itemSpans(leaves: readonly TreePage[], ofKey?: number): Uint32Array {
+  const spans = new Uint32Array(2 * leaves.reduce((sum, { count }) => sum + count, 0));
+  let at = 0;
+  for (const leaf of leaves) {
+    const { bytes, count } = leaf;
+    const isShared = bytes === leaves[0]?.bytes;
+    for (
+      let i = 0, element = elementAt(leaf, 0);
+      i < count;
+      i += 1, at += 2, element += elementBytes
+    ) {
+      const key = readLE(bytes, element + 8);
+      if (!isShared || ((bytes[element] as number) & bucketFlag) !== 0 || key !== (ofKey ?? key))
+        continue;
+      const start = element + readLE(bytes, element + 4);
+      spans[at] = start;
+      spans[at + 1] = start + key + readLE(bytes, element + 12);
+    }
+  }
+  return spans;
+}
+
 /** Whether each key is above the one before it. */
 export function hasOrderedKeys(node: TreePage): boolean {
   const { bytes } = node;

@@ -5,6 +5,7 @@
  * AppendedAt is a string whose length tells its format, and one file may mix the formats
  * (storage/time-format.ts).
  */
+import { nativePart } from '../../../bulk/native-addon.ts';
 import type { EntryBatch } from '../../../entry-batch.ts';
 import type { TimeFormat } from '../../../time-format.ts';
 import type { Items } from '../bbolt/page-writer.ts';
@@ -110,8 +111,18 @@ function readTime(at: number, length: number, fields: LogFields): boolean {
   return fields.setTime(second, readBE(bytes, at + 8), first);
 }
 
+/** A log without short times is searched to its end, so its usual entry has a shortcut. */
+function beginsWithLongTime(bytes: Buffer, at: number, end: number): boolean {
+  const time = at + startWithTime.length;
+  if (time + goTimeBytes >= end || bytes[time] !== 0xa0 + goTimeBytes) return false;
+  for (let i = 0; i < startWithTime.length; i += 1)
+    if (bytes[at + i] !== startWithTime[i]) return false;
+  return true;
+}
+
 /** The time format of the value at `at..end`; null for a damaged one, which a read refuses. */
 export function timeFormatOf(bytes: Buffer, at: number, end: number): TimeFormat | null {
+  if (beginsWithLongTime(bytes, at, end)) return 'long';
   try {
     reader.open(bytes, at, end);
     for (let left = reader.mapLength(), field = 0; left > 0; left -= 1, field += 1) {
@@ -147,6 +158,8 @@ export function entryItems(batch: EntryBatch, format: TimeFormat = 'long'): Item
       const rest = encodeStart(fields, timeBytes(fields, format), target, at + indexKeyBytes);
       encodeEntry(fields, batch.bytes, target, rest);
     },
+    writeAll: (target, spans) =>
+      nativePart?.encodeEntries(format, batch.bytes, batch.offsets, target, spans) === true,
   };
 }
 

@@ -5,12 +5,14 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 
 import { belowThreshold } from '../../../../core/migration/compaction.ts';
+import { boltDatabase } from '../../../../storage/families/hashicorp/bbolt/bolt-database.ts';
 import { withBoltFile } from '../../../../storage/families/hashicorp/bbolt/bolt-file.ts';
 import {
   BucketWalk,
   digestBolt,
 } from '../../../../storage/families/hashicorp/bbolt/bucket-walk.ts';
 import { liveBytes, measureBolt } from '../../../../storage/families/hashicorp/bbolt/live-bytes.ts';
+import { valueBytes } from '../../../../storage/families/hashicorp/bbolt/pages.ts';
 import { rewriteBolt } from '../../../../storage/families/hashicorp/bbolt/rewrite-file.ts';
 import { sampledBytes } from '../../../../storage/families/hashicorp/bbolt/sampled-bytes.ts';
 import { defaultFamilies } from '../../../../storage/families/registry.ts';
@@ -28,6 +30,9 @@ async function rewrite(source: string, target: string): Promise<void> {
   await walking(source, (walk) => rewriteBolt(walk, handle));
   await handle.close();
 }
+
+const compare = (one: string, other: string) =>
+  boltDatabase.compare?.({ files, path: one }, { files, path: other }, async () => {});
 
 const du = (path: string) => allocatedBytes(files, [path]);
 
@@ -54,6 +59,7 @@ describe.skipIf(missing('go'))('a file that bbolt wrote [CUT-17]', () => {
     const proven = await walking(source, digestBolt);
     expect(proven).toMatchObject({ buckets: 10, keys: count / keep + 906 });
     expect(await walking(target, digestBolt)).toEqual(proven);
+    expect(await compare(target, source)).toEqual(proven);
     for (const path of [source, target]) {
       expect(await oracle('digest-buckets', path)).toBe(proven.digest);
     }
@@ -70,6 +76,28 @@ describe.skipIf(missing('go'))('a file that bbolt wrote [CUT-17]', () => {
       digestBolt(new BucketWalk(file, () => truncate(path, 4_000_000))),
     );
     await expect(cut).rejects.toThrow('the file ends within page');
+  });
+
+  test('differs from its copy after one changed bit in any part, in either order [EQ-3]', async () => {
+    const path = join(await scratch(), 'vault.db');
+    const [copy, changed] = [`${path}.new`, `${path}.changed`];
+    await oracle('scatter', path, 10_000, 800);
+    await rewrite(path, copy);
+    const ends = await walking(copy, async (walk) => {
+      const found: number[] = [];
+      const [bucket] = (await walk.file.buckets()).values();
+      for await (const leaves of bucket ? walk.leaves(bucket) : []) {
+        for (const leaf of leaves.filter((one) => valueBytes(one, one.count - 1) > 0))
+          found.push(leaf.page * walk.file.meta.pageSize + leaf.used - 1);
+      }
+      return found;
+    });
+    for (const at of [0, ends.length >> 1, -1].map((i) => ends.at(i) ?? -1)) {
+      const bytes = await readFile(copy);
+      bytes.writeUInt8(bytes.readUInt8(at) ^ 1, at);
+      await writeFile(changed, bytes);
+      expect([await compare(path, changed), await compare(changed, path)]).toEqual([null, null]);
+    }
   });
 
   test.each(['000000001', '000000003', '000000004'])(

@@ -1,0 +1,190 @@
+/**
+ * The contents of a bbolt file as one stream of bytes, which does not depend on its pages. Each item
+ * is `<k or b><key length>,<value length>:<key><value>`. A bucket has its sequence as its value, and
+ * is followed by its own items and a full stop. The file's digest is the SHA-256 of that stream.
+ */
+import { createHash } from 'node:crypto';
+
+import { ownMemory } from '../../../bulk/buffer-pool.ts';
+import { nativePart } from '../../../bulk/native-addon.ts';
+import type { DatabaseDigest } from '../../../external-database.ts';
+import type { BoltFile, Bucket } from './bolt-file.ts';
+import {
+  bucketHeaderBytes,
+  isBucket,
+  itemOf,
+  keyAndValue,
+  keyBytes,
+  valueBytes,
+  type TreePage,
+} from './pages.ts';
+
+/** A BucketWalk. */
+interface Walk {
+  readonly file: BoltFile;
+  leaves(bucket: Bucket): AsyncIterable<readonly TreePage[]>;
+}
+
+/** A piece ends at the first item or group of leaves after this many bytes. */
+const pieceBytes = 256 * 1024;
+const maxGroupBytes = 8 * pieceBytes;
+/** An item's label is at most 18 bytes long, and its element in the page 16. */
+const labelExcess = 2;
+
+class Contents {
+  readonly counts = { buckets: 0, keys: 0 };
+  readonly #walk: Walk;
+  #bytes: Buffer = Buffer.alloc(0);
+  /** The memory of the previous piece. */
+  #spare: Buffer = Buffer.alloc(0);
+  #used = 0;
+
+  constructor(walk: Walk) {
+    this.#walk = walk;
+  }
+
+  /** No piece is empty. Each is valid until the one after the next is requested. */
+  async *pieces(): AsyncGenerator<Buffer, void> {
+    yield* this.#ofBucket(await this.#walk.file.rootBucket());
+    yield this.#take();
+  }
+
+  async *#ofBucket(bucket: Bucket): AsyncGenerator<Buffer, void> {
+    for await (const leaves of this.#walk.leaves(bucket)) {
+      for (const leaf of this.#addNatively(leaves) ? [] : leaves) {
+        for (let i = 0; i < leaf.count; i += 1) {
+          if (isBucket(leaf, i)) yield* this.#ofInner(leaf, i);
+          else if (valueBytes(leaf, i) > pieceBytes) yield* this.#ofLargeKey(leaf, i);
+          else this.#addKey(leaf, i, keyAndValue(leaf, i));
+          if (this.#used >= pieceBytes) yield this.#take();
+        }
+      }
+      if (this.#used >= pieceBytes) yield this.#take();
+    }
+    this.#add('.');
+  }
+
+  async *#ofInner(leaf: TreePage, i: number): AsyncGenerator<Buffer, void> {
+    const { key, value } = itemOf(leaf, i);
+    const sequence = value.subarray(8, bucketHeaderBytes);
+    this.#add(`b${key.length},${sequence.length}:${key}`, sequence);
+    this.counts.buckets += 1;
+    yield* this.#ofBucket(await this.#walk.file.bucketIn(value));
+  }
+
+  *#ofLargeKey(leaf: TreePage, i: number): Generator<Buffer, void> {
+    const bytes = keyAndValue(leaf, i);
+    this.#addKey(leaf, i);
+    for (let at = 0; at < bytes.length; at += pieceBytes) {
+      this.#add('', bytes.subarray(at, at + pieceBytes));
+      yield this.#take();
+    }
+  }
+
+  #addKey(leaf: TreePage, i: number, bytes?: Uint8Array): void {
+    this.#add(`k${keyBytes(leaf, i)},${valueBytes(leaf, i)}:`, bytes);
+    this.counts.keys += 1;
+  }
+
+  /** False if the leaves have a bucket, or are otherwise left to TypeScript. */
+  #addNatively(leaves: readonly TreePage[]): boolean {
+    const source = leaves[0]?.bytes;
+    if (nativePart === null || source === undefined) return false;
+    const starts = new Uint32Array(leaves.length);
+    let [keys, room] = [0, 0];
+    for (const [i, { bytes, start, count, used }] of leaves.entries()) {
+      if (bytes !== source) return false;
+      starts[i] = start;
+      keys += count;
+      room += used + labelExcess * count;
+    }
+    if (room > maxGroupBytes) return false;
+    this.#makeRoom(room);
+    const added = nativePart.listKeys(source, starts, this.#bytes.subarray(this.#used));
+    if (added < 0) return false;
+    this.#used += added;
+    this.counts.keys += keys;
+    return true;
+  }
+
+  #add(label: string, bytes?: Uint8Array): void {
+    this.#makeRoom(label.length + (bytes?.length ?? 0));
+    // For a few characters, a loop is faster than `Buffer.write`.
+    for (let i = 0; i < label.length; i += 1) this.#bytes[this.#used + i] = label.charCodeAt(i);
+    this.#used += label.length;
+    if (bytes === undefined) return;
+    this.#bytes.set(bytes, this.#used);
+    this.#used += bytes.length;
+  }
+
+  #makeRoom(bytes: number): void {
+    if (this.#used + bytes <= this.#bytes.length) return;
+    const larger = ownMemory(this.#used + bytes + pieceBytes);
+    this.#bytes.copy(larger, 0, 0, this.#used);
+    this.#bytes = larger;
+  }
+
+  #take(): Buffer {
+    const piece = this.#bytes.subarray(0, this.#used);
+    [this.#bytes, this.#spare, this.#used] = [this.#spare, this.#bytes, 0];
+    return piece;
+  }
+}
+
+interface Hash {
+  add(bytes: Uint8Array): Promise<void>;
+  hex(): string;
+}
+
+/** Hashes on another thread, unless the file is only in memory. */
+function newHash({ handle }: BoltFile): Hash {
+  const hash = createHash('sha256');
+  const here: Hash = {
+    add: async (bytes) => void hash.update(bytes),
+    hex: () => hash.digest('hex'),
+  };
+  return (handle.descriptor === undefined ? null : nativePart?.newSha256()) ?? here;
+}
+
+/** @param seen receives each piece while it is being hashed */
+export async function digestContents(
+  walk: Walk,
+  seen: (piece: Buffer) => Promise<void> = async () => {},
+): Promise<DatabaseDigest> {
+  const [contents, hash] = [new Contents(walk), newHash(walk.file)];
+  let hashing = Promise.resolve();
+  try {
+    for await (const piece of contents.pieces()) {
+      await hashing;
+      hashing = hash.add(piece);
+      // Its failure is reported when it is awaited.
+      hashing.catch(() => {});
+      await seen(piece);
+    }
+  } finally {
+    await hashing;
+  }
+  return { digest: hash.hex(), ...contents.counts };
+}
+
+/** Reads both files in full, and hashes only one. Returns their digest, or null if they differ. */
+export async function compareContents(one: Walk, other: Walk): Promise<DatabaseDigest | null> {
+  const others = new Contents(other).pieces();
+  let rest: Buffer = Buffer.alloc(0);
+  let isEqual = true;
+  const compare = async (piece: Buffer): Promise<void> => {
+    for (let at = 0; isEqual && at < piece.length;) {
+      if (rest.length === 0) rest = (await others.next()).value ?? rest;
+      const count = Math.min(rest.length, piece.length - at);
+      isEqual = count > 0 && piece.compare(rest, 0, count, at, at + count) === 0;
+      rest = rest.subarray(count);
+      at += count;
+    }
+  };
+  try {
+    const digest = await digestContents(one, compare);
+    return isEqual && rest.length === 0 && (await others.next()).done === true ? digest : null;
+  } finally {
+    await others.return();
+  }
+}
