@@ -109,8 +109,8 @@ export interface NativePart {
   ) => boolean;
   readonly parseCanonical: (bytes: Uint8Array, firstIndex: bigint, offsets: Uint32Array) => number;
   /**
-   * Appends the entries at `spans` to `target` in canonical form, up to the first that does not fit,
-   * has another term, or has to be checked in TypeScript. Returns their number.
+   * Appends the entries at `spans` to `target` in canonical form, up to the first that does not
+   * fit, has another term, or has to be checked in TypeScript. Returns their number.
    * @param ends receives the end of each in `target`
    */
   readonly gatherEntries: (

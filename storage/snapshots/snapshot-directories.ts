@@ -6,7 +6,7 @@ import { isDirectoryPath, parentsOf, placeInTree } from './snapshot-path.ts';
 
 /**
  * Creates the directory of an instance's snapshots again if it was deleted, so that the next
- * snapshot repairs the loss. A parent that is empty or missing is a lost disk, and stays so (CUT-13).
+ * snapshot repairs the loss. Nothing is created in an empty parent, which is a lost disk (CUT-13).
  */
 export async function restoreSnapshotsDirectory(files: FileLayer, path: string): Promise<void> {
   if ((await files.stat(path)) !== null || (await files.list(dirname(path))).length === 0) return;

@@ -310,11 +310,11 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'integrations/braft/braft-live.test.ts': 'Needs braft (BRAFT_ROOT), which no package source has',
   'integrations/cpp/earlier-host.test.ts':
     'Needs QUORUMSHIFT_LONG=1, and builds an earlier release',
+  'integrations/cpp/rocksdb-other-openers.test.ts':
+    'Builds an earlier release. storage/engines/failing-recovery has the same power losses',
   'package/light-client.test.ts': 'Installs and bundles the client, which package/examples runs',
   'package/release.test.ts':
     'Installs and compresses every dependency. package/library tests the packed package',
-  'storage/engines/other-openers.test.ts':
-    'Builds an earlier release. failing-recovery has the same power losses',
   'simulation/reach.test.ts': 'Runs 600 seeds. The other files of simulation/ run a sample',
   'web/starting.test.ts': 'web/steering plans and starts a rollout too',
   'worker/certificate-rotation.test.ts': 'Waits for each process to read its certificates again',

@@ -240,8 +240,8 @@ export class BatchBuilder {
   }
 
   /**
-   * Lets the native addon add the stored entries that follow the one that was just added, as long as
-   * they are ordinary, have its term, and fit in the present memory. Returns how many it has added.
+   * Lets the native addon add the stored entries that follow the one that was just added, as long
+   * as they are ordinary, have its term, and fit in the present memory. Returns their number.
    */
   addFollowing(store: 'boltdb' | 'wal', source: Buffer, spans: Spans): number {
     const count = spans.length / 2;

@@ -1,7 +1,7 @@
 /**
- * The contents of a bbolt file as one stream of bytes, which does not depend on its pages. Each item
- * is `<k or b><key length>,<value length>:<key><value>`. A bucket has its sequence as its value, and
- * is followed by its own items and a full stop. The file's digest is the SHA-256 of that stream.
+ * The contents of a bbolt file as one stream of bytes, which does not depend on its pages. Each
+ * item is `<k or b><key length>,<value length>:<key><value>`. A bucket has its sequence as its
+ * value, and is followed by its own items and a full stop. The digest is the stream's SHA-256.
  */
 import { createHash } from 'node:crypto';
 

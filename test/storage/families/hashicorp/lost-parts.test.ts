@@ -4,10 +4,15 @@ import { join } from 'node:path';
 
 import { describe, expect, test } from 'vitest';
 
+import { snapshotLoss } from '../../../../host/disk-checks/lost-snapshot.ts';
+import type { Instance } from '../../../../storage/contracts.ts';
 import { batchOf } from '../../../../storage/entry-batch.ts';
 import { raftFamily } from '../../../../storage/families/hashicorp/family.ts';
 import { walFormat } from '../../../../storage/families/hashicorp/wal/store.ts';
+import { defaultFamilies } from '../../../../storage/families/registry.ts';
+import { nodeFileLayer as files } from '../../../../storage/files/node-file-layer.ts';
 import { rejectsWith } from '../../../../storage/testing/conformance-env.ts';
+import { snapshotMeta } from '../../../host/support/hashicorp-writes.ts';
 import { formatOf, opened, raftEntry, scratch, unpack } from './raft-directories.ts';
 
 const hazardsOf = (uri: string) => opened(uri, ({ hazards }) => hazards);
@@ -46,6 +51,23 @@ test.each(['backup.snap', '2-300-1798278106356/notes', '2-150-1798278106337/note
     expect(await hazardsOf(`wal://${directory}`)).toEqual([]);
   },
 );
+
+test('a snapshot that is deleted under a writer is noticed, and the next one repairs it [FAM-10]', async () => {
+  const directory = await unpack('wal-truncated');
+  const where = { files, families: defaultFamilies() };
+  const use = async (instance: Instance): Promise<void> => {
+    expect(await snapshotLoss(where, instance)).toBeNull();
+    await rm(join(directory, 'snapshots'), { recursive: true });
+    expect(await snapshotLoss(where, instance)).toContain('state.bin');
+    const { lastIndex, meta } = instance.state();
+    const writer = await instance.snapshots.begin(snapshotMeta(lastIndex, meta.term));
+    await writer.file({ path: 'state.bin', userMeta: null }, [Buffer.from('state')]);
+    await instance.apply({ snapshot: await writer.prepare() });
+    expect(await snapshotLoss(where, instance)).toBeNull();
+  };
+  await opened(`wal://${directory}`, use, { mode: 'read-write' });
+  expect(await hazardsOf(`wal://${directory}`)).toEqual([]);
+});
 
 test('a writer removes no segment that is newer than wal-meta.db [FAM-11]', async () => {
   const root = await scratch();

@@ -1,5 +1,5 @@
 /** The native addon converts entries of hashicorp/raft exactly as TypeScript does. */
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 
 import { nativePart } from '../../../../storage/bulk/native-addon.ts';

@@ -7,16 +7,16 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import type { Family } from '../../../storage/contracts.ts';
 import { nodeFileLayer as files } from '../../../storage/files/node-file-layer.ts';
 import { dumpState } from '../../../storage/testing/state-dump.ts';
-import { buildMs } from '../../integrations/cpp/cpp-programs.ts';
-import { converted, readByCpp, readByFamily } from '../../integrations/cpp/rocksdb-readers.ts';
-import { StoreDriver } from '../../integrations/cpp/store-driver.ts';
+import { buildMs } from './cpp-programs.ts';
+import { converted, readByCpp, readByFamily } from './rocksdb-readers.ts';
+import { StoreDriver } from './store-driver.ts';
 import { earlierRelease } from '../../setup/earlier-release.ts';
 import { seed } from '../../setup/sampling.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
-import { inPlace, openedAt, spread } from './survivors.ts';
-import { TracedDisk } from './traced-disk.ts';
-import { TracedProcesses } from './traced-process.ts';
+import { inPlace, openedAt, spread } from '../../storage/engines/survivors.ts';
+import { TracedDisk } from '../../storage/engines/traced-disk.ts';
+import { TracedProcesses } from '../../storage/engines/traced-process.ts';
 
 const scheme = 'rocksdb';
 
@@ -66,7 +66,9 @@ describe.skipIf(missing('cc') || missing('cpp'))('after a power loss in a recove
           const names = () => readdirSync(join(other.root, 'instance/db'));
           leftovers += Number(names().includes('quorumshift-recovery'));
           const instance = await earlier.open(earlier.expand(one.uri), 'read-write', { files });
-          expect(await dumpState(instance).finally(() => instance.close())).toEqual(state);
+          const found = await dumpState(instance);
+          await instance.close();
+          expect(found).toEqual(state);
           expect(await readByCpp(driver, join(other.root, 'instance'))).toBe(text);
           expect(names()).not.toContain('quorumshift-recovery');
         });
