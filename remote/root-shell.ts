@@ -47,9 +47,11 @@ export interface ShellOptions {
   readonly isUnshared?: boolean;
 }
 
-/** A user's own `RemoteCommand` and forwardings are meant for logins. The level hides banners. */
+/**
+ * A user's own `RemoteCommand` and forwardings are meant for logins. The level hides banners.
+ * `ConnectTimeout` would also limit the login to a jump host, so only `shellSteps.login` does.
+ */
 const sshOptions = [
-  'ConnectTimeout=20',
   'ServerAliveInterval=15',
   'RemoteCommand=none',
   'ClearAllForwardings=yes',

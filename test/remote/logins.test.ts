@@ -23,6 +23,19 @@ test.runIf(isOnPath('ssh')).for([
   expect(execFileSync(ssh, ['-G', '-F', '/dev/null', ...words]).toString()).toContain(settings);
 });
 
+test.runIf(isOnPath('ssh')).for(['none', '90'])(
+  'ssh keeps the user’s ConnectTimeout of %s, which includes the login to a jump host',
+  (value) => {
+    const directory = mkdtempSync(join(tmpdir(), 'quorumshift-ssh-'));
+    onTestFinished(() => rmSync(directory, { recursive: true }));
+    const config = join(directory, 'config');
+    writeFileSync(config, value === 'none' ? '' : `ConnectTimeout ${value}\n`);
+    const [ssh, ...words] = rootCommand('admin@a', 'true');
+    const settings = execFileSync(ssh, ['-G', '-F', config, ...words]).toString();
+    expect(settings).toContain(`connecttimeout ${value}\n`);
+  },
+);
+
 /** The prompts are those of sudo 1.9 and sudo-rs 0.2. */
 test.for([
   ['%s', null],
