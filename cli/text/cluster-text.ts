@@ -12,7 +12,7 @@ import { clusterView, type MemberView } from '../../core/view/cluster-view.ts';
 import { isAlwaysShown, needsUnsealing, planNotes } from '../../core/view/plan-notes.ts';
 import { doneText } from '../../core/view/run-progress.ts';
 import type { MemberPlan, ClusterPlan } from '../../workflows/cluster/plan-cluster.ts';
-import type { MemberStatus } from '../../workflows/messages.ts';
+import type { MemberSize, MemberStatus } from '../../workflows/messages.ts';
 import { bytesText, durationText, oneLine } from './output.ts';
 import { downtimeText, rolloutEstimateMs } from './plan-text.ts';
 import { attemptLines, isTroubled } from './status-text.ts';
@@ -68,7 +68,8 @@ function memberLines(
   const migration = report.migrations.find(({ replica }) => replica.member === member);
   const at =
     phase === null || phase === 'soak' ? '' : `; ${phaseDescription(phase, view.direction)}`;
-  const how = own?.size == null ? '' : pc.dim(`  ${own.size.mode}, ${bytesText(own.size.bytes)}`);
+  const how =
+    own?.size == null ? '' : pc.dim(`  ${modeText(own.size)}, ${bytesText(own.size.bytes)}`);
   const binary = own?.step === 'binary' ? ' (binary)' : '';
   return [
     `${pc.bold(member)} on ${host}: ${headlineText(headline)}${binary}${at}${how}`,
@@ -79,6 +80,11 @@ function memberLines(
     ...(migration && (verbose || isTroubled(migration)) ? attemptLines(migration) : []),
     ...waitingLines(waiting),
   ];
+}
+
+/** The mode `stopped` would read as the server's condition. */
+function modeText({ mode }: MemberSize): string {
+  return mode === 'stopped' ? 'needs a stop' : mode;
 }
 
 function detailLines({ from, to }: MemberView, { migrationId, standing }: MemberStatus): string[] {
@@ -129,7 +135,7 @@ function memberPlanLines(
   const how =
     size === null
       ? ''
-      : `${size.mode === 'stopped' ? 'needs a stop' : size.mode}, ${size.entries} entries, ${bytesText(size.bytes)}, ${downtimeText(size, bytesPerSecond)}${needsUnsealing(findings) ? ' plus the time to unseal it' : ''}`;
+      : `${modeText(size)}, ${size.entries} entries, ${bytesText(size.bytes)}, ${downtimeText(size, bytesPerSecond)}${needsUnsealing(findings) ? ' plus the time to unseal it' : ''}`;
   if (isMovedAlready(findings)) return [`${pc.bold(member)} on ${host}: already at its target`];
   const space = findings.filter(isAlwaysShown).map(({ measured }) => `  ${measured}`);
   if (skipped !== undefined)
