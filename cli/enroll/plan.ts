@@ -103,6 +103,8 @@ export type Linked<T> = T & { readonly link: Link };
 export interface Unreached {
   readonly member: string;
   readonly reason: string;
+  /** A migration has stopped its server, and starts it again. */
+  readonly isMigrating?: true;
 }
 
 export interface WantedCluster {

@@ -3,7 +3,10 @@
  * (ENROLL-7). A new server joins before or after the old one leaves, and a timer may run at any
  * moment in between, so each run compares with the machines from before the replacement. Pure.
  */
-import type { EnrollmentRecord } from '../../control/inventory/enrollment-record.ts';
+import type {
+  DepartedMachine,
+  EnrollmentRecord,
+} from '../../control/inventory/enrollment-record.ts';
 import { machineKeys, type TrustedKey } from '../../control/signing/key-directory.ts';
 
 /** A cluster that has stayed larger for this long has grown: its new servers replace nobody. */
@@ -38,10 +41,15 @@ export function recordAfter(last: EnrollmentRecord | null, seen: Sighting): Enro
     host,
     keys: machineKeys(keys, host),
     isReplaced: false,
+    ...(!settled.includes(host) && { beside: settled }),
   }));
+  // A machine that had not settled is no part of `gone`. It is replaced with those that it joined.
+  const isReplaced = ({ host, beside }: DepartedMachine): boolean =>
+    areReplaced &&
+    (isRenewed || gone.includes(host) || beside?.every((one) => !after.includes(one)) === true);
   const departed = withTrustedKeys([...(last?.departed ?? []), ...leaving], keys)
     .filter(({ host }) => !after.includes(host))
-    .map((one) => (areReplaced && gone.includes(one.host) ? { ...one, isReplaced: true } : one));
+    .map((one) => (isReplaced(one) ? { ...one, isReplaced: true } : one));
   // The operator has given up a machine whose key is revoked.
   const awaited = [...after, ...departed.map(({ host }) => host)];
   const staying = settled.filter((host) => (areReplaced ? after : awaited).includes(host));

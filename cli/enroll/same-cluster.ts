@@ -29,6 +29,12 @@ export async function requireSameCluster(
       ? hosts.includes(survey.config?.host ?? '')
       : stored.some((one) => one.member === member),
   );
+  const isComparable = known !== null && identity !== null;
+  if (hasSurvivor && isComparable && known !== identity)
+    throw refused(
+      cluster,
+      `one of its enrolled machines now serves a cluster whose identity is ${identity}, and not ${known}. If that machine was moved to another cluster, name a server of ${cluster} with --ssh. If ${cluster} was created anew, run "quorumshift enroll --remove --cluster ${cluster} --ssh <that machine>", and then enroll it again`,
+    );
   if (stored.length === 0 || hasSurvivor) return;
 
   const refusal = (more: string): Error =>
@@ -36,7 +42,6 @@ export async function requireSameCluster(
       cluster,
       `the inventory has a cluster of that name on other machines (${hosts.join(', ')}), ${more}`,
     );
-  const isComparable = known !== null && identity !== null;
   if (isComparable && known !== identity)
     throw refusal(
       `whose identity is ${known}, and not ${identity}; choose another name with --cluster, or remove that cluster`,

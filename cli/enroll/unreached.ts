@@ -1,8 +1,10 @@
 /** The servers of a stored cluster that a run continues without (ENROLL-1). */
 import type { HealthCheck } from '../../client/temporal/health-checks.ts';
-import type { QuorumshiftError } from '../../core/errors.ts';
+import { QuorumshiftError } from '../../core/errors.ts';
+import { isInTransition, isPhase } from '../../core/phases.ts';
 import { oneLine } from '../../core/text/one-line.ts';
 import type { FoundCluster } from '../../remote/ask-cluster.ts';
+import type { Link } from '../../remote/link.ts';
 import type { Skip } from '../../remote/machines.ts';
 import { isSame, storedCluster, type Run, type Unreached } from './plan.ts';
 
@@ -29,9 +31,25 @@ export class SkippedMachines {
   among(members: readonly { readonly member: string; readonly name: string }[]): Unreached[] {
     return members.flatMap(({ member, name }) => {
       const error = this.#errors.get(name);
-      return error === undefined ? [] : { member, reason: reasonOf(error) };
+      if (error === undefined) return [];
+      const isMigrating = 'phase' in error.details && ({ isMigrating: true } as const);
+      return { member, reason: reasonOf(error), ...isMigrating };
     });
   }
+}
+
+/** Nobody should start or remove a server that a migration has stopped. Null for any other. */
+export async function beingMigrated(link: Link, cluster: string): Promise<QuorumshiftError | null> {
+  const { records = [] } = (await link.call('survey').catch(() => null)) ?? {};
+  const open = records.find(
+    ({ replica, phase }) =>
+      replica.cluster === cluster && phase !== null && isPhase(phase) && isInTransition(phase),
+  );
+  if (open?.phase == null) return null;
+  const { name: machine } = link;
+  const reason = `its server is being migrated, so leave it as it is; "quorumshift status ${cluster}/${open.replica.member}" shows the progress`;
+  const details = { subject: machine, machine, reason, phase: open.phase };
+  return new QuorumshiftError('enroll.refused', details);
 }
 
 /**
@@ -49,9 +67,14 @@ function reasonOf({ details: { machine, reason } }: QuorumshiftError): string {
   return oneLine(`${machine}: ${reason}`);
 }
 
-export function unreachedCheck({ member, reason }: Unreached): HealthCheck {
+export function unreachedCheck({ member, reason, isMigrating }: Unreached): HealthCheck {
+  const check = `server ${member}`;
+  if (isMigrating) {
+    const remedy = 'A later run of this command includes it.';
+    return { check, ok: true, status: 'warning', measured: reason, remedy };
+  }
   return {
-    check: `server ${member}`,
+    check,
     ok: false,
     status: 'failed',
     measured: reason,

@@ -6,6 +6,7 @@ import type { ProgramName } from '../../core/raft/programs.ts';
 import type { FoundServer } from '../../remote/ask-cluster.ts';
 import { home, secretNames, type Secrets } from '../../remote/contract.ts';
 import { clusterDirectory, launcher, type Survey } from '../../remote/enrollment.ts';
+import type { Link } from '../../remote/link.ts';
 import { shellCredentials } from '../../remote/shell-credentials.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { requestedUris } from '../../storage/uris/absolute-uris.ts';
@@ -27,7 +28,7 @@ import {
   type WantedCluster,
   type WantedMachine,
 } from './plan.ts';
-import { isAgreed, SkippedMachines } from './unreached.ts';
+import { beingMigrated, isAgreed, SkippedMachines } from './unreached.ts';
 
 interface NamedServer extends AskedServer {
   readonly survey: Survey;
@@ -50,7 +51,13 @@ export async function wantedByDiscovery(run: Run, program: ProgramName): Promise
   if (usual.sources.length > 0) run.say(`using ${usual.sources.join(', ')}`);
   const secrets = { ...usual.secrets, ...named };
   const skipped = new SkippedMachines(run);
-  const options = { ...run.options, program, enrolledAs: cluster, skip: skipped.skip };
+  const options = {
+    ...run.options,
+    program,
+    enrolledAs: cluster,
+    skip: skipped.skip,
+    explain: (link: Link) => beingMigrated(link, cluster),
+  };
   const first = await machines.openFirst(firstDestination(options));
   await first.call('keepSecrets', secrets);
   const servers = await findServers(machines, first, options);

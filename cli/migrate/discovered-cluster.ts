@@ -30,13 +30,23 @@ import {
   type MigrateOptions,
 } from './options.ts';
 
-type Options = MigrateOptions & { readonly program: ProgramName; readonly skip?: Skip | undefined };
+interface Options extends MigrateOptions {
+  readonly program: ProgramName;
+  readonly skip?: Skip | undefined;
+  /** Finds a better error for a machine whose server does not answer; null if there is none. */
+  readonly explain?: (link: Link) => Promise<Error | null>;
+}
+
+function discoverOn(link: Link, options: Options, ...names: string[]): Promise<Discovered> {
+  return link.call('discover', questionOf(options, ...names)).catch(async (error: unknown) => {
+    throw (await options.explain?.(link)) ?? error;
+  });
+}
 
 /** Asks the first machine for the others, and connects to them. Without SSH there are no others. */
 export async function findServers(machines: Machines, first: Link, options: Options) {
   const asked = sshHostOf(firstDestination(options));
-  const question = questionOf(options, ...firstNames(options));
-  const { raftId, cluster } = await first.call('discover', question);
+  const { raftId, cluster } = await discoverOn(first, options, ...firstNames(options));
   const all = named(cluster.servers);
   const own = all.find((server) => server.raftId === raftId);
   if (own === undefined) {
@@ -81,7 +91,7 @@ export async function askServers(
 ): Promise<AskedServer[]> {
   const ask = async (link: Link, host: string): Promise<AskedServer> => {
     await link.call('keepSecrets', secrets);
-    const found = await link.call('discover', questionOf(options, host, addresses[host] ?? ''));
+    const found = await discoverOn(link, options, host, addresses[host] ?? '');
     const server = servers.find(({ name }) => name === host);
     if (server?.raftId === found.raftId) return { link, server, found };
     const reason = `it does not run the server ${host}; name that machine with --ssh ${host}=<destination>`;

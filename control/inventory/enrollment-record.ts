@@ -18,4 +18,6 @@ export interface DepartedMachine {
   /** The keys that it had then. A later machine may get its name. */
   readonly keys: readonly string[];
   readonly isReplaced: boolean;
+  /** The settled machines, if it had joined them and was not yet one of them. */
+  readonly beside?: readonly string[];
 }

@@ -11,6 +11,7 @@ import { isAgreed } from '../../cli/enroll/unreached.ts';
 import type { EnrollmentRecord } from '../../control/inventory/enrollment-record.ts';
 import type { TrustedKey } from '../../control/signing/key-directory.ts';
 import { askCluster } from '../../remote/ask-cluster.ts';
+import type { Survey } from '../../remote/enrollment.ts';
 import { consul, standIn, vault, type Answers } from '../activities/members/stand-in-server.ts';
 import { alter, withStore } from '../control/open-store.ts';
 import { memberOf, noClusters, PaperMachine } from './paper-machine.ts';
@@ -56,6 +57,9 @@ test.for([
   ['abc abcd? ... abcd? bcd', 'a'],
   ['abc abcdef cdef def', 'abc'],
   ['abc abcd bcde cdef def', 'abc'],
+  ['abc abcd efg', 'abcd'],
+  ['abc abcd bce cef efg', 'adbc'],
+  ['abc abcd bce', 'a'],
   ['abc bc', ''],
   ['abc bcd cd', 'a'],
   ['abc bc abc ab', ''],
@@ -109,6 +113,17 @@ test('without a survivor, a cluster needs its identity and silent agents [ENROLL
   await expect(check('id', { agents: ['one'], replaces: 'a' })).rejects.toThrow('restored copy');
   await expect(check(null, { replaces: 'x' })).rejects.toThrow('add --replaces a');
   await expect(check('id', { enrollment: null })).rejects.toThrow('add --replaces a');
+});
+
+test('a surviving machine that serves another cluster does not change the identity [ENROLL-4]', async () => {
+  const control = { inventory, keys: [keyOf('a')], agentsOf: async () => [] };
+  const run = { cluster: 'consul', control, enrollment: recordOf('a') };
+  const survey = { ...new PaperMachine().survey, config: { host: 'a' } } as Survey;
+  const check = (identity: string | null): Promise<void> =>
+    requireSameCluster(run, [{ survey, member: 'n1' }], identity);
+  await check('id');
+  await check(null);
+  await expect(check('other')).rejects.toThrow('whose identity is other, and not id');
 });
 
 test('Vault and Consul’s mesh have an identity, and a datacenter’s name is none [ENROLL-4]', async () => {
