@@ -205,6 +205,11 @@ export function isNodeDown(mode: MigrationMode, phase: Phase | null): boolean {
   return mode !== 'live' && phase !== null && phases[phase].node === 'down';
 }
 
+/** Whether the step starts the node, or waits for it to serve. */
+export function isStartPhase(phase: Phase | null): phase is StepPhase {
+  return phase === 'start' || phase === 'probe' || phase === 'start-back' || phase === 'probe-back';
+}
+
 /** Whether the node may be running. A start hook that has failed may have started it. */
 export function mayServe(mode: MigrationMode, phase: Phase | null): boolean {
   return !isNodeDown(mode, phase) || phase === 'start';

@@ -53,6 +53,7 @@ const ofRollout = {
 
 const threshold = written(shape.minReclaimable.unwrap(), [size()]);
 const skipAfter = seconds(shape.skipBlockedAfterSeconds.unwrap());
+const skipReplacedAfter = seconds(shape.skipReplacedAfterSeconds.unwrap());
 const rescueAfter = seconds(replica.rescueAfterSeconds.unwrap());
 
 const ofReplica = {
@@ -79,6 +80,7 @@ export const policyFileSchema = z
     ...inForm(ofRollout, 'read'),
     minReclaimable: threshold.read.exactOptional(),
     skipBlockedAfterSeconds: skipAfter.read.exactOptional(),
+    skipReplacedAfterSeconds: skipReplacedAfter.read.exactOptional(),
     replica: z.preprocess(
       (given) => (given === undefined ? {} : given),
       z.strictObject({
@@ -97,6 +99,7 @@ export const describedPolicySchema = z.strictObject({
   ...inForm(ofRollout, 'described'),
   minReclaimable: threshold.described.exactOptional(),
   skipBlockedAfterSeconds: skipAfter.described.exactOptional(),
+  skipReplacedAfterSeconds: skipReplacedAfter.described.exactOptional(),
   replica: z
     .strictObject({
       ...replica,

@@ -130,6 +130,11 @@ export const rolloutPolicySchema = z
     /** A cluster that is unhealthy, unreachable or refused for this long is left untouched. */
     skipBlockedAfterSeconds: z.number().int().min(1).max(31_536_000).exactOptional(),
     /**
+     * A soaking member is given up once it has been out of its group and silent for this long,
+     * while the group is healthy and has as many voters as before.
+     */
+    skipReplacedAfterSeconds: z.number().int().min(1).max(31_536_000).exactOptional(),
+    /**
      * The rollout's deadline, counted from the start. No cutover happens after the deadline. Null
      * means no deadline.
      */

@@ -283,6 +283,15 @@ interface OfCancel {
 export interface SentMemberReport extends MemberReport, OfCancel, Marked {
   /** Its agent has rolled it back, under the policy's `rescueAfterSeconds`. */
   readonly isRescued?: true;
+  /** It has started its node again by itself, after a failure that no operator has answered. */
+  readonly isRestarted?: true;
+  /** Present from its node's stop until a probe has passed. Absent before 0.12.0. */
+  readonly outage?: {
+    /** Null if an earlier run has stopped the node. */
+    readonly sinceMs: number | null;
+    readonly isOverdue: boolean;
+    readonly repeatsStart: boolean;
+  };
   /** It is paused in the middle of a step, and so has no wait. */
   readonly isPausedInStep?: true;
   /** The names of its storage host's alarms (DUAL-8). */
@@ -335,6 +344,8 @@ export type ClusterReport = FleetStatus['clusters'][number];
 export interface SentClusterReport extends ClusterReport, OfSlot, WithEffect {
   /** Only deleted members remain, so an operator can skip it (ROLL-9). */
   readonly isDeleted?: true;
+  /** It notifies of its own failures, as it does since 0.12.0. */
+  readonly notifiesItself?: true;
   /** It has ended because it was blocked or deleted. */
   readonly hasGivenUp?: true;
   /** The machines of its members; only if it waits for a slot, or its members have changed. */

@@ -173,6 +173,11 @@ export interface StepRequest extends Addressee, Signed, WithSiteTerms {
   readonly followsValidation?: true;
   /** An operator has resumed a failed probe, so a node that has died is started again. */
   readonly startsAgain?: true;
+  /**
+   * Nobody has requested this start, so it is refused unless the node has no process, and its files
+   * have this fingerprint. Only an agent that checks it reports one with a failure (AVAIL-3).
+   */
+  readonly onlyIfFiles?: string;
 }
 
 /** Identifies a replica that is in its soak under this lease. */

@@ -6,6 +6,7 @@ import { Obstacle, unchecked, type Warning } from '../preflight/findings.ts';
 import { findServer, type Server } from './find-server.ts';
 import { requireKeyPairs } from './key-pairs.ts';
 import { procText } from './processes.ts';
+import { sealCheck } from './seal-check.ts';
 import { allPaths, changedSince, configAt, configOf, type ServerConfig } from './server-config.ts';
 import { serverOutputFile } from './server-output.ts';
 import { unitOf } from './server-settings.ts';
@@ -44,7 +45,11 @@ async function find(context: AgentContext, node: NodeOnStorage): Promise<Site | 
     isRunning: unit === null ? running !== null : unit.value('ActiveState') === 'active',
     stopManner: { ...(await stopManner(server)), lacksJoin: lacksJoin(seen) },
     dependents: () => dependentsOf(server),
-    checks: (change) => [...unitChecks(seen, change), ...configChecks(seen, change)],
+    checks: (change) => [
+      ...unitChecks(seen, change),
+      ...configChecks(seen, change),
+      ...(access?.kind === 'vault' ? [sealCheck({ access, config, running })] : []),
+    ],
     settingProblem: async () =>
       program && settingProblem({ ...server, program }, store, askVersion),
     editedStore: async () => {

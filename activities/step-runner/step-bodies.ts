@@ -18,6 +18,7 @@ import {
   unlessFreshIsLost,
   unlessNewIsLost,
 } from '../steps/checks/copy-back-checks.ts';
+import { repeatable } from '../steps/checks/repeated-start.ts';
 import {
   readWholeSource,
   ifSourceIsThere,
@@ -213,7 +214,7 @@ const tablesByDirection = {
 
 /** The body of each phase, which chooses its row by the migration's mode and direction. */
 export const stepBodies = Object.fromEntries(
-  phaseNames.filter(isStepPhase).map((phase) => [phase, byMode(phase)]),
+  phaseNames.filter(isStepPhase).map((phase) => [phase, repeatable(byMode(phase))]),
 ) as Readonly<Record<StepPhase, StepBody>>;
 
 function byMode(phase: StepPhase): StepBody {

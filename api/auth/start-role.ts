@@ -119,6 +119,7 @@ function rolloutPolicy(awaited: readonly RolloutPolicy['approval'][]): Rule<Roll
     smallGroup: overridesIfSet,
     continuesSingles: privileged('approves', (isSet) => isSet),
     skipBlockedAfterSeconds: ordinary,
+    skipReplacedAfterSeconds: privileged('overrides', () => true),
     deadlineSeconds: ordinary,
     replica: fields<RolloutPolicy['replica']>(replicaPolicy),
   });

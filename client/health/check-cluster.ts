@@ -175,6 +175,11 @@ export function judgeCluster(
   const problems = new Map<string, string>();
   const add = (member: string | null, what: string, text: string) =>
     problems.set(`${member ?? ''}/${what}`, member === null ? text : `${member}: ${text}`);
+  // The check of the group knows more, such as that the member is still a voter.
+  const addSilence = (member: string, problem: string): void => {
+    if (problems.get(`${member}/unreachable`)?.includes(problem) !== true)
+      add(member, 'unreachable', problem);
+  };
   if (failed !== null) {
     const { key, text } = failedProblem(
       failed,
@@ -196,7 +201,7 @@ export function judgeCluster(
   if (isMigrating && !hasFailed && runs.length > 0 && !runs.some(({ isRunning }) => isRunning))
     add(null, 'open', 'A migration is open. Finalize it or roll it back before the next run.');
   for (const { member, problem, isSurveyed } of members) {
-    if (problem !== null) add(member, 'unreachable', problem);
+    if (problem !== null) addSilence(member, problem);
     else if (isSurveyed !== true)
       add(member, 'release', 'its agent is too old for this check: upgrade it');
   }
@@ -205,7 +210,7 @@ export function judgeCluster(
     .flatMap((plan) => plan.members)
     .filter(({ findings }) => !isMovedAlready(findings));
   for (const { member, findings, problem } of [...surveyed, ...planned]) {
-    if (problem !== null) add(member, 'unreachable', problem);
+    if (problem !== null) addSilence(member, problem);
     for (const finding of findings) {
       const { check, ok, measured, remedy, expiresMs = Infinity } = finding;
       const late = runs.find(({ atMs }) => expiresMs <= atMs);

@@ -10,6 +10,7 @@ import type { Client } from '@temporalio/client';
 import type { ClusterCheck, ScheduleCheck } from '../../control/health/health-table.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { clusterWorkflowId, scheduleId } from '../../core/ids.ts';
+import { withoutOutput } from '../../core/text/without-output.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { hasFailedRun, waitingKey } from '../../core/view/health-view.ts';
@@ -107,7 +108,7 @@ async function recordCluster(
     const state = names === '' ? 'has a problem' : `is not ready for the next run of ${names}`;
     const text = isFine
       ? 'passes its checks again'
-      : `${state}: ${problems.map((one) => one.text).join('; ')}`;
+      : `${state}: ${problems.map((one) => withoutOutput(one.text)).join('; ')}`;
     const id = `${before?.checkedMs ?? 0}/${digestOf(keys)}`;
     await notify(checker, {
       subject: clusterWorkflowId(cluster),

@@ -17,12 +17,13 @@ const ofGroup: readonly Refusal['kind'][] = ['no-quorum', 'not-as-declared'];
 /** The keys of the problems that this run's own notification stands for. */
 export function keysNotifiedBy(run: FailedRun | null): string[] {
   if (run === null || run.isOrphan === true) return [];
-  const { lostMember } = run;
+  const { lostMember, failedMembers = [] } = run;
+  const members = [...failedMembers, ...(lostMember === undefined ? [] : [lostMember])];
   const own = [failedProblem(run, []).key, '/open'];
-  if (lostMember === undefined) return own;
+  if (members.length === 0) return own;
   return [
     ...own,
-    ...ofMember.map((kind) => `${lostMember}/${kind}`),
+    ...members.flatMap((member) => ofMember.map((kind) => `${member}/${kind}`)),
     ...ofGroup.map((kind) => `/${kind}`),
   ];
 }

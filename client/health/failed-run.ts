@@ -3,6 +3,7 @@ import type { Client } from '@temporalio/client';
 
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { clusterWorkflowId, replicaWorkflowId } from '../../core/ids.ts';
+import { isInTransition } from '../../core/phases.ts';
 import { lastingMs, resumeOrphansCommand, waitRuleOf } from '../../core/view/waits.ts';
 import type {
   ClusterStatus,
@@ -44,6 +45,8 @@ export interface FailedRun {
   readonly isOrphan?: boolean;
   /** The member whose outage the run has notified. */
   readonly lostMember?: string | undefined;
+  /** The members that have failed, or that the run has stopped. It notifies if they are down. */
+  readonly failedMembers?: readonly string[];
 }
 
 export interface FleetFailures {
@@ -135,10 +138,12 @@ export async function failedRun(
     const reason = whyStuck(rollout);
     const command = `quorumshift cluster status ${cluster}`;
     const lostMember = lostMemberOf(rollout);
-    if (reason !== null) return { reason, command, lostMember };
-    return rollout.attention
-      ? { reason: rollout.attention.reason, command, lostMember, isWaiting: true }
-      : null;
+    const failedMembers = rollout.members.flatMap(({ member, stage, report }) =>
+      stage === 'failed' || isInTransition(report?.phase ?? null) ? member : [],
+    );
+    const run = { command, lostMember, ...(failedMembers.length > 0 && { failedMembers }) };
+    if (reason !== null) return { ...run, reason };
+    return rollout.attention ? { ...run, reason: rollout.attention.reason, isWaiting: true } : null;
   }
   let waits: FailedRun | null = null;
   for (const { member, host } of open) {
@@ -155,6 +160,7 @@ export async function failedRun(
       reason: `${member}: ${own.waiting.reason}`,
       command: `quorumshift status ${cluster}/${member}`,
       ...(own.waiting.kind === 'host-unreachable' && { lostMember: member }),
+      ...(isInTransition(own.phase) && { failedMembers: [member] }),
     };
     if (failedWaits.includes(own.waiting.kind)) return run;
     if (needsPerson(own.waiting)) waits ??= { ...run, isWaiting: true };

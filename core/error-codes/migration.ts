@@ -131,6 +131,11 @@ export const migrationErrors = {
     message: 'The node of {replica} was not stopped, because it may vote again',
     remedy: 'There is nothing to do. The migration checks the group, and then continues.',
   },
+  'start.not-repeated': {
+    ...needsOperator,
+    message: 'The node of {replica} was not started again, because {actual}',
+    ...advising('Finish the repair, then ', retry('resume'), '.'),
+  },
   'migration.no-copy': {
     ...needsOperator,
     message: 'Cannot start {replica}, because no copy of its state is readable: {found}',

@@ -109,3 +109,8 @@ export function whoBegins<Candidate extends SlotHolder>(
 export function isBudgetSpent(budget: Share, failures: number, total: number): boolean {
   return failures > shareOf(budget, total);
 }
+
+/** Whether the first failed cluster spends the budget, whatever the size of the fleet. */
+export function allowsNoFailure(policy: { readonly failureBudget: number | string }): boolean {
+  return Number.parseFloat(String(policy.failureBudget)) === 0;
+}

@@ -11,6 +11,7 @@ export const standingNames = [
   'replaced-executable',
   'missing-file',
   'rendered-config',
+  'unavailable-seal',
   'leaves-cluster',
   'shrunken-group',
   'reverted-setting',

@@ -1,4 +1,5 @@
 /** Whether a member has left its group's Raft configuration, or was rebuilt (ROLL-9). Pure. */
+import { quoted } from '../text/shell-word.ts';
 import { withDeclaredViews } from './declared-views.ts';
 import type { SeenMember } from './quorum.ts';
 import { whyNotServing } from './stop-verdict.ts';
@@ -53,4 +54,33 @@ export function giveUpCommand(cluster: string, member: string): string {
 /** The command that deletes the copies of a replica that its service no longer wants. */
 export function deleteCommand(replica: string): string {
   return `quorumshift replica delete ${replica} --reason unused`;
+}
+
+/**
+ * What to do about a member whose machine is silent, and that Vault keeps as a voter; null for any
+ * other. The autopilots of Consul and Nomad remove a dead server by default.
+ */
+export function deadVoterText(given: readonly SeenMember[], raftId: string): string | null {
+  const listed = given
+    .flatMap(({ raft }) => (raft?.program === 'vault' ? raft.members : []))
+    .filter((peer) => peer.raftId === raftId && peer.voter);
+  if (listed.length === 0 || listed.some(({ healthy }) => healthy === true)) return null;
+  return `Vault still counts ${raftId} as a voter (start its machine, or if that is gone for good, run "vault operator raft remove-peer ${quoted(raftId)}")`;
+}
+
+/**
+ * Whether the group is healthy without these members, and has at least this many voters. A server
+ * that autopilot has dropped because it is only stopped has no successor, so a voter is missing.
+ */
+export function isWholeWithout(
+  given: readonly SeenMember[],
+  { gone, voters }: { readonly gone: readonly string[]; readonly voters: number },
+): boolean {
+  const rest = given.filter(({ member }) => !gone.includes(member));
+  const isWhole = ({ raft }: SeenMember): boolean =>
+    raft !== null &&
+    !raft.changePending &&
+    raft.members.filter(({ voter }) => voter).length >= voters &&
+    raft.members.every(({ healthy }) => healthy !== false);
+  return rest.length > 0 && rest.every((one) => whyNotServing(one) === null && isWhole(one));
 }

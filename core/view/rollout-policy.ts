@@ -15,6 +15,7 @@ export interface ReportedPolicy {
   readonly onFailure: string;
   readonly deadlineSeconds: number | null;
   readonly skipBlockedAfterSeconds?: number;
+  readonly skipReplacedAfterSeconds?: number;
   readonly windows: readonly {
     readonly days?: readonly string[];
     readonly from: string;
@@ -43,6 +44,7 @@ export function rolloutSettings(policy: ReportedPolicy): Setting[] {
     { name: 'finalize', value: policy.finalize },
     { name: 'on failure', value: policy.onFailure },
     ...delaySetting('skip if blocked', policy.skipBlockedAfterSeconds),
+    ...delaySetting('skip if replaced', policy.skipReplacedAfterSeconds),
     ...delaySetting('rescue', replica.rescueAfterSeconds),
     ...(replica.deleteSource ? [{ name: 'sources', value: deletedAtFinalize }] : []),
     ...(policy.allow ?? []).map((value) => ({ name: 'allowed', value })),

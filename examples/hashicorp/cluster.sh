@@ -178,10 +178,12 @@ prepare_nomad() {
 }
 
 prepare_vault() {
-  local keys rules
+  local keys rules kind=secret
   wait_for call 1 GET sys/seal-status
-  keys=$(call 1 PUT sys/init '{"secret_shares": 1, "secret_threshold": 1}')
-  field keys <<<"$keys" >"$dir/unseal-key"
+  # A server with a seal stanza unseals itself, and has only recovery keys.
+  [[ $(call 1 GET sys/seal-status) != *'"recovery_seal":true'* ]] || kind=recovery
+  keys=$(call 1 PUT sys/init "{\"${kind}_shares\": 1, \"${kind}_threshold\": 1}")
+  [ $kind = recovery ] || field keys <<<"$keys" >"$dir/unseal-key"
   field root_token <<<"$keys" >"$dir/admin-token"
   wait_for unseal 1
   wait_for call 1 POST sys/storage/raft/autopilot/configuration '{"server_stabilization_time": "1s"}'
@@ -196,6 +198,8 @@ prepare_vault() {
 }
 
 unseal() {
+  [[ $(call "$1" GET sys/seal-status) != *'"sealed":false'* ]] || return 0
+  [ -f "$dir/unseal-key" ] || return 1
   [[ $(call "$1" PUT sys/unseal "{\"key\": \"$(<"$dir/unseal-key")\"}") == *'"sealed":false'* ]]
 }
 

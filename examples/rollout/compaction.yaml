@@ -10,6 +10,9 @@ undoFailedStart: true
 # A cluster that cannot begin is skipped and reported. The next run tries it again.
 skipBlockedAfterSeconds: 5m
 
+# A server that is replaced during the soak is given up, so that the run can end.
+skipReplacedAfterSeconds: 15m
+
 # No compaction begins after this time, even if a repair lets the run continue.
 deadlineSeconds: 12h
 

@@ -57,6 +57,7 @@ describe.each(['cluster', 'fleet'] as const)('the start of a %s [AUTH-1]', (kind
     ['allow', ['trim-source'], 'overrides'],
     ['stopLeader', true, 'overrides'],
     ['smallGroup', true, 'overrides'],
+    ['skipReplacedAfterSeconds', 900, 'overrides'],
     ['maxLagEntries', 1001, 'overrides'],
   ])('needs approve with %s %j, which %s', (field, value, effect) => {
     const setting = `policy.${field} ${JSON.stringify(value)}`;

@@ -97,6 +97,19 @@ test('an agent that is away, or does not know the check, does not pass it [OPS-1
   expect(problemsOf({}, 1)).toEqual(['n1/release']);
 });
 
+test('the check keeps what the group says of a silent member [OPS-12]', () => {
+  const problem = 'the agent of machine m1 does not answer';
+  const reason = `${problem}, and Vault still counts n1 as a voter`;
+  const members = [{ member: 'n1', host: 'm1', findings: [], size: null, problem }];
+  const refusals = [{ kind: 'unreachable', member: 'n1', reason }] as const;
+  const survey = { refusals, isMigrating: false, inTransition: [] };
+  const { problems } = judgeCluster(
+    { order: [], refusals, members, survey },
+    { plans: [], runs: [] },
+  );
+  expect(problems).toEqual([{ key: 'n1/unreachable', text: `n1: ${reason}` }]);
+});
+
 test('the check notifies only of what a run has not [OPS-12]', () => {
   const run = { reason: '', command: '', lostMember: 'n2' };
   const byRun = keysNotifiedBy(run);
@@ -105,6 +118,8 @@ test('the check notifies only of what a run has not [OPS-12]', () => {
   for (const other of ['n3/unreachable', 'n2/kv token'])
     expect(newsOf([...lost, other], [], byRun).isNews).toBe(true);
   expect(newsOf(['/failed'], [], keysNotifiedBy({ ...run, isOrphan: true })).isNews).toBe(true);
+  const byFailure = keysNotifiedBy({ reason: '', command: '', failedMembers: ['n2'] });
+  expect(newsOf([...lost, 'n2/at-risk'], [], byFailure).isNews).toBe(false);
   // The run has ended, and the server is still missing.
   expect(newsOf(['n2/unreachable'], [], []).isNews).toBe(true);
   // The check was first, so it also tells of the repair.

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 
-import { whyNotDeparted, whyNotRejoined } from '../../core/raft/departure.ts';
+import { deadVoterText, whyNotDeparted, whyNotRejoined } from '../../core/raft/departure.ts';
 import { refusalsOf, undeclaredNames, type SeenMember } from '../../core/raft/quorum.ts';
 import type { RaftView } from '../../core/raft/raft-view.ts';
 
@@ -58,4 +58,21 @@ test.each<[string, SeenMember, boolean]>([
   ['it has another id', seen('c', 'abc', { raftId: 'd' }), false],
 ])('a rebuilt member has rejoined or not if %s [ROLL-9]', (_case, own, hasRejoined) => {
   expect(whyNotRejoined([seen('a', 'abc'), own], 'c') === null).toBe(hasRejoined);
+});
+
+test('a silent voter that Vault keeps is named with its repair [OPS-12]', () => {
+  const rated = (healthy: boolean): Partial<RaftView> => ({
+    program: 'vault',
+    members: [{ raftId: 'c', voter: true, healthy }],
+  });
+  const textOf = (more: Partial<RaftView>, peers = 'abc'): string | null =>
+    deadVoterText([seen('a', peers, more), seen('c', '')], 'c');
+  for (const more of [rated(false), { program: 'vault' } as const])
+    expect(textOf(more)).toContain('"vault operator raft remove-peer c"');
+  const others = [
+    textOf(rated(true)),
+    textOf({ program: 'vault' }, 'ab'),
+    textOf({ program: 'consul' }),
+  ];
+  expect(others).toEqual([null, null, null]);
 });

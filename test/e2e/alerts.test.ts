@@ -180,8 +180,10 @@ describe.skipIf(missing('temporal') || missing('prometheus'))(
       await eventually('the last notification', async () =>
         (await notices()).includes('replica/kv/n1 ended'),
       );
-      const kinds = ['ended', 'overdue', 'waiting', 'waiting'];
-      expect((await notices()).toSorted()).toEqual(kinds.map((kind) => `replica/kv/n1 ${kind}`));
+      // The stop is notified as overdue only if that comes before the wait for the approval.
+      expect((await notices()).join().replaceAll('replica/kv/n1 ', '')).toMatch(
+        /^(overdue,)?waiting,waiting,ended$/,
+      );
     });
 
     test('a machine that does not answer', async () => {

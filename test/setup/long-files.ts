@@ -260,6 +260,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/hashicorp/compaction.test.ts':
     'e2e/machines/enroll compacts real servers, and storage/families/hashicorp/ the files of Nomad',
   'e2e/hashicorp/consul.test.ts': 'e2e/machines/enroll compacts Consul by a schedule too',
+  'e2e/hashicorp/lost-seal.test.ts':
+    'activities/preflight/seal has the check, and simulation/scripted/unattended the repeated start',
   'e2e/hashicorp/outages.test.ts': 'simulation/availability has sealed servers too',
   'e2e/hashicorp/vault.test.ts':
     'e2e/machines/migrate and e2e/machines/enroll migrate and compact Vault too',
@@ -267,6 +269,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'decisions/in-place and activities/steps/in-place-crash have the steps, and e2e/failures/recover the command',
   'e2e/machines/enroll-again.test.ts':
     'Runs enroll some thirty times. cli/enroll-plan has the rules',
+  'e2e/machines/enroll-unattended.test.ts':
+    'Waits out the restarts of systemd. simulation/scripted/unattended has the rules',
   'e2e/machines/enroll-timer.test.ts':
     'Replaces every server of two clusters. cli/enroll-replacements has the rules',
   'e2e/machines/migrate-faults.test.ts':

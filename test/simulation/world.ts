@@ -6,6 +6,7 @@
 import { setImmediate as turn } from 'node:timers/promises';
 
 import { seededRandom, type SeededRandom } from '../../storage/testing/seeded-random.ts';
+import type { RaftNode } from './rollout/raft-group.ts';
 
 export interface Timer {
   cancel(): void;
@@ -33,6 +34,8 @@ export class World {
   readonly trace: string[] = [];
   /** The phases, waits and faults that this run has reached. */
   readonly reached = new Set<string>();
+  /** The nodes of its Raft groups, by name. */
+  readonly nodes = new Map<string, RaftNode>();
   nowMs = firstMs;
   violation: Violation | null = null;
   /** The next event is the last element. */

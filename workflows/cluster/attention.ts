@@ -113,7 +113,7 @@ function ifItLasts(key: string, need: Omit<Need, 'notice'>): Need {
   return { ...need, notice: { key, kind: 'waiting', afterMs: lastingMs } };
 }
 
-function needOfWait(state: ClusterState): Need | null {
+export function needOfWait(state: ClusterState): Need | null {
   const { waiting, problem } = state;
   const notice = waitEvent(waiting);
   if (waiting === null || notice === null) return null;

@@ -5,6 +5,7 @@ import type { BindingView } from '../../activities/contract.ts';
 import type { AnswerActivities } from '../../activities/members/signed-answers.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { isInTransition } from '../../core/phases.ts';
+import { deadVoterText } from '../../core/raft/departure.ts';
 import { undeclaredNames, type GroupHealth, type SeenMember } from '../../core/raft/quorum.ts';
 import { groupSize } from '../../core/raft/stop-verdict.ts';
 import type { GroupRoster } from '../messages.ts';
@@ -66,13 +67,19 @@ async function checkAll(
   );
   const undeclared = undeclaredNames(seen);
   const named = undeclared.length > 0 && rules.namesUndeclared() && { undeclared };
-  const check = { members: seen, maxLagEntries: policy.maxLagEntries, ...named };
+  const check = { members: seen.map(withDeadVoter), maxLagEntries: policy.maxLagEntries, ...named };
   if (!withPeers) return check;
   // A declared member that the group has dropped makes it degraded, not small.
   const sizes = seen.map(({ raft }) =>
     raft === null ? 0 : groupSize(raft) + Math.max(0, members.length - raft.members.length),
   );
   return { ...check, voters: Math.max(voters, ...sizes) };
+}
+
+function withDeadVoter(own: MemberCheck, _: number, all: readonly MemberCheck[]): MemberCheck {
+  const text = own.isAway ? deadVoterText(all, own.raftId) : null;
+  if (text === null || !rules.namesDeadVoter()) return own;
+  return { ...own, problem: `${own.problem ?? ''}, and ${text}` };
 }
 
 async function checkMember(

@@ -2,6 +2,7 @@
 import { hasTrait } from '../../core/raft/programs.ts';
 import { healthOf, orderOf } from '../../core/raft/quorum.ts';
 import { stopVerdict } from '../../core/raft/stop-verdict.ts';
+import { isUntouched } from './blocked.ts';
 import { checkGroup, type GroupCheck } from './check-group.ts';
 import { candidateOf } from './members.ts';
 import { withRules } from './rules.ts';
@@ -46,6 +47,8 @@ export async function checkNext(state: ClusterState): Promise<GroupCheck> {
   const soaking = soakingText(state);
   const check = await checkMembers(state);
   state.group = { ...check, atMs: Date.now(), progress };
+  const voters = check.members.map(({ raft }) => raft?.members.filter(({ voter }) => voter).length);
+  if (isUntouched(state)) state.firstVoters = Math.max(...voters.map((count) => count ?? 0));
   if (state.unsealed !== undefined && refusalsOfSoaking(state, check).length === 0) {
     state.unsealed = soaking;
   }

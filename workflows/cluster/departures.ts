@@ -12,6 +12,7 @@ import { isUntouched } from './blocked.ts';
 import type { GroupHealth } from '../../core/raft/quorum.ts';
 import { checkGroup, unpinned, type GroupCheck } from './check-group.ts';
 import { isSpent, isTroubled, type Member } from './members.ts';
+import { replacementCheckMs, skipReplaced, type LineLog } from './replaced-members.ts';
 import { rules } from './rules.ts';
 import { membersAt, rolloutOf, type ClusterState, remainingMembers } from './state.ts';
 import { cleanupText, deletionText } from './status.ts';
@@ -24,8 +25,8 @@ const longestPauseMs = 60 * 60_000;
 /** An operator's request waits this long for a machine that may be gone. */
 const pingMs = 4_000;
 
-/** Looks for such members while one has trouble. It changes only what the rollout shows. */
-export async function watchDepartures(state: ClusterState): Promise<never> {
+/** Looks for such members while one has trouble. The policy may let it give them up. */
+export async function watchDepartures(state: ClusterState, log?: LineLog): Promise<never> {
   const suspects = (): Member[] =>
     membersAt(state, 'moving', 'soaking', 'failed').filter(
       (one) => !state.isOver && (isTroubled(one) || state.finalizeRefusal !== undefined),
@@ -33,6 +34,7 @@ export async function watchDepartures(state: ClusterState): Promise<never> {
   const isCalm = (): boolean => suspects().length === 0 && !hasSeenDeletion(state);
   for (;;) {
     if (isCalm()) delete state.departures;
+    if (isCalm()) delete state.replaced;
     await condition(() => !isCalm() && rules.knowsDepartures());
     const {
       sinceMs,
@@ -41,7 +43,10 @@ export async function watchDepartures(state: ClusterState): Promise<never> {
     } = (state.departures ??= { sinceMs: Date.now(), members: [] });
     const pauseMs = Math.min(
       longestPauseMs,
-      Math.max(shortestPauseMs, Math.floor((Date.now() - sinceMs) / 4)),
+      Math.max(
+        shortestPauseMs,
+        Math.floor(Math.min((Date.now() - sinceMs) / 4, replacementCheckMs(state))),
+      ),
     );
     // An agent with another id or key answers a ping, but still counts as away.
     const awaited = silent.filter((host) => !returned.includes(host));
@@ -78,6 +83,7 @@ export async function watchDepartures(state: ClusterState): Promise<never> {
       rebuilt,
       hasNewServer: group.undeclared !== undefined,
     };
+    if (log && replacementCheckMs(state) < Infinity) await skipReplaced(state, log);
   }
 }
 

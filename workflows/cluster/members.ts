@@ -4,7 +4,14 @@ import { isNodeDown, type MigrationMode } from '../../core/phases.ts';
 import type { Candidate, MemberHealth } from '../../core/raft/quorum.ts';
 import { codeOfWait } from '../../core/text/frozen-texts.ts';
 import type { RolloutMember } from '../../schemas/cluster-rollout.ts';
-import type { Decision, MemberReport, MemberSize, MemberStage, MemberStatus } from '../messages.ts';
+import type {
+  Decision,
+  MemberReport,
+  MemberSize,
+  MemberStage,
+  MemberStatus,
+  SentMemberReport,
+} from '../messages.ts';
 
 export class Member {
   readonly spec: RolloutMember;
@@ -63,6 +70,10 @@ export class Member {
   pausedSeq?: number;
   /** The storage host's alarms in its last report. */
   alarms?: readonly string[] | undefined;
+  /** As in its last report. */
+  outage?: SentMemberReport['outage'];
+  /** The number of its last report that named a start which it had repeated by itself. */
+  restartedSeq?: number;
   /** The failure policy has been applied to this member's failure. */
   isHandled = false;
   /** To be tried again once its run has ended. */
@@ -314,6 +325,7 @@ function failureOf(member: Member, report: MemberReport): string | null {
   if (isAdopted(report)) return member.back === null ? (reason ?? '') : null;
   if (outcome === 'abandoned' || outcome === 'superseded') return `its migration is ${outcome}`;
   if (outcome === 'rolled-back' && member.back === null) return `it rolled back${why}`;
+  if (report.seq === member.restartedSeq) return `it could not be started at first${why}`;
   if (outcome !== null) return null;
   if (waiting !== null && needsOperator.includes(waiting.kind)) return waiting.reason;
   if (member.turn === 'cancelled') return 'its rollback was cancelled';

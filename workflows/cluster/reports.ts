@@ -110,6 +110,7 @@ function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClu
     ...(hasPause(state) && { paused: true }),
     ...attentionOf(state),
     ...(state.outcome !== null && clusterEffect(state)),
+    ...(rules.notifiesOnce(state) && { notifiesItself: true }),
     ...(isBlocked(state) && { isBlocked: true }),
     ...(state.gaveUp !== undefined && { hasGivenUp: true }),
     ...(isGroupDeleted(state) && { isDeleted: true }),

@@ -35,6 +35,7 @@ import {
   retry,
   type Member,
 } from './members.ts';
+import { holdRepeatedStarts, receiveOutage, receiveRestart } from './repeated-starts.ts';
 import { noteUnfollowed } from './reports.ts';
 import {
   receiveCancel,
@@ -76,6 +77,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       if (!state.paused) sendToAll(state, isUnderWay, { order: 'pause', by });
       state.paused = true;
       state.pauses += 1;
+      holdRepeatedStarts(state, by);
       checkAgain(state);
     },
   },
@@ -214,7 +216,16 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
   setHandler(clusterStatusQuery, () => clusterStatus(state, Date.now()));
   setHandler(
     memberReportSignal,
-    ({ cancelledMs, lastSeen, isRescued, isPausedInStep, alarms, ...report }) => {
+    ({
+      cancelledMs,
+      lastSeen,
+      isRescued,
+      isRestarted,
+      isPausedInStep,
+      alarms,
+      outage,
+      ...report
+    }) => {
       // No member is known before the pinned configuration is read. Each is asked later.
       if (state.rollout === null) return;
       chooseReportRules(state);
@@ -222,10 +233,12 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
       if (cancelledMs !== undefined && rules.receivesCancel(state))
         receiveCancel(state, report, cancelledMs);
       if (isRescued === true) receiveRescue(state, report);
+      if (isRestarted === true) receiveRestart(state, report);
       // An older run may have treated such a member as continuing, and keeps to that.
       receiveReport(state, report, Date.now(), rules.awaitsRecalledMember);
       receiveMark(state, report, { lastSeen });
       receiveAlarms(state, report, alarms);
+      receiveOutage(state, report, outage);
       if (isPausedInStep === true && rules.showsWaits(state)) receivePause(state, report);
     },
   );

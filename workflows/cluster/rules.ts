@@ -25,6 +25,8 @@ export class ReplayedRules {
   staysBlocked = false;
   soaksAfterLastMember = false;
   hidesWaits = false;
+  /** The rules of 0.12.0 for a fleet that nobody watches are on. Absent in earlier state. */
+  isUnattended = false;
 }
 
 const second = (state: ReplayedRules): boolean => !state.hasOldRules;
@@ -101,7 +103,15 @@ export const rules = {
   expectsStop: (state: ReplayedRules): boolean => !state.hidesWaits,
   /** Before 0.10.0, a refused finalize was still shown after its member was skipped. */
   forgetsRefusalAtSkip: (state: ReplayedRules): boolean => !state.hidesWaits,
+  /** Before 0.12.0, a cluster, its members and its fleet each notified of the same problem. */
+  notifiesOnce: (state: ReplayedRules): boolean => state.isUnattended,
+  /** Before 0.12.0, no member repeated a failed start. */
+  knowsRepeatedStarts: (state: ReplayedRules): boolean => state.isUnattended,
+  /** Before 0.12.0, only an operator gave up a member that was replaced. */
+  givesUpReplaced: (state: ReplayedRules): boolean => state.isUnattended,
 
+  /** Before 0.12.0, a silent machine's member was not named as a voter that Vault keeps. */
+  namesDeadVoter: (): boolean => patched('unattended'),
   /** Before 0.5.0, a fleet's approval and machines also applied to amended members. */
   marksAmendmentInFleet: (): boolean => patched('amended-in-fleet'),
   /** Before 0.2.0, a found member whose report came early was asked only later. */
@@ -166,6 +176,7 @@ export function chooseRules(state: ReplayedRules): void {
   state.staysBlocked = !patched('blocked-rollout-ends');
   state.soaksAfterLastMember = !patched('ends-as-finalizing');
   state.hidesWaits = !patched('visible-waits');
+  state.isUnattended = patched('unattended');
 }
 
 /**

@@ -21,6 +21,7 @@ import type {
 import type { LogState } from '../shared/audit-log.ts';
 import type { Unsigned } from '../shared/children.ts';
 import type { Notified } from '../shared/notices.ts';
+import type { Told } from '../shared/problems.ts';
 import type { PendingRequest } from '../shared/requests.ts';
 import type { WindowState } from '../shared/windows.ts';
 import {
@@ -87,6 +88,7 @@ export class ClusterState extends ReplayedRules {
   waiting: RolloutWaiting | null = null;
   /** Absent in a run that an earlier release began. */
   notified?: Notified;
+  told?: Told;
   news = 0;
 
   members: Member[] = [];
@@ -153,6 +155,10 @@ export class ClusterState extends ReplayedRules {
     readonly silent?: readonly string[];
     readonly returned?: readonly string[];
   };
+  /** Since when each of those has had a successor in a healthy group (replaced-members.ts). */
+  replaced?: Readonly<Record<string, number>>;
+  /** The voters that the group had before the first member began. */
+  firstVoters?: number;
   /** Who has requested that the deleted members are given up. */
   dropsDeletedFor?: string;
   abandon: Decision | null = null;

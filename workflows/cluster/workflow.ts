@@ -12,6 +12,7 @@ import {
 } from '@temporalio/workflow';
 
 import { effectText, totalEffectText } from '../../core/migration/compaction.ts';
+import { withoutOutput } from '../../core/text/without-output.ts';
 import { whileDown } from '../../core/view/run-view.ts';
 import {
   clusterStandingQuery,
@@ -36,6 +37,7 @@ import { isDown, isOpen } from './members.ts';
 import { readMembership } from './membership.ts';
 import { MemberMigrations } from './migrations.ts';
 import { nextAction } from './next-action.ts';
+import { reportProblems } from './problems.ts';
 import { reportToFleet } from './reports.ts';
 import { cancelCluster, clusterRequests, serveCluster, type ClusterLog } from './requests.ts';
 import { chooseRules, rules, withRules } from './rules.ts';
@@ -68,7 +70,7 @@ async function migrate(state: ClusterState, log: ClusterLog): Promise<MigrateClu
   const isShown = showCluster(state);
   const isTold = notifyAbout(state);
   void readMembership(state);
-  void watchDepartures(state);
+  void watchDepartures(state, log);
   const { firstExecutionRunId: runId } = workflowInfo();
   // An earlier run would have been told that a migration was terminated.
   for (const member of state.members.filter(isOpen)) member.contact.sinceMs = 0;
@@ -141,7 +143,7 @@ function notifyAbout(state: ClusterState): () => boolean {
       return null;
     if (outcome === null) return waitEvent(waiting);
     const { rolloutId } = state.rollout ?? unreadRollout(state);
-    const why = reason === null ? '' : ` (${reason})`;
+    const why = reason === null ? '' : ` (${withoutOutput(reason)})`;
     const text = [
       `the rollout ${rolloutId} has ended: ${outcome}${why}`,
       ...effectLines(state),
@@ -149,7 +151,9 @@ function notifyAbout(state: ClusterState): () => boolean {
     return { key: 'ended', kind: 'ended', text };
   };
   const subject = workflowInfo().workflowId;
-  return keepNotifying((state.notified ??= {}), { topic: 'run', subject, event });
+  const defers = (): boolean => rules.notifiesOnce(state) && state.rollout !== null;
+  reportProblems(state);
+  return keepNotifying((state.notified ??= {}), { topic: 'run', subject, event, defers });
 }
 
 function effectLines(state: ClusterState): string[] {

@@ -2,9 +2,12 @@
  * What a fleet's clusters need a person for (OPS-14). A cluster reports and notifies of its own
  * needs. Only the fleet knows whether a pause is its own, and that another rollout is in its way.
  */
-import { lastingMs } from '../../core/view/waits.ts';
-import type { Attention } from '../messages.ts';
-import { isPaused, type FleetCluster, type Stall } from './clusters.ts';
+import { allowsNoFailure } from '../../core/migration/fleet-plan.ts';
+import { commandName } from '../../core/view/run-view.ts';
+import { lastingMs, waitRuleOf } from '../../core/view/waits.ts';
+import type { Attention, RolloutWaiting } from '../messages.ts';
+import { adviceFor } from '../shared/problems.ts';
+import { isPaused, isUnread, type FleetCluster, type Stall } from './clusters.ts';
 import { rules } from './rules.ts';
 import { clustersAt, deadlineMsOf, isHeld, notify, type FleetState } from './state.ts';
 
@@ -50,6 +53,19 @@ function stallOf(state: FleetState, member: FleetCluster): Attention | null {
   return { kind: 'paused', reason: 'an operator paused it', remedy, next, sinceMs };
 }
 
+/** A wait that only follows from failed clusters has been notified with them (OPS-16). */
+export function notifyOfWait(state: FleetState, { kind, reason, remedy }: RolloutWaiting): void {
+  const { request, log, clusters } = state;
+  const isOfStore = log.problem !== null || log.missing !== undefined || clusters.some(isUnread);
+  const isKnown =
+    kind === 'budget' ? allowsNoFailure(request.policy) : kind === 'failed' && !isOfStore;
+  if (isKnown && rules.notifiesOnce(state)) return;
+  const { answer = 'status' } = waitRuleOf(kind);
+  const { advice } = adviceFor(remedy, `quorumshift fleet ${commandName(answer)} ${request.fleet}`);
+  const effect = kind === 'budget' ? 'begins no further cluster' : 'waits';
+  notify(state, 'waiting', `The fleet ${request.fleet} ${effect}: ${reason}${advice}`);
+}
+
 /** Notifies once of each pause, and each wait for another rollout, that has lasted. */
 export function noteStalls(state: FleetState, nowMs: number): void {
   if (!rules.showsWaits(state)) return;
@@ -57,7 +73,7 @@ export function noteStalls(state: FleetState, nowMs: number): void {
     subject.stall = text === null ? undefined : (subject.stall ?? { sinceMs: nowMs });
     if (text === null || subject.stall === undefined || nowMs < noticeMs(subject)) return;
     subject.stall = { ...subject.stall, isNotified: true };
-    notify(state, 'waiting', text);
+    notify(state, 'waiting', `The fleet ${state.request.fleet} waits: ${text}`);
   };
   const pause = `an operator paused it (run "quorumshift fleet resume ${state.request.fleet}")`;
   note(state, state.paused && state.stopped === null ? pause : null);

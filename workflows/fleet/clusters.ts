@@ -192,6 +192,7 @@ export function takeReport(member: FleetCluster, sent: SentClusterReport, nowMs:
     isBlocked,
     isDeleted,
     hasGivenUp: _given,
+    notifiesItself: _notifies,
     ...report
   } = sent;
   const { seq } = report;

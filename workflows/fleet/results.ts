@@ -1,6 +1,8 @@
 /** Applies the news from a fleet's clusters to the rollout's state. */
 import type { ClusterResult } from '../../activities/contract.ts';
 import { totalEffect } from '../../core/migration/compaction.ts';
+import { allowsNoFailure } from '../../core/migration/fleet-plan.ts';
+import { withoutOutput } from '../../core/text/without-output.ts';
 import type { SentClusterReport } from '../messages.ts';
 import { takeReport, type FleetCluster } from './clusters.ts';
 import { rules } from './rules.ts';
@@ -22,7 +24,11 @@ export function endCluster(
 /** Ends a cluster that could not begin, and notifies (ROLL-7). */
 export function skipBlocked(state: FleetState, member: FleetCluster, reason: string | null): void {
   endCluster(state, member, { outcome: 'skipped', reason });
-  notify(state, 'failed', `${member.cluster} was skipped, and is unchanged: ${reason ?? ''}`);
+  notify(
+    state,
+    'failed',
+    `${member.cluster} was skipped, and is unchanged: ${withoutOutput(reason ?? '')}`,
+  );
 }
 
 export function countEnded(state: FleetState, outcome: ClusterResult['outcome']): void {
@@ -37,8 +43,15 @@ export function countEnded(state: FleetState, outcome: ClusterResult['outcome'])
 export function failCluster(state: FleetState, member: FleetCluster, reason: string): void {
   const counts = !member.rollingBack;
   Object.assign(member, { standing: 'failed', counts, retry: false, reason });
-  notify(state, 'failed', `${member.cluster} failed: ${reason}`);
+  notifyOfFailure(state, member, reason);
   state.news += 1;
+}
+
+function notifyOfFailure(state: FleetState, { cluster }: FleetCluster, reason: string): void {
+  const { fleet, policy } = state.request;
+  const halt = allowsNoFailure(policy) ? `, and the fleet ${fleet} begins no further cluster` : '';
+  const advice = `Fix the cause, then run "quorumshift fleet resume ${fleet}".`;
+  notify(state, 'failed', `${cluster} failed${halt}: ${withoutOutput(reason)}. ${advice}`);
 }
 
 /** Marks the cluster to be started again once its slots are free. */
@@ -71,8 +84,8 @@ export function receiveReport(state: FleetState, report: SentClusterReport, nowM
   else if (hasSoaked && report.moved > 0) state.hasSoaked = true;
   if (report.outcome !== null) receiveEnd(state, member, report, nowMs);
   else if (member.standing === 'failed' && !hadFailed) {
-    const reason = report.reason ?? report.waiting?.reason ?? 'a member failed';
-    notify(state, 'failed', `${member.cluster} failed: ${reason}`);
+    if (report.notifiesItself === true && rules.notifiesOnce(state)) return;
+    notifyOfFailure(state, member, report.reason ?? report.waiting?.reason ?? 'a member failed');
   }
 }
 

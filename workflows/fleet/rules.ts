@@ -19,6 +19,8 @@ export class ReplayedRules {
   countsLaterSkips = false;
   hidesWaits = false;
   failsLostRollback = false;
+  /** The rules of 0.12.0 for a fleet that nobody watches are on. Absent in earlier state. */
+  isUnattended = false;
 }
 
 const second = (state: ReplayedRules): boolean => !state.hasOldRules;
@@ -53,6 +55,8 @@ export const rules = {
   showsWaits: (state: ReplayedRules): boolean => !state.hidesWaits,
   /** Before 0.10.0, a cluster whose workflow was lost in a rollback gave up its slots. */
   continuesLostRollback: (state: ReplayedRules): boolean => !state.failsLostRollback,
+  /** Before 0.12.0, a cluster's failure was notified again with each wait that it caused. */
+  notifiesOnce: (state: ReplayedRules): boolean => state.isUnattended,
 
   /** Before 0.2.0, a run that continued as new asked for all reports again. */
   handsReportsOver: (): boolean => patched('reports-handed-over'),
@@ -95,6 +99,7 @@ export function chooseRules(state: ReplayedRules): void {
   state.countsLaterSkips = !patched('later-skips-are-ignored');
   state.hidesWaits = !patched('visible-waits');
   state.failsLostRollback = !patched('lost-rollback-continues');
+  state.isUnattended = patched('unattended');
 }
 
 /**

@@ -30,7 +30,7 @@ import { applyRequest } from '../shared/requests.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import { fleetActions, type FleetRun } from './actions.ts';
-import { noteStalls } from './attention.ts';
+import { noteStalls, notifyOfWait } from './attention.ts';
 import { fleetLine } from './audit-lines.ts';
 import { nextAction } from './next-action.ts';
 import { fleetRequests, cancelFleet, serveFleet, type FleetLog } from './requests.ts';
@@ -160,7 +160,7 @@ function show(state: FleetState, log: FleetLog, nowMs: number): void {
   }
   if (state.clusters.some(({ hasRefused }) => hasRefused)) state.wasFinalizeRefused = true;
   if (waiting === null || !(isNew || asksAgain)) return;
-  const { kind, reason, remedy } = waiting;
+  const { kind, reason } = waiting;
   if (kind === 'wave-approval') {
     // Another wait, such as that for the store, may have interrupted it.
     if (state.askedWave === waveNumber(state) && rules.asksOncePerWave()) return;
@@ -175,7 +175,7 @@ function show(state: FleetState, log: FleetLog, nowMs: number): void {
       return;
     state.hasAskedToFinalize = true;
   }
-  if (waitRuleOf(kind).person === 'at-once') notify(state, 'waiting', `${reason} (${remedy})`);
+  if (waitRuleOf(kind).person === 'at-once') notifyOfWait(state, waiting);
   if (kind === 'budget') log.add(fleetLine(state, { action: 'budget-spent', reason }));
 }
 

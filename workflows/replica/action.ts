@@ -21,6 +21,8 @@ export interface ReplicaActions {
   'read-node': object;
   /** Finds out whether an operator has adopted the storage, and so ended the migration. */
   'find-adoption': object;
+  /** Starts a node again that its rollback could not start. */
+  'repeat-start': object;
   /** Drops a request to roll back that the record does not have. */
   'withdraw-rollback': object;
   'request-lock': { readonly group: string; readonly isForAbsent?: true };

@@ -21,6 +21,7 @@ import { findGroups, releaseLocks, requestLock, type LockRun } from './group-loc
 import { expectAlarms, noteAlarms, noteAlarmsOfStep } from './host-alarms.ts';
 import { nextAction, type ReplicaAction, type ReplicaActions } from './next-action.ts';
 import { checkStop, readNode } from './node-checks.ts';
+import { noteFailedStart, repeatStart } from './repeated-start.ts';
 import {
   afterEnd,
   afterFailure,
@@ -88,9 +89,11 @@ export async function attempt(
       if (!isResumed) delete state.soak.mayBeUnhealthy;
       if (!isRefusedOrder(error)) afterFailure(state, failure, known);
       else if (!isResumed) dropRequest(state, action, failure);
+      noteFailedStart(state, error);
     }
   }
   if (state.problem !== null && isTurning(state, action)) state.problem = null;
+  if (state.problem === null) delete state.restart;
   return null;
 }
 
@@ -200,6 +203,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     cancelRollback(state);
     state.soak.startedMs = startedMs;
   },
+  'repeat-start': repeatStart,
   'watch-space': watchSpace,
   'find-groups': findGroups,
   'request-lock': requestLock,

@@ -75,7 +75,9 @@ function untilRepaired(state: ReplicaState, problem: Problem, nowMs: number): Re
   if (isUntouched && locks.held.length > 0) return { do: 'release-locks' };
   const sinceMs = waitingSince(waiting, problem, nowMs);
   const againMs = askAgainMs(Math.max(sinceMs, recordReadMs), sinceMs);
-  return nowMs >= againMs ? { do: 'find-adoption' } : waitFor(problem, againMs);
+  if (nowMs >= againMs) return { do: 'find-adoption' };
+  const startMs = state.paused ? Infinity : (state.restart?.atMs ?? Infinity);
+  return nowMs >= startMs ? { do: 'repeat-start' } : waitFor(problem, Math.min(againMs, startMs));
 }
 
 function whileAway({ machine, input }: ReplicaState, nowMs: number): ReplicaAction | null {

@@ -1,18 +1,26 @@
-/** What a migration notifies. In a running rollout, only its downtime, a low disk and alarms. */
+/** What a migration notifies. In a running rollout, only a low disk and alarms. */
 import { condition } from '@temporalio/workflow';
 
-import { replicaWorkflowId } from '../../core/ids.ts';
+import { replicaText, replicaWorkflowId } from '../../core/ids.ts';
 import { effectText } from '../../core/migration/compaction.ts';
 import { defaultPlannedStopSeconds } from '../../core/migration/migration-defaults.ts';
 import { isNodeDown, isNodeStopped } from '../../core/phases.ts';
-import { waitOf, whileDown } from '../../core/view/run-view.ts';
-import { keepNotifying, waitEvent, type NoticeEvent } from '../shared/notices.ts';
+import { withNames } from '../../core/text/advice.ts';
+import { withoutOutput } from '../../core/text/without-output.ts';
+import { outageIn, type Outage } from '../../core/view/outage-view.ts';
+import { commandName, waitOf, whileDown } from '../../core/view/run-view.ts';
+import { waitRuleOf } from '../../core/view/waits.ts';
+import { agentCalls } from '../shared/agent-calls.ts';
+import { isDue, keepNotifying, waitEvent, type NoticeEvent } from '../shared/notices.ts';
+import { adviceFor, keepReporting, resumeAdvice, type RunProblem } from '../shared/problems.ts';
 import { effectOf } from './effect.ts';
 import { alarmEvent } from './host-alarms.ts';
+import { isOverdue, outageOf } from './outage.ts';
 import { isPausedInStep } from './reports.ts';
 import { rules } from './rules.ts';
 import { spaceEvent } from './space-watch.ts';
 import { isSoaking, modeOf, phaseOf, type ReplicaState } from './state.ts';
+import { addresseeOf } from './step-request.ts';
 
 /** A store that is away does not keep the replica from its next migration for longer. */
 const lastNoticeMs = 30_000;
@@ -22,13 +30,22 @@ export function notifyAbout(state: ReplicaState): () => Promise<unknown> {
   const { notified } = state;
   if (notified === undefined) return async () => {};
   const subject = replicaWorkflowId(state.input.replica);
-  keepNotifying(notified, { topic: 'downtime', subject, event: () => downtimeEvent(state) });
+  const common = { subject, defers: () => rules.notifiesOnce(state) };
+  keepNotifying(notified, { ...common, topic: 'downtime', event: () => downtimeEvent(state) });
   keepNotifying(notified, { topic: 'space', subject, event: () => spaceEvent(state) });
-  const isTold = keepNotifying(notified, { topic: 'run', subject, event: () => runEvent(state) });
+  const isTold = keepNotifying(notified, { ...common, topic: 'run', event: () => runEvent(state) });
   const isAlarmTold = keepNotifying(notified, {
     topic: 'alarm',
     subject,
     event: () => alarmEvent(state),
+  });
+  void keepReporting((state.told ??= { members: [], remedy: '', atMs: 0 }), {
+    problem: () => problemOf(state),
+    isUndecided: () => notified['run'] !== undefined && notified['run'] !== '',
+    progress: () => `${isNodeStopped(modeOf(state), phaseOf(state))}`,
+    hasStoppedServer: () => isNodeStopped(modeOf(state), phaseOf(state)),
+    look: () => lookAtNode(state),
+    subject: () => subject,
   });
   const areTold = () => isTold() && isAlarmTold();
   return async () => areTold() || condition(areTold, lastNoticeMs);
@@ -39,9 +56,60 @@ function runEvent(state: ReplicaState): NoticeEvent | null {
   if (rollout.coordinator !== null && !(rollout.isGone && rules.notifiesAsOrphan())) return null;
   if (stage !== 'ended') return waitEvent(notifiedWait(state));
   const how = outcome === null ? 'was refused' : `has ended: ${outcome}`;
-  const end = `the migration ${input.migrationId} ${how}${reason === null ? '' : ` (${reason})`}`;
+  const end = `the migration ${input.migrationId} ${how}${reason === null ? '' : ` (${withoutOutput(reason)})`}`;
   const text = [end, effectText(effectOf(state).effect)].filter(Boolean).join('; ');
   return { key: 'ended', kind: outcome === null ? 'failed' : 'ended', text };
+}
+
+function problemOf(state: ReplicaState): RunProblem | null {
+  const { stage, rollout, input, notified, restart } = state;
+  const isFollowed = rollout.coordinator !== null && !rollout.isGone;
+  if (!rules.notifiesOnce(state) || isFollowed || stage === 'ended') return null;
+  const name = replicaText(input.replica);
+  const waiting = notifiedWait(state);
+  const event = waitEvent(waiting);
+  if (waiting !== null && event !== null && isDue(notified, 'run', event.key)) {
+    const { answer = 'status', isFailure } = waitRuleOf(waiting.kind);
+    const isResumable = state.problem?.code === 'hook.failed' && state.view?.rollingBack;
+    // An approval needs the proof, and a failure may offer other choices.
+    const command = isFailure || answer === 'approve' ? 'status' : commandName(answer);
+    return {
+      kind: event.kind,
+      effect: `The migration of ${name} ${isFailure ? 'has stopped' : 'waits'}`,
+      reason: waiting.reason,
+      ...(isResumable
+        ? resumeAdvice(`quorumshift resume ${name}`, restart ? name : null)
+        : adviceFor(withNames(waiting.remedy, input.replica), `quorumshift ${command} ${name}`)),
+      isRoutine: !isFailure && answer !== 'status',
+    };
+  }
+  const overdue = isOverdue(state) ? downtimeEvent(state) : null;
+  if (overdue === null) return null;
+  const advice = adviceFor('wait, or find out why', `quorumshift status ${name}`);
+  const effect = `The migration of ${name} is overdue`;
+  return { kind: 'overdue', effect, reason: overdue.text, ...advice };
+}
+
+/** A single migration knows no other agent, so it names only its own node. */
+async function lookAtNode(state: ReplicaState): Promise<Outage> {
+  const { host, replica } = state.input;
+  const request = { ...addresseeOf(state), withPeers: true } as const;
+  const answer = await agentCalls(host)
+    .ask.readMember(request)
+    .catch(() => null);
+  const { outage } = outageOf(state);
+  const phase = phaseOf(state);
+  const own = {
+    raft: null,
+    problem: null,
+    ...answer,
+    member: replicaText(replica),
+    raftId: answer?.raft?.raftId ?? replica.member,
+    halfWay: phase,
+    isAway: answer === null,
+    stop: outage && { sinceMs: outage.sinceMs, isDown: isNodeDown(modeOf(state), phase) },
+  };
+  return outageIn(replica.cluster, [own]);
 }
 
 function notifiedWait(state: ReplicaState): Parameters<typeof waitEvent>[0] {
@@ -52,7 +120,8 @@ function notifiedWait(state: ReplicaState): Parameters<typeof waitEvent>[0] {
   const isForHealth = waiting.kind === 'lease' || (waiting.kind === 'soak' && state.node.seal);
   if (isForHealth && rules.notifiesOfGroupWait(state)) return { ...waiting, kind: 'health' };
   if (waiting.kind === 'lease') return null;
-  return isNodeDown(modeOf(state), phaseOf(state)) ? whileDown(waiting) : waiting;
+  const isUnsaid = isNodeDown(modeOf(state), phaseOf(state)) && !rules.notifiesOnce(state);
+  return isUnsaid ? whileDown(waiting) : waiting;
 }
 
 const endedSoak = {

@@ -4,6 +4,7 @@ import { memberReportSignal, type SentMemberReport } from '../messages.ts';
 import type { Outbox } from '../shared/outbox.ts';
 import { keepSent } from '../shared/send-latest-value.ts';
 import { effectOf } from './effect.ts';
+import { isOverdue, outageOf } from './outage.ts';
 import { rules } from './rules.ts';
 import { lowSpaceOf } from './space-watch.ts';
 import { isSoaking, phaseOf, rollbackReasonOf, soakProblemOf, type ReplicaState } from './state.ts';
@@ -53,6 +54,7 @@ function whatMatters(state: ReplicaState): readonly unknown[] {
     state.soak.isUnanswered,
     isPausedInStep(state),
     state.alarms?.map(alarmName) ?? [],
+    [state.restart !== undefined, isOverdue(state)],
   ];
 }
 
@@ -91,6 +93,8 @@ function nextReport(state: ReplicaState): SentMemberReport {
     ...(isPausedInStep(state) && { isPausedInStep: true }),
     ...(alarms.length > 0 && { alarms: alarms.map(alarmName) }),
     ...(state.isRescued && { isRescued: true }),
+    ...(state.isRestarted && { isRestarted: true }),
+    ...outageOf(state),
     ...effectOf(state),
     ...(rollout.cancelledMs !== undefined && { cancelledMs: rollout.cancelledMs }),
   };

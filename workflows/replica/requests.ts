@@ -71,7 +71,8 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
   pause: {
     apply: (state) => {
       pause(state, true);
-      goOn(state);
+      // The pause only holds the repeated start, whose failure still needs a resume.
+      if (state.restart === undefined) goOn(state);
     },
   },
   resume: {
@@ -277,6 +278,8 @@ function keepsFailure({ problem, waiting }: ReplicaState, fromMs = never): boole
 function goOn(state: ReplicaState): void {
   if (state.problem !== null) delete state.hasTurned;
   state.problem = null;
+  delete state.restart;
+  delete state.isRestarted;
   const { waiting } = state;
   if (waiting !== null && endedByResume.includes(waiting.kind)) state.waiting = null;
 }

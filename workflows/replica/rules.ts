@@ -8,6 +8,8 @@ import { patched } from '@temporalio/workflow';
 export class ReplayedRules {
   /** The second set, of 0.6.0, is off. */
   hasOldRules = false;
+  /** The rules of 0.12.0 for a fleet that nobody watches are on. Absent in earlier state. */
+  isUnattended = false;
 }
 
 const second = (state: ReplayedRules): boolean => !state.hasOldRules;
@@ -29,6 +31,10 @@ export const rules = {
   auditsOutcome: second,
   /** Before 0.6.0, a wait for the lock or an unsealing was not notified. */
   notifiesOfGroupWait: second,
+  /** Before 0.12.0, a node stayed down after its rollback had failed to start it. */
+  repeatsStart: (state: ReplayedRules): boolean => state.isUnattended,
+  /** Before 0.12.0, each wait and each overdue stop had a notification of its own. */
+  notifiesOnce: (state: ReplayedRules): boolean => state.isUnattended,
 
   /** Before 0.6.0, a plan did not check the group. */
   plansGroup: (): boolean => patched('plan-checks-group'),
@@ -75,4 +81,5 @@ export const rules = {
 /** Sets the stored fields. Call it before each decision, because a replay may have ended. */
 export function chooseRules(state: ReplayedRules): void {
   state.hasOldRules = !patched('availability');
+  state.isUnattended = patched('unattended');
 }

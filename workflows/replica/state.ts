@@ -30,6 +30,7 @@ import type {
 } from '../messages.ts';
 import type { LogState } from '../shared/audit-log.ts';
 import type { Notified } from '../shared/notices.ts';
+import type { Told } from '../shared/problems.ts';
 import { ReplayedRules } from './rules.ts';
 
 /** A time that never comes. Unlike Infinity, it survives JSON. */
@@ -56,6 +57,7 @@ export class ReplicaState extends ReplayedRules {
   news = 0;
   /** The events that were notified last. Absent if the migration sends no notifications. */
   notified?: Notified;
+  told?: Told;
 
   machine = new MachineState();
   /** The record, once this migration owns the replica. */
@@ -76,6 +78,10 @@ export class ReplicaState extends ReplayedRules {
   choices?: readonly Loss[];
   /** When the record was last read during `problem`, which an adoption on the machine ends. */
   recordReadMs?: number;
+  /** During `problem`, while a start that failed in the rollback is repeated. */
+  restart?: Restart;
+  /** Such a start has succeeded, and no operator has answered its failure. */
+  isRestarted?: true;
   /** Whether the migration has turned by itself after a refusal. It does so once per request. */
   hasTurned?: boolean;
   /** The phase whose failure an operator has resumed, until its step has answered. */
@@ -203,6 +209,13 @@ export interface NodeState {
 }
 
 export type Problem = Pick<Waiting, 'kind' | 'reason' | 'remedy' | 'code'>;
+
+export interface Restart {
+  /** The fingerprint of the node's files at the end of the last attempt. */
+  files: string;
+  pauseMs: number;
+  atMs: number;
+}
 
 interface Reversion {
   readonly reason: string;

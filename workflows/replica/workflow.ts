@@ -99,6 +99,7 @@ const queries: readonly ReplicaAction['do'][] = [
   'check-stop',
   'read-node',
   'find-adoption',
+  'repeat-start',
 ];
 
 /** Sets the status that is shown while `action` is carried out. */

@@ -18,6 +18,8 @@ export const askAgent: ActivityOptions = {
   retry: { maximumAttempts: 1 },
 };
 
+const dayMs = 24 * 60 * 60_000;
+
 const transient = { initialInterval: 1_000, backoffCoefficient: 2, maximumInterval: 30_000 };
 
 /** Changes names and records: idempotent by token; ten tries, then an operator is asked. */
@@ -51,7 +53,7 @@ export function agentCalls(host: string) {
      * Moves or reads bulk data. It continues where a killed attempt stopped, and is limited to a
      * day.
      */
-    bulk: onHost({ ...changeOnHost, startToCloseTimeout: 24 * 60 * 60_000 }),
+    bulk: onHost({ ...changeOnHost, startToCloseTimeout: dayMs }),
     change: onHost(changeOnHost),
   };
   return {
@@ -72,6 +74,8 @@ export function agentCalls(host: string) {
     measure: byKind.bulk,
     /** Tried once: the next probe follows. */
     probe: onHost({ ...hookOnHost, retry: { maximumAttempts: 1 } }),
+    /** The same for a step, with the time of one that reads a whole copy. */
+    once: onHost({ ...changeOnHost, startToCloseTimeout: dayMs, retry: { maximumAttempts: 1 } }),
     step: (phase: StepPhase) =>
       byKind['readsFirst' in phases[phase] ? 'bulk' : phases[phase].kind][phase],
   };

@@ -76,6 +76,15 @@ export function hasFailedWith(error: unknown, codes: readonly ErrorCode[]): bool
   return cause instanceof ApplicationFailure && codes.some((code) => code === cause.type);
 }
 
+/** The fingerprint of the node's files after a rollback's failed start; null for other errors. */
+export function filesAfterStart(error: unknown): string | null {
+  const cause = error instanceof ActivityFailure ? error.cause : error;
+  const details: unknown = cause instanceof ApplicationFailure ? cause.details?.[0] : null;
+  const files =
+    typeof details === 'object' && details !== null && 'files' in details && details.files;
+  return typeof files === 'string' && hasFailedWith(error, ['hook.failed']) ? files : null;
+}
+
 /** Whether an activity has failed for lack of blocks, inodes or quota. */
 export function hasRunOutOfSpace(error: unknown): boolean {
   const cause = error instanceof ActivityFailure ? error.cause : error;

@@ -32,10 +32,22 @@ export function waitEvent(
   };
 }
 
+interface Topic {
+  readonly topic: string;
+  readonly subject: string;
+  readonly event: () => NoticeEvent | null;
+  /** An event that has lasted is only marked as due, for problems.ts. A run's end is still sent. */
+  readonly defers?: () => boolean;
+}
+
+export function isDue(notified: Notified | undefined, topic: string, key: string): boolean {
+  return notified?.[`due ${topic}`] === key;
+}
+
 /** Runs alongside a workflow until it ends. @returns whether the present event has been notified */
 export function keepNotifying(
   notified: Notified,
-  { topic, subject, event }: { topic: string; subject: string; event: () => NoticeEvent | null },
+  { topic, subject, event, defers }: Topic,
 ): () => boolean {
   const keyNow = () => event()?.key ?? '';
   const isTold = () => keyNow() === (notified[topic] ?? '');
@@ -45,7 +57,8 @@ export function keepNotifying(
       const { key = '', afterMs = 0 } = event() ?? {};
       if (afterMs > 0 && (await condition(() => keyNow() !== key, afterMs))) continue;
       const present = event();
-      if (present?.key === key) {
+      if (defers?.() === true && key !== 'ended') notified[`due ${topic}`] = key;
+      else if (present?.key === key) {
         const { kind, text } = present;
         // A store that refuses it says so in its own log.
         await storeCalls()

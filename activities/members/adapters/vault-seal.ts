@@ -12,6 +12,11 @@ const sealSchema = z.object({
   progress: z.int(),
 });
 
+const backendSchema = z.object({
+  healthy: z.boolean(),
+  backends: z.array(z.object({ healthy: z.boolean() })).nullish(),
+});
+
 export interface UnsealKeys {
   readonly needed: number;
   readonly existing: number;
@@ -26,4 +31,14 @@ export async function unsealKeys(access: ServerAccess | null): Promise<UnsealKey
   // With an automatic seal, the numbers are those of the recovery keys.
   if (seal?.type !== 'shamir' || seal.recovery_seal) return null;
   return { needed: seal.t, existing: seal.n, entered: seal.progress };
+}
+
+/**
+ * The result of the server's own last test of its seals, of which one is enough to unseal it.
+ * @throws StatusError from a version without `sys/seal-backend-status`, else Error
+ */
+export async function isSealHealthy(access: ServerAccess): Promise<boolean> {
+  const api = new ServerApi(access);
+  const { healthy, backends } = await api.get('sys/seal-backend-status', backendSchema);
+  return healthy || (backends ?? []).some((backend) => backend.healthy);
 }

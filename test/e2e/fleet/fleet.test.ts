@@ -136,7 +136,7 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
         const text = await readFile(environment.path('notices'), 'utf8');
         return /has ended: finalized/.test(text) ? text : null;
       });
-      expect(notices).toMatch(new RegExp(`${canary} failed`));
+      expect(notices).toMatch(new RegExp(`The rollout of ${canary} has stopped`));
     },
   );
 

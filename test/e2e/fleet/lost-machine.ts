@@ -58,7 +58,7 @@ async function replaceMachine(fleet: FleetEnvironment): Promise<void> {
 
   await fleet.changeViews('a', { ...voters('n1', 'n2', 'new'), role: 'follower', leader: 'new' });
   await fleet.changeViews('b', voters('n1', 'new', 'n3'));
-  await fleet.untilNotified(/cluster\/a failed: n3 has left the Raft configuration/);
+  await fleet.untilNotified(/cluster\/a failed: .*n3 has left the Raft configuration/);
   await fleet.until('f', 'it knows', ({ clusters }) => clusters[0]?.departed !== undefined);
   const nextOf = async (line: string): Promise<string> => {
     const text = await cli(line).catch(({ stdout }: { stdout: string }) => stdout);

@@ -94,7 +94,7 @@ describe.skipIf(missing('temporal'))('without attention', { timeout: timeLimits.
     await fleet.run(['control']);
     expect(await fleet.outcome('f')).toBe('partly');
     expect(await ended()).toMatchObject({ id: 'weekly-s2', result: 'finalized' });
-    expect((await fleet.notices()).join()).not.toContain('b failed');
+    expect((await fleet.notices()).join()).not.toMatch(/b failed|of b has stopped/);
   });
 
   test('a cluster that an earlier run has touched is not skipped [ROLL-7]', async () => {

@@ -41,7 +41,7 @@ describe.skipIf(missing('temporal'))('a failure with a voter down is notified', 
   test('by a cluster that its fleet has skipped, and by one whose fleet has another rollout', async () => {
     await start('f', 'r1', ['a', 'b']);
     await fleet.clusters.approve('a');
-    await fleet.untilNotified(/^fleet\/f failed: a failed/);
+    await fleet.untilNotified(/^fleet\/f failed: .*The rollout of a has stopped/);
     await fleet.client.skip('f', 'a');
     await fleet.until('f', 'a is skipped', ({ counts }) => counts.skipped === 1);
     expect((await fleet.notices()).join('\n')).not.toMatch(/^cluster\/a failed/m);

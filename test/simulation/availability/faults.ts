@@ -70,6 +70,9 @@ const strikes: Readonly<Record<FaultKind, (strike: Strike) => unknown>> = {
   'target cannot be configured': ({ server, member, forMs }) => {
     if (member instanceof ServerMember) member.refusesTargetUntilMs = server.world.nowMs + forMs;
   },
+  'seal is unavailable': ({ server, member, forMs }) => {
+    if (member instanceof ServerMember) member.lacksSealUntilMs = server.world.nowMs + forMs;
+  },
   'agent is down': ({ member, forMs }) => member.agent.kill(forMs),
   'leader changes': ({ group }) => group.elect(),
   'migration is terminated': ({ server, member }) => server.terminate(member.workflowId),

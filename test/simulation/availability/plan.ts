@@ -13,6 +13,7 @@ const weights = {
   'machine is reverted': 4,
   'member votes but does not answer': 2,
   'target cannot be configured': 3,
+  'seal is unavailable': 3,
   'agent is down': 3,
   'leader changes': 1,
   'migration is terminated': 1,
@@ -69,6 +70,7 @@ const anyMoment: readonly Fault['at'][] = ['soak', 'soak', 'soak', 'stop', 'step
 /** The faults that would have no effect at most moments. */
 const momentsOf: Partial<Record<FaultKind, readonly Fault['at'][]>> = {
   'target cannot be configured': ['stop'],
+  'seal is unavailable': ['stop'],
   'log is damaged': ['soak'],
   'machine is reverted': ['soak'],
   'operator cancels a rollback': ['rollback step'],

@@ -34,6 +34,8 @@ export class ServerMember extends Member {
   crashesOnTarget = false;
   /** Until then, the hooks fail that would move it from its source to its target. */
   refusesTargetUntilMs = 0;
+  /** Until then, it exits at each start, on either copy. */
+  lacksSealUntilMs = 0;
   /** An operator has stopped it, and works on its files. */
   isInRepair = false;
   /** Its target has lost its entries, and it has not run since. */
@@ -117,7 +119,7 @@ export class ServerMember extends Member {
   }
 
   async start(): Promise<void> {
-    if (this.hasProcess || this.crashesOnTarget) return;
+    if (this.hasProcess || this.crashesOnTarget || this.world.nowMs < this.lacksSealUntilMs) return;
     const applied = this.#hasVaultDb ? await this.directory.applied() : this.#acknowledged;
     this.#process = applied === null ? null : await this.directory.lock(this.backend);
     if (this.#process === null) return this.world.note('node', `${this.member} cannot start`);
@@ -191,6 +193,7 @@ export class ServerMember extends Member {
     const configures = name === 'repoint' || name === 'replace';
     const isRefused = isForward && !this.isOnTarget && this.world.nowMs < this.refusesTargetUntilMs;
     if (configures && isRefused) return 'exit code 1';
+    if (name === 'stop' && !this.isStopped) this.stoppedMs = this.world.nowMs;
     if (name === 'stop' || name === 'start') this.isStopped = name === 'stop';
     if (name === 'stop') this.kill();
     if (name === 'start') await this.start();

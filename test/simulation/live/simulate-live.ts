@@ -12,6 +12,7 @@ import { host } from '../machine/machine.ts';
 import { directories } from '../replica/model.ts';
 import { checkResult } from '../replica/true-status.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
+import { ControlPlane } from '../rollout/control-plane.ts';
 import { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
 import { LiveFaults } from './faults.ts';
@@ -54,6 +55,8 @@ class LiveSimulation implements LiveObserver {
     const names = { contractVersion, migrationId: 'm1', replica, host, requestedBy: 'operator' };
     const input = migrationInputSchema.parse({ ...names, source, target, policy: plan.policy });
     const server = (this.#server = new Server(world));
+    // It checks the notifications.
+    void new ControlPlane(server, []);
     const machine = (this.#machine = new LiveMachine(server, this, {
       site,
       settings: plan.host,

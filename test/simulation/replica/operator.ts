@@ -63,7 +63,7 @@ export class Operator {
   start(): void {
     const input = this.#input;
     const seen = lastSeenIn(this.#server.runOf(this.workflowId)?.received ?? []);
-    const args = [{ input, inputDigest: inputDigest(input), ...seen }];
+    const args = [{ input, inputDigest: inputDigest(input), notifies: true, ...seen }];
     void this.#server.start({ type: 'migrateReplica', workflowId: this.workflowId, args });
   }
 

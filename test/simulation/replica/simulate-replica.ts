@@ -14,6 +14,7 @@ import { RecordStore } from '../../../storage/binding/record/record-store.ts';
 import { host, Machine, type MachineObserver } from '../machine/machine.ts';
 import { ProcessFiles } from '../machine/process-files.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
+import { ControlPlane } from '../rollout/control-plane.ts';
 import { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
 import { Faults } from './faults.ts';
@@ -51,6 +52,8 @@ class ReplicaSimulation implements MachineObserver {
     const directories = directoriesOf(inPlace);
     this.#directories = directories;
     const server = new Server(world);
+    // It checks the notifications.
+    void new ControlPlane(server, []);
     const machine = new Machine(server, directories.source, () => this);
     machine.disks.inMemory = inMemory === undefined ? null : directories[inMemory];
     world.reached.add(`in memory: ${inMemory ?? 'neither'}`);

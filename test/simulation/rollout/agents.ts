@@ -43,6 +43,8 @@ const hooks = { stop: hook, repoint: hook, replace: hook, start: hook, probe: ho
 export class Agents {
   /** Until when something is broken: `agent <host>`, `disk <replica>`, `<hook> <replica>`. */
   readonly brokenUntilMs = new Map<string, number>();
+  /** How long the next hook takes; null for a random, short time. */
+  hookMs: number | null = null;
   readonly #server: Server;
   readonly #world: World;
   readonly #groups: ReadonlyMap<string, RaftGroup>;
@@ -142,9 +144,10 @@ export class Agents {
     const world = this.#world;
     const [cluster = '', member = ''] = replica.split('/');
     const node = this.nodeOf({ cluster, member });
-    await world.sleep(world.oneIn(3) ? world.between(1, 4_000) : world.between(1, 100));
+    await world.sleep(this.hookMs ?? world.between(1, world.oneIn(3) ? 4_000 : 100));
     if (this.#isBroken(`${name} ${replica}`)) return 'exit code 1';
     if (name === 'stop' && !node.isStopped) this.#observer.beforeStop(node);
+    if (name === 'stop' && !node.isStopped) node.stoppedMs = world.nowMs;
     if (name === 'stop') node.isStopped = true;
     if (name === 'start' && node.isStopped) {
       node.isStopped = false;

@@ -9,6 +9,7 @@ import { createStoreActivities } from '../../../activities/control/store-activit
 import type { ControlStore } from '../../../control/store/control-store.ts';
 import { storeTaskQueue } from '../../../core/ids.ts';
 import type { ClusterRollout } from '../../../schemas/cluster-rollout.ts';
+import { NotificationModel } from '../notification-model.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
 import type { Server } from '../temporal/server.ts';
 import { runTask, type Activities } from './agents.ts';
@@ -25,6 +26,7 @@ export class ControlPlane {
   /** Until then, half of the attempts do their work and are repeated all the same. */
   losesAnswersUntilMs = 0;
   readonly notifications: Notice[] = [];
+  readonly model: NotificationModel;
   readonly results = new Map<string, ClusterResult>();
   /** As the server describes any schedule. */
   readonly schedule = {
@@ -41,6 +43,7 @@ export class ControlPlane {
 
   constructor(server: Server, rollouts: readonly ClusterRollout[]) {
     this.#server = server;
+    this.model = new NotificationModel(server);
     const client = this.#client();
     const context = { store: storeOf(rollouts, this), client, notifies: true };
     const store: Activities = { ...createStoreActivities(context) };
@@ -108,6 +111,7 @@ function storeOf(rollouts: readonly ClusterRollout[], control: ControlPlane): Co
     cluster,
     hosts: members.map(({ host }) => host),
   }));
+  const notified = new Set<string>();
   let startedMs: number | null = null;
   const store: unknown = {
     audit: {
@@ -118,7 +122,14 @@ function storeOf(rollouts: readonly ClusterRollout[], control: ControlPlane): Co
       page: async ({ subject, action }: AuditEntry) =>
         [...lines.values()].filter((line) => line.subject === subject && line.action === action),
     },
-    notices: { put: async (notice: Notice) => void control.notifications.push(notice) },
+    notices: {
+      put: async (notice: Notice & { id: string }) => {
+        if (notified.has(notice.id)) return;
+        notified.add(notice.id);
+        control.model.check(notice);
+        control.notifications.push(notice);
+      },
+    },
     snapshots: {
       page: async ({ from }: { from: number }) => ({
         clusters: listed.slice(from, from + 2),

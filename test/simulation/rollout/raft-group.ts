@@ -11,6 +11,8 @@ export class RaftNode {
   readonly host: string;
   /** By a hook, until the hook that starts it. */
   isStopped = false;
+  /** When a hook last stopped it. */
+  stoppedMs = 0;
   /** It has crashed, and is down until then. */
   downUntilMs = 0;
   /** It has been started, and lags until then. */
@@ -19,6 +21,7 @@ export class RaftNode {
   silentUntilMs = 0;
   /** Its id in the Raft configuration: another once it is replaced, and null once it is dropped. */
   listedAs: string | null;
+  hasSickSuccessor = false;
 
   constructor({ cluster, member, host }: Pick<RaftNode, 'cluster' | 'member' | 'host'>) {
     this.cluster = cluster;
@@ -60,6 +63,7 @@ export class RaftGroup {
     this.#program = program;
     this.#world = world;
     this.nodes = nodes;
+    for (const node of nodes) world.nodes.set(node.name, node);
     this.#leader = world.pick(nodes);
   }
 
@@ -91,11 +95,11 @@ export class RaftGroup {
     const adapter: MemberAdapter = {
       viewWithPeers: async () => ({
         ...(await adapter.view()),
-        members: this.nodes.map((one) => ({
-          raftId: one.member,
-          voter: true,
-          healthy: this.isUp(one),
-        })),
+        members: this.nodes.flatMap((one) => {
+          const { listedAs: raftId, member, hasSickSuccessor } = one;
+          const healthy = raftId === member ? this.isUp(one) : !hasSickSuccessor;
+          return raftId === null ? [] : { raftId, voter: true, healthy };
+        }),
       }),
       view: async () => {
         if (!this.isUp(node) || this.#world.nowMs < node.silentUntilMs) throw node.silence();

@@ -87,7 +87,7 @@ test('only the approval of the present proof cuts over, and each decision is aud
   expect(fleet.audited(run)).toBe('start approve cutover complete finalize end');
 });
 
-test('a pause holds the next step, and the stopped node is notified as overdue', async () => {
+test('a pause holds the next step, and the stopped node is notified once [OPS-16]', async () => {
   const fleet = await openFleet();
   const run = fleet.migrate('c1/n1', { finalize: 'auto' });
   await fleet.after('c1/n1 fence');
@@ -95,7 +95,11 @@ test('a pause holds the next step, and the stopped node is notified as overdue',
   await fleet.pass(30 * minuteMs);
   expect(fleet.did('copy')).toEqual([]);
   expect(fleet.status(run)?.actions).toEqual(['resume', 'rollback', 'throttle', 'abandon']);
-  expect(fleet.notified).toContain(`${run} overdue`);
+  expect(fleet.control.notifications.map(({ text }) => text)).toEqual([
+    expect.stringMatching(
+      /^c1\/n1 is down since 00:00 UTC\. .*paused.*"quorumshift resume c1\/n1"/,
+    ),
+  ]);
   await fleet.request(run, 'resume');
   expect(await fleet.ends(run)).toBe('finalized');
 });
@@ -149,7 +153,7 @@ test('a migration waits for an absent agent, notifies that, and continues by its
   fleet.break('agent m1');
   expect(await fleet.waits(run, 'host-unreachable')).toContain('machine m1');
   await fleet.pass(20 * minuteMs);
-  expect(fleet.notified).toEqual([`${run} waiting`, `${run} overdue`]);
+  expect(fleet.notified).toEqual([`${run} waiting`]);
   fleet.repair();
   expect(await fleet.ends(run)).toBe('finalized');
 });

@@ -196,7 +196,8 @@ export class ScriptedFleet implements AgentObserver {
     if (world.violation !== null) throw new Error(Object.values(world.violation).join(': '));
   }
 
-  beforeTask(): void {}
+  /** A test may replace it. */
+  beforeTask: AgentObserver['beforeTask'] = () => {};
 
   afterTask(node: RaftNode, { name }: ActivityTask, answer: unknown): void {
     if (answer !== null && isPhase(name)) this.steps.push(`${node.name} ${name}`);

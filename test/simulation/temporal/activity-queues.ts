@@ -28,6 +28,7 @@ export interface ActivityTask {
 export type Poller = (task: ActivityTask) => Promise<unknown> | null;
 
 interface SentCall extends ActivityCall {
+  readonly activityId: string;
   readonly scheduledMs: number;
 }
 
@@ -40,6 +41,7 @@ export class ActivityQueues {
   /** By task queue. */
   readonly pollers = new Map<string, Poller>();
   readonly #world: World;
+  #calls = 0;
 
   constructor(world: World) {
     this.#world = world;
@@ -47,7 +49,12 @@ export class ActivityQueues {
 
   async execute(call: ActivityCall): Promise<unknown> {
     const { name, options, signal, run } = call;
-    const sent = { ...call, request: overTheWire(call.request), scheduledMs: this.#world.nowMs };
+    const sent = {
+      ...call,
+      request: overTheWire(call.request),
+      scheduledMs: this.#world.nowMs,
+      activityId: String((this.#calls += 1)),
+    };
     const { maximumAttempts = Infinity, backoffCoefficient = 2, ...retry } = options.retry ?? {};
     let delayMs = Number(retry.initialInterval ?? 1_000);
     for (let attempt = 1; ; attempt += 1) {
@@ -89,7 +96,12 @@ export class ActivityQueues {
     const ended = new Promise<Ending>((resolve) => (end = resolve));
     let isHeard = true;
     const context = {
-      info: { attempt, taskToken: Buffer.from('a task'), startToCloseTimeoutMs: limitMs },
+      info: {
+        activityId: call.activityId,
+        attempt,
+        taskToken: Buffer.from('a task'),
+        startToCloseTimeoutMs: limitMs,
+      },
       cancellationSignal: aborted.signal,
       // A worker learns of a cancellation, or of the end of the run, in the answer to a heartbeat.
       heartbeat: () => {

@@ -19,6 +19,8 @@ import {
 
 type Workflow = (...args: unknown[]) => Promise<unknown>;
 
+const answering = /^(resume|rollback|cancelRollback|skip|complete|approve|amend|accept)/;
+
 export class Server implements ServerOfRun {
   readonly world: World;
   readonly activities: ActivityQueues;
@@ -28,6 +30,8 @@ export class Server implements ServerOfRun {
   onStart: (options: StartOptions) => void = () => {};
   /** Called when a signal is sent. */
   onSignal: (workflowId: string, message: Message) => void = () => {};
+  /** Counts the starts, and the requests with which an operator answers a wait. */
+  answers = 0;
   /** Signals and starts that are on their way. */
   inFlight = 0;
   readonly #memos = new Map<string, StartOptions['memo']>();
@@ -83,6 +87,7 @@ export class Server implements ServerOfRun {
       (before?.as === 'completed' && policy === 'ALLOW_DUPLICATE_FAILED_ONLY');
     if (isRefused) throw new WorkflowExecutionAlreadyStartedError('it exists', workflowId, type);
     this.#memos.set(workflowId, options.memo);
+    if (type.startsWith('migrate')) this.answers += 1;
     this.onStart(options);
     return new Promise((onEnd) => this.#begin(options, { firstRunId: null, onEnd }));
   }
@@ -118,6 +123,7 @@ export class Server implements ServerOfRun {
       this.world.after(0, () => {
         const run = this.runOf(workflowId);
         if (run?.closing !== null) return reject(new Error(`${workflowId} is not running`));
+        if (answering.test(message.name)) this.answers += 1;
         return run.activateNow(() => {
           try {
             resolve(run.receive(overTheWire(message)));

@@ -1,0 +1,55 @@
+/**
+ * Keeps a start that the workflow repeats by itself from disturbing a repair (AVAIL-3). A failed
+ * start of a rollback reports a fingerprint of the node's files, and the next one must find it.
+ */
+import { createHash } from 'node:crypto';
+import { join } from 'node:path';
+
+import { fail, hasCode, QuorumshiftError } from '../../../core/errors.ts';
+import { replicaText } from '../../../core/ids.ts';
+import { isStartPhase } from '../../../core/phases.ts';
+import { ownPaths } from '../../../storage/binding/fences/parking.ts';
+import type { FileLayer } from '../../../storage/files/file-layer.ts';
+import { readMember } from '../../members/read-member.ts';
+import type { Step, StepBody } from '../../step-runner/step.ts';
+
+/** @throws `start.not-repeated` */
+export function repeatable(body: StepBody): StepBody {
+  return async (step) => {
+    const { rollback, mode } = step.guard.migration;
+    if (rollback === null || mode === 'live' || !isStartPhase(step.phase)) return body(step);
+    if (step.request.onlyIfFiles !== undefined) await requireUntouched(step);
+    return body(step).catch(async (error: unknown) => {
+      const files = hasCode(error, 'hook.failed') && (await fingerprintOf(step).catch(() => null));
+      if (!files) throw error;
+      throw new QuorumshiftError(error.code, { ...error.details, files }, { cause: error.cause });
+    });
+  };
+}
+
+async function requireUntouched(step: Step): Promise<void> {
+  const { context, request } = step;
+  const replica = replicaText(request.replica);
+  const { absence } = await readMember(context, { ...request, withPeers: true });
+  if (absence !== 'no-process')
+    throw fail('start.not-repeated', { replica, actual: 'it may have a process' });
+  if ((await fingerprintOf(step)) !== request.onlyIfFiles)
+    throw fail('start.not-repeated', { replica, actual: 'its files have changed' });
+}
+
+async function fingerprintOf({ context, guard: { record } }: Step): Promise<string> {
+  const { files, families, config } = context;
+  const vaultDb = config.replicas[replicaText(record.replica)]?.vaultDb;
+  const hash = createHash('sha256');
+  for (const path of [...ownPaths(families, record.primary.uris), ...(vaultDb ? [vaultDb] : [])])
+    for await (const line of describe(files, await files.realPath(path).catch(() => path)))
+      hash.update(`${line}\n`);
+  return hash.digest('hex');
+}
+
+async function* describe(files: FileLayer, path: string): AsyncGenerator<string> {
+  const found = await files.stat(path);
+  yield [path, found?.kind, found?.inode, found?.bytes, found?.modifiedNs].join(' ');
+  if (found?.kind !== 'directory') return;
+  for (const name of (await files.list(path)).toSorted()) yield* describe(files, join(path, name));
+}

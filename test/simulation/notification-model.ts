@@ -1,0 +1,77 @@
+/**
+ * The rules for the notifications of every scenario that sends some (OPS-16). They are judged by
+ * the texts, the simulated nodes and the operator's requests, and by no rule of the product.
+ */
+import type { Notice } from '../../activities/contract.ts';
+import { hookOutput } from './boundaries/hooks.ts';
+import type { Server } from './temporal/server.ts';
+
+/** A check of the group and a slow message take less. */
+const newsMs = 90_000;
+
+/** A wait that has passed by itself is a new problem once it has lasted this long again. */
+const lastingMs = 300_000;
+
+const ofServers = /^\S+ (is down|is sealed|does not answer|serves again|is no longer)/;
+const ofRun = /(?:^|\. )The (?:rollout|migration) of (\S+) (?:has stopped|waits|is overdue)/;
+const ofOthers =
+  /^(the (rollout|migration) \S+ (has ended|was refused)|The fleet |\S+ (failed|was skipped))/;
+const advice = /(?:\((?:[^()]|\([^()]*\))*\)(?:\. Run "[^"]+"\.)?|then run "[^"]+"\.)$/;
+
+interface Sent {
+  /** The servers that are out, and the advice. */
+  readonly said: string;
+  readonly isFailure: boolean;
+  readonly answers: number;
+  readonly atMs: number;
+}
+
+export class NotificationModel {
+  /** By cluster or single migration. */
+  readonly #last = new Map<string, Sent>();
+  readonly #server: Server;
+
+  constructor(server: Server) {
+    this.#server = server;
+  }
+
+  check(notice: Notice): void {
+    const { world } = this.#server;
+    const { kind, subject, text } = notice;
+    world.note('notification', `${subject} ${kind}: ${text}`);
+    if (text.includes(hookOutput)) world.violate('a notification quotes a log', text);
+    const found = ofRun.exec(text);
+    if (found?.[1] === undefined) return this.#checkOther(notice);
+    if (!text.includes('"quorumshift ')) world.violate('a notification has no command', text);
+    const [run, servers] = [found[1], text.slice(0, found.index)];
+    const out = servers.match(/[^\s/]+(?= (is down|is sealed|does not answer))/g) ?? ['none'];
+    for (const { name, cluster, member, isStopped, stoppedMs } of world.nodes.values()) {
+      const isKeptDown = isStopped && world.nowMs > stoppedMs + newsMs;
+      if (isKeptDown && [cluster, name].includes(run) && !out.includes(member))
+        world.violate('a notification hides that a server is down', `${name}: ${text}`);
+    }
+    const { answers } = this.#server;
+    const said = `${out.join()} ${advice.exec(text)?.[0] ?? text}`;
+    const last = this.#last.get(run);
+    const mayHavePassed = kind === 'waiting' && world.nowMs >= (last?.atMs ?? 0) + lastingMs;
+    if (last?.said === said && last.answers === answers && !mayHavePassed)
+      world.violate('a notification is repeated', text);
+    this.#last.set(run, { said, isFailure: kind === 'failed', answers, atMs: world.nowMs });
+  }
+
+  #checkOther({ kind, subject, text }: Notice): void {
+    const { world, answers } = this.#server;
+    if (ofServers.test(text)) return void this.#last.delete(subject.replace(/^\w+\//, ''));
+    if (subject.startsWith('schedule') || kind === 'ended') return;
+    // A member's own notifications of its disk and its storage host are other problems.
+    const isOfMachine = subject.startsWith('replica/') && /storage host|free/.test(text);
+    if (!isOfMachine && !ofOthers.test(text))
+      world.violate('a notification does not begin with the effect', text);
+    const [, cluster = '', reason = ''] = /^(\S+) failed[^:]*: (.*)/.exec(text) ?? [];
+    const last = this.#last.get(cluster);
+    const isKnown =
+      last?.isFailure && last.answers === answers && !/^it ended|workflow/.test(reason);
+    if (isKnown || /clusters failed, more than 0|waits: failed/.test(text))
+      world.violate('a fleet repeats the failure of a cluster', text);
+  }
+}

@@ -1,0 +1,159 @@
+/**
+ * The one problem of a cluster that a notification names (OPS-16). The rollout speaks for its
+ * members and for its fleet, because only it can ask the whole group.
+ */
+import { workflowInfo } from '@temporalio/workflow';
+
+import { allowsNoFailure } from '../../core/migration/fleet-plan.ts';
+import { withNames } from '../../core/text/advice.ts';
+import { outageIn, type Outage, type SeenServer } from '../../core/view/outage-view.ts';
+import { lastingMs } from '../../core/view/waits.ts';
+import { isDue } from '../shared/notices.ts';
+import { adviceFor, keepReporting, resumeAdvice, type RunProblem } from '../shared/problems.ts';
+import { isFollowed, needBehindWait, needOfWait } from './attention.ts';
+import { giveUpMs } from './blocked.ts';
+import { checkGroup } from './check-group.ts';
+import { isDown, isGoingBack, isOpen, needsOperator, type Member } from './members.ts';
+import { rules } from './rules.ts';
+import {
+  clusterNameOf,
+  givenUpOf,
+  memberNamed,
+  membersAt,
+  rolloutOf,
+  stageOf,
+  type ClusterState,
+} from './state.ts';
+
+export function reportProblems(state: ClusterState): void {
+  void keepReporting((state.told ??= { members: [], remedy: '', atMs: 0 }), {
+    problem: () => problemOf(state),
+    isUndecided: () => !['', 'failed', 'stopped'].includes(state.notified?.['run'] ?? ''),
+    progress: () =>
+      JSON.stringify([
+        state.members.map((one) => [one.stage, stopOf(one)?.isDown, !one.report?.soakProblem]),
+        state.departures?.silent,
+      ]),
+    hasStoppedServer: () => state.members.some((one) => stopOf(one) !== undefined),
+    look: () => lookAtGroup(state),
+    // Before 0.12.0, the fleet sent these itself.
+    subject: (kind) =>
+      (kind === 'failed' && failureOf(state) && !needBehindWait(state) && fleetIdOf(state)) ||
+      workflowInfo().workflowId,
+  });
+}
+
+function problemOf(state: ClusterState): RunProblem | null {
+  if (!rules.notifiesOnce(state) || state.rollout === null || state.isOver) return null;
+  const need = needBehindWait(state) ?? needOfWait(state);
+  const { key = '', kind = 'waiting' } = need?.notice ?? {};
+  const failure = key === 'departed' ? null : failureOf(state);
+  if (failure !== null) return failure;
+  const cluster = clusterNameOf(state);
+  const isLasting = isDue(state.notified, 'run', key) && !['failed', 'stopped'].includes(key);
+  if (need === null || !isLasting || isAboutToBeSkipped(state)) return overdueStop(state);
+  return {
+    kind,
+    effect: `The rollout of ${cluster} waits`,
+    reason: need.reason,
+    ...adviceFor(withNames(need.remedy, { cluster }), need.next),
+    isRoutine: ['approval', 'wave-approval', 'finalize', 'paused'].includes(key),
+  };
+}
+
+/** The notification of its skip says the same, and that nothing waits any more. */
+function isAboutToBeSkipped(state: ClusterState): boolean {
+  const isTried = state.giveUpAfterMs !== undefined;
+  return !isTried && giveUpMs(state) <= (state.blocked?.sinceMs ?? 0) + lastingMs;
+}
+
+/** What a fleet counts as a failed cluster. */
+function failureOf(state: ClusterState): RunProblem | null {
+  const { waiting, problem } = state;
+  const isRefused = waiting?.kind === 'failed';
+  if (!isRefused && stageOf(state, Date.now()) !== 'failed') return null;
+  const cluster = clusterNameOf(state);
+  const fleet = fleetIdOf(state)?.replace(/^fleet\//, '');
+  const isHalted = fleet !== undefined && allowsNoFailure(rolloutOf(state).policy);
+  const effect = `The rollout of ${cluster} has stopped${isHalted ? `, and the fleet ${fleet} begins no further cluster` : ''}`;
+  const resume = `quorumshift ${fleet === undefined ? `cluster resume ${cluster}` : `fleet resume ${fleet}`}`;
+  const failed = membersAt(state, 'failed', 'rolled-back');
+  const member = failed.find(needsRepair) ?? failed[0];
+  if (member === undefined || (isRefused && (problem !== null || !needsRepair(member)))) {
+    const { reason = '', remedy = '' } = waiting ?? {};
+    const advice = adviceFor(withNames(remedy, { cluster }), problem?.next ?? resume);
+    const isOfMember =
+      member?.restartedSeq !== undefined && member.restartedSeq === member.report?.seq;
+    return {
+      kind: 'failed',
+      effect,
+      reason,
+      ...(isOfMember ? resumeAdvice(resume, null) : advice),
+    };
+  }
+  const replica = { cluster, member: member.spec.member };
+  const name = `${cluster}/${replica.member}`;
+  const own = needsRepair(member) ? member.report?.waiting : null;
+  const mayRepeat = stopOf(member) !== undefined && member.report?.rollingBack === true;
+  return {
+    kind: 'failed',
+    effect,
+    reason: `${replica.member}: ${member.reason ?? member.stage}`,
+    ...(own && own.code !== 'hook.failed'
+      ? adviceFor(withNames(own.remedy, replica), `quorumshift status ${name}`)
+      : resumeAdvice(resume, mayRepeat ? name : null)),
+    isSettling: failed.some(isSettling),
+  };
+}
+
+function needsRepair(member: Member): boolean {
+  return isOpen(member) && needsOperator.includes(member.report?.waiting?.kind ?? '');
+}
+
+/** Whether it is rolling back, or the failure policy may be about to order that. */
+function isSettling(member: Member): boolean {
+  if (!isOpen(member)) return false;
+  if (!member.isHandled && member.back === null) return true;
+  return isGoingBack(member) ? !needsRepair(member) : member.isOrderedBack === true;
+}
+
+function overdueStop(state: ClusterState): RunProblem | null {
+  const member = state.members.find((one) => isOpen(one) && one.outage?.isOverdue === true);
+  if (member === undefined) return null;
+  const { spec, report } = member;
+  const cluster = clusterNameOf(state);
+  const why = report?.waiting
+    ? `: ${(report.waiting.kind === 'approval' && state.waiting?.reason) || report.waiting.reason}`
+    : '';
+  return {
+    kind: 'overdue',
+    effect: `The rollout of ${cluster} is overdue`,
+    reason: `${spec.member} has been stopped for longer than planned${why}`,
+    ...adviceFor('wait, or find out why', `quorumshift status ${cluster}/${spec.member}`),
+  };
+}
+
+function fleetIdOf(state: ClusterState): string | null {
+  return isFollowed(state) ? state.fleet.coordinator : null;
+}
+
+function stopOf(member: Member | undefined): SeenServer['stop'] {
+  if (member?.outage === undefined || member.report === null || !isOpen(member)) return undefined;
+  return { sinceMs: member.outage.sinceMs, isDown: isDown(member) };
+}
+
+async function lookAtGroup(state: ClusterState): Promise<Outage> {
+  const { givenUp = [] } = givenUpOf(state);
+  const rollout = rolloutOf(state);
+  const members = rollout.members.filter(({ member }) => !givenUp.includes(member));
+  const group = await checkGroup({ ...rollout, members }, { isSigned: state.signed !== undefined });
+  const servers = group.members.map((seen) => ({
+    ...seen,
+    stop: stopOf(memberNamed(state, seen.member)),
+  }));
+  const outage = outageIn(rollout.cluster, servers);
+  const gone = (state.told?.members ?? []).filter(
+    (name) => !servers.some((it) => it.member === name),
+  );
+  return { ...outage, left: [...outage.left, ...gone] };
+}

@@ -1,0 +1,69 @@
+/** Gives up the soaking members that were replaced, if the policy allows that (ROLL-9). */
+import { isWholeWithout, whyNotDeparted } from '../../core/raft/departure.ts';
+import { durationText } from '../../core/text/amount-text.ts';
+import type { AuditEntry } from '../../activities/contract.ts';
+import { clusterLine } from './audit-lines.ts';
+import { checkGroup } from './check-group.ts';
+import type { Member } from './members.ts';
+import { rules } from './rules.ts';
+import { membersAt, rolloutOf, type ClusterState } from './state.ts';
+
+export interface LineLog {
+  add(line: AuditEntry): void;
+}
+
+/** The number of checks within the policy's time, all of which must agree. */
+const checks = 4;
+
+function patienceMsOf(state: ClusterState): number {
+  const seconds = rules.givesUpReplaced(state) && state.rollout?.policy.skipReplacedAfterSeconds;
+  return seconds ? seconds * 1000 : Infinity;
+}
+
+/** The longest pause between two checks of a troubled group. */
+export function replacementCheckMs(state: ClusterState): number {
+  return membersAt(state, 'soaking').length === 0 ? Infinity : patienceMsOf(state) / checks;
+}
+
+/** Runs after each search for departed members. */
+export async function skipReplaced(state: ClusterState, log: LineLog): Promise<void> {
+  const patienceMs = patienceMsOf(state);
+  if (patienceMs === Infinity) return;
+  const replaced = await findReplaced(state);
+  const nowMs = Date.now();
+  const since = replaced.map(({ spec: { member } }) => [member, state.replaced?.[member] ?? nowMs]);
+  state.replaced = Object.fromEntries(since) as Record<string, number>;
+  if (state.paused || state.isOver) return;
+  for (const member of replaced) {
+    const name = member.spec.member;
+    if (member.stage !== 'soaking' || nowMs < (state.replaced[name] ?? nowMs) + patienceMs)
+      continue;
+    const why = `has been replaced and silent for ${durationText(patienceMs)}`;
+    log.add(clusterLine(state, { action: 'skip', reason: `${name}, which ${why}` }));
+    const reason = `${name} ${why}, and was given up; its copies were not deleted`;
+    member.givenUp ??= { by: 'quorumshift', reason };
+    state.news += 1;
+  }
+}
+
+async function findReplaced(state: ClusterState): Promise<Member[]> {
+  const { members: departed = [], silent = [] } = state.departures ?? {};
+  const suspects = membersAt(state, 'soaking').filter(
+    ({ spec }) => departed.includes(spec.member) && silent.includes(spec.host),
+  );
+  if (suspects.length === 0) return [];
+  const rollout = rolloutOf(state);
+  // As in a small group, each member also rates its peers, because a successor is not asked.
+  const roster = { ...rollout, policy: { ...rollout.policy, smallGroup: true } };
+  const { members } = await checkGroup(roster, { isSigned: state.signed !== undefined });
+  const isGone = ({ spec: { member } }: Member): boolean =>
+    members.some((seen) => seen.member === member && seen.isAway) &&
+    whyNotDeparted(members, member) === null;
+  const gone = state.members.filter(
+    (one) => (one.givenUp || suspects.includes(one)) && isGone(one),
+  );
+  const learners = members.filter(({ raft }) => raft?.role === 'learner');
+  const voters = Math.max(state.firstVoters ?? 0, members.length - learners.length);
+  const isWhole = isWholeWithout(members, { gone: gone.map(({ spec }) => spec.member), voters });
+  return isWhole ? suspects.filter((one) => gone.includes(one)) : [];
+}

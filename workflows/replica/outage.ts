@@ -1,0 +1,21 @@
+/** What a migration knows of its node's downtime, for its notifications and its rollout. Pure. */
+import { downtimeOf } from '../../core/migration/downtime.ts';
+import { isNodeStopped } from '../../core/phases.ts';
+import type { SentMemberReport } from '../messages.ts';
+import { isDue } from '../shared/notices.ts';
+import { rules } from './rules.ts';
+import { modeOf, phaseOf, type ReplicaState } from './state.ts';
+
+export function isOverdue(state: ReplicaState): boolean {
+  return rules.notifiesOnce(state) && isDue(state.notified, 'downtime', 'stopped');
+}
+
+export function outageOf(state: ReplicaState): Pick<SentMemberReport, 'outage'> {
+  if (!isNodeStopped(modeOf(state), phaseOf(state))) return {};
+  const outage = {
+    sinceMs: downtimeOf(state.timeline ?? []).sinceMs,
+    isOverdue: isOverdue(state),
+    repeatsStart: state.restart !== undefined,
+  };
+  return { outage };
+}

@@ -1,0 +1,71 @@
+/**
+ * Repeats the start of a node that is down because its rollback could not start it (AVAIL-3). The
+ * failure stays shown meanwhile, so that the rollout keeps waiting for an operator.
+ */
+import { isStartPhase } from '../../core/phases.ts';
+import { addOverrides } from '../../core/migration/overrides.ts';
+import { failureOf, filesAfterStart, hasFailedWith } from '../shared/failures.ts';
+import { signedOf } from '../shared/signed-orders.ts';
+import type { LockRun } from './group-locks.ts';
+import { readNode } from './node-checks.ts';
+import { afterStep } from './results.ts';
+import { rules } from './rules.ts';
+import { phaseOf, type ReplicaState, type Restart } from './state.ts';
+import { nextStepRequest } from './step-request.ts';
+import { noteBeginning, noteEnd } from './timeline.ts';
+
+const firstPauseMs = 15_000;
+const longestPauseMs = 5 * 60_000;
+
+/** Plans the first repetition, if this error has stopped the migration and allows one. */
+export function noteFailedStart(state: ReplicaState, error: unknown): void {
+  const files = filesAfterStart(error);
+  if (files === null || state.problem === null || !rules.repeatsStart(state)) return;
+  state.restart = { files, pauseMs: firstPauseMs, atMs: Date.now() + firstPauseMs };
+}
+
+export async function repeatStart(run: LockRun): Promise<void> {
+  const { state } = run;
+  const { restart } = state;
+  if (restart === undefined) return;
+  try {
+    const { absence } = await readNode(run, { withPeers: true });
+    if (absence === 'no-process' && !state.paused) await startAndProbe(run, restart);
+  } catch (error) {
+    const files = filesAfterStart(error);
+    if (files !== null) restart.files = files;
+    else if (failureOf(error).kind !== 'agent-away') {
+      delete state.restart;
+      // The failure of the start stays the reason for the wait.
+      if (!hasFailedWith(error, ['start.not-repeated'])) throw error;
+    }
+  } finally {
+    restart.pauseMs = Math.min(longestPauseMs, restart.pauseMs * 2);
+    restart.atMs = Date.now() + restart.pauseMs;
+  }
+}
+
+/** A request that ends the wait takes over after the present step. */
+async function startAndProbe({ state, calls }: LockRun, restart: Restart): Promise<void> {
+  const { problem } = state;
+  for (let isFirst = true; state.restart === restart; isFirst = false) {
+    const phase = phaseOf(state);
+    const isProbe = phase === 'probe' || phase === 'probe-back';
+    if (!isStartPhase(phase) || !(isFirst || isProbe)) {
+      if (state.problem === problem) Object.assign(state, { problem: null, isRestarted: true });
+      delete state.restart;
+      return;
+    }
+    const request = { ...nextStepRequest(state), site: addOverrides(state), ...signedOf(state) };
+    noteBeginning(state, phase, Date.now());
+    try {
+      // A second attempt would find the files that the first has changed.
+      const answer = await (isFirst
+        ? calls.once[phase]({ ...request, startsAgain: true, onlyIfFiles: restart.files })
+        : calls.step(phase)(request));
+      afterStep(state, answer, Date.now());
+    } finally {
+      noteEnd(state, { phase, outcome: null }, Date.now());
+    }
+  }
+}
