@@ -38,7 +38,7 @@ export class NotificationModel {
   check(notice: Notice): void {
     const { world } = this.#server;
     const { kind, subject, text } = notice;
-    world.note('notification', `${subject} ${kind}: ${text}`);
+    world.note('notified', `${subject} ${kind}: ${text}`);
     if (text.includes(hookOutput)) world.violate('a notification quotes a log', text);
     const found = ofRun.exec(text);
     if (found?.[1] === undefined) return this.#checkOther(notice);

@@ -48,6 +48,9 @@ export interface ProblemSource {
 
 const settleMs = 60_000;
 
+/** For this long after a resume, a failure may come from a report that has crossed it. */
+const crossingMs = 15_000;
+
 /** Servers that were named as down are asked again after a quarter of that time, within these. */
 const shortestPauseMs = 15_000;
 const longestPauseMs = 60 * 60_000;
@@ -83,6 +86,8 @@ export async function keepReporting(told: Told, source: ProblemSource): Promise<
     const pauseMs = Math.floor(Math.max(shortestPauseMs, (Date.now() - told.atMs) / 4));
     if (told.members.length === 0) await condition(hasChanged);
     else await condition(hasChanged, Math.min(longestPauseMs, pauseMs));
+    const isAgain = told.atMs > 0 && told.remedy === '' && problem()?.kind === 'failed';
+    if (isAgain) await condition(() => problem()?.kind !== 'failed', crossingMs);
     const isSettled = (): boolean => problem()?.isSettling !== true;
     if (!isSettled()) await condition(isSettled, settleMs);
     seen = sight();
