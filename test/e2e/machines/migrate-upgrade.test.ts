@@ -40,6 +40,8 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault')).for(
   [1, '8c2715e', 'rollback', 'rolled-back'],
   [3, '3cb28c4', 'finalize', 'finalized'],
   [1, '3cb28c4', 'rollback', 'rolled-back'],
+  [3, '30e71aa', 'finalize', 'finalized'],
+  [1, '30e71aa', 'rollback', 'rolled-back'],
 ] as const)(
   '%i servers continue after %s, and %s',
   { timeout: timeLimits.longJourney },
