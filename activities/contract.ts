@@ -21,7 +21,8 @@ import type { MemberAnswer, MemberRequest, TransferRequest } from './messages/me
 import type {
   AcceptRequest,
   Addressee,
-  BindingView,
+  BindingAnswer,
+  BindingRequest,
   ControlRequest,
   DecisionRequest,
   FinalizeCheckRequest,
@@ -80,9 +81,7 @@ export interface ControlActivities {
   listJournal(request: ListJournalRequest): Promise<JournalPage>;
   /** Null if no storage host serves the replica. */
   readLatency(request: LatencyRequest): Promise<ReplicaLatency | null>;
-  readBinding(
-    request: Addressee & { readonly withAlarms?: true },
-  ): Promise<(BindingView & Pick<SoakAnswer, 'alarms'>) | null>;
+  readBinding(request: BindingRequest): Promise<BindingAnswer | null>;
   setControl(request: ControlRequest): Promise<void>;
   keepAlive(request: KeepAliveRequest): Promise<void>;
   /** Queries the member itself, through the adapter of the agent's configuration. */

@@ -11,6 +11,8 @@ import { FleetClient } from '../client/temporal/fleet-client.ts';
 import { MachineClient } from '../client/temporal/machine-client.ts';
 import { MigrationClient } from '../client/temporal/migration-client.ts';
 import { ScheduleClient } from '../client/temporal/schedule-client.ts';
+import type { StoreReader } from '../client/temporal/temporal-sources.ts';
+import { openRollouts, recallRun } from '../control/runs/recall-run.ts';
 import type { ControlStore } from '../control/store/control-store.ts';
 import type { Authentication } from './auth/authentication.ts';
 import type { EventStreams } from './events/event-stream.ts';
@@ -37,14 +39,22 @@ export function clientsOf(
     const clusters = (await store?.inventories.current())?.inventory.clusters ?? [];
     return clusters.flatMap(({ members }) => members.map(({ host }) => host));
   };
+  const runs = store && storeReader(store);
   return (identity) => ({
-    migrations: new MigrationClient({ client, identity, knownHosts, keyDir }),
-    clusters: new ClusterClient({ client, identity, keyDir }),
-    fleets: new FleetClient({ client, identity, keyDir }),
+    migrations: new MigrationClient({ client, identity, knownHosts, keyDir, runs }),
+    clusters: new ClusterClient({ client, identity, keyDir, runs }),
+    fleets: new FleetClient({ client, identity, keyDir, runs }),
     schedules: new ScheduleClient({ client, identity }),
     machines: new MachineClient(client),
     keyDir,
   });
+}
+
+export function storeReader(store: ControlStore): StoreReader {
+  return {
+    recall: (request) => recallRun(store, request),
+    openRollouts: () => openRollouts(store),
+  };
 }
 
 /** The identity for reads, which are not recorded. */

@@ -12,7 +12,7 @@ import type { MigrationRequest } from './migration-request.ts';
 import type { MigrationRun } from './run-names.ts';
 import type { AttemptReport } from './temporal/attempt-report.ts';
 import type { ListedRun } from './temporal/run-page.ts';
-import type { OperationOptions, RunReport } from './temporal/workflow-calls.ts';
+import type { OperationOptions, PauseOptions, RunReport } from './temporal/workflow-calls.ts';
 import type { WatchOptions } from './watch-runs.ts';
 
 /** A migration's externally visible state, available even if its workflow does not respond. */
@@ -72,14 +72,14 @@ export interface Migrations {
    * Lists migrations: running ones first, then those that ended last. The list lags by a moment.
    */
   list(options: { readonly limit: number }): Promise<MigrationListing[]>;
-  pause(replica: MigrationRun, options?: OperationOptions): Promise<Accepted>;
+  pause(replica: MigrationRun, options?: PauseOptions): Promise<Accepted>;
   /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
   allow(
     replica: MigrationRun,
     allow: readonly Override[],
     options?: OperationOptions,
   ): Promise<Accepted>;
-  /** Ends a pause, and retries a step that waits for an operator. */
+  /** Ends a pause, retries a step that waits for an operator, or continues an interrupted run. */
   resume(replica: MigrationRun, options?: OperationOptions): Promise<Accepted>;
   /** Approves the cutover, based on this proof. @throws `proof.stale` */
   approve(replica: MigrationRun, proof: ProofName, options?: OperationOptions): Promise<Accepted>;

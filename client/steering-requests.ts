@@ -16,6 +16,8 @@ export type SteeredClients = Pick<ControlPlane, 'migrations' | 'clusters' | 'fle
 export interface SteeringCommand {
   /** What follows the subject in the help's example. */
   readonly example?: string;
+  /** It has an optional `--reason`. */
+  readonly explains?: true;
   /** It has `--wait`. */
   readonly waits?: true;
   /** It asks for confirmation, unless `--yes` is given. */
@@ -78,12 +80,14 @@ export const migrationRequests = {
     role: 'operate',
     body: 'plain',
     description: 'stop before the next step, and suspend copies immediately',
-    send: ({ migrations }, replica, _body, options) => migrations.pause(replica, options),
+    command: { explains: true },
+    send: ({ migrations }, replica, { reason }, options) =>
+      migrations.pause(replica, { ...options, reason }),
   },
   resume: {
     role: 'operate',
     body: 'plain',
-    description: 'continue after a pause, or retry a failed step',
+    description: 'continue after a pause or an interruption, or retry a failed step',
     command: { waits: true, overrides: overrideNames },
     send: ({ migrations }, replica, _body, options) => migrations.resume(replica, options),
   },
@@ -143,8 +147,7 @@ export const migrationRequests = {
   abandon: {
     role: 'approve',
     body: 'reason',
-    description:
-      'end the workflow and leave the machine unchanged; resume --from-record continues it',
+    description: 'end the workflow and leave the machine unchanged; resume continues it',
     send: ({ migrations }, replica, { reason }, options) =>
       migrations.abandon(replica, reason, options),
   },
@@ -156,13 +159,15 @@ export const clusterRequests = {
     body: 'plain',
     description: 'start no further member or cutover, and suspend copies',
     summary: 'Start no further step, and suspend copies immediately',
-    send: ({ clusters }, cluster, _body, options) => clusters.pause(cluster, options),
+    command: { explains: true },
+    send: ({ clusters }, cluster, { reason }, options) =>
+      clusters.pause(cluster, { ...options, reason }),
   },
   resume: {
     role: 'operate',
     body: 'plain',
-    description: 'continue after a pause, or retry what failed',
-    summary: 'Continue after a pause, and retry what failed',
+    description: 'continue after a pause or an interruption, or retry what failed',
+    summary: 'Continue after a pause or an interruption, and retry what failed',
     command: { waits: true, overrides: overrideNames },
     send: ({ clusters }, cluster, _body, options) => clusters.resume(cluster, options),
   },
@@ -225,12 +230,13 @@ export const fleetRequests = {
     body: 'plain',
     description: 'start no further cluster, and pause those in progress',
     summary: 'Start no further step, and suspend copies immediately',
-    send: ({ fleets }, fleet, _body, options) => fleets.pause(fleet, options),
+    command: { explains: true },
+    send: ({ fleets }, fleet, { reason }, options) => fleets.pause(fleet, { ...options, reason }),
   },
   resume: {
     role: 'operate',
     body: 'plain',
-    description: 'continue after a pause or a stop, and retry what failed',
+    description: 'continue after a pause, a stop or an interruption, and retry what failed',
     command: { waits: true, overrides: standingNames },
     send: ({ fleets }, fleet, _body, options) => fleets.resume(fleet, options),
   },

@@ -15,7 +15,11 @@ export const lastAsks = 5;
 
 /** Yields a report once every `intervalMs`. `status` gets the last one, which names its run. */
 export async function* watchRuns<
-  Report extends { readonly run: RunState; readonly status?: unknown },
+  Report extends {
+    readonly run: RunState;
+    readonly status?: unknown;
+    readonly interruption?: unknown;
+  },
 >(
   status: (last?: Report) => Promise<Report>,
   { intervalMs = 1000, signal }: WatchOptions = {},
@@ -26,7 +30,7 @@ export async function* watchRuns<
     yield report;
     if (signal?.aborted) return;
     if (report.run !== 'running') {
-      if (report.status !== null) return;
+      if (report.status !== null || report.interruption !== undefined) return;
       asked += 1;
     }
     await delay(intervalMs);

@@ -23,6 +23,13 @@ export const connection = signal<Connection>('none');
 /** When the state that is shown arrived. */
 export const updatedAt = signal<number | null>(null);
 
+/** Raised to open a stream again that has ended, because a resume has continued its run. */
+const openings = signal(0);
+
+export function followAgain(): void {
+  if (connection.value !== 'live') openings.value += 1;
+}
+
 export interface Live<State> {
   /** Null before the first one. */
   readonly state: State | null;
@@ -44,7 +51,7 @@ export function useLive<State>(path: string): Live<State> {
       end.abort();
       connection.value = 'none';
     };
-  }, [path]);
+  }, [path, openings.value]);
   return live;
 }
 

@@ -14,5 +14,6 @@ export {
   readReplicaLatency,
   readReplicaProof,
 } from './questions/read-machines.ts';
+export { readRecords, recallRuns } from './questions/recall-runs.ts';
 export { scheduledFleet } from './schedule/scheduled-fleet.ts';
 export { watchSchedule } from './schedule/watch-schedule.ts';

@@ -8,6 +8,7 @@ import { defineQuery, defineSignal } from '@temporalio/workflow';
 import type { Marked, ProofName } from '../activities/contract.ts';
 import type { ReplicaName } from '../core/ids.ts';
 import type { WithEffect } from '../core/migration/compaction.ts';
+import type { Hold } from '../core/migration/holds.ts';
 import type { Override, WithSiteTerms } from '../core/migration/overrides.ts';
 import type { Signed } from '../core/signed-orders.ts';
 import type { ClusterRollout, RolloutMember } from '../schemas/cluster-rollout.ts';
@@ -45,6 +46,8 @@ export type WaveStatus = FleetStatus['waves'][number];
 export interface Operation extends Signed {
   readonly operationId: string;
   readonly by: string;
+  /** For the audit log. Some requests require it. */
+  readonly reason?: string;
 }
 
 /** Who decided something, and why. */
@@ -67,6 +70,18 @@ export interface Accepted {
   /** The run that has accepted it. A client adds one of these, since 0.11.0. */
   readonly migrationId?: string;
   readonly rolloutId?: string;
+  /** A resume has started a workflow for the interrupted run, or for its interrupted parent. */
+  readonly continued?: {
+    /** Such as `kv/n1`, `cluster kv` or `fleet prod`. */
+    readonly name: string;
+    /** It comes back with this pause or stop, which the next resume lifts. */
+    readonly hold: Hold | null;
+  };
+}
+
+/** The resume that has started a workflow. A retry of that request must not lift a pause. */
+export interface Resuming {
+  readonly resume?: Pick<Operation, 'operationId' | 'by'>;
 }
 
 /** A repeated start gives a running rollout its order, signed anew. */
@@ -86,11 +101,13 @@ export interface GroupRoster {
   readonly voters?: number | undefined;
 }
 
-export interface MigrateReplicaRequest extends Signed, Marked, WithSiteTerms {
+export interface MigrateReplicaRequest extends Signed, Marked, WithSiteTerms, Resuming {
   readonly input: MigrationInput;
   readonly inputDigest: string;
   /** Who has started this run from the machine's record. The input names the first requester. */
   readonly resumedBy?: string;
+  /** The pause that stands in the audit log. */
+  readonly heldBy?: Hold;
   /** A rollback requested with the start. No step goes forward before it has been decided. */
   readonly rollback?: Decision;
   /** Workflow id of the rollout that it belongs to. */
@@ -120,6 +137,8 @@ export interface CoordinateRequest {
   readonly coordinator: string | null;
   readonly migrationId: string;
   readonly asker: string;
+  /** A migration with this id and another input is a different one (OPS-17). */
+  readonly inputDigest?: string;
 }
 
 export const coordinateSignal = defineSignal<[CoordinateRequest]>('coordinate');
@@ -131,6 +150,7 @@ export const coordinateSignal = defineSignal<[CoordinateRequest]>('coordinate');
 export type MemberOrder = Operation & {
   /** Other migrations of the replica ignore the order. Absent from earlier releases. */
   readonly migrationId?: string;
+  readonly inputDigest?: string;
   /** Sent with a rollback, because the members may have changed since the start. */
   readonly roster?: GroupRoster;
 } & OfCancel &
@@ -218,7 +238,7 @@ export interface GroupLeaseRequest {
 
 /* A cluster's rollout: `cluster/<name>`. */
 
-export interface MigrateClusterRequest extends Signed, WithSiteTerms {
+export interface MigrateClusterRequest extends Signed, WithSiteTerms, Resuming {
   /** The whole rollout, or a reference into a fleet's pinned configuration. */
   readonly rollout:
     | { readonly kind: 'given'; readonly input: ClusterRollout }
@@ -281,6 +301,8 @@ interface OfCancel {
 }
 
 export interface SentMemberReport extends MemberReport, OfCancel, Marked {
+  /** Absent before 0.12.0. */
+  readonly inputDigest?: string;
   /** Its agent has rolled it back, under the policy's `rescueAfterSeconds`. */
   readonly isRescued?: true;
   /** It has started its node again by itself, after a failure that no operator has answered. */
@@ -354,7 +376,7 @@ export interface SentClusterReport extends ClusterReport, OfSlot, WithEffect {
 
 export const clusterReportSignal = defineSignal<[SentClusterReport]>('clusterReport');
 
-export interface MigrateFleetRequest extends Signed, WithSiteTerms {
+export interface MigrateFleetRequest extends Signed, WithSiteTerms, Resuming {
   readonly fleet: string;
   readonly rolloutId: string;
   /** The digest of the pinned configuration (inventory and policy). */

@@ -4,20 +4,14 @@ import { ScheduleNotFoundError, type Client, type ScheduleDescription } from '@t
 
 import { lossAction, restoreAction } from '../../control/audit/audit-chain.ts';
 import { windowAt } from '../../control/rollouts/windows.ts';
+import { openRollouts, recallRun } from '../../control/runs/recall-run.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { fail } from '../../core/errors.ts';
 import { dueMsOf, scheduledRolloutId } from '../../core/ids.ts';
-import { runState } from '../../core/temporal/run-state.ts';
-import type { Notice, RunAnswer, ScheduleAnswer, StoreActivities } from '../contract.ts';
+import type { Notice, ScheduleAnswer, StoreActivities } from '../contract.ts';
 import { asActivity } from '../temporal-attempt.ts';
+import { askTimeoutMs, describeRuns } from './describe-runs.ts';
 import { membershipReader } from './read-membership.ts';
-import { describeWorkflow } from './describe-workflow.ts';
-
-/** Each is a call to the server, where additional concurrent calls would only queue. */
-const describedAtOnce = 8;
-
-/** If the server does not respond within this time, the next attempt repeats the call. */
-const askTimeoutMs = 5_000;
 
 export interface StoreContext {
   readonly store: ControlStore;
@@ -52,7 +46,10 @@ export function createStoreActivities(context: StoreContext): StoreActivities {
       ...(await describeSchedule(client, schedule)),
       ...(run && { freeRolloutId: await freeRolloutId(store, run) }),
     })),
-    describeRuns: asActivity(({ workflowIds }) => describeRuns(client, workflowIds)),
+    describeRuns: asActivity((request) => describeRuns(context, request)),
+    recallRun: asActivity((request) => recallRun(store, request)),
+    keepRun: asActivity((request) => store.runs.put(request)),
+    openRollouts: () => asActivity(() => openRollouts(store))(null),
   };
 }
 
@@ -87,28 +84,6 @@ function noticeId({ kind }: Notice): string {
   const { workflowExecution, activityId } = Context.current().info;
   const { workflowId = '', runId = '' } = workflowExecution ?? {};
   return `${workflowId}/${runId}/${activityId}/${kind}`;
-}
-
-async function describeRuns(client: Client, workflowIds: readonly string[]): Promise<RunAnswer[]> {
-  const answers: RunAnswer[] = [];
-  for (let at = 0; at < workflowIds.length; at += describedAtOnce) {
-    const some = workflowIds.slice(at, at + describedAtOnce);
-    answers.push(...(await Promise.all(some.map((id) => describeRun(client, id)))));
-  }
-  return answers;
-}
-
-async function describeRun(client: Client, workflowId: string): Promise<RunAnswer> {
-  const run = await client.withDeadline(Date.now() + askTimeoutMs, () =>
-    describeWorkflow(client, workflowId),
-  );
-  if (run === null) return { workflowId, state: 'absent', rolloutId: null };
-  const rolloutId = run.memo?.['rolloutId'];
-  return {
-    workflowId,
-    state: runState(run.status.name) === 'running' ? 'running' : 'closed',
-    rolloutId: typeof rolloutId === 'string' ? rolloutId : null,
-  };
 }
 
 async function describeSchedule(client: Client, schedule: string): Promise<ScheduleAnswer> {

@@ -19,12 +19,11 @@ import {
   type AgentContext,
 } from '../agent-context.ts';
 import type {
-  Addressee,
-  BindingView,
+  BindingAnswer,
+  BindingRequest,
   RequestedControl,
   OwnActivityRequest,
   OwnAnswer,
-  SoakAnswer,
 } from '../contract.ts';
 import { includedVaultDb } from '../preflight/compaction-checks.ts';
 import { alarmsOf } from '../steps/live/host-reports.ts';
@@ -104,13 +103,19 @@ export async function requireFree(context: AgentContext, input: MigrationInput):
 
 export async function readBinding(
   context: AgentContext,
-  request: Addressee & { readonly withAlarms?: true },
-): Promise<(BindingView & Pick<SoakAnswer, 'alarms'>) | null> {
+  request: BindingRequest,
+): Promise<BindingAnswer | null> {
   checkAddressee(context, request);
   const store = recordStore(context, request);
   const record = await store.read();
   if (record === null) return null;
   const recovery = await recoveryOf(store, record);
   const alarms = request.withAlarms && (await alarmsOf(sharedStatus(context, request.replica)));
-  return { ...presentView(record), ...(recovery && { recovery }), ...alarms };
+  const input = request.withInput && record.migration?.input;
+  return {
+    ...presentView(record),
+    ...(recovery && { recovery }),
+    ...alarms,
+    ...(input && { input }),
+  };
 }

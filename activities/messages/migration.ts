@@ -135,6 +135,17 @@ export interface BindingView {
   readonly recovery?: OperatorRecovery;
 }
 
+export interface BindingRequest extends Addressee {
+  readonly withAlarms?: true;
+  /** Agents before 0.12.0 ignore it. */
+  readonly withInput?: true;
+}
+
+export interface BindingAnswer extends BindingView, Pick<SoakAnswer, 'alarms'> {
+  /** The input of the open migration, if it was requested. */
+  readonly input?: MigrationInput;
+}
+
 /** The last pause or throttle that was requested for a migration, by any workflow. */
 export interface RequestedControl {
   readonly paused: boolean;

@@ -1,10 +1,18 @@
 /** The activities of the control store, and their messages. */
 import type { FleetCluster, FleetPage } from '../../control/rollouts/fleet-page.ts';
 import type { ClusterResult } from '../../control/rollouts/rollout-table.ts';
+import type { KeptVersion } from '../../control/runs/kept-run-table.ts';
+import type {
+  OpenRollouts,
+  PlacedReplica,
+  Recalled,
+  RecallRequest,
+} from '../../control/runs/recall-run.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { MaintenanceWindow } from '../../schemas/rollout-policy.ts';
 
 export type { ClusterResult, FleetCluster, FleetPage };
+export type { OpenRollouts, PlacedReplica, Recalled, RecallRequest };
 
 /** A line of the audit log, written before the change that it describes (I18). */
 export interface AuditEntry {
@@ -32,8 +40,20 @@ export type WindowAnswer =
 export interface RunAnswer {
   readonly workflowId: string;
   readonly state: 'running' | 'closed' | 'absent';
-  /** The id of a cluster or fleet rollout, from its memo. */
+  /** The id of a cluster or fleet rollout, from its memo or else from the store. */
   readonly rolloutId: string | null;
+  /** The workflow is gone, and had a slot in its fleet. */
+  readonly wasMoving?: boolean;
+}
+
+export interface DescribeRunsRequest {
+  readonly workflowIds: readonly string[];
+  /** The fleet's rollout that asks about its clusters. A run with another input gets another id. */
+  readonly of?: {
+    readonly coordinator: string;
+    readonly rolloutId: string;
+    readonly snapshot: string;
+  };
 }
 
 export interface ScheduleAnswer {
@@ -111,5 +131,10 @@ export interface StoreActivities {
     readonly schedule: string;
     readonly run?: { readonly fleet: string; readonly rolloutId: string };
   }): Promise<ScheduleAnswer>;
-  describeRuns(request: { readonly workflowIds: readonly string[] }): Promise<RunAnswer[]>;
+  describeRuns(request: DescribeRunsRequest): Promise<RunAnswer[]>;
+  /** Reads what earlier workflows of a run have left (OPS-16). */
+  recallRun(request: RecallRequest): Promise<Recalled>;
+  /** Durably stores a rollout's input and decisions, unless a later version is stored. */
+  keepRun(request: KeptVersion): Promise<void>;
+  openRollouts(): Promise<OpenRollouts>;
 }

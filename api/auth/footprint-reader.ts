@@ -4,7 +4,10 @@
  * asks each question once.
  */
 import { sameInstance } from '../../client/current-sources.ts';
+import { findInterrupted, inputIn, outermost } from '../../client/resume/interrupted-runs.ts';
+import { revivalOf } from '../../client/resume/rollout-revival.ts';
 import { surveyMachine, type MachineSurvey } from '../../client/temporal/machine-survey.ts';
+import { TemporalSources } from '../../client/temporal/temporal-sources.ts';
 import { WorkflowCalls } from '../../client/temporal/workflow-calls.ts';
 import type { DeclaredCluster } from '../../control/inventory/inventory-file.ts';
 import { memberTarget } from '../../control/rollouts/rollout-input.ts';
@@ -20,7 +23,7 @@ import type { RolloutPolicy } from '../../schemas/rollout-policy.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import type { ClusterStatus, MigrationStatus } from '../../workflows/messages.ts';
 import type { Asked } from '../../workflows/questions/read-machines.ts';
-import { reader, type ApiContext } from '../context.ts';
+import { reader, storeReader, type ApiContext } from '../context.ts';
 import { instanceUris } from '../requests/migration-input.ts';
 import { hostOf } from '../requests/replica-machine.ts';
 import { declaredMember, sourceOf, type Placement } from '../requests/replica-placement.ts';
@@ -53,12 +56,15 @@ export class FootprintReader {
   readonly #context: ReaderContext;
   readonly #inventory: readonly DeclaredCluster[];
   readonly #calls: WorkflowCalls;
+  readonly #sources: TemporalSources;
   readonly #answers = new Map<string, Promise<unknown>>();
 
   constructor(context: ReaderContext, inventory: readonly DeclaredCluster[]) {
     this.#context = context;
     this.#inventory = inventory;
     this.#calls = new WorkflowCalls({ client: context.temporal, identity: reader });
+    const runs = storeReader(context.store);
+    this.#sources = new TemporalSources({ client: context.temporal, runs });
   }
 
   async read(change: ClusterChange): Promise<JudgedFootprint> {
@@ -78,6 +84,8 @@ export class FootprintReader {
   async #find(change: ClusterChange): Promise<Found> {
     if (change.kind === 'start-migration') return this.#newMigration(change);
     if (change.kind === 'start-rollout') return this.#newRollout(change);
+    const interrupted = change.request === 'resume' ? await this.#interruptedRun(change) : null;
+    if (interrupted !== null) return interrupted;
     if (change.kind === 'steer-rollout') return this.#runningRollout(change);
     if (change.request === 'resume-from-record') return this.#recordedMigration(change);
     return this.#runningMigration(change);
@@ -118,6 +126,40 @@ export class FootprintReader {
       mode: modeIn(policy, null),
     }));
     return { touched, rolloutId };
+  }
+
+  /** A resume continues the outermost interrupted run, so a member's touches its whole cluster. */
+  async #interruptedRun(change: MigrationSteering | RolloutSteering): Promise<Found | null> {
+    const { cluster } = change;
+    const found = await findInterrupted(
+      this.#sources,
+      change.kind === 'steer-rollout'
+        ? { workflowId: clusterWorkflowId(cluster) }
+        : { workflowId: replicaWorkflowId(change), host: change.body.host },
+    );
+    if (found === null) return null;
+    const run = outermost(found);
+    if (run.placed !== undefined) {
+      const input =
+        run.placed.record?.input ?? inputIn(await this.#sources.argumentOf(run.workflowId));
+      if (input?.migrationId !== run.id) return silentMachine(run.placed.host, 'no record came');
+      return { touched: [input], rolloutId: rolloutIdOf(run.id) };
+    }
+    const revival = await revivalOf(this.#sources, run);
+    if (revival.type === 'migrateFleet') return { doubt: 'it continues through its fleet' };
+    const { kept } = run.recalled ?? {};
+    const skipped = kept?.kind === 'cluster' ? kept.skipped.map(({ member }) => member) : [];
+    const { members, policy } = revival.input;
+    const touched = members
+      .filter(({ member }) => !skipped.includes(member))
+      .map(({ member, host, source, target }) => ({
+        replica: { cluster, member },
+        host,
+        source,
+        target: target ?? source,
+        mode: modeIn(policy, null),
+      }));
+    return { touched, rolloutId: run.id };
   }
 
   async #runningRollout({ cluster, request, body }: RolloutSteering): Promise<Found> {
@@ -174,6 +216,8 @@ export class FootprintReader {
         if (typeof fleet !== 'string') continue;
         const its = await this.#calls.describe(fleetWorkflowId(fleet));
         if (its?.memo?.['rolloutId'] === rolloutId && its.status.name !== 'COMPLETED') return fleet;
+        const lost = await findInterrupted(this.#sources, { workflowId: fleetWorkflowId(fleet) });
+        if (lost?.id === rolloutId && lost.cause === 'lost') return fleet;
       }
     }
     return null;

@@ -10,12 +10,14 @@ import { clusterRequests, migrationRequests } from '../../client/steering-reques
 import { fail, type QuorumshiftError } from '../../core/errors.ts';
 import { clusterWorkflowId, fleetWorkflowId, replicaWorkflowId } from '../../core/ids.ts';
 import { allows, grantText, type Grant, type Role } from '../../core/roles.ts';
+import { subjectText } from '../../core/view/interruption.ts';
 import type { ApiContext } from '../context.ts';
 import { storedClusters, type Placement } from '../requests/replica-placement.ts';
 import { identityOf, principalOf } from './authentication.ts';
 import { changeKindOf, clusterChangeOf, type ClusterChange } from './cluster-change.ts';
 import { FootprintReader, type ReaderContext } from './footprint-reader.ts';
 import { limitRefusal, ownFootprint } from './limit-verdict.ts';
+import { revivedBy } from './revival-role.ts';
 import { roleToStart, type Start } from './start-role.ts';
 
 declare module 'fastify' {
@@ -52,18 +54,35 @@ export class Permissions {
       await this.#requireUnlimited(request, role);
   }
 
-  /** @throws `auth.approval`, `auth.override`, `auth.limited`, `auth.cluster` */
+  /** @throws `auth.approval`, `auth.override`, `auth.revival`, `auth.limited`, `auth.cluster` */
   readonly checkChange = async (
     request: FastifyRequest,
     reply: FastifyReply,
   ): Promise<FastifyReply | undefined> => {
     const ofRoute = roleOf(request);
     if (ofRoute === null) return undefined;
-    const role = (await this.#roleOfStart(request)) ?? ofRoute;
+    const ofBody = (await this.#roleOfStart(request)) ?? ofRoute;
     const principal = principalOf(request);
-    const change = clusterChangeOf(request);
+    const mayAll = unlimited(principal.grants, 'approve') !== undefined;
+    const revived = mayAll ? null : await revivedBy(this.#context, request);
+    const role = revived?.reason == null ? ofBody : 'approve';
+    if (revived?.reason != null && !allows(principal.role, role)) {
+      // A retry must learn that its change was made, even if somebody has abandoned the run since.
+      if (await this.#context.changes.repeatDone(request, reply)) return reply;
+      const details = { subject: subjectText(revived.workflowId), reason: revived.reason };
+      throw await this.#audited(
+        request,
+        fail('auth.revival', { ...details, actual: principal.role }),
+      );
+    }
+    // A cluster or a member continues through its interrupted fleet, which no team steers.
+    const change = revived?.workflowId.startsWith('fleet/') ? null : clusterChangeOf(request);
     if (change === null || unlimited(principal.grants, role) !== undefined) {
-      request.principal = { ...principal, role: await this.#requireUnlimited(request, role) };
+      const needed = mayAll ? 'approve' : role;
+      request.principal = {
+        ...principal,
+        role: await this.#requireUnlimited(request, allows(role, needed) ? role : needed),
+      };
       return undefined;
     }
     // A retry must learn that its change was made, even if a machine has gone down since.

@@ -34,7 +34,7 @@ export function latestMigration(
   replica: ReplicaName,
 ): Promise<MigrationReport | null> {
   return clients(reader)
-    .migrations.status(replica)
+    .migrations.workflowStatus(replica)
     .catch((error: unknown) => {
       if (hasCode(error, 'migration.not-found')) return null;
       throw error;

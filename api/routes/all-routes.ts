@@ -8,6 +8,7 @@ import { addHosts } from './hosts.ts';
 import { addInventory } from './inventory.ts';
 import { addMigrations } from './migrations.ts';
 import { addOperations } from './operations.ts';
+import { addOrphans } from './orphans.ts';
 import { addOverview } from './overview.ts';
 import { addProofs } from './proofs.ts';
 import { addReplicas } from './replicas.ts';
@@ -22,6 +23,7 @@ export function addRoutes(app: ApiApp, context: ApiContext): void {
   addHealth(app, context);
   addOverview(app, context);
   addMigrations(app, context);
+  addOrphans(app, context);
   addProofs(app, context);
   addReplicas(app, context);
   addClusters(app, context);

@@ -22,11 +22,15 @@ const querySchema = z.object({ patches: z.enum(['true', 'false']).default('false
 
 /** The displayed state of a run. */
 export function seenOf(
-  { run, status }: { readonly run: RunState; readonly status?: unknown },
+  {
+    run,
+    status,
+    interruption,
+  }: { readonly run: RunState; readonly status?: unknown; readonly interruption?: unknown },
   state: unknown,
 ): Seen {
   const ended = run !== 'running';
-  return { state, ended, isSilent: ended && status === null };
+  return { state, ended, isSilent: ended && status === null && interruption === undefined };
 }
 
 export function addEvents<Params extends z.ZodType>(

@@ -11,6 +11,7 @@ import {
   type SteeringRequests,
 } from '../../client/steering-requests.ts';
 import type { Role } from '../../control/store/token-table.ts';
+import { allows } from '../../core/roles.ts';
 import { allowSchema, steeringSchema } from '../../schemas/http/operation.ts';
 import type { RunQuerySchema } from '../../schemas/http/result.ts';
 import { steeringBodies } from '../../schemas/http/steering.ts';
@@ -83,7 +84,7 @@ interface SteeringRoute<Params extends z.ZodType, Body extends z.ZodType> {
     clients: Clients,
     params: z.output<Params>,
     given: {
-      readonly options: { readonly operationId: string };
+      readonly options: { readonly operationId: string; readonly mayUndoAbandon: boolean };
       readonly body: z.output<Body>;
       readonly id: string | null;
     },
@@ -117,13 +118,18 @@ export function steering<Params extends z.ZodType>(
         const given = request.params as z.output<Params>;
         const body = request.body as z.output<Body>;
         const id = idIn(request.query as object);
-        return changes.take(request, reply, ({ operationId, by }) => ({
+        return changes.take(request, reply, ({ operationId, by, role }) => ({
           action: `${kind}.${route.formerName ?? name}`,
           subject: workflowId(given),
           reason: route.audited?.(body) ?? body.reason,
           does: {
             digests: route.digests?.(body) ?? [],
-            run: () => route.run(clients(by), given, { options: { operationId }, body, id }),
+            run: () =>
+              route.run(clients(by), given, {
+                options: { operationId, mayUndoAbandon: allows(role, 'approve') },
+                body,
+                id,
+              }),
           },
         }));
       },

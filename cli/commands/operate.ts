@@ -11,10 +11,11 @@ import { identity } from '../connection/identity.ts';
 import { storeOf } from '../connection/machine-record.ts';
 import { confirmName } from '../options/confirm-name.ts';
 import { defaultHostSocket, print } from '../text/output.ts';
-import { rollbackText } from '../text/request-text.ts';
+import { acceptedText, rollbackText } from '../text/request-text.ts';
 import { printRuns } from '../text/run-list.ts';
-import { goals, type Goal, type WaitOptions } from '../watch/after-request.ts';
+import { goals, untilRunning, type Goal, type WaitOptions } from '../watch/after-request.ts';
 import { finalizePatienceMs, requireNotRefused } from '../watch/machine-refusal.ts';
+import { withOverrides } from '../watch/with-overrides.ts';
 
 interface OperateOptions extends ConnectionOptions, WaitOptions {
   readonly reason?: string;
@@ -52,7 +53,7 @@ function steer(call: Steering, goal?: Goal) {
   return async (text: string, options: OperateOptions): Promise<void> => {
     const replica = parseReplica(text);
     const accepted = await withMigrations(options, (client) => call(client, replica, options));
-    print(options.output, { t: 'accepted', ...accepted }, () => 'accepted');
+    print(options.output, { t: 'accepted', ...accepted }, () => acceptedText(accepted));
     if (goal !== undefined) await follow(text, accepted, { ...goal, ...options });
   };
 }
@@ -88,7 +89,10 @@ async function follow(text: string, accepted: Accepted, options: OperateOptions)
   const { watchReplica } = await import('./status.ts');
   const run = { replica: parseReplica(text), migrationId: idIn(accepted) };
   const watching = { ...options, socket: defaultHostSocket };
-  await withMigrations(options, (client) => watchReplica(client, run, watching));
+  await withMigrations(options, async (client) => {
+    if (accepted.continued) await untilRunning(() => client.status(run));
+    await watchReplica(client, run, watching);
+  });
 }
 
 export async function list(options: OperateOptions): Promise<void> {
@@ -101,16 +105,21 @@ export async function list(options: OperateOptions): Promise<void> {
 }
 
 export async function resume(text: string, options: OperateOptions): Promise<void> {
-  let adopted: Accepted | undefined;
-  if (options.fromRecord === true) {
-    const { resumeFromRecord } = await import('./from-record.ts');
-    adopted = await resumeFromRecord(text, options);
-  }
   const { allow } = options;
+  if (options.fromRecord !== true) {
+    const call: Steering = (client, replica) =>
+      withOverrides({
+        allow: allow && (() => client.allow(replica, allow)),
+        isInterrupted: async () => (await client.status(replica)).interruption !== undefined,
+        send: () => client.resume(replica),
+      });
+    return steer(call, goals.resume)(text, options);
+  }
+  const { resumeFromRecord } = await import('./from-record.ts');
+  const adopted = await resumeFromRecord(text, options);
   if (allow !== undefined)
     await withMigrations(options, (client) => client.allow(parseReplica(text), allow));
-  if (adopted !== undefined) await follow(text, adopted, { ...goals.resume, ...options });
-  else await steer((client, replica) => client.resume(replica), goals.resume)(text, options);
+  await follow(text, adopted, { ...goals.resume, ...options });
 }
 
 export async function rollback(text: string, options: OperateOptions): Promise<void> {
@@ -176,7 +185,7 @@ export async function finalize(text: string, options: OperateOptions): Promise<v
 /** The name in earlier releases. @public */
 export const complete: typeof finalize = (...args) => finalize(...args);
 
-export const pause = steer((client, replica) => client.pause(replica));
+export const pause = steer((client, replica, { reason }) => client.pause(replica, { reason }));
 export const abandon = steer((client, replica, options) =>
   client.abandon(replica, abandonReason(options)),
 );

@@ -1,45 +1,116 @@
-/** `quorumshift orphans`: migrations that machines have open without a workflow. */
+/** `quorumshift orphans`: migrations and rollouts that have no workflow. */
+import type { ControlPlane } from '../../client/control-plane.ts';
 import { inParallel } from '../../client/in-parallel.ts';
+import { ClusterClient } from '../../client/temporal/cluster-client.ts';
+import { FleetClient } from '../../client/temporal/fleet-client.ts';
 import { MigrationClient } from '../../client/temporal/migration-client.ts';
-import { orphanedMigrations, type Orphan } from '../../client/temporal/orphaned-migrations.ts';
+import { recordedInput } from '../../client/temporal/orphaned-migrations.ts';
+import { orphanedRuns } from '../../client/temporal/orphaned-runs.ts';
 import { readInventory } from '../../control/inventory/inventory-file.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { fail, QuorumshiftError } from '../../core/errors.ts';
-import { parseReplica, replicaText } from '../../core/ids.ts';
+import { parseReplica, replicaText, rolloutIdOf } from '../../core/ids.ts';
+import { holdText } from '../../core/migration/holds.ts';
+import { resumeCommand, subjectText } from '../../core/view/interruption.ts';
+import type { Orphans } from '../../schemas/http/orphans.ts';
 import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import { devBeside } from '../../worker/dev/dev-discovery.ts';
-import { rolloutIdOf } from '../../workflows/cluster/member-input.ts';
-import { withTemporal, type TemporalOptions } from '../options/temporal-options.ts';
-import { print, type OutputFormat } from '../text/output.ts';
+import { byApi, type ConnectionOptions } from '../connection/connection.ts';
+import { withTemporal } from '../options/temporal-options.ts';
+import { oneLine, print, type OutputFormat } from '../text/output.ts';
 import { textTable } from '../text/text-table.ts';
 
-interface OrphansOptions extends TemporalOptions {
+interface OrphansOptions extends ConnectionOptions {
   readonly inventory?: string;
   readonly host?: string;
   readonly resume?: boolean;
   readonly output: OutputFormat;
 }
 
+type Orphan = Orphans['orphans'][number];
+
+/** What the command needs of the API, or of Temporal. */
+interface Plane extends Pick<ControlPlane, 'clusters' | 'fleets'> {
+  readonly found: Orphans;
+  resumeMigration(orphan: Orphan): Promise<unknown>;
+}
+
+/** `remedy` says why it was not resumed. */
+type Handled<Run> = Run & { readonly resumed: boolean; readonly remedy: string | null };
+
+interface Outcome {
+  readonly rollouts: readonly Handled<Orphans['rollouts'][number]>[];
+  readonly orphans: readonly Handled<Orphan>[];
+  readonly problems: readonly string[];
+}
+
 const startedAtOnce = 8;
 
 export async function orphans(replicas: readonly string[], options: OrphansOptions): Promise<void> {
   const named = replicas.map((text) => replicaText(parseReplica(text)));
-  const hosts = await hostsOf(options);
-  const { found, problems } = await withTemporal(options, async (given) => {
-    const all = await orphanedMigrations(given, hosts);
-    const client = new MigrationClient(given);
-    const chosen = all.orphans.filter(
-      ({ replica }) => named.length === 0 || named.includes(replicaText(replica)),
+  const outcome = await withPlane(options, (plane) =>
+    handle(plane, named, options.resume === true),
+  );
+  print(options.output, { t: 'orphans', ...outcome }, () => outcomeText(outcome));
+  const isLeft = [...outcome.rollouts, ...outcome.orphans].some(({ resumed }) => !resumed);
+  if (outcome.problems.length > 0 || isLeft) process.exitCode = exitCodes.needsOperator;
+}
+
+async function handle(plane: Plane, named: readonly string[], resumes: boolean): Promise<Outcome> {
+  const { found } = plane;
+  const attempt = async (resume: () => Promise<unknown>): Promise<string | null> =>
+    resumes ? resume().then(() => null, refusalText) : 'resume it with --resume';
+  const rollouts = await inParallel(
+    named.length === 0 ? found.rollouts : [],
+    startedAtOnce,
+    async (run) => {
+      const [kind, name = ''] = run.workflowId.split('/');
+      const { rolloutId } = run;
+      const resume = () =>
+        kind === 'fleet'
+          ? plane.fleets.resume({ fleet: name, rolloutId })
+          : plane.clusters.resume({ cluster: name, rolloutId });
+      // Somebody has ended it on purpose, so only its own command undoes that.
+      return handled(run, run.cause === 'abandoned' ? run.next : await attempt(resume));
+    },
+  );
+  const chosen = found.orphans.filter(
+    ({ replica }) => named.length === 0 || named.includes(replicaText(replica)),
+  );
+  const migrations = await inParallel(chosen, startedAtOnce, async (orphan) => {
+    const rolloutId = rolloutIdOf(orphan.migrationId);
+    if (rolloutId === null || named.length > 0)
+      return handled(orphan, await attempt(() => plane.resumeMigration(orphan)));
+    // Only a rollout checks the health of the group before each step of its member.
+    const { rollout } = orphan;
+    if (rollouts.some(({ workflowId, resumed }) => workflowId === rollout && resumed))
+      return handled(orphan, null);
+    return handled(
+      orphan,
+      rollout === null
+        ? `start its cluster or fleet again with --id ${rolloutId}`
+        : resumeCommand(rollout),
     );
-    const handle = async (orphan: Orphan) => {
-      const { input: _, ...shown } = orphan;
-      const left =
-        (named.length === 0 ? leftToRollout(orphan) : null) ??
-        (options.resume === true ? await resume(client, orphan) : 'resume it with --resume');
-      return { ...shown, resumed: left === null, remedy: left };
-    };
-    return { found: await inParallel(chosen, startedAtOnce, handle), problems: all.problems };
   });
+  return { rollouts, orphans: migrations, problems: found.problems };
+}
+
+function handled<Run>(run: Run, remedy: string | null): Handled<Run> {
+  return { ...run, resumed: remedy === null, remedy };
+}
+
+function refusalText(error: unknown): string {
+  if (error instanceof QuorumshiftError) return error.message;
+  throw error;
+}
+
+function outcomeText({ rollouts, orphans: found, problems }: Outcome): string {
+  const ofRollouts = rollouts.map(({ workflowId, rolloutId, cause, hold, remedy }) => [
+    subjectText(workflowId),
+    rolloutId,
+    cause,
+    remedy ?? (hold === null ? 'resumed' : `resumed, but ${oneLine(holdText(hold))}`),
+  ]);
   const rows = found.map(({ replica, host, migrationId, phase, workflow, remedy }) => [
     replicaText(replica),
     host,
@@ -48,46 +119,59 @@ export async function orphans(replicas: readonly string[], options: OrphansOptio
     workflow,
     remedy ?? 'resumed',
   ]);
-  print(options.output, { t: 'orphans', orphans: found, problems }, () =>
-    [
-      rows.length === 0
-        ? 'no migration without a workflow was found'
-        : textTable([['replica', 'machine', 'migration', 'phase', 'workflow', 'next'], ...rows]),
-      ...problems.map((problem) => `not checked: ${problem}`),
-    ].join('\n'),
-  );
-  if (problems.length > 0 || found.some(({ resumed }) => !resumed)) {
-    process.exitCode = exitCodes.needsOperator;
+  return [
+    ...(rollouts.length === 0
+      ? []
+      : [textTable([['name', 'rollout', 'workflow', 'next'], ...ofRollouts]), '']),
+    rows.length === 0
+      ? 'no migration without a workflow was found'
+      : textTable([['replica', 'machine', 'migration', 'phase', 'workflow', 'next'], ...rows]),
+    ...problems.map((problem) => `not checked: ${problem}`),
+  ].join('\n');
+}
+
+async function withPlane<T>(
+  options: OrphansOptions,
+  work: (plane: Plane) => Promise<T>,
+): Promise<T> {
+  const hosts = await hostsOf(options);
+  // Only Temporal can ask machines that the stored inventory may lack.
+  const api = hosts === undefined ? byApi(options) : null;
+  if (api !== null) {
+    const { clusters, fleets, migrations } = api;
+    const resumeMigration = ({ replica, migrationId, host }: Orphan) =>
+      rolloutIdOf(migrationId) === null
+        ? migrations.resume({ replica, migrationId })
+        : migrations.resumeFromRecord(replica, { host });
+    return work({ clusters, fleets, found: await api.orphans(), resumeMigration });
   }
+  return withTemporal(options, async (given) => {
+    const local = devBeside(options.address)?.host;
+    const found = await orphanedRuns(given, hosts, local === undefined ? [] : [local]);
+    if (found === null)
+      throw fail('usage.invalid', {
+        reason: 'no inventory is stored, so name the machines with --inventory or --host',
+      });
+    const resumeMigration = async ({ host, replica }: Orphan) => {
+      const input = await recordedInput(given.client, host, replica, { isAlone: true });
+      return new MigrationClient(given).start(input, { isFromRecord: true });
+    };
+    return work({
+      clusters: new ClusterClient(given),
+      fleets: new FleetClient(given),
+      found,
+      resumeMigration,
+    });
+  });
 }
 
-/** Only a rollout checks the health of the group before each step of its member. */
-function leftToRollout({ migrationId }: Orphan): string | null {
-  const rolloutId = rolloutIdOf(migrationId);
-  return rolloutId === null ? null : `start its cluster or fleet again with --id ${rolloutId}`;
-}
-
-/** @returns why it was not resumed, or null */
-async function resume(client: MigrationClient, { input, replica }: Orphan): Promise<string | null> {
-  if (input === null) return `on its machine: resume ${replicaText(replica)} --from-record`;
-  try {
-    await client.start(input, { isFromRecord: true });
-    return null;
-  } catch (error) {
-    if (error instanceof QuorumshiftError) return error.message;
-    throw error;
-  }
-}
-
-async function hostsOf({ inventory, host, address }: OrphansOptions): Promise<string[]> {
+/** Undefined if no option names a machine. */
+async function hostsOf({ inventory, host }: OrphansOptions): Promise<string[] | undefined> {
   const declared =
     inventory === undefined ? null : await readInventory(controlPlaneFamilies, inventory);
   const hosts = new Set([
     ...(host?.split(',') ?? []),
     ...(declared?.clusters ?? []).flatMap(({ members }) => members.map((member) => member.host)),
   ]);
-  const local = hosts.size === 0 ? devBeside(address) : null;
-  if (local !== null) hosts.add(local.host);
-  if (hosts.size > 0) return [...hosts];
-  throw fail('usage.invalid', { reason: 'name the machines with --inventory or --host' });
+  return hosts.size === 0 ? undefined : [...hosts];
 }

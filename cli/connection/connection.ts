@@ -7,6 +7,7 @@ import { HttpControlPlane } from '../../client/http/http-control-plane.ts';
 import type { MigrationReport, Migrations } from '../../client/migrations.ts';
 import { fail } from '../../core/errors.ts';
 import type { ReplicaName } from '../../core/ids.ts';
+import { mayBeInterrupted } from '../../core/view/interruption.ts';
 import type { ControlStoreOptions } from '../options/control-store-options.ts';
 import type { TemporalOptions } from '../options/temporal-address.ts';
 
@@ -62,7 +63,8 @@ export async function migrationStatus(
       import('../options/temporal-address.ts'),
     ]);
     const report = await quickStatus(replica, targetOf(options), leftMs());
-    if (report !== null) return report;
+    // Only the client can tell whether a closed run is interrupted.
+    if (report !== null && !mayBeInterrupted(report)) return report;
   }
   return withMigrations(options, (client) => client.status(replica));
 }

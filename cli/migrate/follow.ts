@@ -129,7 +129,7 @@ async function look({ client, job, watch }: Followed): Promise<Look> {
   const isProbed =
     policy.replica.probeEverySeconds !== null && policy.replica.probeFailures !== null;
   const standing = await client.standing(cluster);
-  const found = await client.status(cluster).catch((error: unknown) => {
+  const found = await client.workflowStatus(cluster).catch((error: unknown) => {
     if (hasCode(error, 'rollout.not-found')) return null;
     throw error;
   });

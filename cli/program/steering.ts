@@ -67,11 +67,12 @@ export function addSteering<Requests extends SteeringRequests<never>>(
   for (const [key, request] of Object.entries(requests)) {
     if (request.command === null) continue;
     const name = key as CommandName<Requests>;
-    const { example, waits, confirms, overrides } = request.command ?? {};
+    const { example, explains, waits, confirms, overrides } = request.command ?? {};
     const own = options?.[name] ?? [];
     const command = declare(key, request.description, example);
     if (request.formerName !== undefined) command.alias(request.formerName);
     if (waits) addWatchOptions(command, { flags: '--wait', states });
+    if (explains) command.addOption(reasonOption());
     if (overrides) command.addOption(allowOption(overrides));
     for (const input of inputs[request.body]) {
       if (input instanceof Argument) command.addArgument(input);

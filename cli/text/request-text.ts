@@ -2,6 +2,8 @@
 import { defaultConfigFile } from '../../core/agent-config-file.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import { migrateLauncher } from '../../core/migrate-launcher.ts';
+import { holdText } from '../../core/migration/holds.ts';
+import { oneLine } from '../../core/text/one-line.ts';
 import { quoted } from '../../core/text/shell-word.ts';
 import { commandName } from '../../core/view/run-view.ts';
 import type { Accepted } from '../../workflows/messages.ts';
@@ -34,4 +36,14 @@ export function recoverCommand(replica: ReplicaName, config?: string, option = '
   const places = config === undefined || config === usual ? [] : ['--config', quoted(config)];
   const words = [program, 'recover', replicaText(replica), option, ...places];
   return words.filter((word) => word !== '').join(' ');
+}
+
+/** The answer to a request. A resume may have continued an interrupted run. */
+export function acceptedText({ continued, migrationId, rolloutId }: Accepted): string {
+  if (continued === undefined) return 'accepted';
+  const { name, hold } = continued;
+  const did = `continued ${name}, which was interrupted (${rolloutId ?? migrationId ?? ''})`;
+  return hold === null
+    ? did
+    : `${did}\nit is still ${hold.kind}, because ${oneLine(holdText(hold))}; another resume lifts that`;
 }

@@ -91,7 +91,9 @@ export function closingLines(view: RunView): string[] {
 }
 
 /** Why there is no status. An ended run's outcome is known without one. */
-export function unansweredLines({ unanswered, outcome }: RunView): string[] {
+export function unansweredLines(view: RunView): string[] {
+  const { unanswered, outcome, waiting } = view;
+  if (waiting !== null) return [...waitingLines(waiting), ...closingLines(view)];
   if (outcome === null) return [`${pc.yellow('unknown')}  ${unanswered ?? ''}`];
   return [`outcome  ${outcome}`, pc.dim(`details  not available, because ${unanswered ?? ''}`)];
 }

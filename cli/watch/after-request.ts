@@ -26,3 +26,9 @@ export async function untilTakenUp(look: () => Promise<Watched>): Promise<void> 
   const untilMs = Date.now() + takenUpWithinMs;
   while ((await look()).needsOperator && Date.now() < untilMs) await delay(lookEveryMs);
 }
+
+/** A member or a cluster that continues through its parent has no workflow for a moment. */
+export async function untilRunning(look: () => Promise<Pick<Watched, 'run'>>): Promise<void> {
+  const untilMs = Date.now() + takenUpWithinMs;
+  while ((await look()).run !== 'running' && Date.now() < untilMs) await delay(lookEveryMs);
+}

@@ -4,9 +4,11 @@ import type { Override } from '../../core/migration/overrides.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import { withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
 import { print } from '../text/output.ts';
-import { untilTakenUp, type Goal, type WaitOptions } from './after-request.ts';
+import { acceptedText } from '../text/request-text.ts';
+import { untilRunning, untilTakenUp, type Goal, type WaitOptions } from './after-request.ts';
 import type { WatchOptions } from './watch.ts';
 import type { Watched } from './watched.ts';
+import { withOverrides } from './with-overrides.ts';
 
 export interface SteerOptions extends ConnectionOptions, WaitOptions {
   readonly reason: string;
@@ -36,15 +38,27 @@ type Steer = <Body>(
 
 export function rolloutSteering({ kind, look, watch }: SteeredRollout): Steer {
   return (request, goal) => async (name, options) => {
-    const accepted = await withControlPlane(options, async (plane) => {
-      if (options.allow !== undefined) await plane[`${kind}s`].allow(name, options.allow);
-      return request.send(plane, name, options, undefined);
+    const accepted = await withControlPlane(options, (plane) => {
+      const [client, { allow }] = [plane[`${kind}s`], options];
+      return withOverrides({
+        allow: allow && (() => client.allow(name, allow)),
+        isInterrupted: async () => (await client.status(name)).interruption !== undefined,
+        send: () => request.send(plane, name, options, undefined),
+      });
     });
-    const paused = accepted.paused === true ? `; it is paused: "${kind} resume ${name}"` : '';
-    print(options.output, { t: 'accepted', ...accepted }, () => `accepted${paused}`);
+    const paused =
+      accepted.paused === true && !accepted.continued
+        ? `; it is paused: "${kind} resume ${name}"`
+        : '';
+    print(
+      options.output,
+      { t: 'accepted', ...accepted },
+      () => `${acceptedText(accepted)}${paused}`,
+    );
     if (options.wait !== true) return;
     const { rolloutId = null } = accepted;
     await withControlPlane(options, async (plane) => {
+      if (accepted.continued) await untilRunning(() => look(plane, name, rolloutId));
       await untilTakenUp(() => look(plane, name, rolloutId));
       await watch(plane, name, { ...goal, ...options }, rolloutId);
     });

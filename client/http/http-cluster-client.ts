@@ -10,7 +10,7 @@ import type {
 } from '../temporal/cluster-client.ts';
 import type { SkipOptions } from '../temporal/cluster-client.ts';
 import { clusterSubject, type CallOptions, type ClusterRun } from '../run-names.ts';
-import type { OperationOptions } from '../temporal/workflow-calls.ts';
+import type { OperationOptions, PauseOptions } from '../temporal/workflow-calls.ts';
 import type { WatchOptions } from '../watch-runs.ts';
 import { ApiConnection, type ApiPlace } from './api-connection.ts';
 import type { components } from './gen/paths.ts';
@@ -82,8 +82,13 @@ export class HttpClusterClient {
     );
   }
 
-  pause(run: ClusterRun, options?: OperationOptions): Promise<Accepted> {
-    return this.#api.steer('/v1/clusters/{cluster}/pause', { ...clusterSubject(run), options });
+  pause(run: ClusterRun, options?: PauseOptions): Promise<Accepted> {
+    const body = options?.reason === undefined ? {} : { reason: options.reason };
+    return this.#api.steer('/v1/clusters/{cluster}/pause', {
+      ...clusterSubject(run),
+      body,
+      options,
+    });
   }
 
   allow(

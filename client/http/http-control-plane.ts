@@ -62,6 +62,11 @@ export class HttpControlPlane {
     return (await asked).clusters;
   }
 
+  /** Lists the interrupted rollouts, and the migrations that have no workflow. */
+  orphans(options?: CallOptions): Promise<components['schemas']['Orphans']> {
+    return this.#api.read(({ GET }, signal) => GET('/v1/orphans', { signal }), options);
+  }
+
   /** Reads the stored inventory with its ETag, for {@link putInventory}. */
   async presentInventory(options?: CallOptions): Promise<{
     readonly inventory: DeclaredInventory;

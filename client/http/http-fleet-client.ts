@@ -6,7 +6,7 @@ import type { startFleetSchema } from '../../schemas/http/rollout.ts';
 import type { Accepted, FleetStatus, MigrateFleetResult } from '../../workflows/messages.ts';
 import type { FleetListing, FleetReport, StartedFleet } from '../temporal/fleet-client.ts';
 import { fleetSubject, type CallOptions, type FleetRun } from '../run-names.ts';
-import type { OperationOptions } from '../temporal/workflow-calls.ts';
+import type { OperationOptions, PauseOptions } from '../temporal/workflow-calls.ts';
 import type { WatchOptions } from '../watch-runs.ts';
 import { ApiConnection, type ApiPlace } from './api-connection.ts';
 import type { components } from './gen/paths.ts';
@@ -64,8 +64,9 @@ export class HttpFleetClient {
     );
   }
 
-  pause(run: FleetRun, options?: OperationOptions): Promise<Accepted> {
-    return this.#api.steer('/v1/fleets/{fleet}/pause', { ...fleetSubject(run), options });
+  pause(run: FleetRun, options?: PauseOptions): Promise<Accepted> {
+    const body = options?.reason === undefined ? {} : { reason: options.reason };
+    return this.#api.steer('/v1/fleets/{fleet}/pause', { ...fleetSubject(run), body, options });
   }
 
   allow(run: FleetRun, allow: readonly Override[], options?: OperationOptions): Promise<Accepted> {

@@ -13,7 +13,7 @@ import type {
   StartedMigration,
 } from '../migrations.ts';
 import { migrationSubject, type CallOptions, type MigrationRun } from '../run-names.ts';
-import type { OperationOptions } from '../temporal/workflow-calls.ts';
+import type { OperationOptions, PauseOptions } from '../temporal/workflow-calls.ts';
 import type { WatchOptions } from '../watch-runs.ts';
 import { ApiConnection, sentOnce, type ApiPlace } from './api-connection.ts';
 import type { components } from './gen/paths.ts';
@@ -96,9 +96,10 @@ export class HttpMigrationClient implements Migrations {
     );
   }
 
-  pause(run: MigrationRun, options?: OperationOptions): Promise<Accepted> {
+  pause(run: MigrationRun, options?: PauseOptions): Promise<Accepted> {
     return this.#api.steer('/v1/migrations/{cluster}/{member}/pause', {
       ...migrationSubject(run),
+      body: options?.reason === undefined ? {} : { reason: options.reason },
       options,
     });
   }

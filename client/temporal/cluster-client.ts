@@ -2,16 +2,14 @@
  * Plans, starts, watches and steers the rollout of a cluster. A second start with the same id finds
  * the first rollout. If that was abandoned or terminated, it continues.
  */
-import { createHash } from 'node:crypto';
-
 import { type Client, type WorkflowExecutionDescription } from '@temporalio/client';
 
 import { hasCode } from '../../core/errors.ts';
 import { clusterWorkflowId, controlTaskQueue } from '../../core/ids.ts';
+import { haveSameMembers, rolloutDifference } from '../../core/migration/input-difference.ts';
 import { strictTerms, type Override, type WithSiteTerms } from '../../core/migration/overrides.ts';
-import { rolloutText } from '../../core/migration/rollout-input-text.ts';
-import { canonicalJson } from '../../core/text/canonical-json.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
+import { rolloutDigest } from '../../schemas/input-digest.ts';
 import type { ClusterPlan, planCluster } from '../../workflows/cluster/plan-cluster.ts';
 import type { migrateCluster } from '../../workflows/cluster/workflow.ts';
 import type {
@@ -21,9 +19,11 @@ import type {
   MigrateClusterResult,
 } from '../../workflows/messages.ts';
 import type { MigrationReport } from '../migrations.ts';
+import { inputConflict, requireSameCluster } from '../resume/same-input.ts';
 import type { ClusterRolloutRequest } from '../rollout-request.ts';
 import { clusterSubject, idIn, type CallOptions, type ClusterRun } from '../run-names.ts';
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
+import { Interruptions, type ResumeOptions } from './interruptions.ts';
 import { MachineClient } from './machine-client.ts';
 import { MigrationClient } from './migration-client.ts';
 import { notRunningError, rolloutStanding } from './rollout-runs.ts';
@@ -45,8 +45,11 @@ import {
   type ClientOptions,
   type Decides,
   type OperationOptions,
+  type PauseOptions,
   type RunReport,
 } from './workflow-calls.ts';
+
+export { rolloutDigest };
 
 const workflowIdPrefix = clusterWorkflowId('');
 
@@ -90,12 +93,14 @@ export interface SkipOptions extends OperationOptions {
 export class ClusterClient {
   readonly #client: Client;
   readonly #calls: WorkflowCalls;
+  readonly #interruptions: Interruptions;
   readonly #migrations: MigrationClient;
   readonly #searchAttributes: SearchAttributes;
 
   constructor(options: ClientOptions) {
     this.#client = options.client;
     this.#calls = new WorkflowCalls(options);
+    this.#interruptions = new Interruptions(options, this.#calls);
     this.#migrations = new MigrationClient(options);
     this.#searchAttributes = new SearchAttributes(options.client);
   }
@@ -126,7 +131,12 @@ export class ClusterClient {
         (await signer.decision({ ...trim, id: rolloutId }))),
     }));
     await this.#untilEnded(cluster);
-    const change = await this.#membersChange(input);
+    const { sources } = this.#interruptions;
+    // A running workflow has compared its own input, and a generated id stands for nothing yet.
+    const isCompared =
+      request.rolloutId === undefined || (await sources.latest(workflowId))?.run === 'running';
+    const isStored = !isCompared && (await requireSameCluster(sources, input));
+    const change = await this.#membersChange(input, isStored);
     if (change?.isOpen === true) {
       if (site.allow.length > 0) await this.allow(cluster, site.allow);
       const extra = { members: input.members, ...signed };
@@ -144,7 +154,7 @@ export class ClusterClient {
       isSame: async (run) =>
         run.runId === change?.runId
           ? !change.differs && change.outcome === 'finalized'
-          : this.#isSame(run, input),
+          : this.#isSame(run, input, isStored),
       start: async () => {
         await this.#requireOneAgent('start', input);
         await this.#client.workflow.start<typeof migrateCluster>('migrateCluster', {
@@ -181,8 +191,9 @@ export class ClusterClient {
    * Finds how a repeated start changes the members. Null unless the newest run has this id, and
    * differs from `input` at most in who its members are. Its memo has only the digest of its first
    * input, so the run itself is asked.
+   * @throws `rollout.conflict` if it differs otherwise
    */
-  async #membersChange(input: ClusterRollout) {
+  async #membersChange(input: ClusterRollout, isStored: boolean) {
     const workflowId = clusterWorkflowId(input.cluster);
     const { memo = {}, closeTime } = (await this.#calls.describe(workflowId)) ?? {};
     const isFirstInput = memo['inputDigest'] === rolloutDigest(input);
@@ -190,26 +201,31 @@ export class ClusterClient {
     const seen = await this.#calls.report<ClusterStatus>(workflowId, 'clusterStatus');
     if (seen === null) return null;
     const { status, run, outcome } = seen.report;
-    if (status === null && isFirstInput) return null;
+    const yields = run !== 'running' && (isStored || run === 'failed');
+    if (status === null && (isFirstInput || yields)) return null;
     if (status === null) throw controlUnreachable('change', `cluster ${input.cluster}`);
-    const present = status.rollout;
-    const among = ({ members }: ClusterRollout, others: ClusterRollout) =>
-      members
-        .filter(({ member }) => others.members.some((other) => other.member === member))
-        .map((member) => canonicalJson(member))
-        .toSorted();
-    const [kept, given] = [among(present, input), among(input, present)];
-    const isSame = canonicalJson([kept, present.policy]) === canonicalJson([given, input.policy]);
-    if (!isSame || kept.length === 0 || present.rolloutId !== input.rolloutId) return null;
-    const differs = kept.length < Math.max(present.members.length, input.members.length);
+    const difference = rolloutDifference(status.rollout, input);
+    if (status.rollout.rolloutId !== input.rolloutId || (difference !== null && yields))
+      return null;
+    if (difference !== null) throw inputConflict(input.rolloutId, difference);
+    const differs = !haveSameMembers(status.rollout, input);
     return { runId: seen.description.runId, isOpen: run === 'running', outcome, differs };
   }
 
   /** Whether a run, open or finished for good, is this same rollout. */
-  async #isSame(run: WorkflowExecutionDescription, input: ClusterRollout): Promise<boolean> {
+  async #isSame(
+    run: WorkflowExecutionDescription,
+    input: ClusterRollout,
+    isStored: boolean,
+  ): Promise<boolean> {
     const { rolloutId } = input;
     const digest = { name: 'inputDigest', value: rolloutDigest(input) };
-    const standing = rolloutStanding(run, { ...clusterSubject(input.cluster), rolloutId, digest });
+    const standing = rolloutStanding(run, {
+      ...clusterSubject(input.cluster),
+      rolloutId,
+      digest,
+      isStored,
+    });
     if (standing !== 'closed') return standing === 'open';
     // A rollout that was abandoned, terminated or failed continues when it is started again.
     if (run.status.name !== 'COMPLETED') return false;
@@ -243,8 +259,22 @@ export class ClusterClient {
     return new MachineClient(this.#client).requireOneAgent(hosts, action);
   }
 
-  /** Reports the state of a rollout. @throws `rollout.not-found` */
-  async status(cluster: ClusterRun, options?: CallOptions): Promise<ClusterReportSeen> {
+  /** Reports the state of a rollout, also of an interrupted one. @throws `rollout.not-found` */
+  status(cluster: ClusterRun, options?: CallOptions): Promise<ClusterReportSeen> {
+    const subject = clusterSubject(cluster);
+    return this.#interruptions.report(subject, {
+      read: () => this.workflowStatus(cluster, options),
+      lost: ({ id, ...report }) => ({ ...subject.path, rolloutId: id, ...report, migrations: [] }),
+      replicas: ({ status }) =>
+        (status?.members ?? []).map(({ member, host }) => ({
+          replica: { ...subject.path, member },
+          host,
+        })),
+    });
+  }
+
+  /** As {@link status}, but only with what Temporal knows. @throws `rollout.not-found` */
+  async workflowStatus(cluster: ClusterRun, options?: CallOptions): Promise<ClusterReportSeen> {
     const subject = clusterSubject(cluster);
     const { description, report } = await this.#calls.reportOf<ClusterStatus>(
       subject,
@@ -282,7 +312,7 @@ export class ClusterClient {
     const known = await Promise.all(
       open.map(async ({ member }) => {
         try {
-          return [await this.#migrations.status({ cluster, member })];
+          return [await this.#migrations.workflowStatus({ cluster, member })];
         } catch (error) {
           if (hasCode(error, 'migration.not-found')) return [];
           throw error;
@@ -302,8 +332,8 @@ export class ClusterClient {
     return runResult(this.#client, clusterSubject(cluster), options);
   }
 
-  pause(cluster: ClusterRun, options?: OperationOptions): Promise<Accepted> {
-    return this.#update(cluster, 'pause', { options });
+  pause(cluster: ClusterRun, options?: PauseOptions): Promise<Accepted> {
+    return this.#update(cluster, 'pause', { options, extra: { reason: options?.reason } });
   }
 
   /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
@@ -316,9 +346,13 @@ export class ClusterClient {
     return this.#update(cluster, 'allow', { options, extra: { allow }, decides });
   }
 
-  /** Ends a pause, and retries what failed. */
-  resume(cluster: ClusterRun, options?: OperationOptions): Promise<Accepted> {
-    return this.#update(cluster, 'resume', { options, decides: { kind: 'resume' } });
+  /**
+   * Ends a pause, and retries what failed. An interrupted rollout continues instead, and keeps its
+   * pause. @throws `rollout.needs-start`
+   */
+  async resume(cluster: ClusterRun, options?: ResumeOptions): Promise<Accepted> {
+    const continued = await this.#interruptions.resume(clusterSubject(cluster), options);
+    return continued ?? this.#update(cluster, 'resume', { options, decides: { kind: 'resume' } });
   }
 
   /** Allows the cutovers. */
@@ -411,11 +445,6 @@ export class ClusterClient {
     const { options, extra = {}, decides } = given;
     return this.#calls.update(subject, { name, options, extra, decides, notRunning });
   }
-}
-
-/** SHA-256 of the rollout without its requester, so that it is the same for everybody. */
-export function rolloutDigest(rollout: ClusterRollout): string {
-  return createHash('sha256').update(rolloutText(rollout)).digest('hex');
 }
 
 function nameOf({ workflowId, memo }: Run) {

@@ -12,9 +12,11 @@ import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { rolloutIdSchema } from '../../schemas/names.ts';
 import type { migrateFleet } from '../../workflows/fleet/workflow.ts';
 import type { Accepted, FleetStatus, MigrateFleetResult } from '../../workflows/messages.ts';
+import { requireSameFleet } from '../resume/same-input.ts';
 import type { FleetStart } from '../rollout-request.ts';
 import { fleetSubject, idIn, type CallOptions, type FleetRun } from '../run-names.ts';
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
+import { Interruptions, type ResumeOptions } from './interruptions.ts';
 import { MachineClient } from './machine-client.ts';
 import { notRunningError, rolloutStanding } from './rollout-runs.ts';
 import {
@@ -33,6 +35,7 @@ import {
   type ClientOptions,
   type Decides,
   type OperationOptions,
+  type PauseOptions,
   type RunReport,
 } from './workflow-calls.ts';
 
@@ -63,11 +66,13 @@ export interface FleetListing extends ListedRun {
 export class FleetClient {
   readonly #client: Client;
   readonly #calls: WorkflowCalls;
+  readonly #interruptions: Interruptions;
   readonly #searchAttributes: SearchAttributes;
 
   constructor(options: ClientOptions) {
     this.#client = options.client;
     this.#calls = new WorkflowCalls(options);
+    this.#interruptions = new Interruptions(options, this.#calls);
     this.#searchAttributes = new SearchAttributes(options.client);
   }
 
@@ -106,6 +111,9 @@ export class FleetClient {
       },
       start: async () => {
         const action = `start the rollout of fleet ${fleet}`;
+        const { rollouts = [] } = request;
+        if (request.rolloutId !== undefined)
+          await requireSameFleet(this.#interruptions.sources, { ...given, rollouts });
         await new MachineClient(this.#client).requireOneAgent(request.hosts ?? [], action);
         await this.#client.workflow.start<typeof migrateFleet>('migrateFleet', {
           workflowId,
@@ -122,8 +130,16 @@ export class FleetClient {
     return { fleet, rolloutId, workflowId, fresh };
   }
 
-  /** Reports the state of a rollout. @throws `rollout.not-found` */
-  async status(fleet: FleetRun, options?: CallOptions): Promise<FleetReport> {
+  /** Reports the state of a rollout, also of an interrupted one. @throws `rollout.not-found` */
+  status(fleet: FleetRun, options?: CallOptions): Promise<FleetReport> {
+    const subject = fleetSubject(fleet);
+    return this.#interruptions.report(subject, {
+      read: () => this.#workflowStatus(fleet, options),
+      lost: ({ id, ...report }) => ({ ...subject.path, rolloutId: id, ...report }),
+    });
+  }
+
+  async #workflowStatus(fleet: FleetRun, options?: CallOptions): Promise<FleetReport> {
     const subject = fleetSubject(fleet);
     const { description, report } = await this.#calls.reportOf<FleetStatus>(
       subject,
@@ -143,8 +159,8 @@ export class FleetClient {
     return runResult(this.#client, fleetSubject(fleet), options);
   }
 
-  pause(fleet: FleetRun, options?: OperationOptions): Promise<Accepted> {
-    return this.#update(fleet, 'pause', options, {});
+  pause(fleet: FleetRun, options?: PauseOptions): Promise<Accepted> {
+    return this.#update(fleet, 'pause', options, { reason: options?.reason });
   }
 
   /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
@@ -157,9 +173,13 @@ export class FleetClient {
     return this.#update(fleet, 'allow', options, { allow, decides });
   }
 
-  /** Ends a pause or a stop, and retries what failed. */
-  resume(fleet: FleetRun, options?: OperationOptions): Promise<Accepted> {
-    return this.#update(fleet, 'resume', options, { decides: { kind: 'resume' } });
+  /**
+   * Ends a pause or a stop, and retries what failed. An interrupted rollout continues instead, and
+   * keeps its pause or stop. @throws `rollout.needs-start`
+   */
+  async resume(fleet: FleetRun, options?: ResumeOptions): Promise<Accepted> {
+    const continued = await this.#interruptions.resume(fleetSubject(fleet), options);
+    return continued ?? this.#update(fleet, 'resume', options, { decides: { kind: 'resume' } });
   }
 
   /** Allows the next wave. @throws `rollout.illegal-action` when none waits for it */

@@ -6,17 +6,24 @@
 import { type Client, type WorkflowExecutionDescription } from '@temporalio/client';
 
 import type { Marked, ProofName } from '../../activities/contract.ts';
-import { fail, hasCode } from '../../core/errors.ts';
+import { assert, fail, hasCode } from '../../core/errors.ts';
 import {
   controlTaskQueue,
   replicaText,
   replicaWorkflowId,
   type ReplicaName,
 } from '../../core/ids.ts';
+import { migrationDifference } from '../../core/migration/input-difference.ts';
 import { strictTerms, type Override } from '../../core/migration/overrides.ts';
+import type { Signed } from '../../core/signed-orders.ts';
 import { inputDigest } from '../../schemas/input-digest.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
-import type { Accepted, MigrateReplicaResult, MigrationStatus } from '../../workflows/messages.ts';
+import type {
+  Accepted,
+  MigrateReplicaResult,
+  MigrationStatus,
+  Resuming,
+} from '../../workflows/messages.ts';
 import type { PlanAnswer, planReplica } from '../../workflows/replica/plan-replica.ts';
 import type { migrateReplica } from '../../workflows/replica/workflow.ts';
 import type { MigrationRequest } from '../migration-request.ts';
@@ -27,13 +34,16 @@ import type {
   Migrations,
   StartedMigration,
 } from '../migrations.ts';
+import { inputIn, type InterruptedRun } from '../resume/interrupted-runs.ts';
 import { idIn, migrationSubject, type CallOptions, type MigrationRun } from '../run-names.ts';
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
 import { missingAgent } from './connected-machines.ts';
+import { Interruptions, type ResumeOptions } from './interruptions.ts';
 import { lastSeenBy } from './last-seen.ts';
 import { MachineClient } from './machine-client.ts';
-import { recordedInput } from './orphaned-migrations.ts';
+import { isLeftByRollout, ownInput, recordedInput } from './orphaned-migrations.ts';
 import { pendingStep } from './pending-step.ts';
+import { interruptedText } from './rollout-runs.ts';
 import { allOf, listedPage, type Page, type Run, type RunPageRequest } from './run-page.ts';
 import { runPlan } from './run-plan.ts';
 import { runResult } from './run-result.ts';
@@ -45,6 +55,7 @@ import {
   type ClientOptions,
   type Decides,
   type OperationOptions,
+  type PauseOptions,
 } from './workflow-calls.ts';
 
 const workflowIdPrefix = 'replica/';
@@ -59,9 +70,13 @@ export interface StartOptions {
   readonly isFromRecord?: boolean;
 }
 
+/** How a resume starts a workflow. It passes on the orders of an earlier one, and signs no start. */
+type Continuing = Resuming & { readonly earlier?: Signed };
+
 export class MigrationClient implements Migrations {
   readonly #client: Client;
   readonly #calls: WorkflowCalls;
+  readonly #interruptions: Interruptions;
   readonly #searchAttributes: SearchAttributes;
   readonly #knownHosts: ClientOptions['knownHosts'];
 
@@ -69,6 +84,7 @@ export class MigrationClient implements Migrations {
     this.#client = options.client;
     this.#knownHosts = options.knownHosts;
     this.#calls = new WorkflowCalls(options);
+    this.#interruptions = new Interruptions(options, this.#calls);
     this.#searchAttributes = new SearchAttributes(options.client);
   }
 
@@ -77,7 +93,15 @@ export class MigrationClient implements Migrations {
    * @throws `usage.invalid`; `migration.conflict` when the id was used with another input;
    *   `migration.illegal-action` when another migration of the replica runs; `agent.duplicate`
    */
-  async start(request: MigrationRequest, options: StartOptions = {}): Promise<StartedMigration> {
+  start(request: MigrationRequest, options: StartOptions = {}): Promise<StartedMigration> {
+    return this.#start(request, options, {});
+  }
+
+  async #start(
+    request: MigrationRequest,
+    options: StartOptions,
+    { resume, earlier }: Continuing,
+  ): Promise<StartedMigration> {
     const input = await this.#inputOf(request);
     const workflowId = replicaWorkflowId(input.replica);
     const digest = inputDigest(input);
@@ -89,14 +113,21 @@ export class MigrationClient implements Migrations {
         ? null
         : { by: this.#calls.identity, reason: options.rollback };
     const fresh = await this.#calls.startOnce(workflowId, {
-      isSame: (run) => this.#isSame(run, input, digest),
+      isSame: (run) => this.#isSame(run, input, options),
       start: async () => {
         await this.#requireOneAgent('start', input);
         const notifies = await hasStore(this.#client);
         const seen = await this.#seenByLastRun(workflowId, migrationId);
+        const isNamed = notifies && request.migrationId !== undefined;
+        const recalled = isNamed
+          ? await this.#interruptions.sources.recall({ subject: workflowId, id: migrationId })
+          : null;
+        const heldBy = recalled?.past?.hold;
         const back = { kind: 'rollback', subject: workflowId, id: migrationId } as const;
         const signed = await this.#calls.signed(async (signer) => ({
-          ...(options.isFromRecord !== true && (await signer.migration(digest))),
+          ...(options.isFromRecord !== true &&
+            earlier === undefined &&
+            (await signer.migration(digest))),
           ...(rollback && (await signer.decision(back))),
         }));
         await this.#client.workflow.start<typeof migrateReplica>('migrateReplica', {
@@ -113,7 +144,9 @@ export class MigrationClient implements Migrations {
                 ? { resumedBy: this.#calls.identity }
                 : { site: strictTerms }),
               ...(rollback && { rollback }),
-              ...signed,
+              ...(heldBy && { heldBy }),
+              ...(resume && { resume, resumedBy: resume.by }),
+              ...(earlier?.signed === undefined ? signed : earlier),
             },
           ],
           memo: { migrationId, inputDigest: digest },
@@ -139,7 +172,7 @@ export class MigrationClient implements Migrations {
     const run = await this.#calls.describe(workflowId);
     if (run !== null && runState(run.status.name) === 'running')
       return { replica, migrationId: String(run.memo?.['migrationId']), workflowId, fresh: false };
-    const host = options.host ?? (await this.status(replica)).status?.input.host;
+    const host = options.host ?? (await this.workflowStatus(replica)).status?.input.host;
     if (host === undefined) {
       const reason = `the last workflow of ${replicaText(replica)} does not answer, so name its machine with "host"`;
       throw fail('usage.invalid', { reason });
@@ -163,16 +196,19 @@ export class MigrationClient implements Migrations {
   async #isSame(
     run: WorkflowExecutionDescription,
     input: MigrationInput,
-    digest: string,
+    { isFromRecord }: StartOptions,
   ): Promise<boolean> {
     const open = runState(run.status.name) === 'running';
     const sameId = run.memo?.['migrationId'] === input.migrationId;
     const migration = input.migrationId;
-    if (sameId && run.memo?.['inputDigest'] !== digest) {
-      throw fail('migration.conflict', {
-        migration,
-        actual: 'it was started with different options',
-      });
+    if (sameId && run.memo?.['inputDigest'] !== inputDigest(input)) {
+      // The record takes precedence over a closed workflow, which its machine may have refused.
+      if (!open && isFromRecord === true) return false;
+      const first = await this.#firstInput(input, open);
+      const difference = first && migrationDifference(first, input);
+      if (difference === null) return false;
+      const actual = `it was started with different options${difference ? `: ${difference}` : ''}`;
+      throw fail('migration.conflict', { migration, actual });
     }
     if (open && !sameId) {
       throw fail('migration.illegal-action', {
@@ -188,6 +224,18 @@ export class MigrationClient implements Migrations {
     if (run.status.name !== 'COMPLETED') return false;
     const { outcome } = await this.result(input);
     return outcome === 'finalized' || outcome === 'rolled-back';
+  }
+
+  /** The input that the migration's id stands for: its record's, or else its last workflow's. */
+  async #firstInput(
+    { replica, host, migrationId }: MigrationInput,
+    isOpen: boolean,
+  ): Promise<MigrationInput | undefined> {
+    const { sources } = this.#interruptions;
+    const [placed] = isOpen ? [] : await sources.records([{ replica, host }], true);
+    const recorded = placed?.record?.input;
+    if (recorded?.migrationId === migrationId) return recorded;
+    return inputIn(await sources.argumentOf(replicaWorkflowId(replica)));
   }
 
   /**
@@ -222,8 +270,18 @@ export class MigrationClient implements Migrations {
     return new MachineClient(this.#client).requireOneAgent([host], action);
   }
 
-  /** Reports the state of a migration. @throws `migration.not-found` */
-  async status(replica: MigrationRun, options?: CallOptions): Promise<MigrationReport> {
+  /** Reports the state of a migration, also of an interrupted one. @throws `migration.not-found` */
+  status(replica: MigrationRun, options?: CallOptions): Promise<MigrationReport> {
+    const subject = migrationSubject(replica);
+    const idle = { replica: subject.path, progress: null, attempt: null };
+    return this.#interruptions.report(subject, {
+      read: () => this.workflowStatus(replica, options),
+      lost: ({ id, ...report }) => ({ ...idle, migrationId: id, ...report }),
+    });
+  }
+
+  /** As {@link status}, but only with what Temporal knows. @throws `migration.not-found` */
+  async workflowStatus(replica: MigrationRun, options?: CallOptions): Promise<MigrationReport> {
     const subject = migrationSubject(replica);
     const { description, report } = await this.#calls.reportOf<MigrationStatus>(
       subject,
@@ -252,8 +310,8 @@ export class MigrationClient implements Migrations {
     return runResult(this.#client, migrationSubject(replica), options);
   }
 
-  pause(replica: MigrationRun, options?: OperationOptions): Promise<Accepted> {
-    return this.#update(replica, 'pause', options, {});
+  pause(replica: MigrationRun, options?: PauseOptions): Promise<Accepted> {
+    return this.#update(replica, 'pause', options, { reason: options?.reason });
   }
 
   /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
@@ -266,9 +324,34 @@ export class MigrationClient implements Migrations {
     return this.#update(replica, 'allow', options, { allow, decides });
   }
 
-  /** Ends a pause, and retries a step that waits for an operator. */
-  resume(replica: MigrationRun, options?: OperationOptions): Promise<Accepted> {
-    return this.#update(replica, 'resume', options, {});
+  /**
+   * Ends a pause, and retries a step that waits for an operator. An interrupted migration continues
+   * instead, and keeps its pause.
+   */
+  async resume(replica: MigrationRun, options?: ResumeOptions): Promise<Accepted> {
+    const continued = await this.#interruptions.resume(
+      migrationSubject(replica),
+      options,
+      (run, resume) => this.#continue(run, resume),
+    );
+    return continued ?? this.#update(replica, 'resume', options, {});
+  }
+
+  async #continue({ workflowId, placed }: InterruptedRun, resume: Resuming): Promise<unknown> {
+    assert(placed !== undefined, 'an interrupted migration has a machine');
+    const { replica, host, record } = placed;
+    if (record === null || record?.migrationId === null) {
+      // It had not taken its replica, so only its workflow has its input and its order.
+      const argument = await this.#interruptions.sources.argumentOf(workflowId);
+      const { state, ...first } = argument as Signed & { readonly state?: Signed };
+      const [input, { signed }] = [inputIn(argument), state ?? first];
+      assert(input !== undefined, 'its machine was read from this input');
+      return this.#start(input, {}, { ...resume, earlier: signed ? { signed } : {} });
+    }
+    const known =
+      record && !isLeftByRollout(record) ? ownInput(host, { ...record, replica }) : null;
+    const input = known ?? (await recordedInput(this.#client, host, replica));
+    return this.#start(input, { isFromRecord: true }, resume);
   }
 
   /** Approves the cutover, based on this proof. @throws `proof.stale` */
@@ -369,12 +452,12 @@ export class MigrationClient implements Migrations {
   ): Promise<Accepted> {
     const subject = migrationSubject(replica);
     const notRunning = async () => {
-      const { run, outcome } = await this.status(replica);
+      const report = await this.status(replica);
       return fail('migration.illegal-action', {
         action: name,
         replica: subject.text,
         required: 'it must be running',
-        actual: `it is ${outcome ?? run}`,
+        actual: interruptedText(report) ?? `it is ${report.outcome ?? report.run}`,
       });
     };
     return this.#calls.update(subject, { name, options, extra, decides, notRunning });

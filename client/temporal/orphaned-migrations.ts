@@ -58,20 +58,21 @@ export async function orphanedMigrations(
 
 /**
  * Asks a machine for the input of a replica's open migration.
+ * @param options.isAlone an operator continues it without its rollout, even in transition
  * @throws `agent.unreachable`, `control.no-worker`, `migration.illegal-action`
  */
 export async function recordedInput(
   client: Client,
   host: string,
   replica: ReplicaName,
+  { isAlone = false } = {},
 ): Promise<MigrationInput> {
   const [asked] = await new MachineClient(client).replicas([host], { withInputs: true });
   if (!asked?.answer) throw fail('agent.unreachable', { host, reason: asked?.problem ?? '' });
   const name = replicaText(replica);
   const found = asked.answer.find((one) => replicaText(one.replica) === name);
   const rolloutId = rolloutIdOf(found?.migrationId ?? '');
-  // Alone, it could wait for its rollout's approval while its node is down (AVAIL-5).
-  if (rolloutId !== null && isInTransition(found?.phase ?? null)) {
+  if (!isAlone && found !== undefined && isLeftByRollout(found)) {
     throw fail('migration.illegal-action', {
       action: 'resume',
       replica: name,
@@ -88,10 +89,18 @@ export async function recordedInput(
   throw fail('migration.illegal-action', { action: 'resume', replica: name, required, actual });
 }
 
+/** Alone, such a member could wait for its rollout's approval while its node is down (AVAIL-5). */
+export function isLeftByRollout({
+  migrationId,
+  phase,
+}: Pick<HostedReplica, 'migrationId' | 'phase'>): boolean {
+  return rolloutIdOf(migrationId ?? '') !== null && isInTransition(phase);
+}
+
 /** Returns the input if it is that of this record, because a machine speaks only for itself. */
-function ownInput(
+export function ownInput(
   host: string,
-  { input, migrationId, replica }: HostedReplica,
+  { input, migrationId, replica }: Pick<HostedReplica, 'input' | 'migrationId' | 'replica'>,
 ): MigrationInput | null {
   const isOwn =
     input?.host === host &&

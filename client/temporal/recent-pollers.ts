@@ -2,7 +2,7 @@
 import type { Client } from '@temporalio/client';
 import proto from '@temporalio/proto';
 
-import { storeTaskQueue } from '../../core/ids.ts';
+import { controlTaskQueue, storeTaskQueue } from '../../core/ids.ts';
 import { isUnavailableCall } from '../../worker/temporal/grpc-status.ts';
 
 /**
@@ -41,9 +41,17 @@ export async function recentPollers(
 }
 
 /** Whether a control worker has been serving a control store. False if the server does not say. */
-export async function hasStore(client: Client): Promise<boolean> {
+export function hasStore(client: Client): Promise<boolean> {
+  return isPolled(client, { name: storeTaskQueue, kind: 'activity' });
+}
+
+export function hasControlWorker(client: Client): Promise<boolean> {
+  return isPolled(client, { name: controlTaskQueue, kind: 'workflow' });
+}
+
+async function isPolled(client: Client, queue: PolledQueue): Promise<boolean> {
   try {
-    return (await recentPollers(client, { name: storeTaskQueue, kind: 'activity' })).length > 0;
+    return (await recentPollers(client, queue)).length > 0;
   } catch (error) {
     if (isUnavailableCall(error)) return false;
     throw error;

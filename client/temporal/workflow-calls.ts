@@ -22,6 +22,7 @@ import { fail, isErrorCode, QuorumshiftError } from '../../core/errors.ts';
 import { isExplicit, type Override } from '../../core/migration/overrides.ts';
 import type { Signed, SignedOrders } from '../../core/signed-orders.ts';
 import { runState, type RunState } from '../../core/temporal/run-state.ts';
+import type { Interruption } from '../../core/view/interruption.ts';
 import type { Unanswered } from '../../core/view/run-view.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import { ownIdentity } from '../own-identity.ts';
@@ -31,6 +32,7 @@ import { isRunBehind } from './overload.ts';
 import { recentPollers } from './recent-pollers.ts';
 import { outcomeOfRun, queryRun, timedOut, unanswered, type QueryAnswer } from './run-query.ts';
 import { abortable, resultError, rootCauseOf } from './run-result.ts';
+import type { StoreReader } from './temporal-sources.ts';
 
 export { runState, type RunState };
 
@@ -60,6 +62,8 @@ export interface ClientOptions {
   readonly knownHosts?: () => Promise<readonly string[]>;
   /** The directory of the key that signs starts and decisions (docs/operate/security.md). */
   readonly keyDir?: string | undefined;
+  /** The control store, if this process has it open. Otherwise a control worker reads it. */
+  readonly runs?: StoreReader | undefined;
 }
 
 /** What a request decides. It is signed for the run that it is sent to. */
@@ -74,6 +78,11 @@ export type Decides = Omit<Decided, 'subject' | 'id'> & {
  */
 export interface OperationOptions extends CallOptions {
   readonly operationId?: string;
+}
+
+export interface PauseOptions extends OperationOptions {
+  /** The status shows it if the run comes back paused after an interruption. */
+  readonly reason?: string | undefined;
 }
 
 /** A workflow, and how errors name it. */
@@ -96,6 +105,8 @@ export interface RunReport<Status> {
   readonly outcome?: string | null;
   /** Why the run failed. */
   readonly failure: string | null;
+  /** Present if the run has no workflow, and a resume continues it. */
+  readonly interruption?: Interruption;
 }
 
 interface DescribedReport<Status> {

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 
 import { assert, fail } from '../../core/errors.ts';
 import { count, text, textOrNull } from '../store/control-tables.ts';
-import type { Row, StoreDatabase, Value } from '../store/store-database.ts';
+import { placeholders, type Row, type StoreDatabase, type Value } from '../store/store-database.ts';
 import {
   emptyHead,
   lineAfter,
@@ -208,6 +208,16 @@ export class AuditTable {
       limit,
     );
     return rows.map(lineOf);
+  }
+
+  /** Reads the subject's last 1000 lines that have one of the actions, oldest first. */
+  latest({ subject, actions }: { subject: string; actions: readonly string[] }): AuditLine[] {
+    const where = `WHERE subject = ? AND action IN (${placeholders(actions)})`;
+    const sql = `${this.#selectLines} ${where} ORDER BY seq DESC LIMIT ${mostLines}`;
+    return this.#tables
+      .all(sql, subject, ...actions)
+      .map(lineOf)
+      .toReversed();
   }
 }
 

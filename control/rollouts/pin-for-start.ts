@@ -4,8 +4,10 @@
  * so a repeated start needs only the same clusters and policy.
  */
 import { assert, fail, hasCode } from '../../core/errors.ts';
+import { firstDifference } from '../../core/migration/input-difference.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { ControlStore } from '../store/control-store.ts';
+import { pinnedClusters } from './outdated-schedule.ts';
 import { pinnedOf } from './pinned-configuration-table.ts';
 
 /**
@@ -24,8 +26,25 @@ export async function pinForStart(
   const { rolloutId, requestedBy } = earlier;
   const asEarlier = pinnedOf(rollouts.map((one) => ({ ...one, rolloutId, requestedBy })));
   if (asEarlier.digest === earlier.digest) return earlier.digest;
-  const actual = 'it was started with a different inventory or policy';
+  const before = { policy: earlier.policy, clusters: await pinnedClusters(store, earlier.digest) };
+  const actual = `it was started with a different inventory or policy: ${differenceOf(before, asEarlier)}`;
   throw fail('rollout.conflict', { rollout: first.rolloutId, actual });
+}
+
+type Pinned = Pick<ReturnType<typeof pinnedOf>, 'policy' | 'clusters'>;
+
+function differenceOf(before: Pinned, now: Pinned): string {
+  const byName = ({ policy, clusters }: Pinned) => ({
+    policy,
+    clusters: Object.fromEntries(
+      clusters.map(({ cluster, members }) => [
+        cluster,
+        Object.fromEntries(members.map((one) => [one.member, one])),
+      ]),
+    ),
+  });
+  const difference = firstDifference(byName(before), byName(now)) ?? 'their order has changed';
+  return difference.length > 500 ? `${difference.slice(0, 500)}…` : difference;
 }
 
 function unlessUnknown(error: unknown): null {

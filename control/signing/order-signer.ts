@@ -64,9 +64,14 @@ export class OrderSigner {
     return { [name]: await this.#sign(decided) };
   }
 
-  async #sign(order: Unissued<Order>): Promise<string> {
+  /** Signs an order again with this key. It keeps its time, and so its expiry. */
+  again(order: RolloutOrder): Promise<string> {
+    return this.#sign(order, order.atMs);
+  }
+
+  async #sign(order: Unissued<Order>, atMs = this.#nowMs()): Promise<string> {
     const key = await readSigningKey(this.#keyDir);
-    const text = canonicalJson({ ...order, by: this.#by, atMs: this.#nowMs() });
+    const text = canonicalJson({ ...order, by: this.#by, atMs });
     return `${signatureOf({ purpose: 'quorumshift-order/1', text }, key)} ${text}`;
   }
 }

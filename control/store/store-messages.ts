@@ -7,6 +7,7 @@ import type { InventoryTable } from '../inventory/inventory-table.ts';
 import type { NoticeTable } from '../notifications/notification-table.ts';
 import type { PinnedConfigurationTable } from '../rollouts/pinned-configuration-table.ts';
 import type { RolloutTable } from '../rollouts/rollout-table.ts';
+import type { KeptRunTable } from '../runs/kept-run-table.ts';
 import type { OperationTable } from './operation-table.ts';
 import type { ScheduleTable } from './schedule-table.ts';
 import type { TokenTable } from './token-table.ts';
@@ -21,6 +22,7 @@ export interface Tables {
   readonly operations: OperationTable;
   readonly notices: NoticeTable;
   readonly rollouts: RolloutTable;
+  readonly runs: KeptRunTable;
   readonly schedules: ScheduleTable;
   readonly health: HealthTable;
   readonly copies: StoreCopies;
@@ -34,6 +36,7 @@ export const tableNames = [
   'operations',
   'notices',
   'rollouts',
+  'runs',
   'schedules',
   'health',
   'copies',

@@ -80,6 +80,12 @@ const versions = (auditRules: string): readonly string[] => [
   `,
   'ALTER TABLE cluster_result ADD COLUMN freed INTEGER;',
   'ALTER TABLE token ADD COLUMN labels TEXT;',
+  `
+  CREATE TABLE kept_run(
+    run_id TEXT NOT NULL, subject TEXT NOT NULL, version INTEGER NOT NULL, content TEXT NOT NULL,
+    PRIMARY KEY(run_id, subject)
+  ) STRICT, WITHOUT ROWID;
+  `,
 ];
 
 /** Every table with its primary key. Backups and moves copy these, in this order. */
@@ -96,6 +102,7 @@ export const tableKeys: Readonly<Record<string, readonly string[]>> = {
   schedule: ['namespace', 'name'],
   last_check: ['kind', 'name'],
   cluster_size: ['cluster', 'at'],
+  kept_run: ['run_id', 'subject'],
 };
 
 export const sqliteMigrations = versions(`

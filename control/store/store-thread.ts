@@ -11,6 +11,7 @@ import { PostgresDatabase } from '../postgres/postgres-database.ts';
 import { markPostgres } from '../postgres/postgres-marker.ts';
 import { PinnedConfigurationTable } from '../rollouts/pinned-configuration-table.ts';
 import { RolloutTable } from '../rollouts/rollout-table.ts';
+import { KeptRunTable } from '../runs/kept-run-table.ts';
 import { ControlTables } from './control-tables.ts';
 import { OperationTable } from './operation-table.ts';
 import { ScheduleTable } from './schedule-table.ts';
@@ -78,6 +79,7 @@ class StoreThread {
         operations: new OperationTable(database, runner),
         notices: new NoticeTable(database),
         rollouts: new RolloutTable(database),
+        runs: new KeptRunTable(database),
         health: new HealthTable(database),
         schedules: new ScheduleTable(database),
         copies: new StoreCopies(database, { audit, controlDir }),

@@ -126,6 +126,13 @@ export const controlPlaneErrors = {
     remedy:
       'Use a token with that role, or a policy that makes every cutover wait for approval. The upgrade of a program waits only in a rollout. See docs/reference/api.md.',
   },
+  'auth.revival': {
+    ...refused,
+    httpStatus: 403,
+    message:
+      'Cannot continue {subject}, because {reason}. That requires the role approve or higher, and the token has {actual}',
+    remedy: 'Repeat the request with a token that has that role.',
+  },
   'auth.override': {
     ...refused,
     httpStatus: 403,

@@ -226,7 +226,7 @@ export const migrationErrors = {
     ...refused,
     message: 'The workflow of {subject} has no result, because its state is "{state}"',
     remedy:
-      'Its machines keep their records. Continue a migration with the client’s resumeFromRecord, or start a rollout again with the same id.',
+      'Its machines keep their records. Continue it with "resume", "cluster resume" or "fleet resume".',
   },
   'run.not-found': {
     ...refused,
@@ -283,7 +283,7 @@ export const migrationErrors = {
     message:
       'Cannot approve the cutover of {replica} directly: {coordinator} coordinates it, and checks the group before each cutover',
     remedy:
-      'Run "quorumshift cluster approve <cluster>". If the rollout is gone, start it again, or abandon this migration and resume it with "quorumshift orphans <replica> --host <machine> --resume".',
+      'Run "quorumshift cluster approve <cluster>". If the rollout is interrupted, run "quorumshift cluster resume <cluster>" first.',
   },
   'recovery.needs-standalone': {
     ...refused,
@@ -319,7 +319,13 @@ export const migrationErrors = {
     ...refused,
     message: 'Rollout {rollout} already exists: {actual}',
     remedy:
-      'Use a new id for a new rollout. To continue this one, use the same inventory and policy. Only "cluster start" accepts added or removed members.',
+      'Use a new id for a new rollout. To continue this one, use "cluster resume" or "fleet resume", or the same inventory and policy. Only "cluster start" accepts added or removed members.',
+  },
+  'rollout.needs-start': {
+    ...refused,
+    message: 'Cannot resume rollout {id} of {subject}, because {reason}',
+    remedy:
+      'Repeat its "cluster start" or "fleet start" with the same --id, inventory and policy. It keeps its pause or stop.',
   },
   'proof.stale': {
     ...refused,

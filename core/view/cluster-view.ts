@@ -160,7 +160,7 @@ function whileOpen(status: ReportedCluster, report: ClusterReport) {
   const said = own && attention ? withAttention(own, attention) : own;
   const waiting =
     stage === 'rolling-back' && status.waiting?.kind === 'paused'
-      ? heldRollback(status.waiting)
+      ? heldRollback(own ?? status.waiting)
       : withAlarms(namedWait(said, rollout), report);
   const isThrough = countAt(status, 'pending', 'moving', 'failed', 'rolled-back') === 0;
   const [isFinalizing, isBack] = [stage === 'finalizing', stage === 'rolling-back'];

@@ -32,6 +32,7 @@ const headlines: Readonly<Record<string, readonly [Tone, string]>> = {
   'waiting-paused': ['held', 'Paused'],
   'waiting-cancelled': ['held', 'Cancelled'],
   'waiting-host-unreachable': ['failed', 'Machine unreachable'],
+  'waiting-interrupted': ['failed', 'Interrupted'],
   'waiting-lease': ['waits', 'Waiting for its group'],
   'waiting-soak': ['soaking', 'Soaking'],
   'waiting-health': ['waits', 'Waiting for a healthy group'],
@@ -62,6 +63,7 @@ const headlines: Readonly<Record<string, readonly [Tone, string]>> = {
   ended: ['waits', 'Ended'],
   completed: ['waits', 'Ended'],
   cancelled: ['held', 'Cancelled'],
+  interrupted: ['failed', 'Interrupted'],
   terminated: ['failed', 'Terminated'],
   unknown: ['waits', 'Status unknown'],
 };

@@ -159,7 +159,7 @@ function ownWait(status: ReplicaStatus): Wait | null {
   )
     return null;
   if (status.waiting?.kind === 'paused' && stageOf(status) === 'rolling-back')
-    return heldRollback(status.waiting);
+    return heldRollback(waiting ?? status.waiting);
   const full = fullDiskAdvice(status.findings ?? []);
   if (full && (waiting?.kind === 'soak' || waiting?.kind === 'finalize'))
     return { ...waiting, remedy: full.remedy, code: 'replica.disk-full' };
@@ -168,7 +168,7 @@ function ownWait(status: ReplicaStatus): Wait | null {
   if (actions.includes('approve')) return { ...waiting, remedy: 'approve it, or roll back' };
   if (coordinator == null) return waiting;
   const remedy = actions.includes('resume')
-    ? 'its rollout is gone: start that again, or resume if the group can lose this member'
+    ? 'its rollout is gone: run "quorumshift cluster resume <cluster>", or resume this migration if the group can lose this member'
     : 'see the status of its rollout, which decides for all members';
   return { ...waiting, kind: 'rollout', remedy };
 }

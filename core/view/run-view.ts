@@ -8,10 +8,12 @@
  */
 import { replicaText, type ReplicaName } from '../ids.ts';
 import { effectText, totalEffectText, type WithEffect } from '../migration/compaction.ts';
+import { holdText, type Hold } from '../migration/holds.ts';
 import { lossNames } from '../migration/losses.ts';
 import { withNames } from '../text/advice.ts';
 import { durationText } from '../text/amount-text.ts';
 import { headlineOf, type Headline } from './headlines.ts';
+import { interruptionText, type Interruption } from './interruption.ts';
 import { waitRuleOf } from './waits.ts';
 
 export const unansweredKinds = ['no-worker', 'timed-out', 'failed'] as const;
@@ -29,6 +31,7 @@ export interface ReportedRun<Status> {
   /** The outcome from the run's result, which needs no worker. */
   readonly outcome?: string | null;
   readonly unanswered?: Unanswered | null;
+  readonly interruption?: Interruption;
 }
 
 export interface Wait {
@@ -53,6 +56,8 @@ export interface Attention extends Wait {
 export interface ReportedStatus extends WithEffect {
   readonly waiting: Wait | null;
   readonly paused: boolean;
+  /** The pause of an earlier workflow. */
+  readonly heldBy?: Hold | undefined;
   readonly actions: readonly string[];
   readonly outcome: string | null;
 }
@@ -96,7 +101,7 @@ export function isOpen(report: ReportedRun<ReportedStatus>): boolean {
 
 /** The view of a run that has ended, or of which nothing else is known. */
 export function bareView(report: ReportedRun<ReportedStatus>): RunView {
-  const { run, status, unanswered } = report;
+  const { run, status, unanswered, interruption } = report;
   const outcome = outcomeOf(report);
   return {
     headline: headlineOf(outcome ?? (run === 'running' ? 'unknown' : run)),
@@ -110,6 +115,25 @@ export function bareView(report: ReportedRun<ReportedStatus>): RunView {
     actions: [],
     next: null,
     ...(status?.effect && { effect: status.effect }),
+    ...(interruption && whileInterrupted(interruption)),
+  };
+}
+
+function whileInterrupted(interruption: Interruption): Partial<RunView> {
+  const { cause, down, hold, next } = interruption;
+  // An abandoned run has that outcome, and keeps it as its state.
+  const headline = headlineOf(cause === 'abandoned' ? cause : 'interrupted');
+  const text = cause === 'abandoned' ? 'Interrupted: abandoned' : headline.text;
+  const remedy = hold === null ? 'resume' : `resume, after which it is still ${hold.kind}`;
+  return {
+    headline:
+      down.length === 0
+        ? { ...headline, text }
+        : { ...headline, tone: 'failed', text: `The node is down: ${text.toLowerCase()}` },
+    unanswered: null,
+    waiting: { kind: 'interrupted', reason: interruptionText(interruption), remedy, sinceMs: null },
+    actions: ['resume'],
+    next,
   };
 }
 
@@ -127,9 +151,16 @@ const pause: Wait = {
  * Returns the run's wait, or its pause. A workflow that is paused in the middle of a step reports
  * no wait, or an earlier one.
  */
-export function waitOf({ waiting, paused }: Pick<ReportedStatus, 'waiting' | 'paused'>) {
+export function waitOf({
+  waiting,
+  paused,
+  heldBy,
+}: Pick<ReportedStatus, 'waiting' | 'paused' | 'heldBy'>) {
   const isSaid = waiting !== null && [...troubles, 'paused'].includes(waiting.kind);
-  return paused && !isSaid ? pause : waiting;
+  const own = paused && !isSaid ? pause : waiting;
+  if (own?.kind !== 'paused' || heldBy === undefined) return own;
+  const rest = own.reason.startsWith(pause.reason) ? own.reason.slice(pause.reason.length) : '';
+  return { ...own, reason: `${holdText(heldBy)}${rest}` };
 }
 
 /** The headline of an open run. */

@@ -14,7 +14,14 @@ import { nameSchema } from '../names.ts';
 import { requestMigrationPolicySchema } from '../policy-file.ts';
 import { operationOf, reasonSchema } from './operation.ts';
 import { cursorSchema, limitSchema, pageOf } from './paging.ts';
-import { effectSchema, migrationSummarySchema, spaceSchema, stepOutcomeSchema } from './summary.ts';
+import {
+  effectSchema,
+  holdSchema,
+  interruptionSchema,
+  migrationSummarySchema,
+  spaceSchema,
+  stepOutcomeSchema,
+} from './summary.ts';
 
 const count = z.number().int().min(0);
 const phase = z.enum(phaseNames);
@@ -106,6 +113,7 @@ export const reportFields = {
     .nullable()
     .exactOptional()
     .describe('why `status` is null'),
+  interruption: interruptionSchema.exactOptional(),
 };
 
 const migrationRunFields = {
@@ -209,6 +217,7 @@ export const migrationStatusSchema = z
     view: bindingViewSchema.nullable(),
     waiting: waitingSchema.nullable(),
     paused: z.boolean(),
+    heldBy: holdSchema.exactOptional(),
     bytesPerSecond: z.number().nullable(),
     approved: proofNameSchema.nullable(),
     findings: z.array(findingSchema),

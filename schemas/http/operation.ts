@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { lossNames } from '../../core/migration/losses.ts';
 import { overrideNames } from '../../core/migration/overrides.ts';
 import { problemSchema } from './problem.ts';
+import { holdSchema } from './summary.ts';
 
 /** What all operations have in common. */
 const operationFields = {
@@ -42,6 +43,12 @@ export const acceptedSchema = z
     paused: z.boolean().exactOptional(),
     migrationId: z.string().describe('the migration that has accepted it').exactOptional(),
     rolloutId: z.string().describe('the rollout that has accepted it').exactOptional(),
+    continued: z
+      .object({ name: z.string(), hold: holdSchema.nullable() })
+      .describe(
+        'a resume has started a workflow for this interrupted run; the next one lifts `hold`',
+      )
+      .exactOptional(),
   })
   .meta({ id: 'Accepted' });
 

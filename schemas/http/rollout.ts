@@ -25,6 +25,7 @@ import {
   clusterSummarySchema,
   effectSchema,
   fleetSummarySchema,
+  holdSchema,
   spaceSchema,
   tallySchema,
 } from './summary.ts';
@@ -217,6 +218,7 @@ const clusterStatusSchema = z
     waiting: rolloutWaitingSchema.nullable(),
     refusals: z.array(refusalSchema),
     paused: z.boolean(),
+    heldBy: holdSchema.exactOptional(),
     /** The current throttle. Absent from earlier releases. */
     bytesPerSecond: z.number().nullable().exactOptional(),
     actions: z.array(z.string()),
@@ -349,6 +351,7 @@ export const fleetStatusSchema = z
     waiting: rolloutWaitingSchema.nullable(),
     startedMs: z.number(),
     paused: z.boolean(),
+    heldBy: holdSchema.exactOptional(),
     bytesPerSecond: z.number().nullable(),
     /** Present if an operator has removed the limit, so that the policy's does not apply. */
     isLimitRemoved: z.boolean().exactOptional(),

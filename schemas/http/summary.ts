@@ -1,8 +1,10 @@
 /** The view of a run (core/view/), which the API sends as `summary`. */
 import { z } from 'zod';
 
+import { holdKinds } from '../../core/migration/holds.ts';
 import { phaseNames } from '../../core/phases.ts';
 import { tones } from '../../core/view/headlines.ts';
+import { interruptionCauses } from '../../core/view/interruption.ts';
 import { stepStates } from '../../core/view/replica-steps.ts';
 import { migrationModeSchema } from '../migration.ts';
 
@@ -30,6 +32,23 @@ const wait = z
     sinceMs: moment,
   })
   .meta({ id: 'Wait' });
+
+export const holdSchema = z
+  .object({ kind: z.enum(holdKinds), by: z.string(), reason: z.string() })
+  .meta({ id: 'Hold', description: 'a pause or a stop that has outlived a workflow' });
+
+export const interruptionSchema = z
+  .object({
+    cause: z.enum(interruptionCauses),
+    down: z.array(z.string()).describe('the replicas whose nodes are stopped'),
+    unchecked: z
+      .array(z.string())
+      .nullable()
+      .describe('the replicas whose agents have not answered; null if the replicas are unknown'),
+    hold: holdSchema.nullable(),
+    next: z.string().describe('the command that continues it'),
+  })
+  .meta({ id: 'Interruption', description: 'the run has no workflow, and a resume continues it' });
 
 const progress = z
   .object({ percent: z.number().nullable(), leftMs: z.number().nullable(), text: z.string() })

@@ -47,6 +47,8 @@ async function expectGolden(store: ControlStore, { version = 3 } = {}): Promise<
   expect(await store.schedules.list('default')).toHaveLength(version >= 3 ? 1 : 0);
   expect(await store.health.clusters()).toHaveLength(version >= 4 ? 1 : 0);
   expect((await store.health.history('kv')).sizes).toHaveLength(version >= 4 ? 1 : 0);
+  const kept = (await store.runs.withId('r1')).map(({ run }) => run?.kind);
+  expect(new Set(kept)).toEqual(new Set(version >= 7 ? ['cluster', 'fleet'] : []));
   await store.audit.append(auditFact('next'));
 }
 
@@ -68,7 +70,7 @@ function commandsOf(location: { readonly controlDir: string }) {
   };
 }
 
-test.each([1, 2, 3, 4, 5, 6])(
+test.each([1, 2, 3, 4, 5, 6, 7])(
   'a SQLite store of version %i opens with all that it holds',
   (version) =>
     withSqlite(async (_, beside) => {

@@ -87,6 +87,7 @@ export const gateAndAll: readonly string[] = [
   'e2e/replica/torn-tail.test.ts',
   'e2e/replica/validation-failure.test.ts',
   'e2e/signing/followed-inventory.test.ts',
+  'e2e/signing/resume.test.ts',
   'e2e/signing/signed-migrations.test.ts',
   'host/disk-checks/lost-disks.test.ts',
   'host/disk-checks/restart-check.test.ts',

@@ -4,6 +4,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { roles } from '../../core/roles.ts';
 import { useAnswer } from '../answer.ts';
 import { answered, calls } from '../api.ts';
+import { followAgain } from '../live.ts';
 import { announce } from '../parts/toast.tsx';
 import { grantsText, identity, mayUse } from '../session.ts';
 import { actionOf, isDangerous, routeOf, type Action, type ActionContext } from './definitions.ts';
@@ -55,6 +56,7 @@ export function Actions(context: ActionContext & { readonly onDone?: () => void 
           close={() => setOpen(null)}
           done={() => {
             announce(`${chosen.action.label}: accepted`);
+            if (chosen.name === 'resume') followAgain();
             onDone?.();
           }}
         />

@@ -66,7 +66,7 @@ export interface Action {
 const resume: Action = {
   label: 'Resume',
   role: 'operate',
-  says: 'Continues after a pause, and retries what failed.',
+  says: 'Continues after a pause, and retries what failed. An interrupted run continues, and keeps its pause or stop.',
   isMain: true,
 };
 const throttle: Action = {
@@ -135,7 +135,7 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
       label: 'Abandon',
       isDangerous: true,
       role: 'approve',
-      says: 'Ends the workflow and leaves the machine unchanged. "quorumshift resume <replica> --from-record" continues the migration.',
+      says: 'Ends the workflow and leaves the machine unchanged. Resume continues the migration.',
       reason: 'required',
     },
   },

@@ -31,7 +31,15 @@ export function Cluster({ name }: { readonly name: string }) {
   return (
     <>
       <RunHead name={`Cluster ${name}`} id={rolloutId} summary={summary} report={state}>
-        {status !== null && <ClusterActions cluster={state} status={status} />}
+        {status === null ? (
+          <Actions
+            subject={{ kind: 'cluster', name }}
+            allowed={summary.actions}
+            next={summary.next}
+          />
+        ) : (
+          <ClusterActions cluster={state} status={status} />
+        )}
       </RunHead>
       {status !== null && <Status cluster={state} status={status} />}
     </>

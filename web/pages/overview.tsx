@@ -13,6 +13,7 @@ import { Since, Time } from '../parts/time.tsx';
 import { VirtualList } from '../parts/virtual-list.tsx';
 import { linkTo } from '../route.ts';
 import { StartLink } from '../start/start-link.tsx';
+import { Interrupted } from './interrupted.tsx';
 import { familyOf, withShortDigests } from '../wording.ts';
 import { sameStorage } from '../../core/view/rollout-policy.ts';
 
@@ -41,6 +42,7 @@ export function Overview() {
         <StartLink within="any">Plan a migration</StartLink>
       </div>
       {refusal !== null && <Refused refusal={refusal} />}
+      <Interrupted />
       {state === null ? refusal === null && <Loading /> : <Lists state={state} />}
     </>
   );

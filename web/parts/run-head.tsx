@@ -6,6 +6,7 @@ import { linkTo } from '../route.ts';
 import { Families } from './goal.tsx';
 import { Badge } from './mark.tsx';
 import { Time } from './time.tsx';
+import { Waiting } from './waiting.tsx';
 
 /** What a page of a migration or rollout begins with. */
 export function RunHead({
@@ -21,7 +22,9 @@ export function RunHead({
   /** The cluster whose rollout it belongs to. */
   readonly cluster?: string | undefined;
   readonly summary: RunView;
-  readonly report: Pick<Schemas['Migration'], 'startedAt' | 'closedAt' | 'failure'>;
+  readonly report: Pick<Schemas['Migration'], 'startedAt' | 'closedAt' | 'failure'> & {
+    readonly status: unknown;
+  };
   /** Its actions. */
   readonly children?: ComponentChildren;
 }) {
@@ -59,6 +62,7 @@ export function RunHead({
           {failure}
         </p>
       )}
+      {report.status === null && <Waiting waiting={summary.waiting} />}
       {unanswered !== null && (
         <p class={`callout tone-${outcome === null ? 'failed' : 'waits'}`}>
           {outcome === null ? 'Its status is' : 'Its details are'} not available, because{' '}

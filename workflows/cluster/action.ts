@@ -1,5 +1,5 @@
 /** The actions of a cluster rollout. next-action.ts chooses one, and actions.ts carries it out. */
-import type { ProofName } from '../../activities/contract.ts';
+import type { ProofName, Recalled } from '../../activities/contract.ts';
 import type { RolloutMember } from '../../schemas/cluster-rollout.ts';
 import type { RolloutOutcome } from '../messages.ts';
 import { waitFor, type ActionOf } from '../shared/actions.ts';
@@ -11,6 +11,9 @@ export interface ClusterActions {
   wait: { readonly waiting: Reason; readonly untilMs?: number };
   'wait-for-agents': { readonly waiting: Reason; readonly hosts: readonly string[] };
   'read-rollout': object;
+  'await-store': object;
+  /** Applies what the store has kept of an earlier workflow. */
+  'take-over': { readonly recalled: Recalled };
   amend: { readonly members: readonly RolloutMember[] };
   /** Finds out in which state an earlier run left the members. */
   'find-members': object;

@@ -26,10 +26,18 @@ import {
 import { giveUpMs, isUntouched } from './blocked.ts';
 import { checkMembers, checkNext } from './check-members.ts';
 import { dropMember, giveUpDeleted } from './departures.ts';
+import { recallRollback, takeOver, verifyRecord } from './earlier-run.ts';
 import { checkBeforeFinalize } from './finalize-check.ts';
 import { checkAgainMs } from './group-risk.ts';
 import { memberAttemptOf, memberMigrationId } from './member-input.ts';
-import { candidateOf, hasFailedToStart, isGoingBack, isOpen, type Member } from './members.ts';
+import {
+  candidateOf,
+  hasFailedToStart,
+  isGoingBack,
+  isOpen,
+  isSoaking,
+  type Member,
+} from './members.ts';
 import type { MemberMigrations } from './migrations.ts';
 import { alarmMs } from './next-action.ts';
 import { preflight } from './preflight.ts';
@@ -97,6 +105,14 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     obeyEarly(state, log);
   },
 
+  'await-store': ({ state }) => untilNews(state),
+
+  'take-over'({ state, log }, { recalled }) {
+    const by = takeOver(state, recalled);
+    const key = workflowInfo().firstExecutionRunId;
+    if (by !== null) log.add(clusterLine(state, { by, action: 'resume', reason: '', key }));
+  },
+
   amend({ state }, { members }) {
     amend(state, members);
     if (state.fleet.coordinator !== null && rules.marksAmendmentInFleet()) state.isAmended = true;
@@ -126,16 +142,28 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
         return { host: theMember(state, member).spec.host, reason: `${member}: ${problem ?? ''}` };
       });
     if (state.away.length > 0) return;
+    if (state.keeping !== undefined && state.isVerified !== true) {
+      const open = members.filter(({ binding }) =>
+        memberAttemptOf(binding?.migrationId ?? null, rolloutId),
+      );
+      await Promise.all(open.map(({ member }) => verifyRecord(state, theMember(state, member))));
+      if (state.refusal !== undefined) return;
+      state.isVerified = true;
+    }
     for (const { member: name, binding } of members) {
       const member = theMember(state, name);
       const { contact } = member;
       const migrationId = binding?.migrationId ?? binding?.lastEnded ?? null;
       const earlier = memberAttemptOf(migrationId, rolloutId);
-      if (member.report !== null || isOpen(member)) continue;
+      if (member.report !== null || isOpen(member) || (member.isLeftOut && state.keeping)) continue;
       if (earlier !== null) {
         Object.assign(member, earlier, { migrationId, stage: 'moving' });
         contact.isRecalled = binding?.migrationId == null;
         if (!contact.isRecalled && rules.tracksRecords(state)) member.isRecorded = 'yes';
+        if (state.keeping !== undefined && binding && !contact.isRecalled) {
+          member.isFoundSettled = binding.rollingBack || isSoaking(binding);
+          if (binding.rollingBack) recallRollback(state, member);
+        }
         // If its run fails, a retry must read the outcome again, and not begin the migration anew.
         if (contact.isRecalled && rules.recallsAgain()) member.isRecorded ??= 'maybe';
         // A report that arrived before the record was read was not kept, so request one at once.
@@ -222,7 +250,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const line = permitLine(state, { member, proof, untilMs: closesMs });
     if (!(await log.permits(line))) return;
     const nowMs = Date.now();
-    const by = state.approvedBy ?? rolloutOf(state).requestedBy;
+    const by = state.approvedBy ?? state.earlier?.approvedBy ?? rolloutOf(state).requestedBy;
     if (rules.tracksRecords(state)) member.isRecorded ??= 'maybe';
     member.granted = { digest: proof?.digest ?? '', atMs: nowMs };
     if (proof === null) {

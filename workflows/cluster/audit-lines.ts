@@ -50,7 +50,7 @@ export function startLine(state: ClusterState, runId: string): AuditEntry {
   const places = members.map(({ member, host }) => `${member} on ${host}`).join(', ');
   const by = fleet.coordinator === null ? '' : ` for ${fleet.coordinator}`;
   return clusterLine(state, {
-    by: requestedBy,
+    by: request.resume?.by ?? requestedBy,
     action: 'start',
     reason: `${rolloutId}${by}: ${places}${markers.policy}${canonicalJson(policy)}`,
     digests: request.rollout.kind === 'snapshot' ? [request.rollout.snapshot] : [],
@@ -77,7 +77,7 @@ function reasonOf(state: ClusterState, request: Parameters<typeof requestLine>[1
     if (departed !== true) return member;
     return `${member}, which ${memberNamed(state, member)?.isRebuilt ? 'was rebuilt' : 'has left the group'}`;
   }
-  if (request.name === 'abandon') return request.given.reason;
+  if (request.name === 'abandon' || request.name === 'pause') return request.given.reason ?? '';
   if (request.name === 'amend') {
     return request.given.members.map(({ member, host }) => `${member} on ${host}`).join(', ');
   }

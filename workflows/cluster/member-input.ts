@@ -1,4 +1,5 @@
 /** Builds the input of a member's migration. The result is the same whenever it is built. */
+import { migrationDifference } from '../../core/migration/input-difference.ts';
 import { migrationInputText } from '../../core/migration/migration-input-text.ts';
 import type { ClusterRollout, RolloutMember } from '../../schemas/cluster-rollout.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
@@ -38,6 +39,22 @@ export function memberInput(migration: MemberMigration): MigrationInput {
     standalone: null,
     requestedBy,
   };
+}
+
+/**
+ * Says how a record's migration differs from the one that the rollout would give its id. Null if it
+ * does not, or if the id is not one of the rollout's.
+ */
+export function recordDifference(rollout: ClusterRollout, recorded: MigrationInput): string | null {
+  const { migrationId, replica } = recorded;
+  const spec = rollout.members.find(({ member }) => member === replica.member);
+  const { step } = memberAttemptOf(migrationId, rollout.rolloutId) ?? {};
+  if (spec === undefined || step === undefined) return null;
+  const difference = migrationDifference(
+    recorded,
+    memberInput({ rollout, spec, step, migrationId }),
+  );
+  return difference && `for ${rollout.cluster}/${spec.member}, ${difference}`;
 }
 
 /** The same digest as in schemas/input-digest.ts. */

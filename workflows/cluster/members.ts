@@ -62,6 +62,10 @@ export class Member {
   lastSeen?: Marked['lastSeen'];
   /** Its machine went back in time during this migration. */
   wasReverted?: boolean;
+  /** An operator has skipped it. */
+  isLeftOut?: boolean;
+  /** Its record showed a soak or a rollback when it was found, which no pause interrupts. */
+  isFoundSettled?: boolean;
   /** It has left its group, and an operator has skipped it (departures.ts). */
   givenUp?: Decision;
   /** The last request to give it up has found it rebuilt, and still in its group. */
@@ -333,7 +337,7 @@ function failureOf(member: Member, report: MemberReport): string | null {
   return (rollingBack || wantsBack) && member.back === null ? `it rolls back${why}` : null;
 }
 
-export function isSoaking({ phase }: MemberReport): boolean {
+export function isSoaking({ phase }: Pick<MemberReport, 'phase'>): boolean {
   return phase === 'soak' || phase === 'soak-validate' || phase === 'finalize';
 }
 

@@ -21,6 +21,7 @@ import { Children } from '../shared/children.ts';
 import { signedFor, signedOf } from '../shared/signed-orders.ts';
 import { memberInput, memberInputDigest, memberMigrationId } from './member-input.ts';
 import { isBeginning, isOpen, type Member } from './members.ts';
+import { expectedDigest } from './own-migrations.ts';
 import { rules } from './rules.ts';
 import {
   givenUpOf,
@@ -55,7 +56,8 @@ export class MemberMigrations extends Children<Order, ClusterState> {
   async ask(member: Member, migrationId: string): Promise<void> {
     const { contact } = member;
     const coordinator = workflowInfo().workflowId;
-    const request = { coordinator, migrationId, asker: coordinator };
+    const inputDigest = expectedDigest(this.state, member, migrationId);
+    const request = { coordinator, migrationId, inputDigest, asker: coordinator };
     const isThere = await this.outbox.send(this.#workflowIdOf(member), coordinateSignal, request);
     const state = isThere ? 'asked' : isOpen(member) ? 'lost' : 'heard';
     Object.assign(contact, { state, sinceMs: Date.now(), tries: contact.tries + 1 });
@@ -148,13 +150,14 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     // A serving member rolls back in its turn, after a check of the group, and is not finalized.
     const awaitsTurn = member.stage === 'soaking' && member.back?.sentMs === null;
     if (awaitsTurn && rules.rollsBackInTurn(state)) return;
+    const isSettled = member.isFoundSettled === true && state.found !== 'yes';
     if (member.back !== null) {
       sendOrder(state, member, {
         order: 'rollback',
         by: member.back.by,
         reason: member.back.reason,
       });
-    } else if (paused && (member.stage === 'moving' || isBeginning(member))) {
+    } else if (paused && !isSettled && (member.stage === 'moving' || isBeginning(member))) {
       sendOrder(state, member, { order: 'pause', by });
     }
     const { final } = member;
@@ -172,6 +175,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
       ...order,
       operationId: uuid4(),
       migrationId,
+      inputDigest: expectedDigest(this.state, member, migrationId),
       cancelledMs,
       site: siteTermsOf(this.state),
       ...signed,

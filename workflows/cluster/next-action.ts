@@ -68,8 +68,13 @@ export function alarmMs(state: ClusterState, nowMs: number): number {
 }
 
 export function nextAction(state: ClusterState, nowMs: number): ClusterAction {
-  if (state.abandon !== null) return { do: 'end', outcome: 'abandoned' };
+  if (state.abandon !== null || state.refusal !== undefined)
+    return { do: 'end', outcome: 'abandoned' };
   if (state.rollout === null) return { do: 'read-rollout' };
+  if (state.recalled !== undefined) return { do: 'take-over', recalled: state.recalled };
+  // Without the store it still finds its members, and rolls them back.
+  if (state.keeping?.stage === 'recalling' && state.log.problem === null)
+    return { do: 'await-store' };
   if (state.dropsDeletedFor !== undefined)
     return { do: 'give-up-deleted', by: state.dropsDeletedFor };
   const left = state.members.find(({ givenUp, stage }) => givenUp && stage !== 'skipped');
@@ -325,7 +330,9 @@ function toCutOver(state: ClusterState, member: Member, nowMs: number): ClusterA
   }
   if (state.paused) return paused;
   const needsApproval = proof !== null || isApprovedAtStop(state, member);
-  if (needsApproval && state.approvedBy === null) return untilApproved(state);
+  // The member was stopped under an earlier workflow's approval, which covers its cutover.
+  const wasApproved = awaitsCutoverDown(member) && state.earlier?.approvedBy != null;
+  if (needsApproval && state.approvedBy === null && !wasApproved) return untilApproved(state);
   const permit = { do: 'permit', member: member.spec.member, proof } as const;
   // The cutover is a stopped member's way back into a group, which may need it (AVAIL-2).
   const isWayBack = awaitsCutoverDown(member) && rules.bringsStoppedMemberBack(state);

@@ -13,6 +13,7 @@ import {
   type ClusterOrder,
 } from '../messages.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
+import { untilKept } from '../shared/kept-run.ts';
 import {
   isNew,
   refuse,
@@ -24,6 +25,7 @@ import { takeSigned } from '../shared/signed-orders.ts';
 import { unfinishedBesides } from './amendment.ts';
 import { requestLine } from './audit-lines.ts';
 import { askGroup, forgetRefusal, whyKept, whyNotRebuilt } from './departures.ts';
+import { leaveOut } from './earlier-run.ts';
 import {
   canBeSkipped,
   canGoBack,
@@ -35,6 +37,7 @@ import {
   retry,
   type Member,
 } from './members.ts';
+import { asReported } from './own-migrations.ts';
 import { holdRepeatedStarts, receiveOutage, receiveRestart } from './repeated-starts.ts';
 import { noteUnfollowed } from './reports.ts';
 import {
@@ -86,6 +89,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       if (state.pauses !== pauses) return;
       if (takesSlot) state.needsSlot = false;
       state.paused = false;
+      delete state.heldBy;
       endHold(state);
       state.problem = null;
       if (state.waiting?.kind === 'failed' && rules.movesWhileRetrying(state)) state.waiting = null;
@@ -110,7 +114,9 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
   },
   approve: {
     apply: (state, { by }) => {
-      state.approvedBy ??= by;
+      // A fleet's approval may have waited while the run recalled that its members had changed.
+      const isForOthers = state.isAmended === true && by === state.fleet.coordinator;
+      if (!isForOthers || state.keeping === undefined) state.approvedBy ??= by;
     },
   },
   allow: {
@@ -134,6 +140,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
         sendToAll(state, isUnderWay, { order: 'throttle', by, bytesPerSecond });
       }
       state.bytesPerSecond = bytesPerSecond;
+      state.isThrottledAlone = by !== state.fleet.coordinator;
       checkAgain(state);
     },
   },
@@ -157,8 +164,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
         return;
       }
       if (member === undefined || !canBeSkipped(member)) return;
-      member.reason ??= 'an operator skipped it';
-      Object.assign(member, { stage: 'skipped', migrationId: null, foreign: null });
+      leaveOut(member);
       state.problem = null;
       if (rules.forgetsRefusalAtSkip(state)) forgetRefusal(state, member);
     },
@@ -212,7 +218,8 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
   },
 };
 
-export function serveCluster(state: ClusterState, log: ClusterLog): void {
+/** @param isStored whether the control store has the present decisions */
+export function serveCluster(state: ClusterState, log: ClusterLog, isStored = () => true): void {
   setHandler(clusterStatusQuery, () => clusterStatus(state, Date.now()));
   setHandler(
     memberReportSignal,
@@ -224,11 +231,13 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
       isPausedInStep,
       alarms,
       outage,
-      ...report
+      inputDigest,
+      ...sent
     }) => {
       // No member is known before the pinned configuration is read. Each is asked later.
       if (state.rollout === null) return;
       chooseReportRules(state);
+      const report = asReported(state, sent, inputDigest);
       if (report.lowSpace !== undefined && !rules.waitsForRoom()) delete report.lowSpace;
       if (cancelledMs !== undefined && rules.receivesCancel(state))
         receiveCancel(state, report, cancelledMs);
@@ -273,6 +282,7 @@ export function serveCluster(state: ClusterState, log: ClusterLog): void {
       const takesSlot = !state.paused;
       accept(state, log, name === 'resume' ? { name, given: { ...given, takesSlot } } : request);
     },
+    settle: (name) => untilKept(state, name, isStored),
   });
 }
 

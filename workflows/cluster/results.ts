@@ -1,6 +1,7 @@
 /** Applies the news from a cluster's migrations to the rollout's state. */
 import type { Marked } from '../../activities/contract.ts';
 import type { MemberReport } from '../messages.ts';
+import { continueDecisions } from './earlier-run.ts';
 import { memberAttemptOf } from './member-input.ts';
 import { beginAnew, Member, takeReport, withoutResumedFailure } from './members.ts';
 import { rules } from './rules.ts';
@@ -20,11 +21,13 @@ export function allFound(state: ClusterState): void {
     if (wasBack) beginAnew(member);
   }
   if (state.members.some(({ step }) => step === 'binary')) beginSecondStep(state);
-  if (state.rollback === null) return;
+  const { rollback } = state;
+  continueDecisions(state);
+  if (rollback === null) return;
   // A pause or an emergency stop that came after the request delays the rollback.
   const { pauses, rollbackPauses = pauses } = state;
   const isDelayed = state.paused && rollbackPauses < pauses && rules.pausesEarlyRollback();
-  rollBack(state, null, state.rollback, isDelayed ? rollbackPauses : pauses);
+  rollBack(state, null, rollback, isDelayed ? rollbackPauses : pauses);
 }
 
 /**
@@ -47,7 +50,10 @@ export function receiveReport(
   const runs = report.outcome === null && !report.failed;
   // Its record says that it has ended: it runs again only to report its outcome.
   const isEnding = () => contact.isRecalled && report.migrationId === member.migrationId;
-  const isAdopted = isUnknown && runs && earlier !== null && !(isEnding() && awaitsEnd());
+  // A start that has crossed the last report runs a spent id again, only to repeat its outcome.
+  const isSpent = state.keeping !== undefined && earlier !== null && isBefore(earlier, member);
+  const isAdopted =
+    isUnknown && runs && earlier !== null && !isSpent && !(isEnding() && awaitsEnd());
   if (isAdopted) {
     Object.assign(member, earlier, { migrationId: report.migrationId });
     // Its record names the previous migration, which has ended.
@@ -65,6 +71,10 @@ export function receiveReport(
   // It is asked at once to report to this rollout from now on.
   if (isAdopted) member.contact.sinceMs = 0;
   state.news += 1;
+}
+
+function isBefore(earlier: Pick<Member, 'step' | 'attempt'>, { step, attempt }: Member): boolean {
+  return earlier.step === step ? earlier.attempt < attempt : earlier.step === 'storage';
 }
 
 /**

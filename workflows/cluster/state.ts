@@ -2,11 +2,14 @@
  * The state of a cluster rollout: its members, the requests, and the last check of the group. It is
  * plain JSON, so that a run that continues as new can hand over all of it.
  */
+import type { Recalled } from '../../activities/contract.ts';
 import { isSpared } from '../../core/migration/compaction.ts';
+import type { Hold } from '../../core/migration/holds.ts';
 import { addOverrides, type SiteTerms } from '../../core/migration/overrides.ts';
 import type { GroupHealth, Refusal } from '../../core/raft/quorum.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
 import type { ClusterRollout, RolloutMember } from '../../schemas/cluster-rollout.ts';
+import type { KeptCluster } from '../../schemas/kept-run.ts';
 import type {
   Allowance,
   ClusterOrder,
@@ -20,6 +23,7 @@ import type {
 } from '../messages.ts';
 import type { LogState } from '../shared/audit-log.ts';
 import type { Unsigned } from '../shared/children.ts';
+import type { Keeping } from '../shared/kept-run.ts';
 import type { Notified } from '../shared/notices.ts';
 import type { Told } from '../shared/problems.ts';
 import type { PendingRequest } from '../shared/requests.ts';
@@ -91,6 +95,17 @@ export class ClusterState extends ReplayedRules {
   told?: Told;
   news = 0;
 
+  /** Its exchange with the control store (earlier-run.ts). */
+  keeping?: Keeping;
+  /** The store's answer, until the loop has applied it. */
+  recalled?: Recalled;
+  /** The decisions of an earlier workflow that concern single members. */
+  earlier?: Pick<KeptCluster, 'approvedBy' | 'rollbacks'>;
+  /** The input has been compared with the machines' records, also by an earlier workflow. */
+  isVerified?: boolean;
+  /** The id belongs to another input, so the workflow fails without changing anything. */
+  refusal?: { readonly of: 'store' | 'record'; readonly difference: string };
+
   members: Member[] = [];
   /** Migrations of an earlier run: `asked` while they have not all reported. */
   found: 'no' | 'asked' | 'yes' = 'no';
@@ -128,9 +143,13 @@ export class ClusterState extends ReplayedRules {
   /** Absent in state from earlier releases. */
   site?: SiteTerms;
   paused: boolean;
+  /** The pause that an earlier workflow has left, until it is lifted. */
+  heldBy?: Hold;
   /** Raised by each pause: a resume that was requested before one does not end it. */
   pauses = 0;
   bytesPerSecond: number | null;
+  /** The last throttle was an operator's, and not its fleet's. */
+  isThrottledAlone?: boolean;
   /** Who approved the cutovers; null if nobody has yet. */
   approvedBy: string | null = null;
   rollback: Decision | null = null;
@@ -198,6 +217,7 @@ export class ClusterState extends ReplayedRules {
     this.request = request;
     this.startedMs = nowMs;
     this.paused = paused;
+    if (request.resume !== undefined) this.operationIds = [request.resume.operationId];
     this.bytesPerSecond = bytesPerSecond;
     // Above the numbers of every earlier run, also of one that was terminated.
     this.fleet = { coordinator, asked: 0, reports: nowMs };
@@ -343,7 +363,7 @@ export function haveAllEnded(state: ClusterState): boolean {
 export function stageOf(state: ClusterState, nowMs: number): ClusterStage {
   if (state.outcome !== null) return 'ended';
   // Its fleet would take any later stage for a canary that has soaked.
-  if (state.gaveUp !== undefined) return 'preflight';
+  if (state.gaveUp !== undefined || state.refusal !== undefined) return 'preflight';
   const isBack = state.rollback !== null && haveAllEnded(state) && rules.endsAsRollingBack(state);
   if (state.isOver || isBack) return state.rollback === null ? 'finalizing' : 'rolling-back';
   if (goingBack(state).length > 0) return 'rolling-back';

@@ -27,6 +27,7 @@ export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus
     waiting: shownWait(state),
     refusals: [...refusals],
     paused,
+    ...(state.heldBy && { heldBy: state.heldBy }),
     bytesPerSecond,
     actions: actionsOf(state),
     outcome,

@@ -23,9 +23,10 @@ import {
 import { carryOut, waitingSince } from '../shared/actions.ts';
 import { keepShown } from '../shared/attributes.ts';
 import { AuditLog } from '../shared/audit-log.ts';
+import { areAnswered, beginKeeping, beginRecall, isKept, keepStored } from '../shared/kept-run.ts';
 import { keepNotifying, waitEvent, type NoticeEvent } from '../shared/notices.ts';
 import { Outbox } from '../shared/outbox.ts';
-import { applyRequest } from '../shared/requests.ts';
+import { applyRequest, refuse } from '../shared/requests.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
 import type { ClusterAction } from './action.ts';
 import { clusterActions } from './actions.ts';
@@ -33,6 +34,7 @@ import { attentionOf, isFollowed, needBehindWait, ownWaits } from './attention.t
 import { clusterLine, startLine } from './audit-lines.ts';
 import { noteWait } from './blocked.ts';
 import { watchDepartures } from './departures.ts';
+import { keptCluster, recall } from './earlier-run.ts';
 import { isDown, isOpen } from './members.ts';
 import { readMembership } from './membership.ts';
 import { MemberMigrations } from './migrations.ts';
@@ -41,7 +43,7 @@ import { reportProblems } from './problems.ts';
 import { reportToFleet } from './reports.ts';
 import { cancelCluster, clusterRequests, serveCluster, type ClusterLog } from './requests.ts';
 import { chooseRules, rules, withRules } from './rules.ts';
-import { ClusterState, stageOf, unreadRollout } from './state.ts';
+import { ClusterState, rolloutOf, stageOf, unreadRollout } from './state.ts';
 import { clusterEffect, clusterStanding, departureOf, holdsLeader, waitingOf } from './status.ts';
 
 export async function migrateCluster(
@@ -51,24 +53,33 @@ export async function migrateCluster(
   chooseRules(state);
   if ('rollout' in request) takeSigned(state, request);
   state.group &&= withRules(state.group);
-  const log: ClusterLog = new AuditLog(state, (asked) =>
-    applyRequest(state, clusterRequests, asked),
+  if ('rollout' in request) beginRecall(state);
+  const log: ClusterLog = new AuditLog(
+    state,
+    (asked) => applyRequest(state, clusterRequests, asked),
+    () => isKept(state) || state.isOver,
   );
+  const isStored = keepStored(state, () => keptCluster(state));
   // Requests may have arrived with the start, but the start's line comes first.
   const { firstExecutionRunId: runId } = workflowInfo();
   if (state.rollout !== null) log.add(startLine(state, runId));
-  serveCluster(state, log);
+  serveCluster(state, log, isStored);
   CancellationScope.current().cancelRequested.catch(() => cancelCluster(state, log));
-  return CancellationScope.nonCancellable(() => migrate(state, log));
+  return CancellationScope.nonCancellable(() => migrate(state, log, isStored));
 }
 
-async function migrate(state: ClusterState, log: ClusterLog): Promise<MigrateClusterResult> {
+async function migrate(
+  state: ClusterState,
+  log: ClusterLog,
+  isStored: () => boolean,
+): Promise<MigrateClusterResult> {
   const outbox = new Outbox();
   const migrations = new MemberMigrations(state, outbox);
   const run = { state, migrations, log, isReadingWindow: false };
   const isReported = reportToFleet(state, outbox);
   const isShown = showCluster(state);
   const isTold = notifyAbout(state);
+  void recall(state);
   void readMembership(state);
   void watchDepartures(state, log);
   const { firstExecutionRunId: runId } = workflowInfo();
@@ -82,18 +93,26 @@ async function migrate(state: ClusterState, log: ClusterLog): Promise<MigrateClu
   let outcome: RolloutOutcome | null = null;
   while (outcome === null) {
     chooseRules(state);
+    beginKeeping(state);
     const action = nextAction(state, Date.now());
     show(state, action, Date.now());
     isWaiting = 'waiting' in action;
     if (action.do === 'end') ({ outcome } = action);
     else if (workflowInfo().continueAsNewSuggested) {
-      await condition(() => migrations.areDelivered);
+      await condition(() => migrations.areDelivered && areAnswered(state));
       return continueAsNew<typeof migrateCluster>({ state });
     } else await carryOut(clusterActions, run, action);
   }
 
   // It ends once that is recorded, even if that takes days. It accepts no more requests meanwhile.
   Object.assign(state, { isOver: true, waiting: null });
+  if (state.refusal !== undefined) {
+    const actual = `it was started with another input: ${state.refusal.difference}`;
+    // Its requests have taken no effect, and must not count for the run that has the id.
+    log.add(clusterLine(state, { action: 'refuse-start', reason: actual, key: runId }));
+    await condition(() => log.isWritten && isStored() && migrations.areDelivered);
+    refuse('rollout.conflict', { rollout: rolloutOf(state).rolloutId, actual });
+  }
   const { givenUp } = state.members.find((one) => one.givenUp) ?? {};
   state.reason = (state.abandon ?? state.rollback ?? givenUp)?.reason ?? state.gaveUp ?? null;
   if (outcome === 'abandoned') {
@@ -102,9 +121,10 @@ async function migrate(state: ClusterState, log: ClusterLog): Promise<MigrateClu
   const why = state.reason === null ? '' : `: ${state.reason}`;
   const end = `${(state.rollout ?? unreadRollout(state)).rolloutId}: ${outcome}${why}`;
   log.add(clusterLine(state, { action: 'end', reason: end, key: runId }));
-  await condition(() => log.isWritten);
+  await condition(() => log.isWritten && isStored());
   state.outcome = outcome;
   await condition(() => migrations.areDelivered && isReported() && isShown() && isTold());
+  if (!areAnswered(state)) await condition(() => areAnswered(state));
   const members = state.members.map(({ spec, stage }) => [spec.member, stage] as const);
   return { outcome, reason: state.reason, members: Object.fromEntries(members) };
 }

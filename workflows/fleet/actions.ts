@@ -8,6 +8,7 @@ import { untilNews } from '../shared/wait-for-event.ts';
 import { readWindow } from '../shared/windows.ts';
 import { fleetLine } from './audit-lines.ts';
 import { FleetCluster } from './clusters.ts';
+import { recall } from './earlier-run.ts';
 import type { FleetActions } from './next-action.ts';
 import type { FleetLog } from './requests.ts';
 import { countEnded, endCluster, skipBlocked, startAgain } from './results.ts';
@@ -42,13 +43,16 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
   wait: ({ state }, { untilMs }) => untilNews(state, untilMs),
 
   async open({ state, log }) {
-    const { fleet, rolloutId, snapshot, requestedBy, dueMs } = state.request;
+    const { fleet, rolloutId, snapshot, requestedBy, dueMs, resume } = state.request;
     const { fresh, startedMs } = await untilStored(state, () =>
       storeCalls().openRollout({ fleet, rolloutId, snapshot, dueMs }),
     );
+    if (state.keeping !== undefined) await recall(state);
+    // A start line after the end would say that the abandon was undone.
+    if (state.keeping !== undefined && state.abandon !== undefined) return;
     const adoptFrom = fresh ? null : 0;
     Object.assign(state, { isOpened: true, isResumed: !fresh, startedMs, adoptFrom });
-    log.add(fleetLine(state, { by: requestedBy, action: 'start', reason: '' }));
+    log.add(fleetLine(state, { by: resume?.by ?? requestedBy, action: 'start', reason: '' }));
   },
 
   /**
@@ -62,16 +66,24 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
       clusters,
       runs.filter((one) => one.state === 'running'),
     );
-    await rollouts.coordinate(running.map((one) => add(state, one)));
+    await rollouts.adopt(running.map((one) => add(state, one)));
     state.adoptFrom = next;
     state.settledMs = Date.now() + firstReportsMs;
   },
 
   async 'adopt-lost'({ state, rollouts }, { from }) {
     const { clusters, next } = await readPage(state, from);
-    const lost = begunAmong(state, clusters, await rollouts.describe(clusters));
-    for (const one of lost)
-      if (!state.skip.includes(one.cluster)) startAgain(state, add(state, one));
+    const runs = await rollouts.describe(clusters);
+    const moving = runs.filter(({ wasMoving }) => wasMoving).map(({ workflowId }) => workflowId);
+    for (const one of begunAmong(state, clusters, runs)) {
+      if (state.skip.includes(one.cluster)) continue;
+      const member = add(state, one);
+      startAgain(state, member);
+      if (state.keeping === undefined) continue;
+      member.reason = 'its workflow is gone, and starts again when the fleet continues';
+      // Its member may be out of service, so it gets the first slot.
+      if (moving.includes(clusterWorkflowId(one.cluster))) member.lost = 1;
+    }
     state.lostFrom = next;
   },
 
@@ -253,7 +265,9 @@ function begunAmong(
 function add(state: FleetState, { cluster, hosts, position }: Candidate): FleetCluster {
   passPosition(state, position);
   state.begun += 1;
-  const member = new FleetCluster({ cluster, hosts, position, begun: state.begun }, Date.now());
+  // A cluster that was rolling back continues before any other, as if it had begun last.
+  const begun = state.begun + (state.earlier?.rollingBack.includes(cluster) ? state.total : 0);
+  const member = new FleetCluster({ cluster, hosts, position, begun }, Date.now());
   state.clusters = [...state.clusters, member];
   return member;
 }

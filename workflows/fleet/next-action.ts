@@ -92,13 +92,14 @@ function toBegin(state: FleetState, nowMs: number): FleetAction | null {
 }
 
 /**
- * A cluster whose workflow was lost with the fleet's begins again in its turn. A rollback or the
- * deadline ends the turns, and would leave its migrations open.
+ * Finds the clusters whose workflows were lost with the fleet's, because one may have a node down.
+ * Before 0.12.0, such a cluster began again in its turn, unless a rollback or the deadline came.
  */
 function toAdoptLost(state: FleetState, nowMs: number): FleetAction | null {
   const { isResumed, rollback, lostFrom: from = 0 } = state;
   if (!isResumed || from === null || !rules.adoptsLostClusters(state)) return null;
-  return rollback !== null || nowMs >= deadlineMsOf(state) ? { do: 'adopt-lost', from } : null;
+  const isDue = state.keeping !== undefined || rollback !== null || nowMs >= deadlineMsOf(state);
+  return isDue ? { do: 'adopt-lost', from } : null;
 }
 
 function toEnd(state: FleetState, nowMs: number): FleetAction | null {

@@ -5,6 +5,7 @@ import type { FleetPage } from '../../activities/messages/store.ts';
 import { addOverrides, isStanding } from '../../core/migration/overrides.ts';
 import { clusterReportSignal, fleetStatusQuery } from '../messages.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
+import { untilKept } from '../shared/kept-run.ts';
 import {
   refuse,
   serveUpdates,
@@ -151,7 +152,8 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
   },
 };
 
-export function serveFleet(state: FleetState, log: FleetLog): void {
+/** @param isStored whether the control store has the present decisions */
+export function serveFleet(state: FleetState, log: FleetLog, isStored = () => true): void {
   setHandler(fleetStatusQuery, () => fleetStatus(state, Date.now()));
   setHandler(clusterReportSignal, (report) => {
     if (isUnfollowed(state, report) && rules.answersUnfollowed()) {
@@ -175,6 +177,7 @@ export function serveFleet(state: FleetState, log: FleetLog): void {
       const line = fleetLine(state, { by: given.by, action: name, reason, key: given.operationId });
       log.accept(line, noted(state, request), { isAtOnce: atOnce.includes(name) });
     },
+    settle: (name) => untilKept(state, name, isStored),
   });
 }
 
@@ -210,9 +213,10 @@ function lacksApproval(state: FleetState, wave: number): boolean {
 }
 
 /** Treats a cancellation as an emergency stop. Nothing is undone, and an operator decides. */
-export function cancelFleet(state: FleetState): void {
+export function cancelFleet(state: FleetState, log?: FleetLog): void {
   const stopped = { by: 'cancel', reason: 'the workflow was cancelled' };
   hold(state, () => (state.stopped = stopped));
+  if (state.keeping !== undefined) log?.add(fleetLine(state, { ...stopped, action: 'stop' }));
   state.news += 1;
 }
 
@@ -220,7 +224,7 @@ function reasonOf({ name, given }: PendingRequest<FleetRequests>): string {
   if (name === 'throttle') return `${given.bytesPerSecond ?? 'no limit'}`;
   if (name === 'allow') return given.allow.join(', ');
   if (name === 'skip') return given.cluster;
-  return name === 'stop' || name === 'rollback' || name === 'abandon' ? given.reason : '';
+  return ['pause', 'stop', 'rollback', 'abandon'].includes(name) ? (given.reason ?? '') : '';
 }
 
 function hold(state: FleetState, set: () => void): void {
@@ -238,6 +242,7 @@ function hold(state: FleetState, set: () => void): void {
 function resume(state: FleetState, isThorough: boolean): void {
   const wasHeld = isHeld(state);
   Object.assign(state, { paused: false, stopped: null });
+  delete state.heldBy;
   for (const member of state.clusters) {
     // Clusters in progress stay paused until it is their turn to roll back.
     const goes = state.rollback === null || member.rollingBack;

@@ -107,15 +107,22 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     }
   }
 
+  /** Coordinates an earlier workflow's clusters, which may still have a pause that was lifted. */
+  adopt(members: readonly FleetCluster[]): Promise<void> {
+    const { state } = this;
+    const isLifted = state.keeping?.wasHeld === true && !isHeld(state) && state.rollback === null;
+    return this.coordinate(members, isLifted);
+  }
+
   /** Makes the clusters report to this fleet, now and from now on, under its current requests. */
-  async coordinate(members: readonly FleetCluster[]): Promise<void> {
+  async coordinate(members: readonly FleetCluster[], paused = false): Promise<void> {
     const { state } = this;
     const coordinator = fleetWorkflowId(state.request.fleet);
     const ask = async (member: FleetCluster) => {
       const to = clusterWorkflowId(member.cluster);
       const starts = this.#starts.get(member);
       const isThere = await this.outbox.send(to, coordinateClusterSignal, { coordinator });
-      if (isThere) this.#catchUp(member, { paused: false, bytesPerSecond: null });
+      if (isThere) this.#catchUp(member, { paused, bytesPerSecond: null });
       else this.#notReached(member, starts);
     };
     await Promise.all(members.map(ask));
@@ -155,10 +162,14 @@ export class ClusterRollouts extends Children<Order, FleetState> {
   /** The status of their workflows on the server. */
   async describe(members: readonly { readonly cluster: string }[]): Promise<RunAnswer[]> {
     const answers: RunAnswer[] = [];
+    const { fleet, rolloutId, snapshot } = this.state.request;
+    const of = { coordinator: fleetWorkflowId(fleet), rolloutId, snapshot };
     for (let from = 0; from < members.length; from += describedAtOnce) {
       const some = members.slice(from, from + describedAtOnce);
       const workflowIds = some.map(({ cluster }) => clusterWorkflowId(cluster));
-      const runs = await untilStored(this.state, () => storeCalls().describeRuns({ workflowIds }));
+      const runs = await untilStored(this.state, () =>
+        storeCalls().describeRuns({ workflowIds, of }),
+      );
       answers.push(...runs);
     }
     return answers;

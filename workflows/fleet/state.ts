@@ -5,8 +5,10 @@
 import type { ClusterResult, FleetCluster as Listed, Notice } from '../../activities/contract.ts';
 import type { Effect } from '../../core/migration/compaction.ts';
 import { isBudgetSpent, planWaves, type PlannedWave } from '../../core/migration/fleet-plan.ts';
+import type { Hold } from '../../core/migration/holds.ts';
 import { addOverrides, type SiteTerms } from '../../core/migration/overrides.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
+import type { KeptFleet } from '../../schemas/kept-run.ts';
 import type {
   Allowance,
   Decision,
@@ -17,6 +19,7 @@ import type {
   RolloutWaiting,
 } from '../messages.ts';
 import type { LogState } from '../shared/audit-log.ts';
+import type { Keeping } from '../shared/kept-run.ts';
 import type { PendingRequest } from '../shared/requests.ts';
 import type { WindowState } from '../shared/windows.ts';
 import {
@@ -72,6 +75,9 @@ export class FleetState extends ReplayedRules {
   readonly version = 1;
   readonly request: MigrateFleetRequest;
   startedMs: number;
+  /** Its exchange with the control store, and what it has taken from there (earlier-run.ts). */
+  keeping?: Keeping;
+  earlier?: Pick<KeptFleet, 'begunWaves' | 'rollingBack'>;
   /**
    * The position from which to search for clusters that an earlier run has begun; null if all are
    * known.
@@ -126,6 +132,8 @@ export class FleetState extends ReplayedRules {
   approvedWaves: number;
   announcedWaves = 0;
   paused = false;
+  /** The pause that an earlier workflow has left, until it is lifted. */
+  heldBy?: Hold;
   /** Raised by each pause and stop. */
   pauses = 0;
   stall?: Stall | undefined;
@@ -156,6 +164,7 @@ export class FleetState extends ReplayedRules {
     const { approval, waves } = request.policy;
     this.request = request;
     this.startedMs = nowMs;
+    if (request.resume !== undefined) this.operationIds = [request.resume.operationId];
     // The start is the approval of the first wave.
     this.approvedWaves = approval === 'per-wave' ? 1 : waves.length;
   }

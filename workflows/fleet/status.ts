@@ -39,6 +39,7 @@ export function fleetStatus(state: FleetState, nowMs: number): FleetStatus {
     policy,
     wave: shownWave(state),
     paused,
+    ...(state.heldBy && { heldBy: state.heldBy }),
     bytesPerSecond,
     ...(state.isLimitRemoved === true && { isLimitRemoved: true }),
     outcome,

@@ -25,6 +25,7 @@ import {
 import { carryOut } from '../shared/actions.ts';
 import { keepShown } from '../shared/attributes.ts';
 import { AuditLog, unlessAbandoned, untilStored } from '../shared/audit-log.ts';
+import { areAnswered, beginKeeping, beginRecall, isKept, keepStored } from '../shared/kept-run.ts';
 import { Outbox } from '../shared/outbox.ts';
 import { applyRequest } from '../shared/requests.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
@@ -32,6 +33,7 @@ import { storeCalls } from '../shared/store-calls.ts';
 import { fleetActions, type FleetRun } from './actions.ts';
 import { noteStalls, notifyOfWait } from './attention.ts';
 import { fleetLine } from './audit-lines.ts';
+import { keptFleet } from './earlier-run.ts';
 import { nextAction } from './next-action.ts';
 import { fleetRequests, cancelFleet, serveFleet, type FleetLog } from './requests.ts';
 import { ClusterRollouts } from './rollouts.ts';
@@ -66,15 +68,25 @@ export async function migrateFleet(
       ? unpackFleet(request.state, nowMs, rules.handsReportsOver())
       : new FleetState(request, nowMs);
   if ('fleet' in request) takeSigned(state, request);
-  const log: FleetLog = new AuditLog(state, (asked) => applyRequest(state, fleetRequests, asked));
+  if ('fleet' in request) beginRecall(state);
+  const log: FleetLog = new AuditLog(
+    state,
+    (asked) => applyRequest(state, fleetRequests, asked),
+    () => isKept(state) || state.outcome !== null,
+  );
+  const isStored = keepStored(state, () => keptFleet(state));
   // Reports may have come with the start.
   chooseReportRules(state);
-  serveFleet(state, log);
-  CancellationScope.current().cancelRequested.catch(() => cancelFleet(state));
-  return CancellationScope.nonCancellable(() => migrate(state, log));
+  serveFleet(state, log, isStored);
+  CancellationScope.current().cancelRequested.catch(() => cancelFleet(state, log));
+  return CancellationScope.nonCancellable(() => migrate(state, log, isStored));
 }
 
-async function migrate(state: FleetState, log: FleetLog): Promise<MigrateFleetResult> {
+async function migrate(
+  state: FleetState,
+  log: FleetLog,
+  isStored: () => boolean,
+): Promise<MigrateFleetResult> {
   const rollouts = new ClusterRollouts(state, new Outbox(signalInBatches()));
   const run = { state, rollouts, log };
   setHandler(signedOrdersSignal, (given) => rollouts.passOn(given));
@@ -97,7 +109,7 @@ async function migrate(state: FleetState, log: FleetLog): Promise<MigrateFleetRe
   const end = [`the rollout ${rolloutId} has ended: ${outcome}`, totalEffectText(state.effect)];
   notify(state, 'ended', end.filter(Boolean).join('; '));
   const isQuiet = () => log.isWritten && state.notices.length === 0 && isShown();
-  await condition(() => isQuiet() && rollouts.areDelivered);
+  await condition(() => isQuiet() && rollouts.areDelivered && isStored() && areAnswered(state));
   const reason = (state.abandon ?? state.rollback)?.reason ?? null;
   return { outcome, counts: countsOf(state), reason };
 }
@@ -106,12 +118,15 @@ async function untilEnd(run: FleetRun): Promise<RolloutOutcome> {
   const { state, rollouts, log } = run;
   for (;;) {
     chooseRules(state);
+    beginKeeping(state);
     noteStalls(state, Date.now());
     const action = nextAction(state, Date.now());
     show(state, log, Date.now());
     if (action.do === 'end') return action.outcome;
     if (isLong()) {
-      await condition(() => rollouts.areDelivered);
+      await condition(
+        () => rollouts.areDelivered && (areAnswered(state) || state.abandon !== undefined),
+      );
       if (state.abandon !== undefined) return 'abandoned';
       return continueAsNew<typeof migrateFleet>({ state: packFleet(state) });
     }

@@ -78,6 +78,7 @@ function nextReport(state: ReplicaState): SentMemberReport {
   return {
     member: input.replica.member,
     migrationId: input.migrationId,
+    inputDigest: state.inputDigest,
     seq: rollout.reports,
     phase: phaseOf(state),
     rollingBack: view?.rollingBack ?? false,

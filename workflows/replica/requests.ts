@@ -25,6 +25,7 @@ import {
   serveUpdates,
   type RequestTable,
 } from '../shared/requests.ts';
+import { rules as sharedRules } from '../shared/rules.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
 import type { MigrationLog } from './audit-lines.ts';
 import { continueReverted, isReverted } from './reversion.ts';
@@ -33,6 +34,7 @@ import { askAgentsAgain } from './second-agent.ts';
 import {
   canGoForward,
   canRollBack,
+  canRollBackUnowned,
   isPresentProof,
   isRollbackHeld,
   isSoaking,
@@ -118,8 +120,10 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
   },
   rollback: {
     check: (state) => {
-      const isOpen = state.stage === 'running' && state.rollback === null && canRollBack(state);
-      const required = 'it must have started, and be neither finalized nor already rolling back';
+      const isPossible =
+        (state.stage === 'running' && canRollBack(state)) || canRollBackUnowned(state);
+      const isOpen = state.rollback === null && isPossible;
+      const required = 'it must be neither finalized nor already rolling back';
       const isRefused = state.problem !== null && isRollbackHeld(state);
       require(state, isOpen || isRefused || isReverted(state), 'roll back', required);
     },
@@ -213,11 +217,10 @@ export function cancelReplica(state: ReplicaState): void {
  * Makes the migration report to the rollout that requests it. A migration other than the intended
  * one reports once, and stays under its operators' control.
  */
-function link(
-  { input, rollout }: ReplicaState,
-  { coordinator, migrationId, asker }: CoordinateRequest,
-): void {
-  if (migrationId !== input.migrationId) {
+function link(state: ReplicaState, request: CoordinateRequest): void {
+  const { rollout } = state;
+  const { coordinator, asker } = request;
+  if (!isMeant(state, request)) {
     rollout.asker = asker;
     return;
   }
@@ -226,13 +229,21 @@ function link(
   rollout.asked += 1;
 }
 
+/** An id alone does not make it the rollout's migration, because anybody can choose one. */
+function isMeant(
+  { input, inputDigest }: ReplicaState,
+  named: Pick<MemberOrder, 'migrationId' | 'inputDigest'>,
+): boolean {
+  if ((named.migrationId ?? input.migrationId) !== input.migrationId) return false;
+  return (named.inputDigest ?? inputDigest) === inputDigest || !sharedRules.remembersRuns();
+}
+
 /**
  * Applies a rollout's order. An order that is not possible now changes nothing. A report shows the
  * current state.
  */
 function obey(state: ReplicaState, order: MemberOrder): void {
-  const { migrationId } = state.input;
-  if ((order.migrationId ?? migrationId) !== migrationId || !isNew(state, order)) return;
+  if (!isMeant(state, order) || !isNew(state, order)) return;
   takeSigned(state, order);
   state.site = addOverrides(state, order.site?.allow);
   state.rollout.asked += 1;
@@ -286,6 +297,7 @@ function goOn(state: ReplicaState): void {
 
 function pause(state: ReplicaState, paused: boolean): void {
   state.paused = paused;
+  delete state.heldBy;
   state.isRequested.pause = true;
   state.controlVersion += 1;
 }

@@ -4,6 +4,7 @@
  * values.
  */
 import type { BindingView, Finding, Marked, ProofName } from '../../activities/contract.ts';
+import type { Hold } from '../../core/migration/holds.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import { addOverrides, type SiteTerms } from '../../core/migration/overrides.ts';
 import type { TightSpace } from '../../core/migration/space-budget.ts';
@@ -97,6 +98,8 @@ export class ReplicaState extends ReplayedRules {
   /** The overrides of the site's checks. Absent in state from earlier releases. */
   site?: SiteTerms;
   paused = false;
+  /** The pause that an earlier workflow has left, until it is lifted. */
+  heldBy?: Hold;
   bytesPerSecond: number | null;
   /** Counts the pauses and throttles, so that the machine is sent the newest. */
   controlVersion = 0;
@@ -147,6 +150,7 @@ export class ReplicaState extends ReplayedRules {
     this.lastSeen = request.lastSeen;
     this.holdsForWindow = request.holdsForWindow;
     this.rollback = rollback;
+    if (request.resume !== undefined) this.operationIds = [request.resume.operationId];
     if (request.roster !== undefined) this.node.roster = request.roster;
     if (request.notifies === true) this.notified = {};
     this.rollout = new RolloutLink(coordinator, nowMs);
@@ -332,6 +336,17 @@ export function isSoaking(state: ReplicaState): boolean {
 
 export function canRollBack({ view }: ReplicaState): boolean {
   return view !== null && rollbackStart(positionOf(view)) !== null;
+}
+
+/** Whether a rollback is possible before the migration owns its replica, as while it waits. */
+export function canRollBackUnowned({
+  view,
+  stage,
+  machine: { found },
+  input,
+}: ReplicaState): boolean {
+  if (view !== null || stage !== 'preflight') return false;
+  return found?.migrationId !== input.migrationId || rollbackStart(positionOf(found)) !== null;
 }
 
 /** Whether a rollback can be cancelled. */

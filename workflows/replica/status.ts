@@ -11,6 +11,7 @@ import { spaceFindings } from './space-watch.ts';
 import {
   canGoForward,
   canRollBack,
+  canRollBackUnowned,
   isRollbackHeld,
   isSoaking,
   offeredLosses,
@@ -37,6 +38,7 @@ export function replicaStatus(state: ReplicaState): MigrationStatus {
     view,
     waiting,
     paused,
+    ...(state.heldBy && { heldBy: state.heldBy }),
     bytesPerSecond,
     approved: approval && { digest: approval.digest, generation: approval.generation },
     findings: [
@@ -96,7 +98,8 @@ function actionsOf(state: ReplicaState): string[] {
   // Without a proof it asks whether it may be stopped.
   const isToStop = asks && view?.proof == null;
   const stands = waiting !== null && endedByResume.includes(waiting.kind);
-  const canBegin = stage === 'running' && state.rollback === null && canRollBack(state);
+  const isPossible = (stage === 'running' && canRollBack(state)) || canRollBackUnowned(state);
+  const canBegin = state.rollback === null && isPossible;
   return [
     ...(paused ? [] : ['pause']),
     ...(paused || isToStop || stands || state.machine.doubt?.waiting ? ['resume'] : []),

@@ -13,6 +13,7 @@ import { agentCalls } from '../shared/agent-calls.ts';
 import { keepShown } from '../shared/attributes.ts';
 import { failureOf } from '../shared/failures.ts';
 import { Outbox } from '../shared/outbox.ts';
+import { rules as sharedRules } from '../shared/rules.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
 import { attempt } from './actions.ts';
 import { MigrationLog } from './audit-lines.ts';
@@ -38,6 +39,10 @@ export async function migrateReplica(
   state.node ??= {};
   chooseRules(state);
   if ('input' in request) takeSigned(state, request);
+  if ('input' in request && request.heldBy !== undefined && sharedRules.remembersRuns()) {
+    Object.assign(state, { paused: true, heldBy: request.heldBy });
+    state.isRequested.pause = true;
+  }
   const isSingle = 'input' in request && request.coordinator === undefined;
   const isAudited = isSingle && request.notifies === true && rules.writesAuditLog();
   if (isAudited) state.log = { lines: [], problem: null };

@@ -49,10 +49,15 @@ interface Logged<Request> {
 export class AuditLog<Request> {
   readonly #state: Logged<Request>;
   readonly #apply: (request: Request) => void;
+  readonly #isOpen: () => boolean;
   readonly #durable = new Set<string>();
 
-  /** @param apply applies a request once its line is durable */
-  constructor(state: Logged<Request>, apply: (request: Request) => void) {
+  /**
+   * @param apply applies a request once its line is durable
+   * @param isOpen whether lines may be written yet
+   */
+  constructor(state: Logged<Request>, apply: (request: Request) => void, isOpen = () => true) {
+    this.#isOpen = isOpen;
     this.#state = state;
     this.#apply = apply;
     // The call that found it missing belonged to the previous run.
@@ -102,7 +107,7 @@ export class AuditLog<Request> {
     const state = this.#state;
     const { log } = state;
     for (;;) {
-      await condition(() => log.lines.length > 0);
+      await condition(() => log.lines.length > 0 && this.#isOpen());
       const [line] = log.lines;
       if (line === undefined) continue;
       await untilStored(state, () => storeCalls(lineMs).audit(line.entry));

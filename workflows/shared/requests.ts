@@ -50,6 +50,8 @@ export interface Serving<Requests> {
   readonly verify?: (request: PendingRequest<Requests>) => Promise<void> | null;
   /** Handles a new request. By default, it takes effect at once. */
   readonly accept?: (request: PendingRequest<Requests>) => void;
+  /** Delays the answer to a request that has been accepted; null to answer at once. */
+  readonly settle?: (name: string) => Promise<unknown> | null;
 }
 
 /** Serves every row as an update. */
@@ -59,17 +61,19 @@ export function serveUpdates<State extends Requestable, Requests>(
   {
     check,
     verify,
+    settle,
     accept = (request) => applyRequest(state, table, request),
   }: Serving<Requests> = {},
 ): void {
   type Given = Requests[keyof Requests & string] & Operation;
   const serve = (name: keyof Requests & string) => {
     const update = defineUpdate<Accepted, [Given]>(name);
-    const take = (given: Given): Accepted => {
+    const take = (given: Given): Accepted | Promise<Accepted> => {
       if (!isNew(state, given)) return { fresh: false };
       takeSigned(state, given);
       accept({ name, given });
-      return { fresh: true, paused: state.paused && name !== 'resume' };
+      const accepted = { fresh: true, paused: state.paused && name !== 'resume' };
+      return settle?.(name)?.then(() => accepted) ?? accepted;
     };
     const handler = (given: Given) =>
       verify?.({ name, given })?.then(() => take(given)) ?? take(given);

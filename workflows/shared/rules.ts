@@ -19,4 +19,6 @@ export const rules = {
   reportsMissingConfiguration: (): boolean => patched('missing-configuration'),
   /** Before 0.11.0, a call that no agent had answered was reported in Temporal's words. */
   namesSilentAgent: (): boolean => patched('silent-agent'),
+  /** Before 0.12.0, a workflow forgot its decisions, and adopted whatever had its id. */
+  remembersRuns: (): boolean => patched('remembered-runs'),
 };

@@ -245,7 +245,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Continue after a pause, or retry a failed step */
+        /** Continue after a pause or an interruption, or retry a failed step */
         post: operations["resumeMigration"];
         delete?: never;
         options?: never;
@@ -401,8 +401,25 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** End the workflow and leave the machine unchanged; resume --from-record continues it */
+        /** End the workflow and leave the machine unchanged; resume continues it */
         post: operations["abandonMigration"];
+        delete?: never;
+        options?: never;
+        head?: never;
+        patch?: never;
+        trace?: never;
+    };
+    "/v1/orphans": {
+        parameters: {
+            query?: never;
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        /** List the interrupted rollouts, and the migrations that the inventory’s machines have open without a workflow */
+        get: operations["listOrphans"];
+        put?: never;
+        post?: never;
         delete?: never;
         options?: never;
         head?: never;
@@ -587,7 +604,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Continue after a pause, and retry what failed */
+        /** Continue after a pause or an interruption, and retry what failed */
         post: operations["resumeCluster"];
         delete?: never;
         options?: never;
@@ -818,7 +835,7 @@ export interface paths {
         };
         get?: never;
         put?: never;
-        /** Continue after a pause or a stop, and retry what failed */
+        /** Continue after a pause, a stop or an interruption, and retry what failed */
         post: operations["resumeFleet"];
         delete?: never;
         options?: never;
@@ -1448,6 +1465,11 @@ export interface components {
             migrationId?: string;
             /** @description the rollout that has accepted it */
             rolloutId?: string;
+            /** @description a resume has started a workflow for this interrupted run; the next one lifts `hold` */
+            continued?: {
+                name: string;
+                hold: components["schemas"]["Hold"] | null;
+            };
         };
         Agent: {
             agentId: string;
@@ -1706,6 +1728,7 @@ export interface components {
                 kind: "no-worker" | "timed-out" | "failed";
                 reason: string;
             } | null;
+            interruption?: components["schemas"]["Interruption"];
             summary: components["schemas"]["ClusterSummary"];
             status: components["schemas"]["ClusterStatus"] | null;
             migrations: components["schemas"]["Migration"][];
@@ -1848,6 +1871,7 @@ export interface components {
             waiting: components["schemas"]["RolloutWaiting"] | null;
             refusals: components["schemas"]["Refusal"][];
             paused: boolean;
+            heldBy?: components["schemas"]["Hold"];
             /** Format: double */
             bytesPerSecond?: number | null;
             actions: string[];
@@ -2171,6 +2195,7 @@ export interface components {
                 kind: "no-worker" | "timed-out" | "failed";
                 reason: string;
             } | null;
+            interruption?: components["schemas"]["Interruption"];
             summary: components["schemas"]["FleetSummary"];
             status: components["schemas"]["FleetStatus"] | null;
             failure: string | null;
@@ -2347,6 +2372,7 @@ export interface components {
             /** Format: double */
             startedMs: number;
             paused: boolean;
+            heldBy?: components["schemas"]["Hold"];
             /** Format: double */
             bytesPerSecond: number | null;
             isLimitRemoved?: boolean;
@@ -2431,6 +2457,13 @@ export interface components {
             /** @enum {string} */
             tone: "moving" | "soaking" | "asks" | "held" | "failed" | "done" | "back" | "waits";
         };
+        /** @description a pause or a stop that has outlived a workflow */
+        Hold: {
+            /** @enum {string} */
+            kind: "paused" | "stopped";
+            by: string;
+            reason: string;
+        };
         Host: {
             host: string;
             agent: components["schemas"]["Agent"] | null;
@@ -2489,6 +2522,18 @@ export interface components {
             warning?: string;
             /** @description the requests, such as `pause`, that the caller may send to the run of `subject` */
             permitted?: string[];
+        };
+        /** @description the run has no workflow, and a resume continues it */
+        Interruption: {
+            /** @enum {string} */
+            cause: "terminated" | "abandoned" | "failed" | "lost";
+            /** @description the replicas whose nodes are stopped */
+            down: string[];
+            /** @description the replicas whose agents have not answered; null if the replicas are unknown */
+            unchecked: string[] | null;
+            hold: components["schemas"]["Hold"] | null;
+            /** @description the command that continues it */
+            next: string;
         };
         InventoryDifference: {
             added: string[];
@@ -2610,6 +2655,7 @@ export interface components {
                 kind: "no-worker" | "timed-out" | "failed";
                 reason: string;
             } | null;
+            interruption?: components["schemas"]["Interruption"];
             summary: components["schemas"]["MigrationSummary"];
             status: components["schemas"]["MigrationStatus"] | null;
             progress: {
@@ -2746,6 +2792,7 @@ export interface components {
             view: components["schemas"]["BindingView"] | null;
             waiting: components["schemas"]["Waiting"] | null;
             paused: boolean;
+            heldBy?: components["schemas"]["Hold"];
             /** Format: double */
             bytesPerSecond: number | null;
             approved: {
@@ -2833,6 +2880,33 @@ export interface components {
             problem: components["schemas"]["Problem"] | null;
             /** @description the operation’s result; null until it is done */
             result: unknown;
+        };
+        Orphans: {
+            rollouts: {
+                /** @description `cluster/<name>` or `fleet/<name>` */
+                workflowId: string;
+                rolloutId: string;
+                /** @enum {string} */
+                cause: "terminated" | "abandoned" | "failed" | "lost";
+                hold: components["schemas"]["Hold"] | null;
+                /** @description the command that continues it */
+                next: string;
+            }[];
+            orphans: {
+                host: string;
+                replica: {
+                    cluster: string;
+                    member: string;
+                };
+                migrationId: string;
+                phase: ("stop" | "fence" | "stop-again" | "look" | "mirror" | "copy" | "publish" | "validate" | "digest-again" | "swap" | "repoint" | "admit" | "replace" | "start" | "probe" | "soak" | "soak-validate" | "finalize" | "rollback-stop" | "rollback-fence" | "rollback-stop-again" | "rollback-look" | "rollback-validate" | "rollback-digest" | "rollback-swap" | "discard" | "repoint-back" | "unfence" | "replace-back" | "start-back" | "probe-back" | "forward-digest" | "forward-restore" | "ended") | null;
+                /** @description how its workflow ended; `unknown` if Temporal has none */
+                workflow: string;
+                /** @description the workflow id of the rollout whose resume continues it */
+                rollout: string | null;
+            }[];
+            /** @description why a machine or a record was not read */
+            problems: string[];
         };
         Overview: {
             /** @description runs that wait for an operator, the most urgent first */
@@ -7228,6 +7302,101 @@ export interface operations {
             };
             /** @description A service that the server called has failed */
             502: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Temporal, a control worker, an agent or the store does not answer */
+            503: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+        };
+    };
+    listOrphans: {
+        parameters: {
+            query?: {
+                /** @description asks no machine, and lists no migration */
+                only?: "rollouts";
+            };
+            header?: never;
+            path?: never;
+            cookie?: never;
+        };
+        requestBody?: never;
+        responses: {
+            /** @description The requested resource */
+            200: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/json": components["schemas"]["Orphans"];
+                };
+            };
+            /** @description The request does not match this document */
+            400: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description The request has no valid API token */
+            401: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description The token’s role does not allow this */
+            403: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description The URL is too long */
+            414: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description Too many requests */
+            429: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description The headers are too large */
+            431: {
+                headers: {
+                    [name: string]: unknown;
+                };
+                content: {
+                    "application/problem+json": components["schemas"]["Problem"];
+                };
+            };
+            /** @description An internal error of the server */
+            500: {
                 headers: {
                     [name: string]: unknown;
                 };

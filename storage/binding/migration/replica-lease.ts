@@ -6,6 +6,7 @@
  */
 import { assert, fail, type QuorumshiftError } from '../../../core/errors.ts';
 import { contractVersion, inPlaceContractVersion, replicaText } from '../../../core/ids.ts';
+import { migrationDifference } from '../../../core/migration/input-difference.ts';
 import { hasOverride, type WithSiteTerms } from '../../../core/migration/overrides.ts';
 import { firstPhase, type MigrationMode } from '../../../core/phases.ts';
 import type { BindingRecord, MigrationState } from '../../../schemas/binding-record.ts';
@@ -140,7 +141,8 @@ async function checkOwner(
   if (record === null) return;
   const { migration } = record;
   if (migration?.id === request.input.migrationId) {
-    if (migration.inputDigest !== request.inputDigest) throw conflict(request, 'it is running');
+    if (migration.inputDigest !== request.inputDigest)
+      throw conflict(request, 'it is running', migrationDifference(migration.input, request.input));
     return;
   }
   const replica = replicaText(store.replica);
@@ -163,11 +165,15 @@ async function checkOwner(
   }
 }
 
-function conflict(request: OwnRequest, how: string): QuorumshiftError {
+function conflict(
+  request: OwnRequest,
+  how: string,
+  difference: string | null = null,
+): QuorumshiftError {
   const { migrationId } = request.input;
   return fail('migration.conflict', {
     migration: migrationId,
-    actual: `${how} with an input whose digest is not ${request.inputDigest.slice(0, 12)}`,
+    actual: `${how} with ${difference === null ? `an input whose digest is not ${request.inputDigest.slice(0, 12)}` : `another input: ${difference}`}`,
   });
 }
 

@@ -217,6 +217,8 @@ export const othersByType = {
   'plan-cluster': 'planCluster',
   'check-pinned': 'checkPinned',
   'read-machines': 'readMachines',
+  'read-records': 'readRecords',
+  'recall-runs': 'recallRuns',
   'list-machine-replicas': 'listMachineReplicas',
   'list-replica-proofs': 'listReplicaProofs',
   'read-replica-proof': 'readReplicaProof',

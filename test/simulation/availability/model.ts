@@ -52,8 +52,6 @@ class Seen {
 
 export class Model {
   readonly #world: World;
-  /** The members that have been down since their rollout was terminated. */
-  readonly #stranded = new Set<Member>();
   readonly #plan: Plan;
   readonly #seen: ReadonlyMap<Member, Seen>;
 
@@ -167,11 +165,6 @@ export class Model {
     this.#world.violate('nobody is notified of a repair', member);
   }
 
-  noteRollout(member: Member, { isLost }: { readonly isLost: boolean }): void {
-    if (!member.isStopped) this.#stranded.delete(member);
-    else if (isLost) this.#stranded.add(member);
-  }
-
   /** Rule 3. */
   afterRefusal(member: Member, reason: string): void {
     if (!this.of(member).isStoppedBlindly || !reason.includes('.bak')) return;
@@ -195,8 +188,6 @@ export class Model {
       (shows('failed') && member instanceof ServerMember && member.isDamaged) ||
       (shows('paused') && seen.isPaused) ||
       (shows('approval') && by === 'single migrations' && policy.approval === 'per-cluster') ||
-      // A rollout that was terminated has to be approved again (AVAIL-5).
-      (waits[1]?.kind === 'approval' && this.#stranded.has(member)) ||
       (shows('window') && policy.atWindowEnd === 'hold');
     const text = `${member.member}: ${waits.map((wait) => wait?.reason ?? 'no wait').join(' / ')}`;
     if (!isAsked)

@@ -130,8 +130,6 @@ class ClusterSimulation implements Surroundings {
 
   async #look(): Promise<void> {
     if (this.#group.leader === null) this.#world.reached.add('the quorum is lost');
-    for (const member of this.#members)
-      this.#model.noteRollout(member, { isLost: this.#operator.isRolloutLost });
     for (const member of this.#members.filter(({ isStopped }) => isStopped)) {
       const waits = this.#operator.viewsOf(member).map(({ waiting }) => waiting);
       if (waits.length > 0 && !this.#operator.isRolloutLost) this.#model.checkWait(member, waits);

@@ -56,6 +56,10 @@ export function upsertMemo(memo: object): void {
   Object.assign(WorkflowRun.active.shown, memo);
 }
 
+export function allHandlersFinished(): boolean {
+  return WorkflowRun.active.openHandlers.size === 0;
+}
+
 export function uuid4(): string {
   return WorkflowRun.active.server.newId();
 }

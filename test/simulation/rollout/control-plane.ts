@@ -6,6 +6,7 @@ import { defaultPayloadConverter, WorkflowNotFoundError, type Payload } from '@t
 import type { AuditEntry, ClusterResult, Notice } from '../../../activities/contract.ts';
 import { createSignalActivities } from '../../../activities/control/send-signals.ts';
 import { createStoreActivities } from '../../../activities/control/store-activities.ts';
+import type { KeptVersion, RunName } from '../../../control/runs/kept-run-table.ts';
 import type { ControlStore } from '../../../control/store/control-store.ts';
 import { storeTaskQueue } from '../../../core/ids.ts';
 import type { ClusterRollout } from '../../../schemas/cluster-rollout.ts';
@@ -35,7 +36,9 @@ export class ControlPlane {
     raw: {},
   };
   /** By the id of each entry. */
-  readonly auditLog = new Map<string, AuditEntry & { seq: number }>();
+  readonly auditLog = new Map<string, AuditEntry & { seq: number; at: string }>();
+  readonly keptRuns = new Map<string, KeptVersion>();
+  readonly store: ControlStore;
   onAudit: (entry: AuditEntry) => void = () => {};
   readonly #server: Server;
   /** The server recognizes a repeated signal only within one run. */
@@ -45,7 +48,8 @@ export class ControlPlane {
     this.#server = server;
     this.model = new NotificationModel(server);
     const client = this.#client();
-    const context = { store: storeOf(rollouts, this), client, notifies: true };
+    this.store = storeOf(rollouts, this);
+    const context = { store: this.store, client, notifies: true };
     const store: Activities = { ...createStoreActivities(context) };
     const signals: Activities = { ...createSignalActivities(client) };
     const { pollers } = server.activities;
@@ -54,6 +58,11 @@ export class ControlPlane {
     );
     // An activity without a queue goes to that of its workflow.
     pollers.set('', (task) => this.#work(signals, task));
+  }
+
+  /** As when the store comes back from a backup that is older than the rollout. */
+  empty(): void {
+    for (const table of [this.auditLog, this.keptRuns, this.results]) table.clear();
   }
 
   #work(activities: Activities, task: ActivityTask): Promise<unknown> {
@@ -106,21 +115,31 @@ function grpcError(code: status): Error {
 
 /** The tables of one snapshot and one rollout. Its pages are short, so that there are several. */
 function storeOf(rollouts: readonly ClusterRollout[], control: ControlPlane): ControlStore {
-  const { results, auditLog: lines } = control;
+  const { results, auditLog: lines, keptRuns: kept } = control;
   const listed = rollouts.map(({ cluster, members }) => ({
     cluster,
     hosts: members.map(({ host }) => host),
   }));
   const notified = new Set<string>();
   let startedMs: number | null = null;
+  const opened = new Map<string, { fleet: string; snapshot: string }>();
   const store: unknown = {
     audit: {
       append: async (entry: AuditEntry) => {
-        if (!lines.has(entry.id)) lines.set(entry.id, { ...entry, seq: lines.size });
+        if (!lines.has(entry.id))
+          lines.set(entry.id, {
+            ...entry,
+            seq: lines.size + 1,
+            at: new Date(Date.now()).toISOString(),
+          });
         control.onAudit(entry);
       },
       page: async ({ subject, action }: AuditEntry) =>
         [...lines.values()].filter((line) => line.subject === subject && line.action === action),
+      latest: async ({ subject, actions }: { subject: string; actions: string[] }) =>
+        [...lines.values()].filter(
+          (line) => line.subject === subject && actions.includes(line.action),
+        ),
     },
     notices: {
       put: async (notice: Notice & { id: string }) => {
@@ -130,7 +149,18 @@ function storeOf(rollouts: readonly ClusterRollout[], control: ControlPlane): Co
         control.notifications.push(notice);
       },
     },
+    runs: {
+      put: async (given: KeptVersion) => {
+        const key = `${given.subject} ${given.id}`;
+        if (given.version > (kept.get(key)?.version ?? 0)) kept.set(key, given);
+      },
+      get: async ({ subject, id }: RunName) => kept.get(`${subject} ${id}`) ?? null,
+      withId: async (id: string) => [...kept.values()].filter((one) => one.id === id),
+    },
+    inventories: { current: async () => null },
     snapshots: {
+      info: async () => rollouts[0],
+      first: async () => rollouts,
       page: async ({ from }: { from: number }) => ({
         clusters: listed.slice(from, from + 2),
         next: from + 2 < listed.length ? from + 2 : null,
@@ -142,8 +172,13 @@ function storeOf(rollouts: readonly ClusterRollout[], control: ControlPlane): Co
       }),
     },
     rollouts: {
-      open: async () => ({ fresh: startedMs === null, startedMs: (startedMs ??= Date.now()) }),
-      pinned: async () => null,
+      open: async (given: { fleet: string; rolloutId: string; snapshot: string }) => {
+        opened.set(given.rolloutId, given);
+        return { fresh: startedMs === null, startedMs: (startedMs ??= Date.now()) };
+      },
+      pinned: async ({ rolloutId }: ClusterRollout) => opened.get(rolloutId)?.snapshot ?? null,
+      fleetsOf: async ({ rolloutId }: ClusterRollout) =>
+        [opened.get(rolloutId)?.fleet ?? []].flat(),
       record: async (result: ClusterResult) => void results.set(result.cluster, result),
       results: async ({ clusters }: { clusters: string[] }) =>
         clusters.flatMap((cluster) => results.get(cluster) ?? []),

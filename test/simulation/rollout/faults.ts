@@ -56,6 +56,13 @@ const strikes: Readonly<Record<FaultKind, (strike: Strike) => unknown>> = {
   'lock is terminated': (strike) => terminate(strike, `group/${strike.node.cluster}`),
   'cluster is terminated': (strike) => terminate(strike, `cluster/${strike.node.cluster}`),
   'fleet is terminated': (strike) => terminate(strike, strike.rootId),
+  'Temporal is lost': loseTemporal,
+  'operator pauses, and Temporal is lost': async (strike) => {
+    await hold(strike);
+    loseTemporal(strike);
+  },
+  'operator pauses, and the run is terminated': async (strike) =>
+    terminate(strike, await hold(strike)),
   'operator steers the member': ({ operator, node: { cluster }, choice }) =>
     operator.doAnything(`replica/${cluster}/n${1 + (choice % 3)}`, { cluster, member: null }),
   'operator steers the cluster': ({ operator, node: { cluster }, choice }) =>
@@ -70,6 +77,20 @@ const strikes: Readonly<Record<FaultKind, (strike: Strike) => unknown>> = {
     await model.stopped(() => server.world.nowMs > control.losesAnswersUntilMs);
   },
 };
+
+/** Pauses or stops a rollout, and lets some time pass. @returns its workflow's id */
+async function hold({ operator, rootId, node, choice, server }: Strike): Promise<string> {
+  const workflowId = choice % 3 === 0 ? `cluster/${node.cluster}` : rootId;
+  const isStop = workflowId.startsWith('fleet/') && choice % 2 === 0;
+  await operator.request(workflowId, isStop ? 'stop' : 'pause');
+  await server.world.sleep(server.world.pick([0, 1_000, 40_000]));
+  return workflowId;
+}
+
+function loseTemporal({ server, model }: Targets): void {
+  for (const workflowId of server.runningIds()) model.terminated(workflowId);
+  server.loseAll();
+}
 
 function terminate({ server, model }: Targets, workflowId: string): void {
   model.terminated(workflowId);
@@ -106,6 +127,7 @@ export class Faults {
     world.reached.add(`fault ${kind}`);
     if (kind.includes('fails')) this.#targets.model.broken();
     if (kind === 'operator stops the fleet') this.holdUntilMs = untilMs + 60_000;
+    if (kind.startsWith('operator pauses')) this.holdUntilMs = untilMs + 400_000;
     return strikes[kind]({ ...this.#targets, node, choice, untilMs });
   }
 }

@@ -2,12 +2,13 @@
  * What must hold during a rollout. It is judged by what happens on the machines and by what the
  * operator has requested, never by the state of a workflow.
  */
-import type { StepAnswer } from '../../../activities/contract.ts';
+import type { OwnActivityRequest, StepAnswer } from '../../../activities/contract.ts';
 import type { RolloutPolicy } from '../../../schemas/rollout-policy.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
 import type { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
 import type { RaftGroup, RaftNode } from './raft-group.ts';
+import { StoredHolds } from './stored-holds.ts';
 
 const forwardSteps = new Set(
   'stop fence look copy publish validate swap repoint admit replace start probe'.split(' '),
@@ -50,6 +51,9 @@ function isOvertaken({ scheduledMs }: ActivityTask, { task }: Seen): boolean {
 }
 
 export class Model {
+  readonly holds: StoredHolds;
+  /** The store answers, so that a new workflow can recall. */
+  isStoreUp = (): boolean => true;
   readonly #server: Server;
   readonly #world: World;
   readonly #policy: RolloutPolicy;
@@ -67,10 +71,12 @@ export class Model {
   #mayRetry = false;
   /** Something has failed or was to go back, so a rollout may stop and ask its operator. */
   #mayStop = false;
+  #mayFinalize = false;
   readonly #finalized = new Set<RaftNode>();
   readonly #orderedBack = new Set<RaftNode>();
 
   constructor(server: Server, policy: RolloutPolicy, groups: ReadonlyMap<string, RaftGroup>) {
+    this.holds = new StoredHolds(server, () => this.isStoreUp());
     this.#server = server;
     this.#world = server.world;
     this.#policy = policy;
@@ -80,6 +86,8 @@ export class Model {
   /** Before the request is sent. */
   requested(workflowId: string, action: string): void {
     const [kind, cluster = ''] = workflowId.split('/');
+    this.holds.requested(workflowId, action);
+    if (action === 'complete') this.#mayFinalize = true;
     if (kind === 'replica') this.#bypassed.add(cluster);
     if (kind !== 'cluster' || action !== 'rollback') this.#mayRetry = true;
     if (['approve', 'throttle', 'pause', 'stop'].includes(action)) return;
@@ -134,18 +142,14 @@ export class Model {
     );
   }
 
-  /** The next run of a rollout does not know what was requested of this one. */
+  /** The next run of a rollout knows only what the store has. */
   terminated(workflowId: string): void {
     // It takes a member that goes back at the end of a window for one that has failed.
     this.#mayStop ||= this.#policy.windows.length > 0 || this.#policy.deadlineSeconds !== null;
     this.#mayRetry = true;
-    if (workflowId.startsWith('fleet/')) this.#stop = null;
+    const isKept = this.holds.isStored(workflowId) && this.#stop?.arrivedMs !== Infinity;
+    if (workflowId.startsWith('fleet/') && !isKept) this.#stop = null;
     for (const seen of this.#seen.values()) seen.isKept = false;
-  }
-
-  /** An operator who starts the rollout again has to repeat a stop (docs/operate/rollouts.md). */
-  startedAgain(): void {
-    this.#stop = null;
   }
 
   /** The fleet has accepted an emergency stop. @param isQuiet no order is about to be repeated */
@@ -178,6 +182,7 @@ export class Model {
     const seen = this.#seenOf(node);
     const { name } = task;
     if (name === 'decideRollback') this.#decidesRollback(node, task);
+    this.#checkPolicy(node, task);
     if ((!isForward(name) && !isRollback(name)) || isOvertaken(task, seen)) return;
     const isOrdered = isForward(name) || seen.backBy?.startsWith('fleet/') === true;
     const moves = isForward(name) ? 'forward' : 'back';
@@ -191,6 +196,16 @@ export class Model {
     if (name === 'stop' && !isBypassed && !this.#isInWindow(task.scheduledMs)) {
       this.#world.violate('a member is stopped outside the windows', node.name);
     }
+    const rollouts = [
+      `cluster/${node.cluster}`,
+      ...(this.#steered.has(node.cluster) ? [] : ['fleet/prod']),
+    ];
+    if (
+      name === 'stop' &&
+      !isBypassed &&
+      rollouts.some((id) => this.holds.binds(id, task.scheduledMs))
+    )
+      this.#world.violate('a node is stopped during a stored pause or stop', node.name);
     if (!isOrdered || this.#steered.has(node.cluster)) return;
     this.#checkLimits(moves);
     // A member that is on its way back returns to service.
@@ -261,6 +276,16 @@ export class Model {
       this.#world.violate('a cancelled rollback is ordered again', `${node.name}: ${reason}`);
     }
     if (by.startsWith('fleet/') && !node.isStopped) this.#checkStop(node, task);
+  }
+
+  /** Whoever starts the rollout again, its machines get the policy of its first start. */
+  #checkPolicy(node: RaftNode, { name, request }: ActivityTask): void {
+    const { soakSeconds, finalize } = this.#policy;
+    const isChanged =
+      name === 'own'
+        ? (request as OwnActivityRequest).input.policy.soakSeconds !== soakSeconds
+        : name === 'finalize' && finalize === 'manual' && !this.#mayFinalize;
+    if (isChanged) this.#world.violate('the policy has changed', `${node.name}: ${name}`);
   }
 
   #checkStop(node: RaftNode, { name, scheduledMs }: ActivityTask): void {

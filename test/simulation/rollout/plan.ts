@@ -20,6 +20,9 @@ const weights = {
   'lock is terminated': [2, 1],
   'cluster is terminated': [3, 2],
   'fleet is terminated': [0, 2],
+  'Temporal is lost': [3, 3],
+  'operator pauses, and Temporal is lost': [2, 2],
+  'operator pauses, and the run is terminated': [2, 2],
   'operator steers the member': [4, 1],
   'operator steers the cluster': [6, 1],
   'operator steers the fleet': [0, 5],
@@ -52,6 +55,10 @@ export interface Plan {
   readonly slowOneIn: number;
   /** So many step-downs of each group end with the same leader. */
   readonly futileStepDowns?: number;
+  /** The operator has no files, and continues an interrupted run by `resume` alone. */
+  readonly resumes?: boolean;
+  /** Somebody first starts an interrupted cluster again with another policy. */
+  readonly changesPolicy?: boolean;
   readonly policy: z.input<typeof rolloutPolicySchema>;
   readonly faults: readonly Fault[];
 }
@@ -81,6 +88,9 @@ export function reachableIn(scope: Scope): string[] {
     ...['finalized', 'partly', 'rolled-back'].map((outcome) => `outcome ${outcome}`),
     scope === 'fleet' ? 'cluster waits: slot' : 'replica waits: lease',
     'continue-as-new',
+    'resumed by name',
+    'comes back held',
+    ...(scope === 'cluster' ? ['another policy is refused'] : []),
   ];
 }
 
@@ -104,7 +114,19 @@ export function planOf(seed: number, scope: Scope): Plan {
   const machines = world.pick([3, 4, 9]);
   const slowOneIn = world.pick([2, 5, 50]);
   const futileStepDowns = world.pick([0, 0, 0, 1, 3, 5]);
-  return { seed, scope, clusters, machines, slowOneIn, futileStepDowns, policy, faults };
+  const [resumes, changesPolicy] = [world.oneIn(2), scope === 'cluster' && world.oneIn(3)];
+  const operator = { resumes, changesPolicy };
+  return {
+    seed,
+    scope,
+    clusters,
+    machines,
+    slowOneIn,
+    futileStepDowns,
+    ...operator,
+    policy,
+    faults,
+  };
 }
 
 /** Most races need a failure or a rollback, so later faults tend to wait for those. */

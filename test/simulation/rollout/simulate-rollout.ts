@@ -13,6 +13,7 @@ import { isForward, isRollback, Model } from './model.ts';
 import { Operator } from './operator.ts';
 import type { Plan } from './plan.ts';
 import { memberNames, RaftGroup, RaftNode } from './raft-group.ts';
+import { Resuming } from './resuming.ts';
 
 /** Far longer than all faults of a plan take, and than a rollout waits for a silent child. */
 const limitMs = 4 * 60 * 60_000;
@@ -32,6 +33,9 @@ class RolloutSimulation implements AgentObserver {
   readonly #model: Model;
   readonly #operator: Operator;
   readonly #faults: Faults;
+  readonly #plan: Plan;
+  readonly #control: ControlPlane;
+  readonly #resuming: Resuming;
   #isOver = false;
 
   constructor(world: World, plan: Plan) {
@@ -44,6 +48,10 @@ class RolloutSimulation implements AgentObserver {
     const control = new ControlPlane(server, rollouts);
     const model = new Model(server, rolloutPolicySchema.parse(plan.policy), groups);
     const operator = new Operator(server, model);
+    this.#plan = plan;
+    this.#control = control;
+    this.#resuming = new Resuming(server, control);
+    model.isStoreUp = () => world.nowMs >= control.storeDownUntilMs;
     this.#world = world;
     this.#server = server;
     this.#root = startOf(plan, rollouts);
@@ -57,7 +65,10 @@ class RolloutSimulation implements AgentObserver {
       const group = groups.get(workflowId.replace('cluster/', ''));
       if (group !== undefined) group.unansweredStepDowns = 0;
     };
-    control.onAudit = ({ action, subject }) => action === 'resume' && allowStepDowns(subject);
+    control.onAudit = (entry) => {
+      model.holds.audited(entry);
+      if (entry.action === 'resume') allowStepDowns(entry.subject);
+    };
     server.onSignal = (workflowId, { name, given }) => {
       if (name !== 'memberOrder' || (given as { order: string }).order !== 'rollback') return;
       const [, cluster = '', member = ''] = workflowId.split('/');
@@ -115,7 +126,8 @@ class RolloutSimulation implements AgentObserver {
     const [world, { workflowId }] = [this.#world, this.#root];
     const closing = this.#server.runOf(workflowId)?.closing;
     this.#operator.look();
-    if (closing == null) {
+    if (closing === undefined) return this.#continue();
+    if (closing === null) {
       if (world.nowMs >= this.#faults.holdUntilMs) await this.#operator.followRemedy(workflowId);
       return;
     }
@@ -123,11 +135,55 @@ class RolloutSimulation implements AgentObserver {
       closing.as === 'completed' ? (closing.result as { outcome?: string }) : {};
     world.note('status', `the rollout has ended as ${outcome}`);
     world.reached.add(`outcome ${outcome}`);
+    const isRefused = closing.as === 'failed' && closing.error.message.includes('another input');
+    if (isRefused && this.#plan.changesPolicy === true) return this.#continue();
     if (closing.as === 'failed') world.violate('the rollout fails', closing.error.message);
     this.#isOver = outcome !== 'terminated' && outcome !== 'abandoned';
     if (this.#isOver) return this.#model.ended(outcome);
-    this.#model.startedAgain();
-    void this.#server.start(this.#root);
+    return this.#continue();
+  }
+
+  /** Continues the interrupted rollout, by its own name, a part's name, or a repeated start. */
+  async #continue(): Promise<void> {
+    const [world, server, { workflowId }] = [this.#world, this.#server, this.#root];
+    const { resumes = false, changesPolicy = false } = this.#plan;
+    const { past } = (await this.#resuming.sources.recall({ subject: workflowId })) ?? {};
+    // Nothing but the store knows a lost run, and it knows none that it has not heard of.
+    if (past === undefined && server.runOf(workflowId) === undefined) return;
+    if (past?.endedMs != null) {
+      this.#isOver = true;
+      return;
+    }
+    if (changesPolicy && past != null) await this.#startAnotherPolicy();
+    if (!resumes || (past === null && server.runOf(workflowId) === undefined)) {
+      void server.start(this.#root);
+      return;
+    }
+    const said = await this.#resuming.status(workflowId);
+    const isKnown = (): boolean => world.nowMs >= this.#control.storeDownUntilMs && past != null;
+    if (said === null && isKnown()) world.violate('an interrupted run is not found', workflowId);
+    if (said?.hold != null) world.reached.add('comes back held');
+    const part = world.pick(['cluster/c1', 'replica/c1/n1', 'replica/c1/n2']);
+    const name = (await this.#resuming.resume(part)) ?? (await this.#resuming.resume(workflowId));
+    world.note('operator', `resume continues ${name ?? 'nothing'}`);
+    if (name !== null) world.reached.add('resumed by name');
+  }
+
+  async #startAnotherPolicy(): Promise<void> {
+    const { world } = this.#server;
+    const changed = world.pick([
+      { soakSeconds: 60 },
+      { finalize: 'per-cluster', failureBudget: 7 },
+    ] as const);
+    const plan = { ...this.#plan, policy: { ...this.#plan.policy, ...changed } };
+    world.note('operator', `starts with ${JSON.stringify(changed)}`);
+    const closing = await this.#server.start(startOf(plan, rolloutsOf(plan)));
+    if (closing.as === 'failed') world.reached.add('another policy is refused');
+    else if (
+      closing.as === 'completed' &&
+      (closing.result as { outcome: string }).outcome !== 'abandoned'
+    )
+      world.violate('the policy has changed', JSON.stringify(changed));
   }
 }
 

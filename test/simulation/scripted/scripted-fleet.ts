@@ -5,6 +5,7 @@
 import type { AuditEntry } from '../../../activities/contract.ts';
 import { contractVersion } from '../../../core/ids.ts';
 import { isPhase } from '../../../core/phases.ts';
+import type { Interruption } from '../../../core/view/interruption.ts';
 import type { ClusterRollout } from '../../../schemas/cluster-rollout.ts';
 import { migrationInputSchema, type MigrationInput } from '../../../schemas/migration.ts';
 import { inputDigest } from '../../../schemas/input-digest.ts';
@@ -13,6 +14,7 @@ import { Agents, families, type AgentObserver } from '../rollout/agents.ts';
 import { ControlPlane } from '../rollout/control-plane.ts';
 import type { Plan, Scope } from '../rollout/plan.ts';
 import type { RaftGroup, RaftNode } from '../rollout/raft-group.ts';
+import { Resuming } from '../rollout/resuming.ts';
 import { groupOf, rolloutsOf, startOf } from '../rollout/simulate-rollout.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
 import { Server } from '../temporal/server.ts';
@@ -104,8 +106,12 @@ export class ScriptedFleet implements AgentObserver {
   }
 
   /** Starts a single migration, or continues it from its record. @returns its workflow's id */
-  migrate(name: string, policy: Partial<MigrationInput['policy']> = {}): string {
-    const input = this.inputOf(name, policy);
+  migrate(
+    name: string,
+    policy: Partial<MigrationInput['policy']> = {},
+    migrationId?: string,
+  ): string {
+    const input = { ...this.inputOf(name, policy), ...(migrationId && { migrationId }) };
     const workflowId = `replica/${name}`;
     const args = [{ input, inputDigest: inputDigest(input), notifies: true, searchAttributes }];
     void this.server.start({ type: 'migrateReplica', workflowId, args });
@@ -113,13 +119,27 @@ export class ScriptedFleet implements AgentObserver {
   }
 
   /** Starts the rollout of `c1` or of all clusters. @returns its workflow's id */
-  rollOut(scope: Scope): string {
-    const options = startOf({ scope }, this.rollouts);
+  rollOut(scope: Scope, changed: Partial<ClusterRollout['policy']> = {}): string {
+    const rollouts = this.rollouts.map((one) => ({
+      ...one,
+      policy: { ...one.policy, ...changed },
+    }));
+    const options = startOf({ scope }, rollouts);
     void this.server.start({
       ...options,
       args: [{ ...(options.args[0] as object), searchAttributes }],
     });
     return options.workflowId;
+  }
+
+  /** What a status says of a run that has no workflow; null if it is not interrupted. */
+  interruption(workflowId: string): Promise<Interruption | null> {
+    return this.during(new Resuming(this.server, this.control).status(workflowId));
+  }
+
+  /** Continues an interrupted run by its name. @returns the rollout that has a workflow again */
+  resume(workflowId: string, operationId?: string): Promise<string | null> {
+    return this.during(new Resuming(this.server, this.control).resume(workflowId, operationId));
   }
 
   /** Runs a workflow that only reads. @returns its result */

@@ -139,6 +139,13 @@ export class Server implements ServerOfRun {
     this.runOf(workflowId)?.close({ as: 'terminated' });
   }
 
+  /** As when the server comes back with an empty database. */
+  loseAll(): void {
+    for (const workflowId of this.runningIds()) this.terminate(workflowId);
+    this.#runs.clear();
+    this.#memos.clear();
+  }
+
   /** As when its history has grown long. */
   suggestContinueAsNew(workflowId: string): void {
     const run = this.runOf(workflowId);

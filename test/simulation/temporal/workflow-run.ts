@@ -65,6 +65,9 @@ export class WorkflowRun {
   readonly received: unknown[] = [];
   /** The memo and the search attributes that it has set. */
   readonly shown: Record<string, unknown> = {};
+  /** Each fails the request of an update that has not been answered. */
+  readonly openHandlers = new Set<(error: Error) => void>();
+  readonly startedMs = Date.now();
   static #active: WorkflowRun | null = null;
 
   readonly server: ServerOfRun;
@@ -119,6 +122,9 @@ export class WorkflowRun {
   close(closing: Closing): void {
     if (this.closing !== null) return;
     this.closing = closing;
+    for (const cut of this.openHandlers) cut(new Error(`the run has closed as ${closing.as}`));
+    if (closing.as === 'continued' && this.openHandlers.size > 0)
+      this.server.world.violate('a request is cut off', this.info.workflowId);
     this.#onClose(closing);
   }
 
@@ -187,7 +193,12 @@ export class WorkflowRun {
     const handler = this.#handlers.get(message.name);
     if (handler === undefined) return void this.#buffered.push(message);
     handler.validator?.(message.given);
-    return handler.handle(message.given);
+    const answer = handler.handle(message.given);
+    if (!(answer instanceof Promise)) return answer;
+    return new Promise((resolve, reject) => {
+      this.openHandlers.add(reject);
+      answer.finally(() => this.openHandlers.delete(reject)).then(resolve, reject);
+    });
   }
 
   /** Runs only the validator of an update. @throws what that throws */

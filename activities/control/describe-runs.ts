@@ -1,0 +1,70 @@
+/** Tells a fleet which rollouts its clusters have, by Temporal and by the control store. */
+import type { Client } from '@temporalio/client';
+
+import type { ControlStore } from '../../control/store/control-store.ts';
+import { haveSameMembers, rolloutDifference } from '../../core/migration/input-difference.ts';
+import { runState } from '../../core/temporal/run-state.ts';
+import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
+import { rolloutDigest } from '../../schemas/input-digest.ts';
+import type { KeptCluster } from '../../schemas/kept-run.ts';
+import type { DescribeRunsRequest, RunAnswer } from '../contract.ts';
+import { describeWorkflow } from './describe-workflow.ts';
+
+/** Each is a call to the server, where additional concurrent calls would only queue. */
+const describedAtOnce = 8;
+
+/** If the server does not respond within this time, the next attempt repeats the call. */
+export const askTimeoutMs = 5_000;
+
+interface Sources {
+  readonly store: ControlStore;
+  readonly client: Client;
+}
+
+export async function describeRuns(
+  sources: Sources,
+  { workflowIds, of }: DescribeRunsRequest,
+): Promise<RunAnswer[]> {
+  const answers: RunAnswer[] = [];
+  for (let at = 0; at < workflowIds.length; at += describedAtOnce) {
+    const some = workflowIds.slice(at, at + describedAtOnce);
+    answers.push(...(await Promise.all(some.map((id) => describeRun(sources, id, of)))));
+  }
+  return answers;
+}
+
+async function describeRun(
+  { store, client }: Sources,
+  workflowId: string,
+  of: DescribeRunsRequest['of'],
+): Promise<RunAnswer> {
+  const run = await client.withDeadline(Date.now() + askTimeoutMs, () =>
+    describeWorkflow(client, workflowId),
+  );
+  const { rolloutId: named, inputDigest } = run?.memo ?? {};
+  const answer: RunAnswer = {
+    workflowId,
+    state: run === null ? 'absent' : runState(run.status.name) === 'running' ? 'running' : 'closed',
+    rolloutId: typeof named === 'string' ? named : null,
+  };
+  if (of === undefined) return answer;
+  const { snapshot, rolloutId } = of;
+  const stored = (await store.runs.get({ subject: workflowId, id: rolloutId }))?.run;
+  const kept = stored?.kind === 'cluster' ? stored : null;
+  // Only a direct start has this digest in its memo.
+  if (named === rolloutId && inputDigest !== undefined) {
+    const cluster = workflowId.slice('cluster/'.length);
+    const pinned = { ...(await store.snapshots.cluster({ snapshot, cluster })), rolloutId };
+    if (inputDigest !== rolloutDigest(pinned) && !isAmendment(kept, pinned))
+      return { ...answer, rolloutId: `${rolloutId} with another input` };
+  }
+  // Temporal may have lost the run, or been restored to a time before it.
+  const isBegun = answer.state !== 'running' && kept?.coordinator === of.coordinator;
+  return isBegun ? { ...answer, rolloutId, wasMoving: kept.isMoving } : answer;
+}
+
+/** A rollout with other members ignores its fleet's approvals only if it knows that they differ. */
+function isAmendment(kept: KeptCluster | null, pinned: ClusterRollout): boolean {
+  if (kept === null || rolloutDifference(pinned, kept.input) !== null) return false;
+  return kept.isAmended || haveSameMembers(pinned, kept.input);
+}

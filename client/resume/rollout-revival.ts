@@ -1,0 +1,103 @@
+/** Builds the start of the workflow that continues an interrupted rollout (OPS-16). */
+import { fail } from '../../core/errors.ts';
+import { strictTerms } from '../../core/migration/overrides.ts';
+import { subjectText } from '../../core/view/interruption.ts';
+import { clusterRolloutSchema, type ClusterRollout } from '../../schemas/cluster-rollout.ts';
+import type { MigrateClusterRequest, MigrateFleetRequest } from '../../workflows/messages.ts';
+import type { InterruptedRun } from './interrupted-runs.ts';
+import type { RunSources } from './run-sources.ts';
+
+export type Revival =
+  | {
+      readonly type: 'migrateCluster';
+      readonly request: MigrateClusterRequest;
+      readonly input: ClusterRollout;
+    }
+  | {
+      readonly type: 'migrateFleet';
+      readonly request: MigrateFleetRequest;
+      /** What a signed order of this input covers; null if the store has not answered. */
+      readonly root: string | null;
+    };
+
+/** The argument of a workflow: its request, or its state. */
+type Argument<Request> = Partial<Request> & {
+  readonly state?: { readonly request?: Request; readonly rollout?: unknown } & Partial<Request>;
+};
+
+/**
+ * Takes the input from the store. Temporal's history has it too, for a run that ended before the
+ * store had it, such as one of an earlier release.
+ * @throws `rollout.needs-start`
+ */
+export async function revivalOf(sources: RunSources, run: InterruptedRun): Promise<Revival> {
+  const isInHistory =
+    run.recalled?.kept == null &&
+    run.cause !== 'lost' &&
+    (await sources.latest(run.workflowId))?.id === run.id;
+  const argument: unknown = isInHistory ? await sources.argumentOf(run.workflowId) : {};
+  const build = run.workflowId.startsWith('fleet/') ? ofFleet : ofCluster;
+  const revival = build(run, (argument ?? {}) as never);
+  if (revival !== null) return revival;
+  throw needsStart(run, 'neither the control store nor Temporal has its input');
+}
+
+export function needsStart({ workflowId, id }: InterruptedRun, reason: string): Error {
+  return fail('rollout.needs-start', { subject: subjectText(workflowId), id, reason });
+}
+
+function ofCluster(
+  { id, recalled }: InterruptedRun,
+  argument: Argument<MigrateClusterRequest>,
+): Revival | null {
+  const kept = recalled?.kept;
+  if (kept?.kind !== 'cluster') return ofClusterHistory(argument);
+  const { input, snapshot, coordinator, deadlineAtMs, site, signed } = kept;
+  const { cluster } = input;
+  const rollout: MigrateClusterRequest['rollout'] =
+    snapshot === null
+      ? { kind: 'given', input }
+      : { kind: 'snapshot', snapshot, cluster, rolloutId: id };
+  const request = { rollout, coordinator, deadlineAtMs, site, ...(signed && { signed }) };
+  return { type: 'migrateCluster', request, input };
+}
+
+function ofClusterHistory({ state, ...first }: Argument<MigrateClusterRequest>): Revival | null {
+  const { rollout, coordinator = null, deadlineAtMs = null } = state?.request ?? first;
+  const { site, signed } = state ?? first;
+  const input = clusterRolloutSchema.safeParse(
+    state?.rollout ?? (rollout?.kind === 'given' && rollout.input),
+  ).data;
+  if (rollout === undefined || input === undefined) return null;
+  const present = rollout.kind === 'given' ? { ...rollout, input } : rollout;
+  const request = {
+    rollout: present,
+    coordinator,
+    deadlineAtMs,
+    ...(site && { site }),
+    ...(signed && { signed }),
+  };
+  return { type: 'migrateCluster', request, input };
+}
+
+function ofFleet(
+  run: InterruptedRun,
+  { state, ...first }: Argument<MigrateFleetRequest>,
+): Revival | null {
+  const { workflowId, id: rolloutId, recalled } = run;
+  const { root = null, ...pinned } = recalled?.details?.pinned ?? {};
+  const { snapshot, policy, requestedBy } = { ...(state?.request ?? first), ...pinned };
+  if (snapshot === undefined || policy === undefined || requestedBy === undefined) return null;
+  const { site = strictTerms, signed } = recalled?.kept ?? state ?? first;
+  const fleet = workflowId.slice('fleet/'.length);
+  const request = {
+    fleet,
+    rolloutId,
+    snapshot,
+    policy,
+    requestedBy,
+    site,
+    ...(signed && { signed }),
+  };
+  return { type: 'migrateFleet', request, root };
+}

@@ -1,0 +1,110 @@
+/** Reads Temporal directly, and the store and the machines through a control worker. */
+import { randomUUID } from 'node:crypto';
+
+import { WorkflowFailedError, type Client } from '@temporalio/client';
+
+import type {
+  OpenRollouts,
+  PlacedReplica,
+  Recalled,
+  RecallRequest,
+} from '../../activities/contract.ts';
+import { describeWorkflow, payloadValue } from '../../activities/control/describe-workflow.ts';
+import { controlTaskQueue } from '../../core/ids.ts';
+import { runState } from '../../core/temporal/run-state.ts';
+import type { PlacedRecord } from '../../workflows/questions/recall-runs.ts';
+import type { LatestRun, RunSources } from '../resume/run-sources.ts';
+import { idIn } from '../run-names.ts';
+import { hasControlWorker, hasStore } from './recent-pollers.ts';
+import { outcomeOfRun } from './run-query.ts';
+
+/** A control worker answers in well under a second. A start and a status work without one. */
+const answerMs = 5_000;
+
+/** An agent that runs answers in milliseconds. */
+const agentMs = 2_000;
+
+/** Reads the control store without a worker, in a process that has it open. */
+export interface StoreReader {
+  recall(request: RecallRequest): Promise<Recalled>;
+  openRollouts(): Promise<OpenRollouts>;
+}
+
+export class TemporalSources implements RunSources {
+  readonly #client: Client;
+  readonly #store: StoreReader | undefined;
+
+  constructor({
+    client,
+    runs,
+  }: {
+    readonly client: Client;
+    readonly runs?: StoreReader | undefined;
+  }) {
+    this.#client = client;
+    this.#store = runs;
+  }
+
+  async latest(workflowId: string): Promise<LatestRun | null> {
+    const found = await describeWorkflow(this.#client, workflowId);
+    if (found === null) return null;
+    const run = runState(found.status.name);
+    const fleet = found.memo?.['fleet'];
+    return {
+      id: idIn(found.memo),
+      run,
+      outcome: run === 'completed' ? await outcomeOfRun(this.#client, found) : null,
+      startedMs: found.startTime.getTime(),
+      fleet: typeof fleet === 'string' ? fleet : undefined,
+    };
+  }
+
+  async argumentOf(workflowId: string): Promise<unknown> {
+    const { workflowService, options } = this.#client;
+    const { history } = await workflowService.getWorkflowExecutionHistory({
+      namespace: options.namespace,
+      execution: { workflowId },
+      maximumPageSize: 1,
+    });
+    const [first] = history?.events ?? [];
+    return payloadValue(first?.workflowExecutionStartedEventAttributes?.input?.payloads?.[0]);
+  }
+
+  async recall(request: RecallRequest): Promise<Recalled | null> {
+    return this.#store?.recall(request) ?? this.#askStore(request);
+  }
+
+  /** Null if there is no store, or if it does not answer soon. */
+  async openRollouts(): Promise<OpenRollouts | null> {
+    return this.#store?.openRollouts() ?? this.#askStore(null);
+  }
+
+  async records(replicas: readonly PlacedReplica[], withInput = false): Promise<PlacedRecord[]> {
+    if (replicas.length === 0 || !(await hasControlWorker(this.#client))) return [...replicas];
+    const given = { replicas, withInput, waitMs: agentMs };
+    return (
+      (await this.#ask<PlacedRecord[]>('readRecords', given, answerMs + 2 * agentMs)) ?? [
+        ...replicas,
+      ]
+    );
+  }
+
+  async #askStore<Answer>(request: RecallRequest | null): Promise<Answer | null> {
+    return (await hasStore(this.#client)) ? this.#ask('recallRuns', request, answerMs) : null;
+  }
+
+  async #ask<Answer>(type: string, given: unknown, withinMs: number): Promise<Answer | null> {
+    try {
+      const answer: unknown = await this.#client.workflow.execute(type, {
+        workflowId: `ask/${randomUUID()}`,
+        taskQueue: controlTaskQueue,
+        args: [given],
+        workflowExecutionTimeout: withinMs,
+      });
+      return answer as Answer;
+    } catch (error) {
+      if (error instanceof WorkflowFailedError) return null;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,228 @@
+/** Reads what the control store knows of a run, for a workflow or a client that continues it. */
+import { hasCode } from '../../core/errors.ts';
+import {
+  clusterWorkflowId,
+  fleetWorkflowId,
+  parseReplica,
+  type ReplicaName,
+} from '../../core/ids.ts';
+import { firstDifference, rolloutDifference } from '../../core/migration/input-difference.ts';
+import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
+import { rolloutDigest } from '../../schemas/input-digest.ts';
+import type { KeptCluster, KeptRun } from '../../schemas/kept-run.ts';
+import { rolloutPolicySchema, type RolloutPolicy } from '../../schemas/rollout-policy.ts';
+import { restoreAction } from '../audit/audit-chain.ts';
+import { pinnedClusters } from '../rollouts/outdated-schedule.ts';
+import { ClusterTree } from '../signing/membership.ts';
+import type { ControlStore } from '../store/control-store.ts';
+import type { RunName } from './kept-run-table.ts';
+import { machineIn, pastActions, policyIn, runPasts, type RunPast } from './run-past.ts';
+
+export interface RecallRequest {
+  readonly subject: string;
+  /** By default, the subject's newest run. */
+  readonly id?: string | undefined;
+  /** The input of a cluster's start, to be compared with the stored one. */
+  readonly input?: ClusterRollout | undefined;
+  /** Adds {@link Recalled.details}, which a workflow does not need. */
+  readonly withDetails?: boolean | undefined;
+}
+
+export interface PlacedReplica {
+  readonly replica: ReplicaName;
+  readonly host: string;
+}
+
+export interface Recalled {
+  /** Null if no workflow of the run has written to the audit log. */
+  readonly past: RunPast | null;
+  readonly kept: KeptRun | null;
+  /** The next version must be higher. */
+  readonly version: number;
+  /** How the request's input differs from the stored one; null if it may continue the run. */
+  readonly difference: string | null;
+  /** The fleet whose unfinished rollout has this cluster and this id. */
+  readonly fleet: {
+    readonly name: string;
+    readonly members: ClusterRollout['members'];
+    /** The fleet has recorded the cluster's end, or has skipped it. */
+    readonly hasResult: boolean;
+  } | null;
+  readonly details?: RunDetails;
+}
+
+export interface RunDetails {
+  /** The store was restored since the run's start, so it may have lost decisions. */
+  readonly isRestored: boolean;
+  /** One of the run's clusters or migrations is abandoned. */
+  readonly hasAbandonedPart: boolean;
+  /** The replicas that the run may have stopped, the likely ones first. */
+  readonly replicas: readonly PlacedReplica[];
+  /** A fleet's input. `root` is what its signed order covers. */
+  readonly pinned?: {
+    readonly snapshot: string;
+    readonly policy: RolloutPolicy;
+    readonly requestedBy: string;
+    readonly root: string;
+  };
+}
+
+/** Bounds the answer, and the number of agents that one status asks. */
+export const mostRecalledReplicas = 300;
+
+export async function recallRun(store: ControlStore, request: RecallRequest): Promise<Recalled> {
+  const { subject, input, withDetails } = request;
+  const past = await pastOf(store, request);
+  const id = request.id ?? past?.id ?? '';
+  const { run: kept = null, version = 0 } = (await store.runs.get({ subject, id })) ?? {};
+  const [kind, name = ''] = subject.split('/');
+  const inFleet = kind === 'cluster' ? await fleetOf(store, name, id) : null;
+  const stored = [kept?.kind === 'cluster' ? kept.input : null, inFleet?.pinned];
+  return {
+    past,
+    kept,
+    version,
+    difference: input === undefined ? null : differenceOf(input, stored, past),
+    fleet: inFleet && {
+      name: inFleet.name,
+      members: inFleet.pinned.members,
+      hasResult: inFleet.hasResult,
+    },
+    ...(withDetails === true && { details: await detailsOf(store, { subject, id, past, kept }) }),
+  };
+}
+
+async function pastOf(
+  { audit }: ControlStore,
+  { subject, id }: Pick<RecallRequest, 'subject' | 'id'>,
+): Promise<RunPast | null> {
+  const pasts = runPasts(await audit.latest({ subject, actions: pastActions }));
+  return pasts.find((one) => one.id === (id ?? one.id)) ?? null;
+}
+
+/**
+ * The first input always passes, because a worker can replace the kept one but no audit line. Of a
+ * rollout that an earlier release ran, only the policy can be compared.
+ */
+function differenceOf(
+  input: ClusterRollout,
+  inputs: readonly (ClusterRollout | null | undefined)[],
+  past: RunPast | null,
+): string | null {
+  if (past?.firstDigest === rolloutDigest(input)) return null;
+  const [stored] = inputs.filter((one) => one != null);
+  if (stored !== undefined) return rolloutDifference(stored, input);
+  const policy = past === null ? undefined : rolloutPolicySchema.safeParse(policyIn(past)).data;
+  return policy === undefined ? null : firstDifference(policy, input.policy, 'policy');
+}
+
+async function fleetOf(store: ControlStore, cluster: string, rolloutId: string) {
+  for (const fleet of await store.rollouts.fleetsOf({ cluster, rolloutId })) {
+    const past = await pastOf(store, { subject: fleetWorkflowId(fleet), id: rolloutId });
+    const snapshot = await store.rollouts.pinned({ fleet, rolloutId });
+    if (snapshot === null || past?.endedMs != null) continue;
+    const pinned = await store.snapshots.cluster({ snapshot, cluster });
+    const results = await store.rollouts.results({ fleet, rolloutId, clusters: [cluster] });
+    return { name: fleet, pinned, hasResult: results.length > 0 };
+  }
+  return null;
+}
+
+type Known = RunName & Pick<Recalled, 'past' | 'kept'>;
+
+async function detailsOf(store: ControlStore, known: Known): Promise<RunDetails> {
+  const { subject, past } = known;
+  const after = past?.startSeq ?? 0;
+  const restores = await store.audit.page({ action: restoreAction, after, limit: 1 });
+  const [kind] = subject.split('/');
+  const of = kind === 'fleet' ? ofFleet : kind === 'cluster' ? ofCluster : ofReplica;
+  return { isRestored: restores.length > 0, ...(await of(store, known)) };
+}
+
+type OwnDetails = Omit<RunDetails, 'isRestored'>;
+
+async function ofReplica(store: ControlStore, { subject, past }: Known): Promise<OwnDetails> {
+  const replica = parseReplica(subject.slice('replica/'.length));
+  const { kept } = await recallRun(store, { subject: clusterWorkflowId(replica.cluster) });
+  const { clusters = [] } = (await store.inventories.current())?.inventory ?? {};
+  const members = [
+    ...(kept?.kind === 'cluster' ? kept.input.members : []),
+    ...(clusters.find(({ cluster }) => cluster === replica.cluster)?.members ?? []),
+  ];
+  const hosts = new Set([
+    ...(past === null ? [] : [machineIn(past) ?? []].flat()),
+    ...members.filter(({ member }) => member === replica.member).map(({ host }) => host),
+  ]);
+  return { hasAbandonedPart: false, replicas: [...hosts].map((host) => ({ replica, host })) };
+}
+
+async function ofCluster(store: ControlStore, known: Known): Promise<OwnDetails> {
+  const { subject, past, kept } = known;
+  if (kept?.kind !== 'cluster') return { hasAbandonedPart: false, replicas: [] };
+  // A member writes no lines itself, and may have been abandoned while its rollout was gone.
+  const abandons = await store.audit.page({
+    subject: subject.replace('cluster/', 'replica/'),
+    action: 'migration.abandon',
+    after: past?.startSeq ?? 0,
+    limit: 100,
+  });
+  const hasAbandonedPart = kept.hasAbandon || abandons.some(({ outcome }) => outcome === 'done');
+  return { hasAbandonedPart, replicas: replicasOf(kept) };
+}
+
+async function ofFleet(
+  store: ControlStore,
+  { subject, id: rolloutId }: Known,
+): Promise<OwnDetails> {
+  const fleet = subject.slice('fleet/'.length);
+  const snapshot = await store.rollouts.pinned({ fleet, rolloutId });
+  const info = snapshot === null ? null : await store.snapshots.info(snapshot).catch(unlessUnknown);
+  if (snapshot === null || info === null) return { hasAbandonedPart: false, replicas: [] };
+  const { policy, requestedBy } = info;
+  const clusters = await pinnedClusters(store, snapshot);
+  const { root } = new ClusterTree(clusters.map((one) => ({ ...one, policy })));
+  const begun = (await store.runs.withId(rolloutId)).flatMap(({ run }) =>
+    run?.kind === 'cluster' && run.coordinator === subject ? run : [],
+  );
+  const names = begun.map(({ input }) => input.cluster);
+  const results = await store.rollouts.results({ fleet, rolloutId, clusters: names });
+  const ended = new Set(results.map(({ cluster }) => cluster));
+  const open = begun
+    .filter(({ input }) => !ended.has(input.cluster))
+    .toSorted((a, b) => Number(b.isMoving) - Number(a.isMoving));
+  return {
+    hasAbandonedPart: open.some(({ hasAbandon }) => hasAbandon),
+    replicas: open.flatMap(replicasOf).slice(0, mostRecalledReplicas),
+    pinned: { snapshot, policy, requestedBy, root },
+  };
+}
+
+function replicasOf({ input: { cluster, members }, skipped }: KeptCluster): PlacedReplica[] {
+  return members
+    .filter(({ member }) => skipped.every((one) => one.member !== member))
+    .map(({ member, host }) => ({ replica: { cluster, member }, host }));
+}
+
+function unlessUnknown(error: unknown): null {
+  if (hasCode(error, 'snapshot.unknown')) return null;
+  throw error;
+}
+
+/** What `orphans` begins with. */
+export interface OpenRollouts {
+  /** The subjects whose newest rollout has not ended, and is not abandoned. */
+  readonly subjects: readonly string[];
+  /** The machines of the stored inventory. */
+  readonly hosts: readonly string[];
+}
+
+export async function openRollouts(store: ControlStore): Promise<OpenRollouts> {
+  const subjects: string[] = [];
+  for (const subject of await store.runs.subjects()) {
+    const past = await pastOf(store, { subject });
+    if (past !== null && past.endedMs === null && past.abandonedBy === null) subjects.push(subject);
+  }
+  const { clusters = [] } = (await store.inventories.current())?.inventory ?? {};
+  const hosts = new Set(clusters.flatMap(({ members }) => members.map(({ host }) => host)));
+  return { subjects, hosts: [...hosts] };
+}

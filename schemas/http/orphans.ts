@@ -1,0 +1,41 @@
+/** The migrations and rollouts that have no workflow. */
+import { z } from 'zod';
+
+import { phaseNames } from '../../core/phases.ts';
+import { interruptionCauses } from '../../core/view/interruption.ts';
+import { replicaNameSchema } from '../migration.ts';
+import { holdSchema } from './summary.ts';
+
+export const orphansQuerySchema = z.strictObject({
+  only: z.literal('rollouts').exactOptional().describe('asks no machine, and lists no migration'),
+});
+
+export const orphansSchema = z
+  .object({
+    rollouts: z.array(
+      z.object({
+        workflowId: z.string().describe('`cluster/<name>` or `fleet/<name>`'),
+        rolloutId: z.string(),
+        cause: z.enum(interruptionCauses),
+        hold: holdSchema.nullable(),
+        next: z.string().describe('the command that continues it'),
+      }),
+    ),
+    orphans: z.array(
+      z.object({
+        host: z.string(),
+        replica: replicaNameSchema,
+        migrationId: z.string(),
+        phase: z.enum(phaseNames).nullable(),
+        workflow: z.string().describe('how its workflow ended; `unknown` if Temporal has none'),
+        rollout: z
+          .string()
+          .nullable()
+          .describe('the workflow id of the rollout whose resume continues it'),
+      }),
+    ),
+    problems: z.array(z.string()).describe('why a machine or a record was not read'),
+  })
+  .meta({ id: 'Orphans' });
+
+export type Orphans = z.infer<typeof orphansSchema>;

@@ -1,0 +1,318 @@
+/** What a rollout still knows after its workflow is gone, and what its id does not adopt. */
+import { describe, expect, test, vi } from 'vitest';
+
+import type { ClusterStatus } from '../../../workflows/messages.ts';
+import { minuteMs, openFleet } from './open-fleet.ts';
+import type { ScriptedFleet } from './scripted-fleet.ts';
+
+const members = ['c1/n1', 'c1/n2', 'c1/n3'];
+const quick = { shape: 'binary', finalize: 'per-cluster' } as const;
+
+const interruptions = {
+  terminated: async (fleet: ScriptedFleet, run: string) => fleet.server.terminate(run),
+  lost: async (fleet: ScriptedFleet) => fleet.server.loseAll(),
+  abandoned: async (fleet: ScriptedFleet, run: string) => {
+    await fleet.request(run, 'abandon');
+    await fleet.ends(run);
+  },
+};
+
+describe('an interrupted cluster [OPS-16]', () => {
+  test.each([
+    ['terminated', 'resume'],
+    ['lost', 'resume'],
+    ['abandoned', 'resume'],
+    ['lost', 'start'],
+  ] as const)('that was paused and %s comes back paused at a %s', async (cause, way) => {
+    const fleet = await openFleet(quick);
+    const run = fleet.rollOut('cluster');
+    await fleet.after('c1/n1 probe');
+    await fleet.request(run, 'pause', { by: 'ann', reason: 'an incident' });
+    await fleet.pass(minuteMs);
+    await interruptions[cause](fleet, run);
+    const hold = { kind: 'paused', by: 'ann', reason: 'an incident' };
+    const next = 'quorumshift cluster resume c1';
+    expect(await fleet.interruption(run)).toEqual({ cause, down: [], unchecked: [], hold, next });
+    const stopped = fleet.did('stop');
+    if (way === 'start') fleet.rollOut('cluster');
+    else await fleet.resume(run, 'first');
+    await fleet.pass(minuteMs);
+    if (way === 'resume') await fleet.request(run, 'resume', { operationId: 'first' });
+    await fleet.pass(10 * minuteMs);
+    expect(fleet.status(run)).toMatchObject({ paused: true, heldBy: hold });
+    expect(fleet.did('stop')).toEqual(stopped);
+    await fleet.request(run, 'resume');
+    expect(await fleet.ends(run)).toBe('finalized');
+    expect(await fleet.interruption(run)).toBeNull();
+    fleet.server.loseAll();
+    expect(await fleet.resume(run)).toBeNull();
+  });
+
+  test('keeps its throttle, standing overrides and skips, but no unused approval', async () => {
+    const fleet = await openFleet({ ...quick, approval: 'per-cluster' });
+    const run = fleet.rollOut('cluster');
+    await fleet.waits(run, 'approval');
+    await fleet.request(run, 'pause');
+    await fleet.request(run, 'approve');
+    await fleet.request(run, 'allow', { allow: ['low-space', 'unhealthy-node'] });
+    await fleet.request(run, 'throttle', { bytesPerSecond: 5_000 });
+    await fleet.request(run, 'skip', { member: 'n1' });
+    fleet.server.loseAll();
+    await fleet.resume(run);
+    await fleet.pass(1_000);
+    await fleet.request(run, 'resume');
+    await fleet.waits(run, 'approval');
+    await fleet.request(run, 'approve');
+    expect(await fleet.ends(run)).toBe('partly');
+    expect(fleet.did('stop')).toEqual(['c1/n2', 'c1/n3']);
+    expect(fleet.status('replica/c1/n2')).toMatchObject({ bytesPerSecond: 5_000 });
+    const [start] = fleet.server.runOf('replica/c1/n2')?.received ?? [];
+    expect(start).toMatchObject({ site: { allow: ['low-space'] } });
+  });
+
+  test('cuts its stopped member over without a second approval [AVAIL-5]', async () => {
+    const fleet = await openFleet({ approval: 'per-cluster' });
+    const run = fleet.rollOut('cluster');
+    await fleet.waits(run, 'approval');
+    await fleet.request(run, 'approve');
+    await fleet.after('c1/n1 copy');
+    fleet.server.loseAll();
+    const down = { cause: 'lost', down: ['c1/n1'] };
+    expect(await fleet.interruption(run)).toMatchObject(down);
+    expect(await fleet.interruption('replica/c1/n1')).toMatchObject(down);
+    expect(await fleet.resume('replica/c1/n1')).toBe(run);
+    await fleet.waits(run, 'approval');
+    expect([fleet.did('probe'), fleet.did('stop')]).toEqual([['c1/n1'], ['c1/n1']]);
+  });
+
+  test.each([
+    [null, members.toReversed(), 'rolled-back'],
+    ['n1', ['c1/n1'], undefined],
+  ])('finishes the rollback of %s that a pause had delayed', async (member, back, outcome) => {
+    const fleet = await openFleet({ shape: 'binary' });
+    const run = fleet.rollOut('cluster');
+    await fleet.waits(run, 'finalize');
+    fleet.node('c1/n2').lagsUntilMs = Infinity;
+    await fleet.request(run, 'rollback', { member });
+    await fleet.request(run, 'pause');
+    fleet.server.loseAll();
+    fleet.node('c1/n2').lagsUntilMs = 0;
+    await fleet.resume(run);
+    await fleet.pass(5 * minuteMs);
+    expect(fleet.did('rollback-stop')).toEqual([]);
+    await fleet.request(run, 'resume');
+    await fleet.pass(10 * minuteMs);
+    expect(fleet.did('probe-back').toSorted()).toEqual(back.toSorted());
+    expect(fleet.status(run)?.outcome ?? undefined).toBe(outcome);
+    expect(fleet.did('stop')).toEqual(members);
+  });
+
+  test('obeys a pause and an abandon while the store is down, and then stores them', async () => {
+    const fleet = await openFleet(quick);
+    const run = fleet.rollOut('cluster');
+    await fleet.after('c1/n1 stop');
+    fleet.control.storeDownUntilMs = Infinity;
+    await fleet.request(run, 'pause');
+    expect(fleet.status(run)).toMatchObject({ paused: true });
+    await fleet.request(run, 'abandon');
+    await fleet.pass(minuteMs);
+    expect(fleet.status('replica/c1/n1')).toMatchObject({ coordinator: null });
+    fleet.control.storeDownUntilMs = 0;
+    await fleet.ends(run);
+    fleet.server.loseAll();
+    expect(await fleet.interruption(run)).toMatchObject({
+      cause: 'abandoned',
+      hold: { kind: 'paused' },
+    });
+  });
+
+  test('keeps its changed members', async () => {
+    const fleet = await openFleet({ ...quick, approval: 'per-cluster' });
+    const run = fleet.rollOut('cluster');
+    await fleet.waits(run, 'approval');
+    await fleet.request(run, 'amend', { members: fleet.rollouts[0]?.members.slice(1) });
+    fleet.server.loseAll();
+    await fleet.resume(run);
+    await fleet.pass(minuteMs);
+    expect((fleet.status(run) as ClusterStatus).members.map(({ member }) => member)).toEqual([
+      'n2',
+      'n3',
+    ]);
+  });
+});
+
+describe('an interrupted fleet [OPS-16]', () => {
+  const waves = [{ clusters: 1 }, { clusters: 2 }, { clusters: '100%' }];
+
+  test('comes back stopped, with its skip, and the next resume lifts the stop', async () => {
+    const fleet = await openFleet({ ...quick, clusters: 3, concurrency: { clusters: 1 } });
+    const run = fleet.rollOut('fleet');
+    await fleet.after('c1/n1 stop');
+    await fleet.request(run, 'skip', { cluster: 'c3' });
+    await fleet.request(run, 'stop', { by: 'ann', reason: 'errors' });
+    await fleet.pass(minuteMs);
+    fleet.server.loseAll();
+    expect(await fleet.resume('cluster/c1')).toBe(run);
+    expect(await fleet.waits(run, 'stopped')).toBe('ann stopped it: errors');
+    await fleet.pass(10 * minuteMs);
+    expect(fleet.did('stop')).toEqual(['c1/n1']);
+    await fleet.request(run, 'resume');
+    expect(await fleet.ends(run)).toBe('partly');
+    expect(fleet.did('finalize')).toHaveLength(6);
+  });
+
+  test('brings a later wave’s node back at once, and asks only for the next wave', async () => {
+    const given = {
+      clusters: 3,
+      approval: 'per-wave',
+      soakSeconds: 3_600,
+    } as const;
+    const fleet = await openFleet({ ...given, waves });
+    const run = fleet.rollOut('fleet');
+    await fleet.waits(run, 'wave-approval');
+    await fleet.request(run, 'approve');
+    await fleet.after('c2/n1 copy');
+    fleet.server.loseAll();
+    expect(await fleet.interruption(run)).toMatchObject({ down: ['c2/n1'] });
+    await fleet.resume(run);
+    await fleet.pass(2 * minuteMs);
+    expect(fleet.did('probe')).toContain('c2/n1');
+    expect(await fleet.waits(run, 'wave-approval')).toContain('wave-3');
+  });
+
+  test('finishes its rollback, also of clusters that Temporal has lost', async () => {
+    const fleet = await openFleet({ shape: 'binary', clusters: 2, concurrency: { clusters: 1 } });
+    const run = fleet.rollOut('fleet');
+    await fleet.waits(run, 'finalize');
+    await fleet.request(run, 'rollback');
+    await fleet.until(() => fleet.did('rollback-stop').length > 0);
+    fleet.server.loseAll();
+    await fleet.resume(run);
+    expect(await fleet.ends(run)).toBe('rolled-back');
+    expect([fleet.did('probe-back').length, fleet.did('stop').length]).toEqual([6, 6]);
+  });
+
+  test('that was abandoned is not continued by one of its clusters', async () => {
+    const fleet = await openFleet({ shape: 'binary', clusters: 2, waves });
+    const run = fleet.rollOut('fleet');
+    await fleet.after('c1/n1 stop');
+    await interruptions.abandoned(fleet, run);
+    fleet.server.terminate('cluster/c1');
+    expect(await fleet.resume('cluster/c1')).toBe('cluster/c1');
+    await fleet.waits('cluster/c1', 'finalize');
+    expect(fleet.did('stop')).toEqual(members);
+  });
+});
+
+describe('an id alone adopts nothing [OPS-17]', () => {
+  test.each([
+    ['the store', { soakSeconds: 60 }, 'policy.soakSeconds was 120, and is now 60'],
+    ['the store', { finalize: 'per-cluster' }, 'policy.finalize was "manual", and is now'],
+    ['the records', { soakSeconds: 60 }, ', policy.soakSeconds was 120, and is now 60'],
+  ] as const)('%s refuses %j, and the right start still works', async (source, changed, said) => {
+    const fleet = await openFleet({ shape: 'binary' });
+    const run = fleet.rollOut('cluster');
+    await fleet.waits(run, 'soak');
+    fleet.server.loseAll();
+    if (source === 'the records') fleet.control.empty();
+    fleet.rollOut('cluster', changed);
+    expect(await fleet.ends(run)).toBe('failed');
+    expect(fleet.server.runOf(run)?.closing).toMatchObject({
+      error: { message: expect.stringContaining(said) },
+    });
+    expect(fleet.server.runningIds()).toEqual([]);
+    if (source === 'the store') await fleet.resume(run);
+    else fleet.rollOut('cluster');
+    await fleet.waits(run, 'finalize');
+    expect(fleet.did('finalize')).toEqual([]);
+  });
+
+  test('a fleet waits for a cluster that has its id and another input', async () => {
+    const fleet = await openFleet({ ...quick, clusters: 2, approval: 'per-wave' });
+    const [, input] = fleet.rollouts;
+    const replica = { ...input?.policy.replica, deleteSource: true };
+    const own = { ...input, policy: { ...input?.policy, replica } };
+    const args = [{ rollout: { kind: 'given', input: own }, coordinator: null }];
+    const memo = { rolloutId: 'r1', inputDigest: 'its own' };
+    void fleet.server.start({ type: 'migrateCluster', workflowId: 'cluster/c2', args, memo });
+    await fleet.waits('cluster/c2', 'approval');
+    const run = fleet.rollOut('fleet');
+    await fleet.waits(run, 'wave-approval');
+    await fleet.request(run, 'approve');
+    await fleet.pass(10 * minuteMs);
+    expect(fleet.did('stop')).toEqual(members);
+    expect(fleet.status(run)).toMatchObject({
+      clusters: [{ reason: expect.stringContaining('r1 with another input') }],
+    });
+  });
+
+  test('a cluster neither steers nor adopts a migration that has its member’s id', async () => {
+    const fleet = await openFleet({ approval: 'per-cluster' });
+    const run = fleet.rollOut('cluster');
+    await fleet.waits(run, 'approval');
+    const single = fleet.migrate('c1/n1', { approval: 'manual' }, 'r1-s1');
+    await fleet.waits(single, 'approval');
+    await fleet.request(run, 'approve');
+    await fleet.pass(20 * minuteMs);
+    expect(fleet.status(single)).toMatchObject({ coordinator: null, phase: 'swap' });
+    expect(fleet.did('swap')).toEqual([]);
+  });
+
+  const windows = [
+    { from: '00:00', to: '00:02' },
+    { from: '00:30', to: '23:00' },
+  ];
+
+  test('a start that crosses a member’s last report does not bring its spent id back', async () => {
+    const fleet = await openFleet({ finalize: 'per-cluster', windows });
+    const [run, member] = [fleet.rollOut('cluster'), 'replica/c1/n1'];
+    const start = vi.spyOn(fleet.server, 'start');
+    await fleet.after('c1/n1 stop');
+    const [first] = start.mock.calls.find(([{ workflowId }]) => workflowId === member) ?? [];
+    if (first === undefined) throw new Error('the member was not started');
+    fleet.break('agent m1');
+    await fleet.pass(3 * minuteMs);
+    fleet.repair();
+    expect(await fleet.ends(member)).toBe('rolled-back');
+    await fleet.pass(minuteMs);
+    void fleet.server.start(first);
+    expect(await fleet.ends(run)).toBe('finalized');
+  });
+
+  test('a member that its window has sent back begins again after its rollout was lost', async () => {
+    const fleet = await openFleet({ finalize: 'per-cluster', windows });
+    const run = fleet.rollOut('cluster');
+    await fleet.after('c1/n1 stop');
+    fleet.break('agent m1');
+    await fleet.pass(3 * minuteMs);
+    fleet.repair();
+    await fleet.until(() => fleet.steps.some((step) => /discard|-back|unfence/.test(step)));
+    fleet.server.terminate(run);
+    await fleet.resume(run);
+    expect(await fleet.ends(run)).toBe('finalized');
+  });
+
+  test('a migration that waits for its group ends untouched at a rollback', async () => {
+    const fleet = await openFleet();
+    await fleet.waits(fleet.migrate('c1/n1', { approval: 'manual' }), 'approval');
+    const second = fleet.migrate('c1/n2');
+    await fleet.waits(second, 'lease');
+    expect(fleet.status(second)?.actions).toContain('rollback');
+    await fleet.request(second, 'rollback');
+    expect(await fleet.ends(second)).toBe('rolled-back');
+    expect(await fleet.during(fleet.agents.recordOf(fleet.node('c1/n2')))).toBeNull();
+  });
+});
+
+test('a rollout answers a skip before it continues as new', async () => {
+  const fleet = await openFleet({ shape: 'binary', replica: {} });
+  const run = fleet.rollOut('cluster');
+  await fleet.waits(run, 'finalize');
+  fleet.break('agent m2');
+  Object.assign(fleet.node('c1/n2'), { downUntilMs: Infinity, listedAs: null });
+  fleet.world.after(1, () => fleet.server.suggestContinueAsNew(run));
+  await fleet.request(run, 'skip', { member: 'n2', departed: true });
+  await fleet.pass(minuteMs);
+  expect(fleet.world.reached).toContain('continue-as-new');
+  expect(fleet.status(run)).toMatchObject({ members: [{}, { stage: 'skipped' }, {}] });
+});

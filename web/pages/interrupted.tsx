@@ -1,0 +1,37 @@
+/** The rollouts that have no workflow. Temporal's lists lack those that it has lost. */
+import { holdText } from '../../core/migration/holds.ts';
+import { subjectText } from '../../core/view/interruption.ts';
+import { useAnswer } from '../answer.ts';
+import { answered, calls } from '../api.ts';
+import { Panel } from '../parts/panel.tsx';
+import { linkTo } from '../route.ts';
+
+const askEveryMs = 30_000;
+
+export function Interrupted() {
+  const params = { query: { only: 'rollouts' as const } };
+  const { data } = useAnswer(
+    () => answered(calls.GET('/v1/orphans', { params })),
+    'orphans',
+    askEveryMs,
+  );
+  const rollouts = data?.rollouts ?? [];
+  if (rollouts.length === 0) return null;
+  return (
+    <Panel title="Interrupted rollouts">
+      {rollouts.map(({ workflowId, rolloutId, hold }) => {
+        const [kind, name = ''] = workflowId.split('/');
+        return (
+          <p key={workflowId}>
+            <a href={linkTo(kind === 'fleet' ? 'fleet' : 'cluster', name)}>
+              {subjectText(workflowId)}
+            </a>{' '}
+            <span class="soft">
+              {rolloutId} has no workflow{hold === null ? '' : `; ${holdText(hold)}`}
+            </span>
+          </p>
+        );
+      })}
+    </Panel>
+  );
+}

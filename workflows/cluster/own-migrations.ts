@@ -1,0 +1,29 @@
+/** Tells a rollout's own migrations from others that have one of its ids (OPS-17). */
+import type { MemberReport } from '../messages.ts';
+import { rules } from '../shared/rules.ts';
+import { memberAttemptOf, memberInput, memberInputDigest } from './member-input.ts';
+import type { Member } from './members.ts';
+import { memberNamed, rolloutOf, type ClusterState } from './state.ts';
+
+/** The digest of the input that the rollout gives the member's migration with this id. */
+export function expectedDigest(state: ClusterState, member: Member, migrationId: string): string {
+  const rollout = rolloutOf(state);
+  const { step } = memberAttemptOf(migrationId, rollout.rolloutId) ?? member;
+  return memberInputDigest(memberInput({ rollout, spec: member.spec, step, migrationId }));
+}
+
+/** Renames a migration that has another input, so that the rollout waits for it as for any other. */
+export function asReported(
+  state: ClusterState,
+  report: MemberReport,
+  inputDigest: string | undefined,
+): MemberReport {
+  const { migrationId } = report;
+  const member = memberNamed(state, report.member);
+  if (member === undefined || inputDigest === undefined) return report;
+  const hasOurId = memberAttemptOf(migrationId, rolloutOf(state).rolloutId) !== null;
+  if (!hasOurId || inputDigest === expectedDigest(state, member, migrationId)) return report;
+  return rules.remembersRuns()
+    ? { ...report, migrationId: `${migrationId} with another input` }
+    : report;
+}
