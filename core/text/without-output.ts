@@ -1,4 +1,4 @@
-/** Keeps what an operator's command has printed out of notifications (OPS-16). Pure. */
+/** Keeps what an operator's command has printed out of notifications (OPS-18). Pure. */
 
 /** As hooks and adapters fail in every release. The output runs to the end of the reason. */
 const output =

@@ -1,4 +1,4 @@
-/** Which of a group's servers do not serve, as a notification begins (OPS-16). Pure. */
+/** Which of a group's servers do not serve, as a notification begins (OPS-18). Pure. */
 import { isNodeDown, isPhase } from '../phases.ts';
 import type { SeenMember } from '../raft/quorum.ts';
 import { isSameRaftId } from '../raft/raft-id.ts';

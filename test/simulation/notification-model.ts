@@ -1,5 +1,5 @@
 /**
- * The rules for the notifications of every scenario that sends some (OPS-16). They are judged by
+ * The rules for the notifications of every scenario that sends some (OPS-18). They are judged by
  * the texts, the simulated nodes and the operator's requests, and by no rule of the product.
  */
 import type { Notice } from '../../activities/contract.ts';

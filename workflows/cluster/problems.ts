@@ -1,5 +1,5 @@
 /**
- * The one problem of a cluster that a notification names (OPS-16). The rollout speaks for its
+ * The one problem of a cluster that a notification names (OPS-18). The rollout speaks for its
  * members and for its fleet, because only it can ask the whole group.
  */
 import { workflowInfo } from '@temporalio/workflow';

@@ -53,7 +53,7 @@ function stallOf(state: FleetState, member: FleetCluster): Attention | null {
   return { kind: 'paused', reason: 'an operator paused it', remedy, next, sinceMs };
 }
 
-/** A wait that only follows from failed clusters has been notified with them (OPS-16). */
+/** A wait that only follows from failed clusters has been notified with them (OPS-18). */
 export function notifyOfWait(state: FleetState, { kind, reason, remedy }: RolloutWaiting): void {
   const { request, log, clusters } = state;
   const isOfStore = log.problem !== null || log.missing !== undefined || clusters.some(isUnread);

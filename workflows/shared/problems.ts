@@ -1,5 +1,5 @@
 /**
- * Sends one notification for each problem of a cluster or a single migration (OPS-16). It asks the
+ * Sends one notification for each problem of a cluster or a single migration (OPS-18). It asks the
  * servers first, so that the text begins with the effect. Another notification follows only if
  * the run has stopped another server, if the remedy has changed, or if a server serves again.
  */

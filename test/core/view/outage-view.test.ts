@@ -28,12 +28,12 @@ test.for<[Parameters<typeof textOf>[0], Parameters<typeof textOf>[1], string]>([
   [away, 'unrated', 'c does not answer; kv has at least 2 of 3 voters'],
   [away, true, 'kv has 3 of 3 voters'],
   [{ stop }, false, 'kv has 3 of 3 voters'],
-])('a server that is %j and rated %j gives %j [OPS-16]', ([c, ofC, text]) => {
+])('a server that is %j and rated %j gives %j [OPS-18]', ([c, ofC, text]) => {
   expect(textOf(c, ofC)).toBe(text);
 });
 
 test.for(['exit code 2', 'ended by SIGKILL', 'it ran longer than 9 ms and was killed'])(
-  'the output of a command that has ended with %j is left out [OPS-16]',
+  'the output of a command that has ended with %j is left out [OPS-18]',
   (end) => {
     const failure = `The start hook of kv/n1 failed: ${end}`;
     expect(withoutOutput(failure)).toBe(failure);

@@ -11,7 +11,7 @@ import { ServerEnvironment } from './server-environment.ts';
 import { TransitSeal } from './transit-seal.ts';
 
 test.skipIf(missing('temporal') || missing('openssl') || missing('vault'))(
-  'no server is stopped without its seal, and one that was returns with it [SITE-10] [AVAIL-3] [OPS-16]',
+  'no server is stopped without its seal, and one that was returns with it [SITE-10] [AVAIL-3] [OPS-18]',
   { timeout: timeLimits.exhaustive },
   async () => {
     const seal = await TransitSeal.create();

@@ -23,7 +23,7 @@ const payments = (first: string): string =>
   `vault --ssh admin@${first} --cluster payments --token-file vault-token --ca-file ca.pem`;
 
 test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
-  'a server returns with its seal, and enroll and the notifications say what it waits for [SITE-10] [AVAIL-3] [ENROLL-1] [OPS-16]',
+  'a server returns with its seal, and enroll and the notifications say what it waits for [SITE-10] [AVAIL-3] [ENROLL-1] [OPS-18]',
   { timeout: timeLimits.exhaustive },
   async () => {
     const release = await mkdtemp(join(tmpdir(), 'quorumshift-release-'));

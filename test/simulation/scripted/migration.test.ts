@@ -87,7 +87,7 @@ test('only the approval of the present proof cuts over, and each decision is aud
   expect(fleet.audited(run)).toBe('start approve cutover complete finalize end');
 });
 
-test('a pause holds the next step, and the stopped node is notified once [OPS-16]', async () => {
+test('a pause holds the next step, and the stopped node is notified once [OPS-18]', async () => {
   const fleet = await openFleet();
   const run = fleet.migrate('c1/n1', { finalize: 'auto' });
   await fleet.after('c1/n1 fence');

@@ -22,7 +22,7 @@ async function withServerDown(policy: Plan['policy'] = { undoFailedStart: true }
 
 describe('a server that its rollback could not start', () => {
   test.for([{ undoFailedStart: true }, { onFailure: 'rollback-cluster' }] as const)(
-    'comes back with its seal under %j, and the rollout waits [AVAIL-3] [AVAIL-7] [OPS-16]',
+    'comes back with its seal under %j, and the rollout waits [AVAIL-3] [AVAIL-7] [OPS-18]',
     async (policy) => {
       const { fleet, servers, run, n1, starts } = await withServerDown(policy);
       const { length } = starts();
@@ -100,7 +100,7 @@ test('a start that fails before any rollback is left to the operator [AVAIL-3]',
 });
 
 test.for(['migration', 'fleet'] as const)(
-  'a stop that takes too long in a %s is notified once, and so is its end [OPS-16]',
+  'a stop that takes too long in a %s is notified once, and so is its end [OPS-18]',
   async (scope) => {
     const fleet = await openFleet();
     fleet.beforeTask = (node, { name }): void => {
