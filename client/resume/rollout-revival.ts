@@ -37,7 +37,7 @@ export async function revivalOf(sources: RunSources, run: InterruptedRun): Promi
     (await sources.latest(run.workflowId))?.id === run.id;
   const argument: unknown = isInHistory ? await sources.argumentOf(run.workflowId) : {};
   const build = run.workflowId.startsWith('fleet/') ? ofFleet : ofCluster;
-  const revival = build(run, (argument ?? {}) as never);
+  const revival = build(run, argument ?? {});
   if (revival !== null) return revival;
   throw needsStart(run, 'neither the control store nor Temporal has its input');
 }

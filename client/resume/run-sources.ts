@@ -1,4 +1,4 @@
-/** The three places that may know of a run whose workflow is gone: Temporal, the store, machines. */
+/** What may know of a run whose workflow is gone: Temporal, the store and the machines. */
 import type { PlacedReplica, Recalled, RecallRequest } from '../../activities/contract.ts';
 import type { RunState } from '../../core/temporal/run-state.ts';
 import type { PlacedRecord } from '../../workflows/questions/recall-runs.ts';

@@ -70,7 +70,7 @@ export interface StartOptions {
   readonly isFromRecord?: boolean;
 }
 
-/** How a resume starts a workflow. It passes on the orders of an earlier one, and signs no start. */
+/** How a resume starts a workflow. It passes earlier orders on, and signs no start. */
 type Continuing = Resuming & { readonly earlier?: Signed };
 
 export class MigrationClient implements Migrations {

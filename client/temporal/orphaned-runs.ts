@@ -44,7 +44,7 @@ export async function orphanedRuns(
   return {
     // A running fleet starts its clusters again itself.
     rollouts: [...rollouts.values()].filter(({ parent }) => parent === null).map(listed),
-    orphans: orphans.map(({ input: _, ...orphan }) => {
+    orphans: orphans.map(({ input: _input, ...orphan }) => {
       const { replica, migrationId } = orphan;
       const own = runs.find(
         ({ workflowId, id }) =>

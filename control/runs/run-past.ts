@@ -26,7 +26,14 @@ const apiActions = /^(?:migration|cluster|fleet)\.(pause|stop|abandon)$/;
 
 /** The actions of the lines that {@link runPasts} reads. */
 export const pastActions: readonly string[] = [
-  ...['start', 'pause', 'stop', 'resume', 'abandon', 'end', 'refuse-start', 'fleet.stop'],
+  'start',
+  'pause',
+  'stop',
+  'resume',
+  'abandon',
+  'end',
+  'refuse-start',
+  'fleet.stop',
   ...['migration', 'cluster', 'fleet'].flatMap((kind) => [`${kind}.pause`, `${kind}.abandon`]),
 ];
 

@@ -167,6 +167,8 @@ test('a finalize that is refused is repeated, and not resumed [CUT-19]', () => {
     'record.conflict',
     'record.reverted',
     'rollback.refused',
+    'rollout.conflict',
+    'run.interrupted',
     'site.dependent-down',
   ]);
 });

@@ -12,7 +12,7 @@ export function expectedDigest(state: ClusterState, member: Member, migrationId:
   return memberInputDigest(memberInput({ rollout, spec: member.spec, step, migrationId }));
 }
 
-/** Renames a migration that has another input, so that the rollout waits for it as for any other. */
+/** Renames a migration that has another input, so that the rollout treats it as foreign. */
 export function asReported(
   state: ClusterState,
   report: MemberReport,

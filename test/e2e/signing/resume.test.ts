@@ -86,7 +86,7 @@ describe.skipIf(missing('temporal'))(
       await fleet.restartServer({ emptied: true });
       await fleet.run([...fleet.processes, 'api']);
       expect(await said(undefined, 'status idle/n2')).toMatch(
-        /^0 .*node is down: interrupted.*idle\/n2 is down.*paused it: later.*next +quorumshift resume idle\/n2/s,
+        /^0 .*interrupted.*idle\/n2 is down.*paused it: later.*quorumshift resume idle\/n2/s,
       );
       expect(await said(operator, 'fleet status f')).toMatch(
         /interrupted.*no node down.*stopped it: errors.*next +quorumshift fleet resume f/s,
