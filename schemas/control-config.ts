@@ -58,7 +58,7 @@ const placeSchema = z
 const groupGrantSchema = z.strictObject({
   group: z
     .string()
-    .regex(/^[^\s,]([^,]*[^\s,])?$/, 'must be the name of one group, without a comma')
+    .regex(/^\S(.*\S)?$/, 'must be the name of one group')
     .describe('A group as the proxy names it.'),
   role: z.enum(roles).describe('The role of its members.'),
   labels: z
@@ -70,6 +70,28 @@ const groupGrantSchema = z.strictObject({
     .exactOptional()
     .describe('Limits their changes to clusters with all of these labels.'),
 });
+
+const groupsSchema = z
+  .strictObject({
+    header: headerName
+      .default('x-forwarded-groups')
+      .describe('Header with the groups of the user.'),
+    separator: z
+      .string()
+      .regex(/^[ -/:-@[-`{-~]$/, 'must be one punctuation character or a space, such as "|"')
+      .default(',')
+      .describe('The character between two groups. No name of a group may contain it.'),
+    grants: z.array(groupGrantSchema).describe('A user in none of these groups has the role view.'),
+  })
+  .superRefine(({ separator, grants }, context) => {
+    for (const [i, { group }] of grants.entries()) {
+      if (!group.includes(separator)) continue;
+      const message = `must be the name of one group, without the separator "${separator}"`;
+      context.addIssue({ code: 'custom', path: ['grants', i, 'group'], message });
+    }
+  });
+
+export const defaultRoleHeader = 'x-forwarded-role';
 
 const proxySchema = z.strictObject({
   addresses: z
@@ -83,18 +105,15 @@ const proxySchema = z.strictObject({
   userHeader: headerName
     .default('x-forwarded-user')
     .describe('Header with the name of the signed-in user.'),
+  // The default is applied on use, so that a warning can tell it from a choice.
   roleHeader: headerName
-    .default('x-forwarded-role')
-    .describe('Header with the role: view, operate, approve or admin. Without it: view.'),
-  groups: z
-    .strictObject({
-      header: headerName
-        .default('x-forwarded-groups')
-        .describe('Header with the groups of the user, separated by commas.'),
-      grants: z
-        .array(groupGrantSchema)
-        .describe('A user in none of these groups has the role view.'),
-    })
+    .nullable()
+    .exactOptional()
+    .meta({ default: defaultRoleHeader })
+    .describe(
+      'Header with the role: view, operate, approve or admin. The proxy must strip it from client requests. null: every user has the role view.',
+    ),
+  groups: groupsSchema
     .exactOptional()
     .describe('Maps groups to roles and labels. With it, roleHeader is ignored.'),
 });

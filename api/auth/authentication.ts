@@ -8,7 +8,7 @@ import { fail } from '../../core/errors.ts';
 import { allows, type Grant } from '../../core/roles.ts';
 import type { ProxyConfig } from '../../schemas/control-config.ts';
 import type { Principal, RouteRole } from './principal.ts';
-import { proxiedPrincipal } from './proxied-principal.ts';
+import { proxiedPrincipal, userRefusal } from './proxied-principal.ts';
 import { requireOwnOrigin } from './same-origin.ts';
 
 export interface Tokens {
@@ -54,12 +54,12 @@ export class Authentication {
     request.principal = await this.#principalOf(request);
   };
 
-  /** @throws `auth.refused`, `auth.role`, `auth.origin` */
+  /** @throws `auth.refused`, `auth.proxy-user`, `auth.role`, `auth.origin` */
   readonly authorize = async (request: FastifyRequest, _reply: FastifyReply): Promise<void> => {
     const { role: required } = request.routeOptions.config;
     if (required === 'public') return;
     const { principal } = request;
-    if (principal === null) throw fail('auth.refused', {});
+    if (principal === null) throw this.#refusal(request);
     requireOwnOrigin(request, principal, this.#proxy);
     if (required !== undefined && allows(principal.role, required)) return;
     const { role, warning } = principal;
@@ -76,6 +76,11 @@ export class Authentication {
   async stillAllowed({ secret }: Principal): Promise<boolean> {
     if (this.#tokens === null || secret === null) return true;
     return (await this.#tokens.verify(secret)) !== null;
+  }
+
+  #refusal(request: FastifyRequest): Error {
+    const hasToken = request.headers.authorization !== undefined;
+    return (hasToken ? null : userRefusal(request, this.#proxy)) ?? fail('auth.refused', {});
   }
 
   async #principalOf(request: FastifyRequest): Promise<Principal | null> {

@@ -2,30 +2,28 @@
  * Reads the user that a proxy has signed in from its headers. The headers are trusted only in
  * requests from an address that the configuration lists, because any other client can set them too.
  */
+import { isUtf8 } from 'node:buffer';
+
 import type { FastifyRequest } from 'fastify';
 
+import { fail, type QuorumshiftError } from '../../core/errors.ts';
 import { highestRole, roles } from '../../core/roles.ts';
-import type { ProxyConfig } from '../../schemas/control-config.ts';
+import { defaultRoleHeader, type ProxyConfig } from '../../schemas/control-config.ts';
 import type { Principal } from './principal.ts';
 
-/** A repeated header contains a comma, and one of its values is not from the proxy. */
-const userPattern = /^[^\s,\p{Cc}]{1,128}$/u;
+type Request = Pick<FastifyRequest, 'headers' | 'socket'> & Partial<Pick<FastifyRequest, 'raw'>>;
 
-export function proxiedPrincipal(
-  {
-    headers,
-    socket,
-    raw,
-  }: Pick<FastifyRequest, 'headers' | 'socket'> & Partial<Pick<FastifyRequest, 'raw'>>,
-  proxy: ProxyConfig | null,
-): Principal | null {
-  if (proxy === null || !proxy.addresses.includes(plainAddress(socket.remoteAddress))) return null;
-  const name = headers[proxy.userHeader];
-  if (typeof name !== 'string' || !userPattern.test(name)) return null;
+const longestName = 128;
+
+/** Null unless the proxy has named a user, and {@link userRefusal} has no objection. */
+export function proxiedPrincipal(request: Request, proxy: ProxyConfig | null): Principal | null {
+  const name = userOf(request, proxy);
+  if (proxy === null || name === null || nameProblem(name) !== null) return null;
+  const { roleHeader = defaultRoleHeader, groups } = proxy;
   const { grants, warning } =
-    proxy.groups === undefined
-      ? byRole(proxy.roleHeader, headers[proxy.roleHeader])
-      : byGroups(proxy.groups, raw?.rawHeaders ?? []);
+    groups === undefined
+      ? byRole(roleHeader, request.headers)
+      : byGroups(groups, request.raw?.rawHeaders ?? []);
   return {
     id: `proxy/${name}`,
     name,
@@ -37,12 +35,40 @@ export function proxiedPrincipal(
   };
 }
 
+/** Null unless the proxy has named a user whose name cannot be used. */
+export function userRefusal(request: Request, proxy: ProxyConfig | null): QuorumshiftError | null {
+  const name = userOf(request, proxy);
+  const reason = name === null ? null : nameProblem(name);
+  if (proxy === null || reason === null) return null;
+  return fail('auth.proxy-user', { header: proxy.userHeader, reason });
+}
+
+function userOf({ headers, socket }: Request, proxy: ProxyConfig | null): string | null {
+  if (proxy === null || !proxy.addresses.includes(plainAddress(socket.remoteAddress))) return null;
+  const name = headers[proxy.userHeader];
+  return typeof name === 'string' && name !== '' ? decoded(name) : null;
+}
+
+function nameProblem(name: string): string | null {
+  if (name.includes(',')) return 'it has a comma, as if the client had sent the header too';
+  if (/[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/u.test(name)) return 'it has a control character';
+  return name.length > longestName ? `it is longer than ${longestName} characters` : null;
+}
+
+/** Node decodes a header as Latin-1, and most proxies send UTF-8. */
+function decoded(value: string): string {
+  const bytes = Buffer.from(value, 'latin1');
+  return isUtf8(bytes) ? bytes.toString('utf8') : value;
+}
+
 type Granted = Pick<Principal, 'grants' | 'warning'>;
 
 const viewer: Granted = { grants: [{ role: 'view', labels: null }] };
 
 /** A list is not searched for a role, because a group may happen to be called `admin`. */
-function byRole(header: string, given: string | string[] = ''): Granted {
+function byRole(header: string | null, headers: Request['headers']): Granted {
+  if (header === null) return viewer;
+  const given = headers[header] ?? '';
   const role = roles.find((known) => known === given);
   if (role !== undefined) return { grants: [{ role, labels: null }] };
   if (given === '') return viewer;
@@ -51,7 +77,7 @@ function byRole(header: string, given: string | string[] = ''): Granted {
 }
 
 function byGroups(
-  { header, grants: mapped }: NonNullable<ProxyConfig['groups']>,
+  { header, separator, grants: mapped }: NonNullable<ProxyConfig['groups']>,
   rawHeaders: readonly string[],
 ): Granted {
   const lines = rawHeaders.filter(
@@ -61,13 +87,19 @@ function byGroups(
     const warning = `the header ${header} is repeated; the proxy must strip the client’s, and send one list`;
     return { ...viewer, warning };
   }
-  // Node decodes a header as Latin-1, and proxies send UTF-8.
-  const list = Buffer.from(lines[0] ?? '', 'latin1').toString('utf8');
-  const groups = new Set(list.split(',').map((group) => group.trim()));
-  const grants = mapped
-    .filter(({ group }) => groups.has(group))
-    .map(({ role, labels }) => ({ role, labels: labels ?? null }));
-  return grants.length === 0 ? viewer : { grants };
+  const list = decoded(lines[0] ?? '');
+  const grantsBy = (between: string): Granted['grants'] => {
+    const groups = new Set(list.split(between).map((group) => group.trim()));
+    return mapped
+      .filter(({ group }) => groups.has(group))
+      .map(({ role, labels }) => ({ role, labels: labels ?? null }));
+  };
+  const grants = grantsBy(separator);
+  if (grants.length > 0) return { grants };
+  const other = [',', '|', ';'].find((between) => grantsBy(between).length > 0);
+  if (other === undefined) return viewer;
+  const warning = `the header ${header} may separate its groups with "${other}", but api.proxy.groups.separator is "${separator}"`;
+  return { ...viewer, warning };
 }
 
 /** A dual-stack socket reports IPv4 addresses in IPv6 form. */

@@ -153,7 +153,20 @@ export const controlPlaneErrors = {
     httpStatus: 403,
     message: 'Cannot change cluster {cluster} ({action}) as {actual}: {reason}',
     remedy:
-      'Correct the request or the stored inventory, or repeat the request once the machine or workflow answers. Otherwise an unlimited caller must make this change.',
+      'Correct the request or the stored inventory. Otherwise an unlimited caller must make this change.',
+  },
+  'auth.undecided': {
+    ...away,
+    message: 'Cannot check yet whether {actual} may change cluster {cluster} ({action}): {reason}',
+    remedy:
+      'Nothing was changed. Repeat the request once the agent or the control worker is running again. An unlimited caller can make this change now.',
+  },
+  'auth.proxy-user': {
+    ...refused,
+    httpStatus: 401,
+    message: 'Cannot use the user name in the proxy’s header {header}: {reason}',
+    remedy:
+      'Make the proxy strip this header from client requests, or set "api.proxy.userHeader" to a header with another name of the user, such as the email address.',
   },
   'proof.not-found': {
     ...refused,

@@ -37,6 +37,15 @@ describe.skipIf(missing('temporal'))('signed in without a token', () => {
     expect(await who({ 'x-forwarded-user': 'root, ada' })).toBe(401);
     expect(await who({ ...user, authorization: 'Bearer nonsense' })).toBe(401);
     expect(await who({})).toBe(401);
+    for (const name of ['Ann Lee', 'Zoë Ågren', '李 明']) {
+      const inUtf8 = Buffer.from(name).toString('latin1');
+      expect(await who({ 'x-forwarded-user': inUtf8 })).toBe(`${name} view`);
+    }
+    expect(await who({ 'x-forwarded-user': 'Zoë' })).toBe('Zoë view');
+    const headers = { 'x-forwarded-user': 'a\tb' };
+    expect((await api.get('/v1/identity', { token: null, headers })).body).toMatchObject({
+      code: 'auth.proxy-user',
+    });
 
     const role = { ...user, 'x-forwarded-role': 'operate' };
     const pause = (from: Record<string, string>) =>

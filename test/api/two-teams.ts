@@ -81,7 +81,11 @@ export class TwoTeams {
   }
 
   user(name: string, groups: string): Caller {
-    return { 'x-forwarded-user': name, 'x-forwarded-groups': groups, origin };
+    return {
+      'x-forwarded-user': Buffer.from(name).toString('latin1'),
+      'x-forwarded-groups': groups,
+      origin,
+    };
   }
 
   /** @param route such as `POST /v1/plans` */
