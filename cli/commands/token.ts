@@ -5,7 +5,7 @@ import { parseLabels } from '../../control/rollouts/rollout-input.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { audited } from '../options/audited.ts';
 import type { TokenInfo } from '../../control/store/token-table.ts';
-import { fail } from '../../core/errors.ts';
+import { fail, hasCode } from '../../core/errors.ts';
 import { isName } from '../../core/ids.ts';
 import { grantText, labelsText, type Role } from '../../core/roles.ts';
 import { identity } from '../connection/identity.ts';
@@ -35,13 +35,18 @@ export async function create(name: string, options: CreateOptions): Promise<void
   const labels = options.label === undefined ? null : parseLabels(options.label);
   const grant = grantText({ role, labels });
   const change = { action: 'token.create', name, reason: `as ${grant}. ${reason}`.trim() };
-  const made = await withControlStore(options, { create: true }, (store) =>
+  const createdStore = await createMissingStore(options);
+  if (createdStore !== null) {
+    const warning = `there was no control store, so a new one was created in ${createdStore}. The token works only with an API that uses this store. To use another store, name it with --control-config or --control-dir.`;
+    process.stderr.write(`warning: ${warning}\n`);
+  }
+  const { token, secret } = await withControlStore(options, { create: false }, (store) =>
     audited(store, change, () =>
       store.tokens.create({ name, role, labels, createdBy: identity(), expiresAt }),
     ),
   );
-  const { token, secret } = made;
-  print(options.output, { t: 'token', ...shown(token), secret }, () => {
+  const answer = { t: 'token', ...shown(token), secret, ...(createdStore && { createdStore }) };
+  print(options.output, answer, () => {
     const until = expiresAt === null ? 'never expires' : `expires ${timeText(expiresAt)}`;
     return [
       `token ${name} (${grant}), ${until}; it is shown only once:`,
@@ -51,6 +56,17 @@ export async function create(name: string, options: CreateOptions): Promise<void
       'use it: curl -H "Authorization: Bearer <token>" …',
     ].join('\n');
   });
+}
+
+/** @returns where it has created the store; null if there was one */
+async function createMissingStore(options: TokenOptions): Promise<string | null> {
+  try {
+    return await withControlStore(options, { create: false }, async () => null);
+  } catch (error) {
+    // A store that is unusable for another reason fails again.
+    if (!hasCode(error, 'store.unusable')) throw error;
+    return withControlStore(options, { create: true }, async ({ place }) => place);
+  }
 }
 
 export async function list(options: TokenOptions): Promise<void> {

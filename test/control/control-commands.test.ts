@@ -41,9 +41,11 @@ describe('commands of the control plane', () => {
   test('a token is made, listed and revoked; each change, and each refusal, is in the audit log [I18]', async () => {
     const made = await run('token', 'create', 'ci', '--role', 'operate', '--expires', '12h');
     expect(made.code).toBe(0);
+    expect(made.stderr).toContain(`a new one was created in ${controlDir}.`);
     const secret = /^qs_\S+$/m.exec(made.stdout)?.[0] ?? '';
     const again = await run('token', 'create', 'ci', '--role', 'view');
     expect(again.code).toBe(3);
+    expect(again.stderr).not.toContain('was created in');
     expect(again.stderr).toContain('error [token.exists]');
 
     const store = await openControlStore({ controlDir });
