@@ -107,6 +107,7 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
 
   app.decorateRequest('principal', null);
   app.decorateRequest('placement', null);
+  app.decorateRequest('members', null);
   app.setErrorHandler<FastifyError>(refuse);
   app.setValidatorCompiler<$ZodType>(({ schema }) => (data) => {
     if (data instanceof ReadBody) return { value: data };

@@ -8,6 +8,7 @@ import type { StartMigration } from '../../schemas/http/migration.ts';
 import type { StartCluster } from '../../schemas/http/rollout.ts';
 import { operationIdFor } from '../requests/idempotent-changes.ts';
 import { migrationIdOf } from '../requests/migration-input.ts';
+import { rolloutIdFor } from '../requests/rollout-input.ts';
 
 interface Named {
   readonly cluster: string;
@@ -23,7 +24,7 @@ export interface MigrationStart extends Named {
 
 export interface RolloutStart extends Named {
   readonly kind: 'start-rollout';
-  readonly body: StartCluster;
+  readonly body: StartCluster & { readonly rolloutId: string };
 }
 
 export interface MigrationSteering extends Named {
@@ -62,7 +63,8 @@ export function clusterChangeOf(request: FastifyRequest): ClusterChange | null {
   }
   if (kind === 'start-rollout') {
     const body = request.body as StartCluster;
-    return { kind, cluster: body.cluster, request: 'start', body };
+    const rolloutId = rolloutIdFor(body, operationIdFor(request));
+    return { kind, cluster: body.cluster, request: 'start', body: { ...body, rolloutId } };
   }
   const name = request.routeOptions.url?.split('/').at(-1);
   const { params, body } = request;

@@ -9,7 +9,7 @@ import { revivalOf } from '../../client/resume/rollout-revival.ts';
 import { surveyMachine, type MachineSurvey } from '../../client/temporal/machine-survey.ts';
 import { TemporalSources } from '../../client/temporal/temporal-sources.ts';
 import { WorkflowCalls } from '../../client/temporal/workflow-calls.ts';
-import type { DeclaredCluster } from '../../control/inventory/inventory-file.ts';
+import type { DeclaredCluster, DeclaredMember } from '../../control/inventory/inventory-file.ts';
 import { memberTarget } from '../../control/rollouts/rollout-input.ts';
 import {
   clusterWorkflowId,
@@ -27,6 +27,12 @@ import { reader, storeReader, type ApiContext } from '../context.ts';
 import { instanceUris } from '../requests/migration-input.ts';
 import { hostOf } from '../requests/replica-machine.ts';
 import { declaredMember, sourceOf, type Placement } from '../requests/replica-placement.ts';
+import {
+  earlierRollout,
+  recordedSource,
+  storedMember,
+  wasStartedAsDeclared,
+} from '../requests/rollout-sources.ts';
 import type {
   ClusterChange,
   MigrationStart,
@@ -35,22 +41,27 @@ import type {
   RolloutSteering,
 } from './cluster-change.ts';
 import type { Footprint } from './limit-verdict.ts';
+import { pinnedOn } from './pinned-storage.ts';
 import { reachOf, type Touched } from './replica-footprint.ts';
 
 export type ReaderContext = Pick<ApiContext, 'temporal' | 'store' | 'clients'>;
 
-interface Found {
+interface Found extends Partial<Pick<Footprint, 'doubt' | 'mayPass'>> {
   readonly touched?: readonly Touched[];
   /** The rollout that the change would start, or that its migration belongs to. */
   readonly rolloutId?: string | null;
-  readonly doubt?: string;
   /** The machine and source that were judged. The start must use these. */
   readonly placement?: Placement;
+  /** The same for the start of a rollout. */
+  readonly members?: readonly DeclaredMember[];
 }
 
-export type JudgedFootprint = Footprint & Pick<Found, 'placement'>;
+export type JudgedFootprint = Footprint & Pick<Found, 'placement' | 'members'>;
 
-const silentRun: Found = { doubt: 'its workflow does not answer, so its members are unknown' };
+const silentRun: Found = {
+  doubt: 'its workflow does not answer, so its members are unknown',
+  mayPass: true,
+};
 
 export class FootprintReader {
   readonly #context: ReaderContext;
@@ -73,11 +84,16 @@ export class FootprintReader {
     const isStart = request === 'start';
     // A pause stops no node, and must work while a machine is down.
     const asked = touched.filter(({ mode }) => isStart || (request !== 'pause' && mode !== 'live'));
-    const [fleet, surveys] = await Promise.all([
+    const claiming = touched.filter(({ isRunning }) => isStart && isRunning !== true);
+    const hosts = claiming.map(({ host }) => host);
+    const [fleet, surveys, pinned] = await Promise.all([
       this.#once(`fleet of ${cluster} ${rolloutId}`, () => this.#fleetOf(cluster, rolloutId)),
       Promise.all(asked.map(({ host }) => this.#survey(cluster, host))),
+      this.#once(`pinned on ${hosts.join(' ')}`, () =>
+        pinnedOn(this.#context, hosts, this.#inventory),
+      ),
     ]);
-    const reach = reachOf(touched, { inventory: this.#inventory, surveys, isStart });
+    const reach = reachOf(touched, { inventory: this.#inventory, surveys, isStart, pinned });
     return { cluster, fleet, ...reach, ...found };
   }
 
@@ -117,15 +133,38 @@ export class FootprintReader {
     };
   }
 
-  #newRollout({ cluster, body: { policy, rolloutId = '' } }: RolloutStart): Found {
-    const touched = this.#membersOf(cluster).map(({ member, host, source }) => ({
-      replica: { cluster, member },
-      host,
-      source,
-      target: memberTarget(families, policy, { cluster, member, host, source }) ?? source,
-      mode: modeIn(policy, null),
-    }));
-    return { touched, rolloutId };
+  async #newRollout({ cluster, body: { policy, rolloutId } }: RolloutStart): Promise<Found> {
+    const named = { cluster, rolloutId };
+    const inInventory = this.#membersOf(cluster);
+    const [earlier, isAsDeclared] = await Promise.all([
+      earlierRollout(this.#context, named),
+      wasStartedAsDeclared(this.#context, this.#inventory, { ...named, policy }),
+      ...inInventory.map(({ host }) => this.#survey(cluster, host)),
+    ]);
+    const members: DeclaredMember[] = [];
+    const touched: Touched[] = [];
+    for (const declared of inInventory) {
+      const { member, host } = declared;
+      const { answer, problem } = await this.#survey(cluster, host);
+      if (answer === null) return { ...silentMachine(host, problem), rolloutId };
+      const stored = storedMember(earlier, declared);
+      const source =
+        stored?.source ??
+        (isAsDeclared ? declared.source : recordedSource(cluster, declared, answer.replicas));
+      const target = memberTarget(families, policy, { cluster, member, host, source }) ?? source;
+      const isSame =
+        stored !== undefined && sameInstance(families, stored.target ?? source, target);
+      members.push({ ...declared, source });
+      touched.push({
+        replica: { cluster, member },
+        host,
+        source,
+        target,
+        mode: modeIn(policy, null),
+        isRunning: isSame && earlier?.isRunning === true,
+      });
+    }
+    return { touched, rolloutId, members };
   }
 
   /** A resume continues the outermost interrupted run, so a member's touches its whole cluster. */
@@ -260,5 +299,5 @@ function modeIn({ shape }: RolloutPolicy, ofStorage: Touched['mode']): Touched['
 }
 
 function silentMachine(host: string, problem: string): Found {
-  return { doubt: `machine ${host} has not reported its replicas: ${problem}` };
+  return { doubt: `machine ${host} has not reported its replicas: ${problem}`, mayPass: true };
 }

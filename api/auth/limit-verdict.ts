@@ -11,6 +11,8 @@ export interface Footprint {
   readonly others: readonly { readonly cluster: string; readonly because: string }[];
   /** Why no labels can cover it, for example because an agent has not answered. */
   readonly doubt: string | null;
+  /** The doubt ends once an agent or a workflow answers again. */
+  readonly mayPass?: boolean;
 }
 
 /** Any other request could undo a fleet's emergency stop, or get ahead of its waves. */

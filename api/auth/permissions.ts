@@ -7,6 +7,7 @@ import { randomUUID } from 'node:crypto';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 
 import { clusterRequests, migrationRequests } from '../../client/steering-requests.ts';
+import type { DeclaredMember } from '../../control/inventory/inventory-file.ts';
 import { fail, type QuorumshiftError } from '../../core/errors.ts';
 import { clusterWorkflowId, fleetWorkflowId, replicaWorkflowId } from '../../core/ids.ts';
 import { allows, grantText, type Grant, type Role } from '../../core/roles.ts';
@@ -24,12 +25,14 @@ declare module 'fastify' {
   interface FastifyRequest {
     /** The machine and source that a limited caller's start was judged by. */
     placement: Placement | null;
+    /** The same for the start of a rollout. */
+    members: readonly DeclaredMember[] | null;
   }
 }
 
 type Verdict =
-  | { readonly grant: Grant; readonly placement: Placement | null }
-  | { readonly grant: null; readonly reason: string };
+  | ({ readonly grant: Grant } & Pick<FastifyRequest, 'placement' | 'members'>)
+  | { readonly grant: null; readonly reason: string; readonly mayPass?: true };
 
 const startKinds: Readonly<Record<string, Start['kind']>> = {
   '/v1/migrations': 'migration',
@@ -54,7 +57,10 @@ export class Permissions {
       await this.#requireUnlimited(request, role);
   }
 
-  /** @throws `auth.approval`, `auth.override`, `auth.revival`, `auth.limited`, `auth.cluster` */
+  /**
+   * @throws `auth.approval`, `auth.override`, `auth.revival`, `auth.limited`, `auth.cluster`,
+   *   `auth.undecided`
+   */
   readonly checkChange = async (
     request: FastifyRequest,
     reply: FastifyReply,
@@ -90,10 +96,12 @@ export class Permissions {
     const verdict = await (await judgeOf(this.#context, principal.grants))(change, role);
     if (verdict.grant === null) {
       const details = { ...callOf(request), cluster: change.cluster, reason: verdict.reason };
-      throw await this.#audited(request, fail('auth.cluster', details));
+      const code = verdict.mayPass ? 'auth.undecided' : 'auth.cluster';
+      throw await this.#audited(request, fail(code, details));
     }
     request.principal = { ...principal, role: verdict.grant.role };
     request.placement = verdict.placement;
+    request.members = verdict.members;
     return undefined;
   };
 
@@ -165,15 +173,18 @@ async function judgeOf(
     const { cluster, request } = change;
     let byName: string | null = null;
     let byFootprint: string | null = null;
+    let undecided: string | null = null;
     for (const grant of grants) {
       if (grant.labels === null || !allows(grant.role, required)) continue;
       // Another team's machines are not even asked.
       byName = limitRefusal(grant.labels, { ...ownFootprint(cluster), request }, inventory);
       if (byName !== null) continue;
-      const { placement = null, ...footprint } = await footprints.read(change);
+      const { placement = null, members = null, ...footprint } = await footprints.read(change);
       byFootprint = limitRefusal(grant.labels, { ...footprint, request }, inventory);
-      if (byFootprint === null) return { grant, placement };
+      if (byFootprint === null) return { grant, placement, members };
+      if (footprint.mayPass === true && byFootprint === footprint.doubt) undecided = byFootprint;
     }
+    if (undecided !== null) return { grant: null, reason: undecided, mayPass: true };
     return { grant: null, reason: byFootprint ?? byName ?? `this requires the role ${required}` };
   };
 }

@@ -1,5 +1,5 @@
 /** Builds the input of rollouts from the current inventory and the API request. */
-import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
+import type { DeclaredCluster, DeclaredInventory } from '../../control/inventory/inventory-file.ts';
 import { clusterRollouts, type Selection } from '../../control/rollouts/rollout-input.ts';
 import { fail } from '../../core/errors.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
@@ -15,19 +15,29 @@ export interface RolloutGiven {
   readonly rolloutId?: string;
   readonly policy: RolloutPolicy;
   readonly selection: Selection;
+  /** Replaces the members that the inventory has for this cluster. */
+  readonly sourced?: Pick<DeclaredCluster, 'cluster' | 'members'>;
 }
 
 /** @throws `rollout.invalid`, and `request.not-found` where there is no inventory */
 export async function rolloutsOf(
   { store }: Pick<ApiContext, 'store'>,
-  { rolloutId, policy, selection }: RolloutGiven,
+  given: RolloutGiven,
   { operationId, by }: Asker,
 ): Promise<ClusterRollout[]> {
-  const inventory = await presentInventory(store);
-  // The same call yields the same id, so that a retry finds the rollout that it started.
-  const made = `r-${operationId.replaceAll('-', '').slice(0, idLetters)}`;
-  const name = { rolloutId: rolloutId ?? made, requestedBy: by };
+  const { policy, selection, sourced } = given;
+  const stored = await presentInventory(store);
+  const clusters = stored.clusters.map((one) =>
+    one.cluster === sourced?.cluster ? { ...one, ...sourced } : one,
+  );
+  const inventory = { ...stored, clusters };
+  const name = { rolloutId: rolloutIdFor(given, operationId), requestedBy: by };
   return clusterRollouts(controlPlaneFamilies, { inventory, policy, selection, name });
+}
+
+/** The same call yields the same id, so that a retry finds the rollout that it started. */
+export function rolloutIdFor(given: Pick<RolloutGiven, 'rolloutId'>, operationId: string): string {
+  return given.rolloutId ?? `r-${operationId.replaceAll('-', '').slice(0, idLetters)}`;
 }
 
 async function presentInventory(store: ApiContext['store']): Promise<DeclaredInventory> {

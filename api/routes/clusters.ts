@@ -1,4 +1,6 @@
 /** Rollouts of single clusters. */
+import type { FastifyRequest } from 'fastify';
+
 import { clusterSubject, idIn } from '../../client/run-names.ts';
 import { clusterRequests } from '../../client/steering-requests.ts';
 import { rolloutDigest, type ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
@@ -19,13 +21,16 @@ import {
 } from '../../schemas/http/rollout.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
 import type { Asker, Change } from '../requests/idempotent-changes.ts';
-import { rolloutsOf } from '../requests/rollout-input.ts';
+import { rolloutIdFor, rolloutsOf } from '../requests/rollout-input.ts';
+import { declaredMembers } from '../requests/rollout-sources.ts';
 import { runsPage } from '../requests/runs-page.ts';
 import { addEvents, seenOf } from './events.ts';
 import { shownMigration } from './migrations.ts';
 import { addSteering } from './steering.ts';
 
 const tags = ['clusters'];
+
+type Start = StartCluster & Pick<FastifyRequest, 'members'>;
 
 export function addClusters(app: ApiApp, context: ApiContext): void {
   addReads(app, context);
@@ -114,11 +119,13 @@ function addStart(app: ApiApp, context: ApiContext): void {
     },
     async (request, reply) => {
       const make = request.query.dryRun === 'true' ? planning : starting;
-      return changes.take(request, reply, (as) => make(request.body, as));
+      return changes.take(request, reply, (as) =>
+        make({ ...request.body, members: request.members }, as),
+      );
     },
   );
 
-  function planning(given: StartCluster, as: Asker): Change {
+  function planning(given: Start, as: Asker): Change {
     return {
       action: 'cluster.plan',
       subject: clusterWorkflowId(given.cluster),
@@ -130,7 +137,7 @@ function addStart(app: ApiApp, context: ApiContext): void {
     };
   }
 
-  function starting(given: StartCluster, as: Asker): Change {
+  function starting(given: Start, as: Asker): Change {
     return {
       action: 'cluster.start',
       subject: clusterWorkflowId(given.cluster),
@@ -145,10 +152,12 @@ function addStart(app: ApiApp, context: ApiContext): void {
     };
   }
 
-  async function rolloutOf(given: StartCluster, as: Asker): Promise<ClusterRollout> {
-    const { cluster, reason: _reason, ...rest } = given;
+  async function rolloutOf(given: Start, as: Asker): Promise<ClusterRollout> {
+    const { cluster } = given;
+    const named = { cluster, rolloutId: rolloutIdFor(given, as.operationId) };
+    const sourced = { cluster, members: given.members ?? (await declaredMembers(context, named)) };
     const selection = { clusters: [cluster] };
-    const [rollout] = await rolloutsOf(context, { ...rest, selection }, as);
+    const [rollout] = await rolloutsOf(context, { ...given, selection, sourced }, as);
     assert(rollout !== undefined, 'a selection that is not refused has a cluster');
     return rollout;
   }

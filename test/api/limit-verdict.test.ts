@@ -7,12 +7,18 @@ import type { HostedReplica, ReplicaProcess } from '../../activities/contract.ts
 import { limitRefusal } from '../../api/auth/limit-verdict.ts';
 import type { Principal } from '../../api/auth/principal.ts';
 import { proxiedPrincipal } from '../../api/auth/proxied-principal.ts';
-import { reachOf, type Surroundings, type Touched } from '../../api/auth/replica-footprint.ts';
+import { proxyWarning } from '../../api/auth/proxy-warning.ts';
+import {
+  reachOf,
+  type PinnedStorage,
+  type Surroundings,
+  type Touched,
+} from '../../api/auth/replica-footprint.ts';
 import { migrationInput } from '../../client/migration-request.ts';
 import { clusterRequests, migrationRequests } from '../../client/steering-requests.ts';
 import type { DeclaredCluster } from '../../control/inventory/inventory-file.ts';
 import type { Labels } from '../../core/roles.ts';
-import { controlConfigSchema } from '../../schemas/control-config.ts';
+import { controlConfigSchema, type ApiConfig } from '../../schemas/control-config.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 
@@ -33,7 +39,7 @@ const inventory = [
   declared('neighbor', { team: 'b' }, 'p'),
 ];
 
-interface Case extends Partial<Pick<Touched, 'host' | 'source' | 'target' | 'mode'>> {
+interface Case extends Partial<Pick<Touched, 'host' | 'source' | 'target' | 'mode' | 'isRunning'>> {
   readonly cluster?: string;
   readonly labels?: Labels;
   readonly request?: string;
@@ -41,6 +47,7 @@ interface Case extends Partial<Pick<Touched, 'host' | 'source' | 'target' | 'mod
   readonly process?: Partial<ReplicaProcess>;
   readonly records?: readonly HostedReplica[];
   readonly surveys?: Surroundings['surveys'];
+  readonly pinned?: readonly PinnedStorage[];
 }
 
 function refusal(given: Case): string | null {
@@ -53,7 +60,8 @@ function refusal(given: Case): string | null {
   const { surveys = [{ host: 'm1', answer, problem: null }] } = given;
   const sides = { source: at(`/data/${cluster}`), target: at('/data/new') };
   const touched = { replica, host: 'm1', ...sides, mode: null, ...given };
-  const reach = reachOf([touched], { inventory, surveys, isStart: request === 'start' });
+  const { pinned = [] } = given;
+  const reach = reachOf([touched], { inventory, surveys, pinned, isStart: request === 'start' });
   return limitRefusal(labels, { cluster, request, fleet, ...reach }, inventory);
 }
 
@@ -63,6 +71,8 @@ const input = migrationInput(
   { replica: theirs, host: 'm1', source: at('/data/theirs'), target: at('/data/new') },
   'test',
 );
+const pinned = [{ replica: theirs, rolloutId: 'r', host: 'm1', all: [input.target] }];
+const mine = { ...record, replica: { cluster: 'mine', member: 'n1' } };
 const withTheirs = { clusters: ['also-mine', 'theirs'] };
 
 describe('a grant with labels [AUTH-2]', () => {
@@ -76,6 +86,33 @@ describe('a grant with labels [AUTH-2]', () => {
     ['a migration that its agent will run live', { process: { ...withTheirs, mode: 'live' } }],
     ['a request that stops no node', { cluster: 'shared', request: 'pause', surveys: [] }],
     ['a rollback from its own team’s path', { request: 'rollback', target: at('/data/also-mine') }],
+    [
+      'a path that is pinned on another machine',
+      { pinned: pinned.map((one) => ({ ...one, host: 'm2' })) },
+    ],
+    ['a repeated start whose target another has pinned', { pinned, isRunning: true }],
+    [
+      'a rollback whose target another is moving to',
+      { request: 'rollback', records: [{ ...record, input }] },
+    ],
+    [
+      'a rollback whose target another has moved to',
+      { request: 'rollback', records: [{ ...record, uris: input.target }] },
+    ],
+    [
+      'a rollback whose target the inventory gives to another',
+      { request: 'rollback', target: at('/data/theirs') },
+    ],
+    [
+      'a finalize after another has moved to a source that it has left',
+      {
+        request: 'finalize',
+        records: [
+          { ...record, uris: at('/data/mine') },
+          { ...mine, uris: at('/data/new') },
+        ],
+      },
+    ],
   ])('covers %s', (_, given) => {
     expect(refusal(given)).toBeNull();
   });
@@ -97,6 +134,7 @@ describe('a grant with labels [AUTH-2]', () => {
       'of theirs/n1',
     ],
     ['a path that another is moving to', { records: [{ ...record, input }] }, 'of theirs/n1'],
+    ['a path that another has pinned', { pinned }, 'rollout r has pinned for theirs/n1'],
     ['a stop of another’s node', { process: withTheirs }, 'also stops a member of theirs'],
     ['a stop of an unknown cluster', { process: { clusters: ['x'] } }, 'x is not in the stored'],
     [
@@ -113,6 +151,25 @@ describe('a grant with labels [AUTH-2]', () => {
     ],
   ])('does not cover %s', (_, given, reason) => {
     expect(refusal(given)).toContain(reason);
+  });
+
+  test('is asked again only if nothing but silence stands against it', () => {
+    const reach = (host: string, answer: { replicas: []; processes: [] } | null) =>
+      reachOf(
+        [
+          { ...input, mode: null },
+          { ...input, host },
+        ],
+        {
+          inventory,
+          surveys: [
+            answer ? { host: 'm1', answer, problem: null } : { host: 'm1', answer, problem: '' },
+          ],
+          isStart: true,
+        },
+      ).mayPass === true;
+    const old = reach('m1', { replicas: [], processes: [] });
+    expect([reach('m1', null), reach('m2', null), old]).toEqual([true, false, false]);
   });
 
   test('covers only a pause and a rollback in a fleet’s run', () => {
@@ -133,9 +190,14 @@ describe('a user behind a proxy [AUTH-3]', () => {
   ];
   const viewer = [{ role: 'view', labels: null }];
 
+  function configured(config: object): ApiConfig {
+    const proxy = { addresses: ['127.0.0.1'], origin: 'https://example.com', ...config };
+    // The command parses its configuration twice.
+    return controlConfigSchema.parse(controlConfigSchema.parse({ api: { proxy } })).api;
+  }
+
   function signIn(config: object, ...lines: [string, string][]): Principal | null {
-    const given = { addresses: ['127.0.0.1'], origin: 'https://example.com', ...config };
-    const { proxy } = controlConfigSchema.parse({ api: { proxy: given } }).api;
+    const { proxy } = configured(config);
     const headers = { 'x-forwarded-user': 'user', ...Object.fromEntries(lines) };
     const rawHeaders = lines.flat().map((text) => Buffer.from(text).toString('latin1'));
     const socket = { remoteAddress: '127.0.0.1' } as Socket;
@@ -169,6 +231,34 @@ describe('a user behind a proxy [AUTH-3]', () => {
     expect(signIn({}, oncall)?.grants).toEqual(viewer);
     expect(signIn({ groups: { grants } }, ['x-forwarded-role', 'admin'])?.grants).toEqual(viewer);
     expect(signIn({ groups: { grants } }, oncall, oncall)?.grants).toEqual(viewer);
+  });
+
+  test('cannot claim a role once the header is switched off, and a default warns', () => {
+    expect(signIn({ roleHeader: null }, ['x-forwarded-role', 'admin'])?.grants).toEqual(viewer);
+    expect(proxyWarning(configured({}))?.measured).toContain('x-forwarded-role');
+    const chosen = [
+      { roleHeader: null },
+      { roleHeader: 'x-forwarded-role' },
+      { groups: { grants } },
+    ];
+    expect(chosen.map((config) => proxyWarning(configured(config)))).toEqual([null, null, null]);
+  });
+
+  test('has groups that only the configured separator divides', () => {
+    const withComma = [...grants, { group: 'cn=a,dc=x', role: 'admin' }];
+    const rolesOf = (list: string) =>
+      signIn({ groups: { separator: '|', grants: withComma } }, [
+        'x-forwarded-groups',
+        list,
+      ])?.grants.map(({ role }) => role);
+    expect(rolesOf('oncall|cn=a,dc=x')).toEqual(['operate', 'admin']);
+    expect(rolesOf('mine,oncall')).toEqual(['view']);
+    expect(() => signIn({ groups: { grants: withComma } })).toThrow(/without the separator/);
+    expect(() => signIn({ groups: { separator: '', grants } })).toThrow(/one punctuation/);
+    expect(signIn({ groups: { grants } }, ['x-forwarded-groups', 'x|oncall'])).toMatchObject({
+      grants: viewer,
+      warning: expect.stringContaining('api.proxy.groups.separator'),
+    });
   });
 
   test.each([{}, null])('is not made unlimited by the labels %j', (labels) => {

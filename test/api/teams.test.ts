@@ -43,6 +43,13 @@ describe.skipIf(missing('temporal'))('two teams', { timeout: timeLimits.journey 
     return answer.body['detail'];
   }
 
+  async function undecided(caller: Caller, path: string, body: object = reason): Promise<void> {
+    expect(await teams.call(caller, `POST /v1/${path}`, body)).toMatchObject({
+      status: 503,
+      body: { code: 'auth.undecided', detail: expect.stringContaining('did not answer') },
+    });
+  }
+
   function untilWaiting(cluster: string, kind: string): Promise<unknown> {
     return teams.fleet.untilCluster(cluster, kind, ({ waiting }) => waiting?.kind === kind);
   }
@@ -222,11 +229,9 @@ describe.skipIf(missing('temporal'))('two teams', { timeout: timeLimits.journey 
     );
     await teams.fleet.kill('m1');
     expect(await done(once, 'migrations', body)).toEqual(started);
-    expect(await refused(once, 'migrations', teams.migration('shared', 'n3'))).toContain(
-      'did not answer',
-    );
+    await undecided(once, 'migrations', teams.migration('shared', 'n3'));
     await done(a, 'migrations/shared/n2/pause');
-    expect(await refused(a, 'migrations/shared/n2/resume')).toContain('did not answer');
+    await undecided(a, 'migrations/shared/n2/resume');
   });
 
   test.skipIf(missing('postgres'))(

@@ -1,0 +1,53 @@
+/**
+ * Reads the input of a cluster's run. Its workflow knows about changed members, but may not answer.
+ * The first event of its history then has the input, and needs no worker.
+ */
+import type { WorkflowExecutionDescription } from '@temporalio/client';
+
+import { payloadValue } from '../../activities/control/describe-workflow.ts';
+import { queryRun } from '../../client/temporal/run-query.ts';
+import { queryTimeoutMs } from '../../client/temporal/workflow-calls.ts';
+import { hasCode } from '../../core/errors.ts';
+import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
+import type { ClusterStatus, MigrateClusterRequest } from '../../workflows/messages.ts';
+import type { ApiContext } from '../context.ts';
+
+type Context = Pick<ApiContext, 'temporal' | 'store'>;
+
+/** The argument of a first run, or of one that has continued as new. */
+type Argument = Partial<MigrateClusterRequest> & {
+  readonly state?: { readonly rollout: ClusterRollout | null };
+};
+
+/** Null if the input cannot be read, in which case no worker can run it either. */
+export async function rolloutOfRun(
+  context: Context,
+  { workflowId, runId }: WorkflowExecutionDescription,
+): Promise<ClusterRollout | null> {
+  const { temporal } = context;
+  const query = { workflowId, runId, name: 'clusterStatus', withinMs: queryTimeoutMs };
+  const { status } = await queryRun<ClusterStatus>(temporal, query);
+  if (status !== null) return status.rollout;
+  const { history } = await temporal.workflowService.getWorkflowExecutionHistory({
+    namespace: temporal.options.namespace,
+    execution: { workflowId, runId },
+    maximumPageSize: 1,
+  });
+  const { input } = history?.events?.[0]?.workflowExecutionStartedEventAttributes ?? {};
+  const { rollout, state } = (payloadValue(input?.payloads?.[0]) ?? {}) as Argument;
+  if (rollout?.kind === 'snapshot') return pinnedRollout(context, rollout);
+  return rollout?.input ?? state?.rollout ?? null;
+}
+
+/** Null if the pinned configuration does not have the cluster. */
+export async function pinnedRollout(
+  { store }: Context,
+  part: { readonly snapshot: string; readonly cluster: string },
+): Promise<ClusterRollout | null> {
+  try {
+    return await store.snapshots.cluster(part);
+  } catch (error) {
+    if (hasCode(error, 'snapshot.unknown')) return null;
+    throw error;
+  }
+}
