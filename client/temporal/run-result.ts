@@ -1,6 +1,4 @@
 /** Waits for a run's result by a long poll of its history, which needs no query and no worker. */
-import { setMaxListeners } from 'node:events';
-
 import {
   Connection,
   WorkflowFailedError,
@@ -11,6 +9,7 @@ import { CancelledFailure, TerminatedFailure } from '@temporalio/common';
 
 import { isUndecodable } from '../../activities/control/describe-workflow.ts';
 import { fail, messageOf, QuorumshiftError } from '../../core/errors.ts';
+import { withOwnSignal } from '../../worker/temporal/own-signal.ts';
 import { noRunError, type CallOptions, type RunSubject } from '../run-names.ts';
 import { findRun } from './find-run.ts';
 
@@ -23,7 +22,6 @@ export function runResult<Result>(
   return abortable(client, options, async () => {
     try {
       const { workflowId, runId } = await findRun(client, subject);
-      options?.signal?.throwIfAborted();
       return (await client.workflow.result(workflowId, runId)) as Result;
     } catch (cause) {
       if (cause instanceof WorkflowNotFoundError) throw noRunError(subject);
@@ -62,17 +60,10 @@ export async function abortable<Answer>(
   const signal = options?.signal;
   if (signal === undefined) return call();
   signal.throwIfAborted();
-  // The SDK adds a listener for each request, and removes none.
-  const own = new AbortController();
-  setMaxListeners(0, own.signal);
   return new Promise((resolve, reject) => {
-    const abort = (): void => {
-      reject(signal.reason);
-      own.abort();
-    };
+    const abort = (): void => reject(signal.reason);
     signal.addEventListener('abort', abort);
-    client
-      .withAbortSignal(own.signal, call)
+    withOwnSignal(signal, (own) => client.withAbortSignal(own, call))
       .finally(() => signal.removeEventListener('abort', abort))
       .then(resolve, reject);
   });

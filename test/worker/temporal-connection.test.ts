@@ -1,13 +1,14 @@
 import { once } from 'node:events';
 import { createServer } from 'node:net';
 
-import { InterceptingCall, type Interceptor } from '@grpc/grpc-js';
+import { InterceptingCall, status, type Interceptor } from '@grpc/grpc-js';
 import { Client, Connection } from '@temporalio/client';
 import { expect, onTestFinished, test, vi } from 'vitest';
 
 import { callRetries } from '../../worker/temporal/call-retries.ts';
 import { connectConfig } from '../../worker/temporal/connect-config.ts';
 import { proxyChannelArgs } from '../../worker/temporal/grpc-proxy.ts';
+import { withOwnSignal } from '../../worker/temporal/own-signal.ts';
 import { variableWarnings } from '../../worker/temporal/temporal-variables.ts';
 import { connectClient } from '../../worker/temporal/temporal-connection.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
@@ -75,6 +76,42 @@ test.skipIf(missing('temporal'))(
     const started = client.workflow.start('any', { workflowId: 'w', taskQueue: 'unserved' });
     await expect(started).rejects.toThrow('Namespace not found');
     expect(calls).toBe(2);
+  },
+);
+
+test.skipIf(missing('temporal')).for(['the retry', 'its pause', 'no request'])(
+  'a long poll that is aborted during %s ends',
+  async (moment) => {
+    const { address, namespace } = await sharedTemporal();
+    const ending = new AbortController();
+    let polls = 0;
+    const failingOnce: Interceptor = (options, next) => {
+      if (!options.method_definition.path.endsWith('History'))
+        return new InterceptingCall(next(options));
+      polls += 1;
+      if (polls === 2 && moment === 'the retry') setImmediate(() => ending.abort());
+      if (polls > 1 || moment === 'no request') return new InterceptingCall(next(options));
+      return new InterceptingCall(next({ ...options, deadline: 0 }), {
+        start: (metadata, _listener, start) =>
+          start(metadata, {
+            onReceiveStatus: (ended, pass) => {
+              pass({ ...ended, code: status.UNAVAILABLE });
+              if (moment === 'its pause') setImmediate(() => ending.abort());
+            },
+          }),
+      });
+    };
+    const [channelArgs, interceptors] = [proxyChannelArgs(address), [...callRetries, failingOnce]];
+    const connection = await Connection.connect({ address, channelArgs, interceptors });
+    onTestFinished(() => connection.close());
+    const client = new Client({ connection, namespace });
+    const run = await client.workflow.start('any', { workflowId: moment, taskQueue: 'unserved' });
+    const result = withOwnSignal(ending.signal, (own) => {
+      if (moment === 'no request') ending.abort();
+      return client.withAbortSignal(own, () => run.result());
+    });
+    await expect(result).rejects.toMatchObject({ cause: { code: status.CANCELLED } });
+    expect(polls).toBe(moment === 'the retry' ? 2 : 1);
   },
 );
 

@@ -1,9 +1,10 @@
-/** Repeats failed calls to Temporal, as its SDK does, with two corrections. */
+/** Repeats failed calls to Temporal, as its SDK does, with three corrections. */
 import {
   InterceptingCall,
   Metadata,
   status,
   type Interceptor,
+  type NextCall,
   type StatusObject,
 } from '@grpc/grpc-js';
 import { defaultGrpcRetryOptions, makeGrpcRetryInterceptor } from '@temporalio/client';
@@ -33,14 +34,30 @@ function isUnconfirmed(attempt: number, { code, details }: StatusObject): boolea
 
 const sdkRetries = defaultGrpcRetryOptions();
 
-export const callRetries: Interceptor[] = [
-  makeGrpcRetryInterceptor({
-    ...sdkRetries,
-    retryableDecider: (attempt, ended) =>
-      sdkRetries.retryableDecider(attempt, ended) || isUnconfirmed(attempt, ended),
-  }),
-  cancelIfClosed,
-];
+const retrying = makeGrpcRetryInterceptor({
+  ...sdkRetries,
+  retryableDecider: (attempt, ended) =>
+    sdkRetries.retryableDecider(attempt, ended) || isUnconfirmed(attempt, ended),
+});
+
+/** Cancels the attempt in progress, and any later one. The SDK cancels only the first. */
+const cancellably: Interceptor = (options, nextCall) => {
+  const details = 'Cancelled on client';
+  let isCancelled = false;
+  let attempt: ReturnType<NextCall> | undefined;
+  const call = retrying(options, (again) => {
+    attempt = isCancelled ? cancelledCall(details) : nextCall(again);
+    return attempt;
+  });
+  return new InterceptingCall(call, {
+    cancel: () => {
+      isCancelled = true;
+      attempt?.cancelWithStatus(status.CANCELLED, details);
+    },
+  });
+};
+
+export const callRetries: Interceptor[] = [cancellably, cancelIfClosed];
 
 function cancelledCall(details: string): InterceptingCall {
   return new InterceptingCall({

@@ -1,6 +1,7 @@
 /**
  * Temporal's client adds a listener to its signal for each call, and never removes it. A signal
- * that lives as long as the process would therefore keep every finished call.
+ * that lives as long as the process would therefore keep every finished call. It also misses an
+ * abort that came before the call, so a long poll would begin its next request.
  */
 import { setMaxListeners } from 'node:events';
 
@@ -12,6 +13,11 @@ export async function withOwnSignal<Result>(
   lasting.throwIfAborted();
   const own = new AbortController();
   setMaxListeners(Infinity, own.signal);
+  const listen = own.signal.addEventListener.bind(own.signal);
+  own.signal.addEventListener = (...[type, listener, options]: Parameters<typeof listen>): void => {
+    if (own.signal.aborted && typeof listener === 'function') listener(new Event(type));
+    else listen(type, listener, options);
+  };
   const abort = () => own.abort(lasting.reason);
   lasting.addEventListener('abort', abort);
   try {
