@@ -51,6 +51,7 @@ import {
 import { memoOf, revisionOf, settingsOf } from './schedule-settings.ts';
 import { policiesOf, refusedTimes, replacementOf, specOf } from './schedule-spec.ts';
 import { SearchAttributes } from './search-attributes.ts';
+import { triggerTurn } from './trigger-turn.ts';
 import { triggeredResult, triggerRun } from './triggered-run.ts';
 import type { ClientOptions } from './workflow-calls.ts';
 
@@ -328,10 +329,13 @@ export class ScheduleClient {
   /** Starts a run now, like {@link trigger}, and returns it for {@link result}. */
   start(schedule: string): Promise<Required<ScheduleRun>> {
     return this.#found(schedule, async (handle) => {
+      // An unknown schedule gets no turn.
+      await handle.describe();
+      const now = await triggerTurn(this.#client, schedule);
       const before = await handle.describe();
       const rollout = await describeWorkflow(this.#client, fleetWorkflowId(reportOf(before).fleet));
       const isBusy = rollout?.status.name === 'RUNNING' || before.info.runningActions.length > 0;
-      const scheduledAt = await triggerRun(this.#client, before);
+      const scheduledAt = await triggerRun(this.#client, before, now);
       return { schedule, scheduledAt, run: isBusy ? await fateOf(handle, before) : 'triggered' };
     });
   }

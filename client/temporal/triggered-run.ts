@@ -22,15 +22,24 @@ import { abortable, resultError } from './run-result.ts';
 const appliedMs = 5_000;
 const lookMs = 250;
 
-/** @returns the run's scheduled time */
+/** How far the clocks of Temporal's own machines may differ. */
+const skewMs = 500;
+
+/**
+ * Returns once Temporal has started, buffered or skipped the run.
+ * @param now the clock of a {@link triggerTurn}
+ * @returns the run's scheduled time
+ */
 export async function triggerRun(
   client: Client,
-  { scheduleId: id, info, raw }: ScheduleDescription,
+  before: ScheduleDescription,
+  now: () => Date = () => new Date(),
 ): Promise<string> {
+  const { scheduleId: id, info, raw } = before;
   // A workflow id has only the second, and a fraction tells a trigger from a due run.
   const taken = new Set(info.recentActions.map(({ scheduledAt }) => secondOf(scheduledAt)));
-  let at = new Date();
-  for (; taken.has(secondOf(at)) || at.getMilliseconds() === 0; at = new Date())
+  let at = now();
+  for (; taken.has(secondOf(at)) || at.getMilliseconds() === 0; at = now())
     await delay(1001 - at.getMilliseconds());
   const { namespace, identity } = client.options;
   const overlapPolicy = raw.schedule?.policies?.overlapPolicy ?? null;
@@ -40,7 +49,23 @@ export async function triggerRun(
     .catch((error: unknown) => {
       throw hasStatus(error, status.NOT_FOUND) ? new ScheduleNotFoundError('deleted', id) : error;
     });
+  await untilApplied(client, before);
   return at.toISOString();
+}
+
+/** After this, a wait for the run needs no clock to tell that it was skipped. */
+async function untilApplied(client: Client, before: ScheduleDescription): Promise<void> {
+  const handle = client.schedule.getHandle(before.scheduleId);
+  for (const untilMs = performance.now() + appliedMs; performance.now() < untilMs;) {
+    // An error here would make the caller trigger it again.
+    const after = await handle.describe().catch(() => null);
+    if (after === null || runsOf(after) > runsOf(before)) return;
+    await delay(lookMs);
+  }
+}
+
+function runsOf({ info, raw }: ScheduleDescription): number {
+  return info.numActionsTaken + info.numActionsSkippedOverlap + Number(raw.info?.bufferSize ?? 0);
 }
 
 /** @throws `schedule.not-begun`, `schedule.not-found`, and as {@link resultError} */
@@ -52,7 +77,6 @@ export async function triggeredResult(
   const result = await abortable(client, options, async () => {
     try {
       const workflowId = await untilStarted(client, run, options);
-      options.signal?.throwIfAborted();
       return (await client.workflow.result(workflowId)) as ScheduledFleetResult;
     } catch (cause) {
       if (cause instanceof ScheduleNotFoundError)
@@ -78,10 +102,11 @@ async function untilStarted(
     if ((await describeWorkflow(client, workflowId)) !== null) return workflowId;
     const { raw, info } = await client.schedule.getHandle(scheduleId(run.schedule)).describe();
     for (const { scheduleTime, startWorkflowResult: started } of raw.info?.recentActions ?? []) {
-      // Some servers use their own time, a moment later and finer than a millisecond.
-      const slackMs = (scheduleTime?.nanos ?? 0) % 1e6 === 0 ? 0 : appliedMs;
+      // Temporal up to 1.28 uses its own time, a moment later and finer than a millisecond.
+      const [leastMs, mostMs] =
+        (scheduleTime?.nanos ?? 0) % 1e6 === 0 ? [0, 0] : [-skewMs, appliedMs];
       const laterMs = tsToMs(scheduleTime) - at.getTime();
-      if (started?.workflowId && laterMs >= 0 && laterMs <= slackMs) return started.workflowId;
+      if (started?.workflowId && laterMs >= leastMs && laterMs <= mostMs) return started.workflowId;
     }
     if (Date.now() < untilMs) continue;
     const isPassed = info.recentActions.some(({ scheduledAt }) => scheduledAt > at);
