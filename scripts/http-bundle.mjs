@@ -37,7 +37,7 @@ async function writeModule() {
     root: dist,
     configFile: false,
     logLevel: 'warn',
-    ssr: { noExternal: ['openapi-fetch'] },
+    ssr: { noExternal: ['eventsource-parser', 'openapi-fetch'] },
     build: {
       license: { fileName: 'licenses.md' },
       ssr: join(dist, 'library', 'http.js'),

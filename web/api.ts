@@ -2,6 +2,7 @@
 import createClient from 'openapi-fetch';
 
 import type { components, paths } from '../client/http/gen/paths.ts';
+import { isProblem } from '../client/http/own-responses.ts';
 import { sessionToken, signOut } from './session.ts';
 
 export type Schemas = components['schemas'];
@@ -57,10 +58,6 @@ async function authorized(asked: Request): Promise<Response> {
   const response = await fetch(asked);
   if (response.status === 401) signOut('The token is invalid, expired or revoked.');
   return response;
-}
-
-export function isProblem(value: unknown): value is Problem {
-  return typeof value === 'object' && value !== null && 'code' in value && 'detail' in value;
 }
 
 /** A change of any kind, once it has ended; with the same key it counts once. @throws {Refusal} */

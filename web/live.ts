@@ -5,9 +5,10 @@
 import { signal } from '@preact/signals';
 import { useEffect, useState } from 'preact/hooks';
 
+import { isEventStream, isProblem, isRunReport } from '../client/http/own-responses.ts';
 import { serverSentEvents } from '../client/http/server-sent-events.ts';
 import { applyPatch, type JsonPatch } from '../core/text/json-patch.ts';
-import { isProblem, Refusal, request } from './api.ts';
+import { Refusal, request } from './api.ts';
 
 /** Before another connection. */
 const retryMs = 2_000;
@@ -98,8 +99,8 @@ class LiveStream<State> {
       const headers = last === null ? {} : { 'last-event-id': last };
       const path = `${this.#path}?patches=true`;
       const response = await request(path, { headers, signal: cut.signal });
-      if (response.status === 204) return 'ended';
-      if (!response.ok || response.body === null) return await this.#refuse(response);
+      if (response.status === 204) return hasEnded(this.#last?.state) ? 'ended' : 'lost';
+      if (!isEventStream(response) || response.body === null) return await this.#refuse(response);
       connection.value = 'live';
       await this.#read(response.body, cut);
       return 'closed';
@@ -131,13 +132,18 @@ class LiveStream<State> {
     clearTimeout(timer);
   }
 
-  /** What will not be otherwise is shown; the rest is tried again. */
+  /** Shows a refusal by the API itself. Any other response is tried again. */
   async #refuse(response: Response): Promise<'lost' | 'ended'> {
     if (response.status >= 500 || response.status === 429) return 'lost';
     const body: unknown = await response.json().catch(() => null);
-    this.#tell({ state: null, refusal: new Refusal(isProblem(body) ? body : null) });
+    if (!isProblem(body)) return 'lost';
+    this.#tell({ state: null, refusal: new Refusal(body) });
     return 'ended';
   }
+}
+
+function hasEnded(state: unknown): boolean {
+  return isRunReport(state) && (state as { readonly run: string }).run !== 'running';
 }
 
 async function untilVisible(end: AbortSignal): Promise<void> {

@@ -48,7 +48,7 @@ class Patch {
   }
 
   get text(): string {
-    this.#text ??= JSON.stringify(patchBetween(JSON.parse(this.#before), JSON.parse(this.#after)));
+    this.#text ??= oneLine(patchBetween(JSON.parse(this.#before), JSON.parse(this.#after)));
     return this.#text;
   }
 }
@@ -99,7 +99,12 @@ export class Subject {
 }
 
 export function eventOf({ state, ended }: Seen, before: Event | null = null): Event {
-  const data = JSON.stringify(state);
+  const data = oneLine(state);
   const id = createHash('sha256').update(data).digest('base64url').slice(0, 22);
   return { id, data, ended, patch: before === null ? null : new Patch(before, data) };
+}
+
+/** Escapes Unicode's line separators, because clients before 0.12.0 drop an event with one. */
+function oneLine(value: unknown): string {
+  return JSON.stringify(value).replaceAll('\u2028', '\\u2028').replaceAll('\u2029', '\\u2029');
 }

@@ -8,8 +8,9 @@ import type { Accepted } from '../../workflows/messages.ts';
 import type { CallOptions, RunSubject } from '../run-names.ts';
 import type { OperationOptions } from '../temporal/workflow-calls.ts';
 import { responseError, unreachableError, type Problem } from './api-errors.ts';
-import { eventsOf } from './event-source.ts';
+import { eventsOf, type Source } from './event-source.ts';
 import type { components, paths } from './gen/paths.ts';
+import { hasFields, isRunResult } from './own-responses.ts';
 import {
   FailedResponse,
   pause,
@@ -50,6 +51,16 @@ type Call<Data> = Promise<{
   readonly response: Response;
 }>;
 
+/** Tells the API's answer from a proxy's page with the status 200. */
+type IsOwn = (body: unknown) => boolean;
+
+export interface ReadOptions extends Partial<Retries> {
+  readonly isOwn?: IsOwn;
+}
+
+/** The option of a wait that the API has answered. */
+export const patiently = { retryMs: Infinity } as const;
+
 type KeyHeader = { 'idempotency-key': string };
 
 export class ApiConnection {
@@ -58,6 +69,7 @@ export class ApiConnection {
   readonly #place: ApiPlace;
   readonly #retryMs: number;
   #isReached = false;
+  #wasAnswered = false;
 
   constructor(place: ApiPlace) {
     this.#place = { ...place, url: place.url.replace(/\/+$/, '') };
@@ -73,20 +85,22 @@ export class ApiConnection {
    * Returns the response of a call.
    * @throws the error that the server reports; `api.unreachable`, `api.failed`
    */
-  async answered<Data>(call: Call<Data>): Promise<Data> {
+  async answered<Data>(call: Call<Data>, isOwn: IsOwn = () => true): Promise<Data> {
     const { data, error, response } = await call.catch((cause: unknown) => {
       throw unreachableError(this.#place.url, cause);
     });
-    if (data !== undefined && response.ok) return data;
-    throw responseError(this.#place.url, error, response);
+    if (data === undefined || !response.ok || !isOwn(data))
+      throw responseError(this.#place.url, error, response);
+    this.#wasAnswered = true;
+    return data;
   }
 
   /** Makes a call that may be repeated. @throws as {@link answered} */
   read<Data>(
     call: (calls: Calls, signal: AbortSignal) => Call<Data>,
-    options: Partial<Retries> = {},
+    { isOwn, ...options }: ReadOptions = {},
   ): Promise<Data> {
-    return this.#attempts((signal) => this.answered(call(this.calls, signal)), options);
+    return this.#attempts((signal) => this.answered(call(this.calls, signal), isOwn), options);
   }
 
   /** Requests a change, with one key for all attempts. @throws as {@link done} */
@@ -110,7 +124,7 @@ export class ApiConnection {
       const guard = new RequestGuard(signal);
       return attempt(guard.signal).finally(() => guard.close());
     };
-    return retrying(guarded, { signal, retryMs });
+    return retrying(guarded, { signal, retryMs, wasAnswered: this.#wasAnswered });
   }
 
   /**
@@ -120,7 +134,7 @@ export class ApiConnection {
     call: Call<RunningOperation<Result>>,
     { signal }: CallOptions = {},
   ): Promise<Result> {
-    let operation = await this.answered(call).catch((error: unknown) => {
+    let operation = await this.answered(call, isOperation).catch((error: unknown) => {
       // An earlier attempt has arrived.
       if (!hasCode(error, 'idempotency.in-progress')) throw error;
       return this.#operation<Result>(error.details['operation']?.split('/').at(-1) ?? '', signal);
@@ -137,6 +151,7 @@ export class ApiConnection {
     try {
       const found = this.read(({ GET }, signal) => GET('/v1/operations/{id}', { params, signal }), {
         signal: outer,
+        isOwn: isOperation,
       });
       return (await found) as RunningOperation<Result>;
     } catch (error) {
@@ -180,11 +195,9 @@ export class ApiConnection {
     ) => Call<{ readonly result: Result | null }>,
     options?: CallOptions,
   ): Promise<Result> {
-    let { result } = await this.read((calls, signal) => call(calls, {}, signal), options);
-    const [header, patient] = [
-      { prefer: `wait=${waitSeconds}` },
-      { ...options, retryMs: Infinity },
-    ];
+    const first = { ...options, isOwn: isRunResult };
+    let { result } = await this.read((calls, signal) => call(calls, {}, signal), first);
+    const [header, patient] = [{ prefer: `wait=${waitSeconds}` }, { ...first, ...patiently }];
     for (let nextMs = 0; result === null;) {
       await pause(nextMs - performance.now(), options?.signal);
       nextMs = performance.now() + waitAgainMs;
@@ -221,7 +234,11 @@ export class ApiConnection {
    * @param path a function if it changes between connections
    * @throws as {@link answered}
    */
-  async *events<State>(path: string | (() => string), signal?: AbortSignal): AsyncGenerator<State> {
+  async *events<State>(
+    path: string | (() => string),
+    signal?: AbortSignal,
+    more: Pick<Source, 'retryMs' | 'isOver'> = {},
+  ): AsyncGenerator<State> {
     await this.#reach();
     const { url } = this.#place;
     const source = {
@@ -230,11 +247,14 @@ export class ApiConnection {
       },
       headers: authorization(this.#place),
       retryMs: this.#retryMs,
+      wasAnswered: this.#wasAnswered,
       signal,
+      ...more,
     };
     for await (const event of eventsOf(source)) {
-      if ('data' in event) yield JSON.parse(event.data) as State;
-      else throw responseError(url, event.refused, event);
+      if (!('data' in event)) throw responseError(url, event.refused, event);
+      const state = jsonOf(event.data);
+      if (state !== null) yield state as State;
     }
   }
 
@@ -304,6 +324,19 @@ interface RunningOperation<Result> {
 /** Builds the idempotency header. Each change gets a new key, unless the caller repeats one. */
 export function keyHeader(options?: OperationOptions): KeyHeader {
   return { 'idempotency-key': options?.operationId ?? randomUUID() };
+}
+
+function isOperation(body: unknown): boolean {
+  return hasFields(body, 'state', 'problem');
+}
+
+/** Null for an event that is not from the API. */
+function jsonOf(text: string): unknown {
+  try {
+    return JSON.parse(text);
+  } catch {
+    return null;
+  }
 }
 
 function authorization({ token }: ApiPlace): Record<string, string> {

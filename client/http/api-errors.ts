@@ -1,6 +1,7 @@
 /** Rebuilds the server's errors from its responses. */
 import { fail, isErrorCode, messageOf, QuorumshiftError } from '../../core/errors.ts';
 import type { components } from './gen/paths.ts';
+import { isProblem } from './own-responses.ts';
 import { FailedResponse } from './retries.ts';
 
 export type Problem = components['schemas']['Problem'];
@@ -12,8 +13,14 @@ export function responseError(
   response: { readonly status: number; readonly headers?: Headers },
 ): Error {
   const cause = new FailedResponse(response);
-  if (!isProblem(body)) return unreachableError(url, cause);
+  if (!isProblem(body)) {
+    const reason = `${cause.message}, but the response is not from the API`;
+    return fail('api.unreachable', { url, reason }, { cause });
+  }
   const { code, detail, details, errors = [], instance } = body;
+  // The request did not arrive in one piece.
+  if (instance === 'connection' && code === 'request.invalid')
+    return fail('api.unreachable', { url, reason: detail }, { cause });
   // An internal error has no code of the registry, nor has an error of a later release.
   if (!isErrorCode(code)) {
     const reason = `${detail} (${code})`;
@@ -30,8 +37,4 @@ export function unreachableError(url: string, cause: unknown): Error {
   const of = cause instanceof Error && cause.cause instanceof Error ? cause.cause : cause;
   const [first = of] = of instanceof AggregateError ? (of.errors as unknown[]) : [];
   return fail('api.unreachable', { url, reason: messageOf(first) }, { cause });
-}
-
-function isProblem(body: unknown): body is Problem {
-  return typeof body === 'object' && body !== null && 'code' in body && 'detail' in body;
 }

@@ -3,7 +3,8 @@
  * and the server responds with the newest state.
  */
 import { responseError, unreachableError } from './api-errors.ts';
-import { pause, RequestGuard, retrying, type Retries } from './retries.ts';
+import { isEventStream } from './own-responses.ts';
+import { isRefusal, pause, RequestGuard, retrying, type Retries } from './retries.ts';
 import { serverSentEvents } from './server-sent-events.ts';
 
 /** The delay before reconnecting. */
@@ -11,14 +12,22 @@ const reconnectMs = 2_000;
 
 export type StreamEvent =
   | { readonly data: string }
-  /** The server refused the stream. This is its response, if that is JSON. */
+  /** The API refused the stream with this problem. */
   | { readonly status: number; readonly refused: unknown };
 
 /** `retryMs` limits only the first connection. */
-interface Source extends Partial<Retries> {
+export interface Source extends Partial<Retries> {
   /** Read again for each connection. */
   readonly url: URL;
   readonly headers: Readonly<Record<string, string>>;
+  /** Whether the last state was final. Until then, a 204 is not believed. */
+  readonly isOver?: () => boolean;
+}
+
+interface Connected {
+  readonly response: Response;
+  readonly guard: RequestGuard;
+  readonly refused?: unknown;
 }
 
 /**
@@ -26,19 +35,18 @@ interface Source extends Partial<Retries> {
  * @throws the last error, if no connection succeeds
  */
 export async function* eventsOf(source: Source): AsyncGenerator<StreamEvent> {
-  const { signal } = source;
+  const { signal, wasAnswered = false } = source;
   let last: string | null = null;
   for (let { retryMs = Infinity } = source; ; retryMs = Infinity) {
-    const opened = await retrying(() => connect(source, last), { retryMs, signal }).catch(
-      (error: unknown) => {
-        if (signal?.aborted !== true) throw error;
-        return null;
-      },
-    );
+    const retries = { retryMs, signal, wasAnswered };
+    const opened = await retrying(() => connect(source, last), retries).catch((error: unknown) => {
+      if (signal?.aborted !== true) throw error;
+      return null;
+    });
     if (opened === null) return;
-    const { response, guard } = opened;
+    const { response, guard, refused } = opened;
     try {
-      if (!response.ok) yield { status: response.status, refused: await bodyOf(response) };
+      if (!response.ok) yield { status: response.status, refused };
       if (!response.ok || response.body === null) return;
       for await (const event of serverSentEvents(response.body)) {
         guard.heard();
@@ -52,10 +60,8 @@ export async function* eventsOf(source: Source): AsyncGenerator<StreamEvent> {
   }
 }
 
-async function connect(
-  { url, headers, signal }: Source,
-  last: string | null,
-): Promise<{ response: Response; guard: RequestGuard }> {
+async function connect(source: Source, last: string | null): Promise<Connected> {
+  const { url, headers, signal, isOver = () => last !== null } = source;
   const guard = new RequestGuard(signal);
   const response = await fetch(url, {
     headers: { ...headers, ...(last !== null && { 'last-event-id': last }) },
@@ -64,12 +70,10 @@ async function connect(
     guard.close();
     throw unreachableError(url.origin, cause);
   });
-  if (response.status < 500 && response.status !== 429) return { response, guard };
-  const body = await bodyOf(response);
+  if (isEventStream(response) || (response.status === 204 && isOver())) return { response, guard };
+  const body: unknown = await response.json().catch(() => null);
   guard.close();
-  throw responseError(url.origin, body, response);
-}
-
-function bodyOf(response: Response): Promise<unknown> {
-  return response.json().catch(() => null);
+  const error = responseError(url.origin, body, response);
+  if (!response.ok && isRefusal(error)) return { response, guard, refused: body };
+  throw error;
 }

@@ -2,8 +2,9 @@
 import { fail, hasCode } from '../../core/errors.ts';
 import { idIn, type CallOptions, type RunSubject } from '../run-names.ts';
 import type { RunReport } from '../temporal/workflow-calls.ts';
-import { idQuery, type ApiConnection } from './api-connection.ts';
+import { idQuery, patiently, type ApiConnection, type ReadOptions } from './api-connection.ts';
 import { finalStatus } from './final-status.ts';
+import { isRunReport } from './own-responses.ts';
 
 /** One route's type stands in for all. */
 const anyRoute = '/v1/fleets/{fleet}';
@@ -28,13 +29,13 @@ export class HttpRuns<Status extends AnyStatus, Report extends AnyReport<Status>
     this.#resultOf = resultOf;
   }
 
-  async status(subject: RunSubject, options?: CallOptions): Promise<Report> {
+  async status(subject: RunSubject, options?: ReadOptions): Promise<Report> {
     const { id, text } = subject;
     try {
       const params = paramsOf(subject);
       const report: unknown = await this.#api.read(
         ({ GET }, signal) => GET(this.#route, { params, signal }),
-        options,
+        { ...options, isOwn: isRunReport },
       );
       return report as Report;
     } catch (cause) {
@@ -46,7 +47,7 @@ export class HttpRuns<Status extends AnyStatus, Report extends AnyReport<Status>
     }
   }
 
-  async *watch(given: RunSubject, options: CallOptions = {}): AsyncGenerator<Report> {
+  async *watch(given: RunSubject, { signal, ...first }: ReadOptions = {}): AsyncGenerator<Report> {
     const subject = { ...given };
     const names = subject.path as Readonly<Record<string, string>>;
     const route = this.#route.replaceAll(/\{(\w+)\}/g, (_whole, name: string) =>
@@ -54,12 +55,21 @@ export class HttpRuns<Status extends AnyStatus, Report extends AnyReport<Status>
     );
     const path = (): string =>
       `${route}/events?${new URLSearchParams(idQuery(subject)).toString()}`;
-    for await (const seen of this.#api.events<Report>(path, options.signal)) {
-      subject.id ??= idIn(seen);
-      // Before 0.11.0, a stream ignores the id.
-      const report = idIn(seen) === subject.id ? seen : await this.status(subject, options);
-      yield report;
-      if (report.run !== 'running' && report.status !== null) return;
+    let isOver = false;
+    const more = { ...first, isOver: () => isOver };
+    try {
+      for await (const seen of this.#api.events<Report>(path, signal, more)) {
+        if (!isRunReport(seen)) continue;
+        subject.id ??= idIn(seen);
+        // Before 0.11.0, a stream ignores the id.
+        const isOther = idIn(seen) !== subject.id;
+        const report = isOther ? await this.status(subject, { signal, ...patiently }) : seen;
+        yield report;
+        isOver = report.run !== 'running';
+        if (isOver && report.status !== null) return;
+      }
+    } catch (error) {
+      if (signal?.aborted !== true) throw error;
     }
   }
 
@@ -76,10 +86,11 @@ export class HttpRuns<Status extends AnyStatus, Report extends AnyReport<Status>
     } catch (error) {
       if (!hasCode(error, 'request.not-found')) throw error;
     }
-    subject.id ??= idIn(await this.status(subject, options));
+    const patient = { ...options, ...patiently };
+    subject.id ??= idIn(await this.status(subject, patient));
     const status = await finalStatus<Status>(subject.text, {
-      status: () => this.status(subject, options),
-      watch: () => this.watch(subject, options),
+      status: () => this.status(subject, patient),
+      watch: () => this.watch(subject, patient),
     });
     return this.#resultOf(status);
   }

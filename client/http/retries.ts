@@ -1,6 +1,7 @@
 /** The only place that decides whether a failed call is sent again, and when. */
 import { setTimeout as delay } from 'node:timers/promises';
 
+import { hasCode } from '../../core/errors.ts';
 import type { CallOptions } from '../run-names.ts';
 
 /** The API's rate limit has a window of this length. */
@@ -13,7 +14,7 @@ const silentMs = 45_000;
 
 const passingStatuses: ReadonlySet<number> = new Set([429, 502, 503, 504]);
 
-/** An unknown name or a bad certificate is a mistake, which no retry repairs. */
+/** Before a wait has begun, an unknown name or a bad certificate is taken for a mistake. */
 const passingCodes: readonly RegExp[] = [
   /^E(CONN(RESET|REFUSED|ABORTED)|PIPE|TIMEDOUT|AI_AGAIN|(HOST|NET)(UNREACH|DOWN))$/,
   /^UND_ERR_(SOCKET|\w+_TIMEOUT|RES_CONTENT_LENGTH_MISMATCH)$/,
@@ -36,16 +37,19 @@ export class FailedResponse extends Error {
 export interface Retries extends CallOptions {
   /**
    * No attempt begins later than this after the first. Infinity is for a wait that the API has
-   * answered before, which also outlasts a 500 and a name that does not resolve.
+   * answered before, which only a refusal by the API itself ends.
    */
   readonly retryMs: number;
+  /** The address has been right before, so a proxy's 404 means that its backend is restarting. */
+  readonly wasAnswered?: boolean;
 }
 
 /** @throws the last attempt's error, or the signal's reason */
 export async function retrying<Answer>(
   attempt: () => Promise<Answer>,
-  { retryMs, signal }: Retries,
+  retries: Retries,
 ): Promise<Answer> {
+  const { retryMs, signal } = retries;
   const untilMs = performance.now() + retryMs;
   for (let pauseMs = firstPauseMs; ; pauseMs = Math.min(2 * pauseMs, longestPauseMs)) {
     signal?.throwIfAborted();
@@ -53,25 +57,38 @@ export async function retrying<Answer>(
       return await attempt();
     } catch (error) {
       signal?.throwIfAborted();
-      const leastMs = leastPauseMs(error, retryMs === Infinity);
       const leftMs = untilMs - performance.now();
-      if (leastMs === null || !(leftMs > 0)) throw error;
+      if (!mayPass(error, retries) || !(leftMs > 0)) throw error;
+      const leastMs = responseIn(error)?.retryAfterMs ?? 0;
       const wantedMs = Math.max(leastMs, pauseMs * (0.5 + Math.random() / 2));
       await pause(Math.min(wantedMs, leftMs, usualRetryMs), signal);
     }
   }
 }
 
-/** Null if neither the error nor one of its causes may pass. */
-function leastPauseMs(error: unknown, isPatient: boolean): number | null {
-  if (error instanceof FailedResponse) {
-    const passes = passingStatuses.has(error.status) || (isPatient && error.status >= 500);
-    return passes ? error.retryAfterMs : null;
-  }
-  if (!(error instanceof Error)) return null;
+function mayPass(error: unknown, { retryMs, wasAnswered = false }: Retries): boolean {
+  const isUnreachable = hasCode(error, 'api.unreachable');
+  const status = responseIn(error)?.status;
+  if (retryMs === Infinity) return isUnreachable || (status !== undefined && !isRefusal(error));
+  if (status === undefined) return hasPassingCode(error);
+  return passingStatuses.has(status) || (status === 404 && isUnreachable && wasAnswered);
+}
+
+/** Whether the API itself has answered, and would answer the same again. */
+export function isRefusal(error: unknown): boolean {
+  const status = responseIn(error)?.status ?? Infinity;
+  return status < 500 && status !== 429 && !hasCode(error, 'api.unreachable');
+}
+
+function responseIn(error: unknown): FailedResponse | null {
+  if (error instanceof FailedResponse) return error;
+  return error instanceof Error ? responseIn(error.cause) : null;
+}
+
+function hasPassingCode(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
   const code = 'code' in error ? String(error.code) : '';
-  if (passingCodes.some((one) => one.test(code)) || (isPatient && code === 'ENOTFOUND')) return 0;
-  return leastPauseMs(error.cause, isPatient);
+  return passingCodes.some((one) => one.test(code)) || hasPassingCode(error.cause);
 }
 
 /** Ends early, and without an error, if the signal is aborted. */

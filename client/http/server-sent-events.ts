@@ -1,4 +1,5 @@
 /** Parses server-sent events. Uses web streams, because browsers also run this code. */
+import { createParser } from 'eventsource-parser';
 
 export interface ServerSentEvent {
   readonly id: string | null;
@@ -14,26 +15,21 @@ export async function* serverSentEvents(
 ): AsyncGenerator<ServerSentEvent> {
   const reader = body.getReader();
   const decoder = new TextDecoder();
-  let rest = '';
+  const parsed: ServerSentEvent[] = [];
+  const parser = createParser({
+    onEvent: ({ id = null, event: type = null, data }) => parsed.push({ id, type, data }),
+    onComment: () => parsed.push({ id: null, type: null, data: '' }),
+  });
   try {
     for (;;) {
       const { done, value } = await reader.read();
       if (done) return;
-      const blocks = (rest + decoder.decode(value, { stream: true })).split('\n\n');
-      rest = blocks.pop() ?? '';
-      for (const block of blocks) yield eventOf(block);
+      parser.feed(decoder.decode(value, { stream: true }));
+      yield* parsed.splice(0);
     }
   } catch {
     // The connection was lost, and the caller reconnects.
   } finally {
     await reader.cancel().catch(() => {});
   }
-}
-
-function eventOf(block: string): ServerSentEvent {
-  const fields = block.split('\n').map((line) => /^(\w*): ?(.*)$/.exec(line));
-  const valuesOf = (name: string) =>
-    fields.flatMap((field) => (field?.[1] === name ? [field[2] ?? ''] : []));
-  const lastOf = (name: string) => valuesOf(name).at(-1) ?? null;
-  return { id: lastOf('id'), type: lastOf('event'), data: valuesOf('data').join('\n') };
 }

@@ -1,29 +1,67 @@
+import { Readable } from 'node:stream';
+
 import { expect, test } from 'vitest';
 
 import { fieldProblems, problemOf } from '../../api/problems.ts';
 import { responseError, unreachableError } from '../../client/http/api-errors.ts';
 import { FailedResponse, retrying } from '../../client/http/retries.ts';
+import { serverSentEvents, type ServerSentEvent } from '../../client/http/server-sent-events.ts';
 import { unfit } from '../../client/request-fields.ts';
+import { fail } from '../../core/errors.ts';
 import { updateScheduleSchema } from '../../schemas/http/schedule.ts';
 import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
 
+async function retried(thrown: Error, wasAnswered = false): Promise<boolean[]> {
+  const isRetried = (retryMs: number): Promise<boolean> => {
+    let attempts = 0;
+    const attempt = async () => (attempts += 1) > 1 || Promise.reject(thrown);
+    return retrying(attempt, { retryMs, wasAnswered }).catch(() => false);
+  };
+  return Promise.all([0, 60_000, Infinity].map(isRetried));
+}
+
 test.concurrent.for([
-  ...[429, 502, 503, 504, 'ECONNRESET', 'ECONNREFUSED'].map(
-    (fault) => [fault, true, true] as const,
+  ...[429, 502, 503, 504, 'ECONNRESET', 'ECONNREFUSED'].map((fault) => [fault, true] as const),
+  ...[200, 400, 401, 404, 500, 'ENOTFOUND', 'CERT_HAS_EXPIRED', 'HPE_INVALID_CONSTANT'].map(
+    (fault) => [fault, false] as const,
   ),
-  ...[500, 'ENOTFOUND'].map((fault) => [fault, false, true] as const),
-  ...[400, 401, 409, 'CERT_HAS_EXPIRED'].map((fault) => [fault, false, false] as const),
-])('after %s, a call is retried: %s; a begun wait: %s', async ([fault, ...wanted]) => {
+])('after a proxy’s %s, a call is retried: %s; a begun wait always', async ([fault, wanted]) => {
   const error =
     typeof fault === 'number'
       ? responseError('', '', { status: fault })
       : unreachableError('', Object.assign(new Error(fault), { code: fault }));
-  const isRetried = (retryMs: number): Promise<boolean> => {
-    let attempts = 0;
-    const attempt = async () => (attempts += 1) > 1 || Promise.reject(error);
-    return retrying(attempt, { retryMs }).catch(() => false);
-  };
-  expect(await Promise.all([0, 60_000, Infinity].map(isRetried))).toEqual([false, ...wanted]);
+  expect(await retried(error)).toEqual([false, wanted, true]);
+  expect(await retried(error, true)).toEqual([false, wanted || fault === 404, true]);
+});
+
+test.concurrent.for([
+  [fail('auth.refused', {}), 'id', false, false],
+  [fail('request.not-found', { path: '' }), 'id', false, false],
+  [fail('request.invalid', { reason: '' }), 'id', false, false],
+  [fail('request.invalid', { reason: '' }), 'connection', false, true],
+  [new Error('a bug'), 'id', false, true],
+  [fail('api.rate-limited', { most: 1, window: '' }), 'id', true, true],
+  [fail('api.overloaded', { most: 1, what: '' }), 'id', true, true],
+] as const)(
+  'after the API’s own %s in %s, a call is retried: %s; a begun wait: %s',
+  async ([thrown, instance, ...wanted]) => {
+    const problem = problemOf(thrown, { instance, address: '' });
+    expect(await retried(responseError('', problem, problem), true)).toEqual([false, ...wanted]);
+  },
+);
+
+test('an event keeps Unicode’s line separators, however its bytes arrive', async () => {
+  const data = JSON.stringify('a\u2028b\u2029c');
+  const bytes = Buffer.from(
+    `: here\r\n\r\nid: 1\r\nevent: state\r\ndata: ${data}\r\n\r\ndata: cut`,
+  );
+  const body = Readable.toWeb(Readable.from([...bytes].map((byte) => Uint8Array.of(byte))));
+  const events: ServerSentEvent[] = [];
+  for await (const event of serverSentEvents(body as ReadableStream)) events.push(event);
+  expect(events).toEqual([
+    { id: null, type: null, data: '' },
+    { id: '1', type: 'state', data },
+  ]);
 });
 
 test('Retry-After is read as seconds or as a date', () => {

@@ -5,11 +5,13 @@ import type { AddressInfo } from 'node:net';
 
 import { onTestFinished } from 'vitest';
 
+export type Page = readonly [status: number, type: string, body: string];
+
 /**
- * A number is the proxy's own answer. After `lost` and `cut` the API has got the request, and the
- * client none or half of the response. A promise holds the request back.
+ * A number or a page is the proxy's own answer. After `lost` and `cut` the API has got the
+ * request, and the client none or half of the response. A promise holds the request back.
  */
-export type Fault = number | 'reset' | 'lost' | 'cut' | Promise<unknown>;
+export type Fault = number | Page | 'reset' | 'lost' | 'cut' | Promise<unknown>;
 
 export class FaultyProxy {
   readonly faults: Fault[] = [];
@@ -17,6 +19,8 @@ export class FaultyProxy {
   /** The URLs whose responses have begun. */
   readonly answered: string[] = [];
   url = '';
+  /** Makes the API refuse the route `result`, as it did before 0.11.0. */
+  hidesResults = false;
   #isDown = false;
   readonly #server = createServer();
 
@@ -43,15 +47,23 @@ export class FaultyProxy {
     this.seen.push(asked);
     const fault = await (this.#isDown ? 502 : this.faults.shift());
     if (typeof fault === 'number') return reply.writeHead(fault).end('<h1>proxy</h1>');
+    if (Array.isArray(fault)) {
+      const [status, type, body] = fault as unknown as Page;
+      return reply.writeHead(status, { 'content-type': type }).end(body);
+    }
     if (fault === 'reset') return asked.socket.resetAndDestroy();
     const { url = '', method, headers } = asked;
-    const passed = request(api + url, { method, headers }, (answer) => {
-      reply.writeHead(answer.statusCode ?? 502, answer.headers);
-      answer.once('data', () => this.answered.push(url));
-      if (fault === 'lost') reply.destroy();
-      else if (fault === 'cut') reply.write('{', () => reply.destroy());
-      else answer.on('error', () => reply.destroy()).pipe(reply);
-    });
+    const passed = request(
+      api + (this.hidesResults ? url.replace('/result', '/none/such') : url),
+      { method, headers },
+      (answer) => {
+        reply.writeHead(answer.statusCode ?? 502, answer.headers);
+        answer.once('data', () => this.answered.push(url));
+        if (fault === 'lost') reply.destroy();
+        else if (fault === 'cut') reply.write('{', () => reply.destroy());
+        else answer.on('error', () => reply.destroy()).pipe(reply);
+      },
+    );
     reply.once('close', () => passed.destroy());
     return asked.pipe(passed.on('error', () => reply.destroy()));
   }

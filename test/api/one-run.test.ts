@@ -5,7 +5,8 @@ import { readFile } from 'node:fs/promises';
 import { InterceptingCall, type Interceptor } from '@grpc/grpc-js';
 import { Client, Connection } from '@temporalio/client';
 import { msToTs } from '@temporalio/common/time';
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import proto from '@temporalio/proto';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 
 import { createApiServer } from '../../api/api-server.ts';
 import { SampledMigrations } from '../../api/events/sampled-migrations.ts';
@@ -19,7 +20,7 @@ import { FleetEnvironment } from '../e2e/fleet/fleet-environment.ts';
 import { freePort } from '../setup/free-ports.ts';
 import { isExhaustive } from '../setup/sampling.ts';
 import { missing } from '../setup/toolchain.ts';
-import { FaultyProxy } from './faulty-proxy.ts';
+import { FaultyProxy, type Fault } from './faulty-proxy.ts';
 
 describe.skipIf(missing('temporal'))('a client', () => {
   let fleet: FleetEnvironment;
@@ -127,6 +128,40 @@ describe.skipIf(missing('temporal'))('a client', () => {
     }
   });
 
+  const foreign: readonly Fault[] = [
+    [404, 'text/plain', '404 page not found'],
+    [403, 'application/json', '{"code":"auth.refused","detail":"sign in"}'],
+    [200, 'application/json', '{"result":"maintenance"}'],
+    [204, 'text/plain', ''],
+    [200, 'text/event-stream', 'data: wait\n\ndata: {}\n\n'],
+  ];
+
+  test.for(['result', 'watch', ...(isExhaustive ? ['former-result'] : [])])(
+    'outlasts responses that are not the API’s own: %s [OPS-15]',
+    async (member) => {
+      const proxy = await FaultyProxy.before(url);
+      proxy.hidesResults = member === 'former-result';
+      const { migrations } = new HttpControlPlane({ url: proxy.url, retryMs: 0 });
+      const run = await plane.migrations.start(requestFor(member));
+      const watched = async (): Promise<unknown> => {
+        let last: unknown;
+        for await (const { status } of migrations.watch(run)) last = status;
+        return last;
+      };
+      // Only the first request gets through.
+      proxy.faults.push(Promise.resolve(), ...foreign);
+      const ended = member === 'watch' ? watched() : migrations.result(run);
+      await expect.poll(() => proxy.answered).not.toEqual([]);
+      if (member === 'watch') await proxy.outage(async () => {});
+      const served = async (): Promise<void> => await expect.poll(() => proxy.faults).toEqual([]);
+      await Promise.race([ended, served()]);
+      await plane.migrations.abandon(run, 'one\u2028two');
+      expect(await ended).toMatchObject(abandoned('one\u2028two'));
+      const events = await fetch(`${url}/v1/migrations/kv/${member}/events`);
+      expect(await events.text()).toContain('one\\u2028two');
+    },
+  );
+
   test('stays with its rollout of a cluster or a fleet [OPS-15]', async () => {
     const start = async (rolloutId: string) => ({
       ...(await plane.clusters.start({ cluster: 'a', rolloutId, policy })),
@@ -172,6 +207,54 @@ describe.skipIf(missing('temporal'))('a client', () => {
         'schedule.not-begun',
       );
     }
+  });
+
+  test('starts two runs for two triggers at once', async () => {
+    const { schedules, fleets } = plane;
+    await createSchedule('twice', 'twice', 'buffer-one');
+    const runs = await Promise.all([schedules.start('twice'), schedules.start('twice')]);
+    expect(runs.map(({ run }) => run).toSorted()).toEqual(['triggered', 'waiting']);
+    for (const run of runs.toSorted((a, b) => a.scheduledAt.localeCompare(b.scheduledAt))) {
+      const rolloutId = scheduledRolloutId(new Date(run.scheduledAt));
+      await expect
+        .poll(() => fleets.status('twice').catch(() => null))
+        .toMatchObject({ rolloutId });
+      await fleets.abandon('twice', rolloutId);
+      expect(await schedules.result(run)).toMatchObject({ ...abandoned(rolloutId), rolloutId });
+    }
+  });
+
+  test('finds its run although its clock is ahead, and Temporal ignores its time', async () => {
+    const { TEMPORAL_ADDRESS: address = '', TEMPORAL_NAMESPACE: namespace = '' } = fleet.env;
+    // Temporal then uses its own time, as it always does up to 1.28.
+    const withoutTime: Interceptor = (options, next) =>
+      new InterceptingCall(next(options), {
+        sendMessage: (message: Uint8Array, send) => {
+          if (!options.method_definition.path.endsWith('/PatchSchedule')) return send(message);
+          const { PatchScheduleRequest } = proto.temporal.api.workflowservice.v1;
+          const request = PatchScheduleRequest.decode(message);
+          delete request.patch?.triggerImmediately?.scheduledTime;
+          return send(PatchScheduleRequest.encode(request).finish());
+        },
+      });
+    const channelArgs = proxyChannelArgs(address);
+    const connection = await Connection.connect({
+      address,
+      channelArgs,
+      interceptors: [withoutTime],
+    });
+    onTestFinished(() => connection.close());
+    const schedules = new ScheduleClient({ client: new Client({ connection, namespace }) });
+    await createSchedule('ahead', 'ahead', 'skip');
+    vi.useFakeTimers({ toFake: ['Date'], now: Date.now() + 600_000, shouldAdvanceTime: true });
+    onTestFinished(() => void vi.useRealTimers());
+    const result = schedules.result(await schedules.start('ahead'));
+    const begun = async (): Promise<void> =>
+      await expect.poll(() => statesOf('ahead')).toEqual(['began']);
+    await Promise.race([result, begun()]);
+    vi.useRealTimers();
+    await plane.fleets.abandon('ahead', 'ahead');
+    expect(await result).toMatchObject(abandoned('ahead'));
   });
 
   test('sees the runs of schedules that are due together skip, or take an id of their own', async () => {

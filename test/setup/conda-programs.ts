@@ -1,6 +1,7 @@
 /**
- * Consul, Nomad, Vault and Prometheus as conda-forge builds them, of pinned versions, in the
- * product's cache. Their licenses allow tests to run them, but they are never committed or shipped.
+ * Consul, Nomad, Vault, Prometheus and Traefik as conda-forge builds them, of pinned versions, in
+ * the product's cache. Their licenses allow tests to run them, but they are never committed or
+ * shipped.
  */
 import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
@@ -15,6 +16,7 @@ const versions = {
   nomad: '1.11.3',
   vault: '2.0.1',
   prometheus: '2.34.0',
+  traefik: '3.7.1',
 };
 
 type ProgramName = keyof typeof versions;

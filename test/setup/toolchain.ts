@@ -16,6 +16,7 @@ export const toolchains = {
   nomad: 'QUORUMSHIFT_TEST_NOMAD',
   vault: 'QUORUMSHIFT_TEST_VAULT',
   prometheus: 'QUORUMSHIFT_TEST_PROMETHEUS',
+  traefik: 'QUORUMSHIFT_TEST_TRAEFIK',
   postgres: 'QUORUMSHIFT_TEST_POSTGRES',
   // A root to boot in namespaces, which only a privileged user may make.
   machines: 'QUORUMSHIFT_TEST_MACHINES',

@@ -27,7 +27,7 @@ const layers = [
   'core',
 ];
 
-const eventReader = 'client/http/server-sent-events.ts';
+const responseReaders = ['client/http/server-sent-events.ts', 'client/http/own-responses.ts'];
 
 /** Useful, and safe, without Temporal. */
 const belowTemporal = layers.slice(layers.indexOf('control'));
@@ -92,10 +92,10 @@ describe('imports', () => {
     expect([...left.keys()]).toEqual([]);
   });
 
-  test('the web page talks to the API alone: at run time it has core, and how events are read', () => {
+  test('the web page talks to the API alone: at run time it has core, and how responses are read', () => {
     const wrong = violations(inLayer('web'), (_file, { own, target, typeOnly }) => {
       if (typeOnly || !own) return true;
-      return ['web', 'core'].includes(layerOf(target) ?? '') || target === eventReader;
+      return ['web', 'core'].includes(layerOf(target) ?? '') || responseReaders.includes(target);
     });
     expect(wrong).toEqual([]);
   });

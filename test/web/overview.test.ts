@@ -2,6 +2,7 @@ import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { ApiProcess } from '../api/api-process.ts';
+import { FaultyProxy } from '../api/faulty-proxy.ts';
 import { eventually, MigrationEnvironment } from '../e2e/support/migration-environment.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { missing } from '../setup/toolchain.ts';
@@ -87,6 +88,17 @@ describe.skipIf(missing('temporal') || missing('chromium'))('the web page', () =
     await environment.client.pause(environment.replica);
     await waiting(page).getByText('Paused', { exact: true }).waitFor();
     await page.getByText('Live', { exact: true }).waitFor();
+    await environment.client.resume(environment.replica);
+  });
+
+  test('goes on after responses that are not the API’s own', async () => {
+    const proxy = await FaultyProxy.before(api.url);
+    const page = await browser.open(`${proxy.url}/#token=${await api.token('view')}`);
+    await waiting(page).getByText('Needs approval', { exact: true }).waitFor();
+    await proxy.outage(async () => void proxy.faults.push(404, 204, 200));
+    await expect.poll(() => proxy.faults).toEqual([]);
+    await environment.client.pause(environment.replica);
+    await waiting(page).getByText('Paused', { exact: true }).waitFor();
     await environment.client.resume(environment.replica);
   });
 
