@@ -1,16 +1,16 @@
 /**
- * Reads the input of a cluster's run. Its workflow knows about changed members, but may not answer.
- * The first event of its history then has the input, and needs no worker.
+ * Reads the input of a cluster's latest run. Its workflow knows about changed members, but may not
+ * answer. The first event of its history then has the input, and needs no worker.
  */
 import type { WorkflowExecutionDescription } from '@temporalio/client';
 
-import { payloadValue } from '../../activities/control/describe-workflow.ts';
 import { queryRun } from '../../client/temporal/run-query.ts';
+import { TemporalSources } from '../../client/temporal/temporal-sources.ts';
 import { queryTimeoutMs } from '../../client/temporal/workflow-calls.ts';
 import { hasCode } from '../../core/errors.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { ClusterStatus, MigrateClusterRequest } from '../../workflows/messages.ts';
-import type { ApiContext } from '../context.ts';
+import { storeReader, type ApiContext } from '../context.ts';
 
 type Context = Pick<ApiContext, 'temporal' | 'store'>;
 
@@ -28,13 +28,8 @@ export async function rolloutOfRun(
   const query = { workflowId, runId, name: 'clusterStatus', withinMs: queryTimeoutMs };
   const { status } = await queryRun<ClusterStatus>(temporal, query);
   if (status !== null) return status.rollout;
-  const { history } = await temporal.workflowService.getWorkflowExecutionHistory({
-    namespace: temporal.options.namespace,
-    execution: { workflowId, runId },
-    maximumPageSize: 1,
-  });
-  const { input } = history?.events?.[0]?.workflowExecutionStartedEventAttributes ?? {};
-  const { rollout, state } = (payloadValue(input?.payloads?.[0]) ?? {}) as Argument;
+  const sources = new TemporalSources({ client: temporal, runs: storeReader(context.store) });
+  const { rollout, state } = ((await sources.argumentOf(workflowId)) ?? {}) as Argument;
   if (rollout?.kind === 'snapshot') return pinnedRollout(context, rollout);
   return rollout?.input ?? state?.rollout ?? null;
 }

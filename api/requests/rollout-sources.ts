@@ -29,13 +29,17 @@ export interface EarlierRollout {
   readonly members: readonly RolloutMember[];
 }
 
-/** Null unless the cluster's latest rollout has this id. */
+/** Null unless Temporal or the control store has a rollout of the cluster with this id. */
 export async function earlierRollout(
   context: Context,
   { cluster, rolloutId }: NamedRollout,
 ): Promise<EarlierRollout | null> {
-  const run = await describeWorkflow(context.temporal, clusterWorkflowId(cluster));
-  if (run?.memo?.['rolloutId'] !== rolloutId) return null;
+  const subject = clusterWorkflowId(cluster);
+  const run = await describeWorkflow(context.temporal, subject);
+  if (run?.memo?.['rolloutId'] !== rolloutId) {
+    const kept = (await context.store.runs.get({ subject, id: rolloutId }))?.run;
+    return kept?.kind === 'cluster' ? { isRunning: false, members: kept.input.members } : null;
+  }
   const rollout = await rolloutOfRun(context, run);
   return rollout && { isRunning: run.closeTime === undefined, members: rollout.members };
 }
@@ -61,8 +65,8 @@ export async function declaredMembers(
 }
 
 /**
- * Whether the audit log has a start of this rollout with the inventory's sources. Its workflow may
- * be lost, and the record of a member that it has finalized no longer has the source.
+ * Whether the audit log has a start of this rollout with the inventory's sources. Before 0.12.0,
+ * nothing else tells the source of a finalized member once the rollout's workflow is lost.
  */
 export async function wasStartedAsDeclared(
   { store }: Context,
