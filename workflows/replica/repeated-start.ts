@@ -21,6 +21,8 @@ const longestPauseMs = 5 * 60_000;
 export function noteFailedStart(state: ReplicaState, error: unknown): void {
   const files = filesAfterStart(error);
   if (files === null || state.problem === null || !rules.repeatsStart(state)) return;
+  const remedy = `${state.problem.remedy} The start is repeated automatically, so pause the migration before you repair the node itself.`;
+  state.problem = { ...state.problem, remedy };
   state.restart = { files, pauseMs: firstPauseMs, atMs: Date.now() + firstPauseMs };
 }
 

@@ -123,7 +123,9 @@ export class Server implements ServerOfRun {
       this.world.after(0, () => {
         const run = this.runOf(workflowId);
         if (run?.closing !== null) return reject(new Error(`${workflowId} is not running`));
-        if (answering.test(message.name)) this.answers += 1;
+        // A parent passes a request on as an order, which may arrive much later.
+        const { order = message.name } = (message.given ?? {}) as { order?: unknown };
+        if (answering.test(String(order))) this.answers += 1;
         return run.activateNow(() => {
           try {
             resolve(run.receive(overTheWire(message)));
