@@ -199,7 +199,14 @@ async function printRow(
 ): Promise<void> {
   const { against, huge, runs } = values;
   const ours: Downtime[] = [];
-  const earlier = against === undefined ? null : async () => (await migration(against)).seconds;
+  const theirs: Downtime[] = [];
+  const earlier =
+    against === undefined
+      ? null
+      : async () => {
+          theirs.push(await migration(against));
+          return theirs.at(-1)?.seconds ?? Number.NaN;
+        };
   const others = [...references, earlier].map((run) => ({ run, seconds: [] as number[] }));
   const parts = [
     async () => ours.push(await migration('.')),
@@ -216,9 +223,12 @@ async function printRow(
     to.length === 0 ? '' : median(to.map((other, i) => (ours[i]?.seconds ?? 0) / other)).toFixed(2),
   );
   const seconds = median(ours.map((run) => run.seconds)).toFixed(2);
-  const megabytes = Math.max(...ours.map((run) => run.megabytes)).toFixed(0);
+  const peakOf = (all: readonly Downtime[]) =>
+    Math.max(...all.map((run) => run.megabytes)).toFixed(0);
+  const megabytes = `${peakOf(ours)}${theirs.length > 0 ? ` (the other: ${peakOf(theirs)})` : ''}`;
   console.log(`| ${[name, seconds, ...ratios, megabytes].join(' | ')} |`);
-  if (values.steps) console.log(`  ${stepsText(ours)}`);
+  for (const all of values.steps ? [ours, theirs] : [])
+    if (all.length > 0) console.log(`  ${stepsText(all)}`);
 }
 
 async function measureMoves(): Promise<void> {

@@ -13,6 +13,7 @@
  *
  * raft-wal cannot tell empty bytes from nil, so empty bytes are nil here.
  */
+import { buffersSpent } from '../../bulk/buffer-collection.ts';
 import { ownMemory, PieceSlots } from '../../bulk/buffer-pool.ts';
 import { nativePart, type Spans } from '../../bulk/native-addon.ts';
 import { expectWorkPerEntry } from '../../bulk/optimizer.ts';
@@ -173,6 +174,11 @@ export function isBuilt(batch: EntryBatch): boolean {
 /** For fewer entries, a call of the native addon costs more than it saves. */
 const minNativeEntries = 8;
 const maxIdleCalls = 16;
+/**
+ * What a copy allocates for an entry besides its bytes, mostly in typed arrays. With the native
+ * addon, there is too little other garbage to get them collected.
+ */
+const passingBytesPerEntry = 128;
 
 /** Gathers consecutive entries into canonical batches. */
 export class BatchBuilder {
@@ -282,6 +288,7 @@ export class BatchBuilder {
       plainNoOps: true,
     };
     builtBatches.add(batch);
+    if (this.#slots !== null) buffersSpent(passingBytesPerEntry * batch.count);
     this.#idleCalls = 0;
     this.#slots?.give(bytes);
     this.#firstIndex = this.nextIndex;

@@ -25,11 +25,19 @@ interface Walk {
   leaves(bucket: Bucket): AsyncIterable<readonly TreePage[]>;
 }
 
-/** A piece ends at the first item or group of leaves after this many bytes. */
+/** A piece ends at the first item or part of a group of leaves after this many bytes. */
 const pieceBytes = 256 * 1024;
-const maxGroupBytes = 8 * pieceBytes;
+const partBytes = pieceBytes / 4;
 /** An item's label is at most 18 bytes long, and its element in the page 16. */
 const labelExcess = 2;
+
+function* inParts(leaves: readonly TreePage[]): Generator<readonly TreePage[]> {
+  for (let from = 0, to = 0; from < leaves.length; from = to) {
+    for (let bytes = 0; to < leaves.length && bytes < partBytes; to += 1)
+      bytes += leaves[to]?.used ?? 0;
+    yield leaves.slice(from, to);
+  }
+}
 
 class Contents {
   readonly counts = { buckets: 0, keys: 0 };
@@ -50,18 +58,24 @@ class Contents {
   }
 
   async *#ofBucket(bucket: Bucket): AsyncGenerator<Buffer, void> {
-    for await (const leaves of this.#walk.leaves(bucket)) {
-      for (const leaf of this.#addNatively(leaves) ? [] : leaves) {
-        for (let i = 0; i < leaf.count; i += 1) {
-          if (isBucket(leaf, i)) yield* this.#ofInner(leaf, i);
-          else if (valueBytes(leaf, i) > pieceBytes) yield* this.#ofLargeKey(leaf, i);
-          else this.#addKey(leaf, i, keyAndValue(leaf, i));
-          if (this.#used >= pieceBytes) yield this.#take();
-        }
+    for await (const group of this.#walk.leaves(bucket)) {
+      for (const leaves of inParts(group)) {
+        if (!this.#addNatively(leaves)) yield* this.#ofLeaves(leaves);
+        if (this.#used >= pieceBytes) yield this.#take();
       }
-      if (this.#used >= pieceBytes) yield this.#take();
     }
     this.#add('.');
+  }
+
+  async *#ofLeaves(leaves: readonly TreePage[]): AsyncGenerator<Buffer, void> {
+    for (const leaf of leaves) {
+      for (let i = 0; i < leaf.count; i += 1) {
+        if (isBucket(leaf, i)) yield* this.#ofInner(leaf, i);
+        else if (valueBytes(leaf, i) > pieceBytes) yield* this.#ofLargeKey(leaf, i);
+        else this.#addKey(leaf, i, keyAndValue(leaf, i));
+        if (this.#used >= pieceBytes) yield this.#take();
+      }
+    }
   }
 
   async *#ofInner(leaf: TreePage, i: number): AsyncGenerator<Buffer, void> {
@@ -98,7 +112,7 @@ class Contents {
       keys += count;
       room += used + labelExcess * count;
     }
-    if (room > maxGroupBytes) return false;
+    if (room > pieceBytes) return false;
     this.#makeRoom(room);
     const added = nativePart.listKeys(source, starts, this.#bytes.subarray(this.#used));
     if (added < 0) return false;
