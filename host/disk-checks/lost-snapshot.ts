@@ -29,20 +29,24 @@ const watchedFiles = 32;
 const patienceMs = 1000;
 
 const findings = new WeakMap<SnapshotMeta, Finding>();
-/** A disk that hangs must not take more than one of the threads that all replicas share. */
-const checks = new SerialQueue();
-let lateChecks = 0;
+/**
+ * The checks of one storage host, by its file layer. They run in turn, so that a disk that hangs
+ * takes only one of the threads that all replicas share.
+ */
+const hosts = new WeakMap<FileLayer, { readonly queue: SerialQueue; late: number }>();
 
 /** Describes the loss; null if there is none. While a disk hangs, the last finding stands. */
 export async function snapshotLoss(where: Where, instance: Instance): Promise<string | null> {
   const { snapshot } = instance.state();
   if (snapshot === null) return null;
-  if (lateChecks === 0) {
+  const checks = hosts.get(where.files) ?? { queue: new SerialQueue(), late: 0 };
+  hosts.set(where.files, checks);
+  if (checks.late === 0) {
     // A failing disk or a closed instance shows in the replica's own operations.
-    const check = checks.run(() => refresh(where, instance, snapshot)).catch(() => {});
+    const check = checks.queue.run(() => refresh(where, instance, snapshot)).catch(() => {});
     await withTimeLimit(check, patienceMs, () => {
-      lateChecks += 1;
-      void check.finally(() => (lateChecks -= 1));
+      checks.late += 1;
+      void check.finally(() => (checks.late -= 1));
     });
   }
   return findings.get(snapshot)?.loss ?? null;
@@ -53,16 +57,19 @@ async function refresh(where: Where, instance: Instance, snapshot: SnapshotMeta)
   const known = findings.get(snapshot);
   if (known?.loss === null && (await firstMissing(files, known.paths)) === null) return;
   const found = await inspect(files, instance);
-  const { uris } = instance;
-  // A process that writes its snapshots itself also deletes the older ones.
-  const isReplaced = async () =>
-    (await families.familyOf(uris).newerSnapshot?.(uris, snapshot.lastIncludedIndex, { files })) ??
-    null;
-  if (found.loss === null || (await isReplaced().catch(() => null)) === null)
-    findings.set(snapshot, found);
+  if (found.loss !== null) {
+    // The next snapshot may have moved the files away at that moment.
+    if ((await inspect(files, instance)).loss !== found.loss) return;
+    // A process that writes its snapshots itself also deletes the older ones.
+    const { uris } = instance;
+    const newer = families
+      .familyOf(uris)
+      .newerSnapshot?.(uris, snapshot.lastIncludedIndex, { files });
+    if (await newer?.catch(() => null)) return;
+  }
+  findings.set(snapshot, found);
 }
 
-/** An open reader keeps the next snapshot from deleting the files. */
 async function inspect(files: FileLayer, instance: Instance): Promise<Finding> {
   try {
     const reader = await instance.snapshots.latest();
