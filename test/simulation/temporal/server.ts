@@ -19,7 +19,7 @@ import {
 
 type Workflow = (...args: unknown[]) => Promise<unknown>;
 
-const answering = /^(resume|rollback|cancelRollback|skip|complete|approve|amend|accept)/;
+const answering = /^(resume|rollback|cancelRollback|skip|complete|approve|amend|accept|allow)/;
 
 export class Server implements ServerOfRun {
   readonly world: World;
