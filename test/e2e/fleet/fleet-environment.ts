@@ -13,7 +13,8 @@ import { promisify } from 'node:util';
 import { ClusterClient } from '../../../client/temporal/cluster-client.ts';
 import { FleetClient } from '../../../client/temporal/fleet-client.ts';
 import { MigrationClient } from '../../../client/temporal/migration-client.ts';
-import { clusterWorkflowId, type ReplicaName } from '../../../core/ids.ts';
+import { openControlStore } from '../../../control/store/control-store.ts';
+import { clusterWorkflowId, rolloutIdOf, type ReplicaName } from '../../../core/ids.ts';
 import { RecordStore } from '../../../storage/binding/record/record-store.ts';
 import { batchOf, EntryType } from '../../../storage/entry-batch.ts';
 import { defaultFamilies } from '../../../storage/families/registry.ts';
@@ -117,7 +118,8 @@ export class FleetEnvironment extends ProductEnvironment {
 
   /**
    * Terminates an approved rollout of a cluster with programs, so that its first member waits at
-   * the cutover. A rollout that runs would not leave it there (AVAIL-5).
+   * the cutover. A rollout that runs would not leave it there (AVAIL-5). The store then loses the
+   * approval, as in a restore, so that the member still waits when the rollout continues.
    */
   async leaveAtCutover(cluster: string, rolloutId?: string) {
     const hold = await this.holdStop(cluster);
@@ -131,7 +133,18 @@ export class FleetEnvironment extends ProductEnvironment {
     const { view } = await this.untilReplica(replica, 'the cutover', ({ phase, waiting }) => {
       return phase === 'swap' && waiting?.kind === 'approval';
     });
+    await this.#forgetApproval(cluster, rolloutIdOf(view?.migrationId ?? '') ?? '');
     return { replica, proof: view?.proof ?? { digest: '', generation: 0 } };
+  }
+
+  async #forgetApproval(cluster: string, id: string): Promise<void> {
+    const store = await openControlStore({ controlDir: this.controlDir });
+    const kept = await store.runs.get({ subject: clusterWorkflowId(cluster), id });
+    if (kept?.run?.kind === 'cluster') {
+      const run = { ...kept.run, approvedBy: null };
+      await store.runs.put({ ...kept, version: Math.max(kept.version + 1, Date.now()), run });
+    }
+    await store.close();
   }
 
   /** What the cluster's members say from now on, whoever leads. */

@@ -89,7 +89,7 @@ describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', long, 
     await fleet.run();
     const { stdout } = await runCli(['orphans', '--host', 'm1', '--resume'], { env: fleet.env });
     expect(stdout.toString()).toMatch(
-      new RegExp(`b/n1 .* --id ${rolloutId}\n.*c/n2 .*resumed`, 's'),
+      new RegExp(`fleet g +${rolloutId} +lost +resumed\n.*c/n2 .*resumed`, 's'),
     );
     await soaks();
     await cli('finalize', 'c/n2', '--yes');
