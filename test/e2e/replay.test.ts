@@ -259,13 +259,12 @@ test('the workflow of earlier releases replays the histories of its runs', async
 });
 
 function historiesIn(directory: string): string[] {
-  const names = readdirSync(directory).filter((name) => /\.json(\.gz)?$/.test(name));
+  const names = readdirSync(directory).filter((name) => name.endsWith('.json.gz'));
   return names.map((name) => join(directory, name));
 }
 
 async function textOf(file: string): Promise<string> {
-  const bytes = await readFile(file);
-  return (file.endsWith('.gz') ? gunzipSync(bytes) : bytes).toString('utf8');
+  return gunzipSync(await readFile(file)).toString('utf8');
 }
 
 /**

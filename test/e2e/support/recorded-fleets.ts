@@ -5,6 +5,7 @@ import { expect } from 'vitest';
 import { MachineClient } from '../../../client/temporal/machine-client.ts';
 import { requirePinned } from '../../../client/temporal/require-pinned.ts';
 import { ScheduleClient } from '../../../client/temporal/schedule-client.ts';
+import { TemporalSources } from '../../../client/temporal/temporal-sources.ts';
 import { clusterWorkflowId, fleetWorkflowId, replicaWorkflowId } from '../../../core/ids.ts';
 import type { ClusterStatus } from '../../../workflows/messages.ts';
 import type { FleetEnvironment } from '../fleet/fleet-environment.ts';
@@ -272,6 +273,9 @@ export async function recordQuestions(environment: FleetEnvironment): Promise<vo
   await expect(machines.proof(host, replica, 'none.json')).rejects.toThrow(/none\.json/);
   expect((await machines.journal(host, { replica, before: null })).lines).toEqual([]);
   expect(await machines.latency(host, replica)).toBe(null);
+  const sources = new TemporalSources({ client: environment.temporal });
+  expect(await sources.recall({ subject: 'cluster/none' })).toMatchObject({ past: null });
+  expect(await sources.records([{ replica, host }])).toHaveLength(1);
   await expect(requirePinned(environment.temporal, '0'.repeat(64))).rejects.toThrow('snapshot');
 }
 
