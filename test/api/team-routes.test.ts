@@ -140,6 +140,26 @@ describe.skipIf(missing('temporal'))('every route, role and limit', () => {
     expect(audited.length).toBeGreaterThan(100);
   });
 
+  test.each(['b,a-operators', 'a-operators,b', 'b,oncall'])(
+    'with the groups %s, has the role approve only on team b’s clusters [AUTH-2]',
+    async (groups) => {
+      const holder: Holder = { role: 'approve', team: 'b', caller: teams.user('both', groups) };
+      const before = await everything();
+      const ofClusters = routes.filter((route) => /^POST .*\{cluster}/.test(route));
+      for (const route of ofClusters.filter((one) => required.get(one) === 'approve'))
+        expect(await send(route, holder, 'orders'), route).toMatchObject({ status: 403 });
+      const unasked = { cluster: 'idle', policy: { ...teams.policy, approval: 'none' } };
+      const start = await teams.call(holder.caller, 'POST /v1/clusters', unasked);
+      expect(start).toMatchObject({ status: 403 });
+      expect(await everything()).toEqual(before);
+      const throttle = await send('POST /v1/clusters/{cluster}/throttle', holder, 'orders');
+      expect(throttle).toMatchObject({ status: 202 });
+      expect(rows("SELECT role FROM audit WHERE action = 'cluster.throttle'").flat()).not.toContain(
+        'approve',
+      );
+    },
+  );
+
   test.runIf(isExhaustive)(
     'is accepted from every other caller',
     { timeout: timeLimits.journey },

@@ -44,7 +44,8 @@ export class TwoTeams {
       await made.#edit('m1.json', ({ replicas }) => replicas?.[name], { process: 'p' });
     }
     const grants = ['a', 'b'].map((team) => ({ group: team, role: 'approve', labels: { team } }));
-    const groups = { grants: [...grants, { group: 'oncall', role: 'operate' }] };
+    const ofA = { group: 'a-operators', role: 'operate', labels: { team: 'a' } };
+    const groups = { grants: [...grants, ofA, { group: 'oncall', role: 'operate' }] };
     const proxy = { addresses: ['127.0.0.1'], origin, groups };
     await made.#edit('control.json', ({ api }) => api, { proxy });
     await fleet.run([...fleet.processes, 'api']);
