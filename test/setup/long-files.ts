@@ -8,6 +8,7 @@
 export const gateAndAll: readonly string[] = [
   'activities/hooks/backend-in-use.test.ts',
   'activities/preflight/acls.test.ts',
+  'activities/preflight/server-files.test.ts',
   'activities/steps/crash.test.ts',
   'activities/steps/engines.test.ts',
   'activities/steps/full-disk.test.ts',
@@ -87,7 +88,6 @@ export const gateAndAll: readonly string[] = [
   'e2e/replica/torn-tail.test.ts',
   'e2e/replica/validation-failure.test.ts',
   'e2e/signing/followed-inventory.test.ts',
-  'e2e/signing/resume.test.ts',
   'e2e/signing/signed-migrations.test.ts',
   'host/disk-checks/lost-disks.test.ts',
   'host/disk-checks/restart-check.test.ts',
@@ -180,6 +180,7 @@ export const gateAndAll: readonly string[] = [
   'web/many-clusters.test.ts',
   'web/overview.test.ts',
   'web/steering.test.ts',
+  'worker/renew-tokens.test.ts',
   'worker/rescue.test.ts',
   'worker/restricted-server.test.ts',
   'worker/sdk-log.test.ts',
@@ -300,6 +301,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/replica/watched-end.test.ts': 'cli/watch has the exit codes',
   'e2e/signing/changed-rollouts.test.ts':
     'workflows/cluster-amendment and worker/signed-orders have the rules',
+  'e2e/signing/resume.test.ts':
+    'simulation/scripted/resume has the rules, and package/examples resumes through the API',
   'e2e/signing/second-agent.test.ts':
     'workflows/second-agent and core/clone-detection have the rules',
   'e2e/signing/signed-recovery.test.ts': 'e2e/signing/signed-migrations resumes signed runs too',
