@@ -24,8 +24,13 @@ import {
 import { cluster, names, nowMs, proof, raft } from './situations.ts';
 
 const beginning: readonly Row[] = [
-  ['members are found first', {}, (one) => (one.found = 'no'), { do: 'find-members' }],
-  ['then all are checked', {}, (one) => (one.isChecked = false), { do: 'preflight' }],
+  [
+    'members are found first',
+    {},
+    (one) => (one.lifecycle = { is: 'finding', hasAsked: false, away: [] }),
+    { do: 'find-members' },
+  ],
+  ['then all are checked', {}, (one) => (one.preflight = { is: 'due' }), { do: 'preflight' }],
   ['the first in order begins', {}, () => {}, { do: 'begin', member: 'n2' }],
   ['a check that is seconds old is made again', {}, (one) => age(one), { do: 'check-group' }],
   [
@@ -107,7 +112,7 @@ const beginning: readonly Row[] = [
     'a member that has reported its end is not waited for',
     {},
     (one) => {
-      one.found = 'asked';
+      one.lifecycle = { is: 'finding', hasAsked: true, away: [] };
       reports(one, 'n2', { outcome: 'finalized' }).contact.state = 'asked';
     },
     { do: 'go-on' },

@@ -28,11 +28,17 @@ type Row = readonly [string, object, (state: FleetState) => void, object, string
 
 /** A situation, the policy, what is known; what comes next, and the kind of wait that is shown. */
 const rows: readonly Row[] = [
-  ['the store hears of it first', {}, (one) => (one.isOpened = false), { do: 'open' }, null],
+  [
+    'the store hears of it first',
+    {},
+    (one) => (one.opening = { is: 'unopened' }),
+    { do: 'open' },
+    null,
+  ],
   [
     'what an earlier run has begun is found first [OPS-6]',
     {},
-    (one) => (one.adoptFrom = 0),
+    (one) => (one.opening = { is: 'adopting', from: 0 }),
     { do: 'adopt', from: 0 },
     null,
   ],

@@ -31,7 +31,7 @@ describe('a replica', () => {
   function owned(phase: Phase, policy: object = {}): ReplicaState {
     const state = new ReplicaState({ input: migration(policy), inputDigest: '' }, nowMs);
     const held = { group: 'kv', requestId: 'r/1', requestedMs: nowMs, isGranted: true };
-    state.machine.ownership = 'owned';
+    state.machine.ownership = { is: 'owned' };
     Object.assign(state, { stage: 'running', view: view(phase) });
     state.locks = {
       groups: ['kv'],
@@ -124,7 +124,7 @@ describe('a cluster', () => {
 
   test('finds a second try that waits for its lock, while the record names the first', () => {
     const state = cluster();
-    state.found = 'asked';
+    state.lifecycle = { is: 'finding', hasAsked: true, away: [] };
     const member = memberNamed(state, 'n2');
     if (member === undefined) throw new Error('n2');
     const contact = { state: 'asked', sinceMs: nowMs, tries: 1, isRecalled: true } as const;
@@ -139,7 +139,7 @@ describe('a cluster', () => {
 
   test('waits for the end of a member that its record says was rolled back, and tries it anew', () => {
     const state = cluster();
-    state.found = 'asked';
+    state.lifecycle = { is: 'finding', hasAsked: true, away: [] };
     const member = memberNamed(state, 'n2');
     if (member === undefined) throw new Error('n2');
     const contact = { state: 'started', sinceMs: nowMs, tries: 0, isRecalled: true } as const;
@@ -156,7 +156,7 @@ describe('a cluster', () => {
 
   test('rolls back the one member that was named, also while the others are being found', () => {
     const state = cluster();
-    state.found = 'asked';
+    state.lifecycle = { is: 'finding', hasAsked: true, away: [] };
     for (const name of names) begun(state, name, { phase: 'soak' });
     rollBack(state, 'n2', asked);
     allFound(state);
@@ -174,7 +174,7 @@ describe('a fleet', () => {
     });
     const request = { fleet: 'f', rolloutId: 'r', snapshot: 's', policy, requestedBy: by };
     const state = new FleetState(request, nowMs);
-    const opened = { isOpened: true, total: 2, nextPage: null, announcedWaves: 9 };
+    const opened = { opening: { is: 'fresh' }, total: 2, nextPage: null, announcedWaves: 9 };
     const candidates = [0, 1].map((position) => {
       return { cluster: `c${position}`, hosts: [`m${position}`], position };
     });

@@ -39,7 +39,7 @@ test('a rollout begins no member while the disk of another is low [SPACE-6]', ()
 test('a low disk is notified and watched, and trimmed once for each request [SPACE-6]', () => {
   const state = new ReplicaState({ input: migration(), inputDigest: '' }, nowMs);
   Object.assign(state, { view: view('soak'), waiting: waiting('failed') });
-  state.machine.ownership = 'owned';
+  state.machine.ownership = { is: 'owned' };
   state.space = { low: lowSpace, checkedMs: nowMs };
   const next = (atMs = nowMs) => watchingSpace(state, { do: 'wait', waiting: state.waiting }, atMs);
   expect(spaceEvent(state)?.text).toMatch(/--allow trim-source.*finalize kv\/n1/);

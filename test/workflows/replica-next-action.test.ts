@@ -40,7 +40,7 @@ const lock: GroupLock = {
 /** Before the replica is taken: its record as read, and what the preflight found. */
 function found(record: BindingView | null, more: (state: ReplicaState) => void = () => {}) {
   return (one: ReplicaState) => {
-    one.machine.found = record;
+    one.machine.ownership = { is: 'read', isContested: false, found: record };
     more(one);
   };
 }
@@ -48,7 +48,7 @@ function found(record: BindingView | null, more: (state: ReplicaState) => void =
 /** Taken, and changed by somebody else since: the record as it is now. */
 function contested(record: BindingView) {
   return found(record, (one) => {
-    one.machine.ownership = 'contested';
+    one.machine.ownership = { is: 'read', isContested: true, found: record };
     one.view = view('copy');
   });
 }
@@ -56,7 +56,7 @@ function contested(record: BindingView) {
 /** Taken, at this phase, with its lock. */
 function owned(phase: Phase, more: (state: ReplicaState) => void = () => {}) {
   return (one: ReplicaState) => {
-    one.machine.ownership = 'owned';
+    one.machine.ownership = { is: 'owned' };
     one.stage = 'running';
     one.view = view(phase);
     one.soak.startedMs = startMs;

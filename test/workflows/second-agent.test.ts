@@ -10,7 +10,9 @@ const on = (...computers: string[]) => computers.map((computer) => ({ agentId: '
 /** A migration on computer `a` that has met `b`, after which only `b` answers. */
 function leftWithOther(ownership: 'none' | 'owned'): ReplicaState {
   const state = new ReplicaState({ input: migration(), inputDigest: '' }, nowMs);
-  Object.assign(state.machine, { computer: 'a', ownership, found: null, isChecked: true });
+  Object.assign(state.machine, { computer: 'a', isChecked: true });
+  state.machine.ownership =
+    ownership === 'owned' ? { is: 'owned' } : { is: 'read', isContested: false, found: null };
   if (ownership === 'owned') state.view = view('copy');
   afterRollCall(state, on('a', 'b'), nowMs);
   afterRollCall(state, on('b'), nowMs);

@@ -60,7 +60,9 @@ export function cluster(
     requestedBy: 'test',
   });
   const state = new ClusterState({ rollout: { kind: 'given', input }, coordinator: null }, nowMs);
-  Object.assign(state, { found: 'yes', isChecked: true, order: ['n2', 'n3', 'n1'] });
+  state.lifecycle = { is: 'migrating' };
+  state.preflight = { is: 'passed' };
+  state.order = ['n2', 'n3', 'n1'];
   const seen = names.map((member) => {
     return { member, raftId: member, raft: raft(member), problem: null, halfWay: null };
   });

@@ -30,7 +30,7 @@ function sight(...health: boolean[]): OwnSight {
 
 function owned(phase: Phase, seen = sight(true, true, true)): ReplicaState {
   const state = new ReplicaState({ input: migration(), inputDigest: '' }, nowMs);
-  state.machine.ownership = 'owned';
+  state.machine.ownership = { is: 'owned' };
   takeView(state, view(phase), nowMs);
   state.locks.groups = ['kv'];
   const verdict = { ...stopVerdict(seen, question), atMs: nowMs };

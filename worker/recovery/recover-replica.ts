@@ -33,6 +33,7 @@ import { holdRecovery, recoveryClaim } from '../../storage/binding/migration/ope
 import { writeControl } from '../../storage/binding/record/control-file.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import { nextAction, type ReplicaAction } from '../../workflows/replica/next-action.ts';
+import { foundRecord, isContested } from '../../workflows/replica/ownership.ts';
 import {
   afterFailure,
   afterOwn,
@@ -138,7 +139,9 @@ class Recovery {
   async #carryOut(action: ReplicaAction): Promise<void> {
     if (action.do === 'read-record') {
       const record = await presentRecord(this.#given.store);
-      this.#state.machine.found = presentView(record);
+      const { machine } = this.#state;
+      const found = presentView(record);
+      machine.ownership = { is: 'read', isContested: isContested(machine), found };
     } else if (action.do === 'own') await this.#own();
     else if (action.do === 'change-direction') {
       await this.#step((request, attempt) => this.#decide(action.to, request, attempt));
@@ -173,7 +176,7 @@ class Recovery {
       input,
       inputDigest,
       claim: recoveryClaim(order.by),
-      expectedLease: machine.found?.lease ?? 0,
+      expectedLease: foundRecord(machine)?.lease ?? 0,
     });
     if (answer.kind === 'ended') {
       state.outcome = answer.result;

@@ -4,7 +4,7 @@ import type { RolloutMember } from '../../schemas/cluster-rollout.ts';
 import type { RolloutOutcome } from '../messages.ts';
 import { waitFor, type ActionOf } from '../shared/actions.ts';
 import type { Member, Rollback } from './members.ts';
-import type { Reason } from './state.ts';
+import type { Reason } from './stages.ts';
 
 export interface ClusterActions {
   /** Waits for a request, a report or the given time. */

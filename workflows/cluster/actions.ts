@@ -41,9 +41,10 @@ import {
 import type { MemberMigrations } from './migrations.ts';
 import { alarmMs } from './next-action.ts';
 import { preflight } from './preflight.ts';
-import { obeyEarly, type ClusterLog } from './requests.ts';
+import { takeOrder, type ClusterLog } from './requests.ts';
 import { allFound, beginSecondStep } from './results.ts';
 import { rules } from './rules.ts';
+import { noteFinding, rollbackOf, rollsBackAll } from './stages.ts';
 import {
   memberNamed,
   membersAt,
@@ -83,12 +84,12 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
   async 'wait-for-agents'({ state }, { hosts, waiting }) {
     const seen = state.news;
     const beganMs = Date.now();
-    const isOver = () => state.news !== seen || workflowInfo().continueAsNewSuggested;
-    await untilOneIsBack(hosts, isOver, giveUpMs(state));
+    const hasNews = () => state.news !== seen || workflowInfo().continueAsNewSuggested;
+    await untilOneIsBack(hosts, hasNews, giveUpMs(state));
     if (Date.now() - beganMs < atOnceMs) {
       await untilNews(state, checkAgainMs(state, waiting, Date.now()));
     }
-    state.away = [];
+    noteFinding(state, { away: [] });
   },
 
   async 'read-rollout'({ state, log }) {
@@ -100,9 +101,10 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     );
     const read = await unlessAbandoned(state, reading);
     if (read === null || state.abandon !== null) return;
+    const early = state.lifecycle.is === 'unread' ? state.lifecycle.early : [];
     takeRollout(state, rolloutId === undefined ? read : { ...read, rolloutId });
     log.add(startLine(state, workflowInfo().firstExecutionRunId));
-    obeyEarly(state, log);
+    for (const order of early) takeOrder(state, log, order);
   },
 
   'await-store': ({ state }) => untilNews(state),
@@ -136,12 +138,13 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const { rolloutId } = rolloutOf(state);
     const checked = await checkMembers(state);
     const members = checked.members.filter(({ member }) => !theMember(state, member).givenUp);
-    state.away = members
+    const away = members
       .filter(({ isAway }) => isAway)
       .map(({ member, problem }) => {
         return { host: theMember(state, member).spec.host, reason: `${member}: ${problem ?? ''}` };
       });
-    if (state.away.length > 0) return;
+    noteFinding(state, { away });
+    if (away.length > 0) return;
     if (state.keeping !== undefined && state.isVerified !== true) {
       const open = members.filter(({ binding }) =>
         memberAttemptOf(binding?.migrationId ?? null, rolloutId),
@@ -174,7 +177,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
         if (contact.tries >= asks) contact.state = 'heard';
       }
     }
-    state.found = 'asked';
+    noteFinding(state, { hasAsked: true });
   },
 
   attach: ({ state, migrations }, { member }) => migrations.attach(theMember(state, member)),
@@ -356,11 +359,11 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
 
   'begin-second-step'({ state }) {
     beginSecondStep(state);
-    state.isChecked = false;
+    if (state.preflight.is === 'passed') state.preflight = { is: 'due' };
     // It holds no slot while it soaks, so it takes one again.
     state.needsSlot = true;
     // The rollback came too late for members that were being finalized, but not for this step.
-    const rollback = state.rollsBackAll === true ? state.rollback : null;
+    const rollback = rollsBackAll(state) ? rollbackOf(state) : null;
     if (rollback !== null && rules.rollsBackSecondStep(state)) rollBack(state, null, rollback);
   },
 };

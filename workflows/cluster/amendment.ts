@@ -4,6 +4,7 @@
  */
 import type { RolloutMember } from '../../schemas/cluster-rollout.ts';
 import { canBeSkipped, Member } from './members.ts';
+import { repeatPreflight, rollsBackAll } from './stages.ts';
 import { memberNamed, rolloutOf, type ClusterState } from './state.ts';
 
 /** The members that are not among `specs`, and whose migrations have not ended. */
@@ -24,10 +25,11 @@ export function amend(state: ClusterState, specs: readonly RolloutMember[]): voi
   // One of them may have begun since the request was accepted.
   state.members = [...members, ...unfinishedBesides(state, specs)];
   state.rollout = { ...rollout, members: state.members.map(({ spec }) => spec) };
-  Object.assign(state, { group: null, problem: null, refusals: [] });
+  Object.assign(state, { group: null, refusals: [] });
+  repeatPreflight(state);
   delete state.amendment;
-  if (!hasJoined || state.rollsBackAll === true) return;
-  state.isChecked = false;
+  if (!hasJoined || rollsBackAll(state)) return;
+  state.preflight = { is: 'due' };
   // The approval was given for other members.
   if (rollout.policy.approval !== 'none') state.approvedBy = null;
 }
@@ -37,6 +39,6 @@ function joined(state: ClusterState, spec: RolloutMember): Member {
     spec,
     rolloutOf(state).policy.shape === 'binary' ? 'binary' : 'storage',
   );
-  if (state.rollsBackAll !== true) return member;
+  if (!rollsBackAll(state)) return member;
   return Object.assign(member, { stage: 'skipped', reason: 'it joined during the rollback' });
 }

@@ -10,6 +10,7 @@ import { waitEvent, type NoticeEvent } from '../shared/notices.ts';
 import { departureAdvice } from './departure-advice.ts';
 import { isOpen, isWaitingPaused, type Member } from './members.ts';
 import { rules } from './rules.ts';
+import { preflightCommand } from './stages.ts';
 import { clusterNameOf, type ClusterState } from './state.ts';
 
 export interface Need extends Omit<Attention, 'sinceMs'> {
@@ -114,12 +115,12 @@ function ifItLasts(key: string, need: Omit<Need, 'notice'>): Need {
 }
 
 export function needOfWait(state: ClusterState): Need | null {
-  const { waiting, problem } = state;
+  const { waiting } = state;
   const notice = waitEvent(waiting);
   if (waiting === null || notice === null) return null;
   if (isFollowed(state) && !ownWaits.includes(waiting.kind)) return null;
   const { answer = 'status' } = waitRuleOf(waiting.kind);
   const next =
-    problem?.next ?? `quorumshift cluster ${commandName(answer)} ${clusterNameOf(state)}`;
+    preflightCommand(state) ?? `quorumshift cluster ${commandName(answer)} ${clusterNameOf(state)}`;
   return { ...waiting, next, notice };
 }

@@ -6,7 +6,8 @@ import { waitRuleOf } from '../../core/view/waits.ts';
 import { waitFor } from '../shared/actions.ts';
 import type { ClusterAction } from './action.ts';
 import { rules } from './rules.ts';
-import { deadlineMsOf, type ClusterState, type Reason } from './state.ts';
+import type { Reason } from './stages.ts';
+import { deadlineMsOf, type ClusterState } from './state.ts';
 
 /** As far as this chain of runs knows. The action asks the store and the machines too. */
 export function isUntouched({ isTouched, members, transfer }: ClusterState): boolean {

@@ -1,11 +1,12 @@
 /** What a rollout says about the members that departures.ts has found. Pure. */
 import { deleteCommand, giveUpCommand } from '../../core/raft/departure.ts';
 import type { Attention } from '../messages.ts';
+import { isOver } from './stages.ts';
 import { memberNamed, remainingMembers, rolloutOf, type ClusterState } from './state.ts';
 
 /** The members that have left the group or were rebuilt, and that an operator can give up. */
 export function departedOf(state: ClusterState): string[] {
-  if (state.isOver || state.departures === undefined) return [];
+  if (isOver(state) || state.departures === undefined) return [];
   const { members } = state.departures;
   return remainingMembers(state)
     .map(({ spec }) => spec.member)

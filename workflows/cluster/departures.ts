@@ -14,6 +14,7 @@ import { checkGroup, unpinned, type GroupCheck } from './check-group.ts';
 import { isSpent, isTroubled, type Member } from './members.ts';
 import { replacementCheckMs, skipReplaced, type LineLog } from './replaced-members.ts';
 import { rules } from './rules.ts';
+import { isOver, noteFinding, repeatPreflight } from './stages.ts';
 import { membersAt, rolloutOf, type ClusterState, remainingMembers } from './state.ts';
 import { cleanupText, deletionText } from './status.ts';
 import { soakingText } from './unsealing.ts';
@@ -29,7 +30,7 @@ const pingMs = 4_000;
 export async function watchDepartures(state: ClusterState, log?: LineLog): Promise<never> {
   const suspects = (): Member[] =>
     membersAt(state, 'moving', 'soaking', 'failed').filter(
-      (one) => !state.isOver && (isTroubled(one) || state.finalizeRefusal !== undefined),
+      (one) => !isOver(state) && (isTroubled(one) || state.finalizeRefusal !== undefined),
     );
   const isCalm = (): boolean => suspects().length === 0 && !hasSeenDeletion(state);
   for (;;) {
@@ -128,7 +129,7 @@ export async function whyNotRebuilt(state: ClusterState, member: Member): Promis
 
 /** Whether the loop's last check found a deleted member. An untouched rollout ends by ROLL-7. */
 function hasSeenDeletion(state: ClusterState): boolean {
-  if (state.isOver || isUntouched(state)) return false;
+  if (isOver(state) || isUntouched(state)) return false;
   return remainingMembers(state).some((one) => isDeletedIn(state.group, one));
 }
 
@@ -184,8 +185,8 @@ export function dropMember(state: ClusterState, member: Member): void {
   Object.assign(member, ended, { stage: 'skipped', reason: member.givenUp?.reason });
   member.contact.state = 'heard';
   if (wereUnsealed) state.unsealed = soakingText(state);
-  state.problem = null;
-  state.away = [];
+  repeatPreflight(state);
+  noteFinding(state, { away: [] });
   state.refusals = state.refusals.filter((one) => one.member !== member.spec.member);
   forgetRefusal(state, member);
 }

@@ -15,6 +15,7 @@ import { readRecord } from '../shared/read-record.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import { recordDifference } from './member-input.ts';
 import { canBeSkipped, canGoBack, isAdopted, isOpen, type Member } from './members.ts';
+import { areFound, rollbackOf, rollsBackAll } from './stages.ts';
 import {
   deadlineMsOf,
   memberNamed,
@@ -44,12 +45,12 @@ export function keptCluster(
     ...(signed && { signed }),
     site: { ...site, allow: site.allow.filter(isStanding) },
     bytesPerSecond: state.bytesPerSecond,
-    rollback: state.rollsBackAll === true ? state.rollback : null,
+    rollback: rollsBackAll(state) ? rollbackOf(state) : null,
     input: { ...input, members: [...(state.amendment ?? input.members)] },
     snapshot: request.rollout.kind === 'snapshot' ? request.rollout.snapshot : null,
     coordinator: state.fleet.coordinator,
     deadlineAtMs: deadlineMs === Infinity ? null : deadlineMs,
-    isVerified: state.isVerified === true || state.found === 'yes',
+    isVerified: state.isVerified === true || areFound(state),
     isAmended: state.isAmended === true,
     isThrottledAlone: state.isThrottledAlone === true,
     isMoving: ['preflight', 'moving', 'rolling-back'].includes(stageOf(state, Date.now())),
@@ -58,7 +59,7 @@ export function keptCluster(
     skipped: members.flatMap(({ spec: { member }, isLeftOut, givenUp = null }) =>
       isLeftOut === true || givenUp !== null ? { member, givenUp } : [],
     ),
-    rollbacks: state.found === 'yes' ? members.flatMap(ownRollbackOf) : earlier.rollbacks,
+    rollbacks: areFound(state) ? members.flatMap(ownRollbackOf) : earlier.rollbacks,
   };
   return { id: input.rolloutId, run };
 }
@@ -105,7 +106,7 @@ export function takeOver(state: ClusterState, recalled: Recalled): string | null
   const isOfFleet = isByFleet && hold?.by === state.fleet.coordinator;
   if (hold !== null && keeping !== undefined) keeping.wasHeld = true;
   if (hold !== null && !isOfFleet) Object.assign(state, { paused: true, heldBy: hold });
-  if (state.found === 'yes') continueDecisions(state);
+  if (areFound(state)) continueDecisions(state);
   return isOfFleet && !state.paused ? state.fleet.coordinator : null;
 }
 
@@ -132,7 +133,7 @@ function takeDecisions(state: ClusterState, kept: KeptCluster, isByFleet: boolea
     if (givenUp !== null) member.givenUp = givenUp;
     else if (canBeSkipped(member)) leaveOut(member);
   }
-  if (kept.rollback !== null && state.rollsBackAll !== true)
+  if (kept.rollback !== null && !rollsBackAll(state))
     rollBack(state, null, kept.rollback, beforeAnyPause);
 }
 
@@ -170,7 +171,7 @@ function earlierRollbackOf(state: ClusterState, { spec, migrationId }: Member) {
 export function continueDecisions(state: ClusterState): void {
   for (const member of state.members.filter(isOpen)) {
     const back = earlierRollbackOf(state, member);
-    if (back?.next === 'out' && canGoBack(member) && state.rollsBackAll !== true)
+    if (back?.next === 'out' && canGoBack(member) && !rollsBackAll(state))
       rollBack(state, member.spec.member, back, beforeAnyPause);
     // Its machine keeps the earlier workflow's pause, which its first report may not show.
     if (state.keeping?.wasHeld !== true) continue;

@@ -14,6 +14,7 @@ import { failureOf, type Failure } from '../shared/failures.ts';
 import type { ClusterAction } from './action.ts';
 import { isOpen, isSoaking, type Member } from './members.ts';
 import { rules } from './rules.ts';
+import { rollbackOf } from './stages.ts';
 import { membersAt, rolloutOf, sendOrder, siteTermsOf, type ClusterState } from './state.ts';
 
 /** A decision that nobody is there to repeat is tried again, at growing intervals. */
@@ -31,7 +32,8 @@ export async function checkBeforeFinalize(state: ClusterState): Promise<boolean>
   const due = dueMembers(state);
   const [by] = due.map(({ final }) => final?.by);
   if (by === undefined) return true;
-  const { mayBeUnhealthy = false, finalizeRefusal: before, rollback } = state;
+  const { mayBeUnhealthy = false, finalizeRefusal: before } = state;
+  const rollback = rollbackOf(state);
   delete state.mayBeUnhealthy;
   const failed = membersAt(state, 'failed').filter(
     (one) =>
@@ -45,7 +47,7 @@ export async function checkBeforeFinalize(state: ClusterState): Promise<boolean>
   const first = obstacles.find(({ code }) => code !== 'finalize.node-unhealthy') ?? obstacles[0];
   // A member has failed, or an operator has decided otherwise, while the agents were asked.
   const isOutdated =
-    state.rollback !== rollback ||
+    rollbackOf(state) !== rollback ||
     state.abandon !== null ||
     due.some(({ stage }) => stage === 'failed');
   delete state.finalizeRefusal;

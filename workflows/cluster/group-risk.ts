@@ -8,7 +8,8 @@ import { waitFor, waitingSince } from '../shared/actions.ts';
 import type { ClusterAction } from './action.ts';
 import { candidateOf, isMoved, type Member } from './members.ts';
 import { rules } from './rules.ts';
-import { progressOf, rolloutOf, type ClusterState, type LastCheck, type Reason } from './state.ts';
+import type { Reason } from './stages.ts';
+import { progressOf, rolloutOf, type ClusterState, type LastCheck } from './state.ts';
 import {
   mayStopLeader,
   mostStepDowns,

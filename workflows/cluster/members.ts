@@ -101,7 +101,7 @@ export interface Contact {
   sinceMs: number;
   /** How many queries went unanswered. */
   tries: number;
-  /** Its record says that it has ended, so only its outcome counts. */
+  /** True if the binding record has no open migration, so only the outcome is awaited. */
   isRecalled: boolean;
 }
 

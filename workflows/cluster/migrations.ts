@@ -23,6 +23,7 @@ import { memberInput, memberInputDigest, memberMigrationId } from './member-inpu
 import { isBeginning, isOpen, type Member } from './members.ts';
 import { expectedDigest } from './own-migrations.ts';
 import { rules } from './rules.ts';
+import { areFound } from './stages.ts';
 import {
   givenUpOf,
   memberNamed,
@@ -150,7 +151,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     // A serving member rolls back in its turn, after a check of the group, and is not finalized.
     const awaitsTurn = member.stage === 'soaking' && member.back?.sentMs === null;
     if (awaitsTurn && rules.rollsBackInTurn(state)) return;
-    const isSettled = member.isFoundSettled === true && state.found !== 'yes';
+    const isSettled = member.isFoundSettled === true && !areFound(state);
     if (member.back !== null) {
       sendOrder(state, member, {
         order: 'rollback',

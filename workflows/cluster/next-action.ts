@@ -31,6 +31,7 @@ import {
 } from './members.ts';
 import { goBack, toRollBack } from './rollback-rules.ts';
 import { rules } from './rules.ts';
+import type { Finding } from './stages.ts';
 import {
   deadlineMsOf,
   goingBack,
@@ -70,20 +71,40 @@ export function alarmMs(state: ClusterState, nowMs: number): number {
 export function nextAction(state: ClusterState, nowMs: number): ClusterAction {
   if (state.abandon !== null || state.refusal !== undefined)
     return { do: 'end', outcome: 'abandoned' };
-  if (state.rollout === null) return { do: 'read-rollout' };
+  const { lifecycle } = state;
+  switch (lifecycle.is) {
+    case 'unread':
+      return { do: 'read-rollout' };
+    case 'finding':
+      return (
+        toSettleInput(state) ??
+        toGiveUp(state, nowMs) ??
+        (lifecycle.hasAsked ? toReach(state, nowMs) : null) ??
+        toFind(state, lifecycle, nowMs)
+      );
+    case 'migrating':
+      return toSettleInput(state) ?? toGiveUp(state, nowMs) ?? toMigrate(state, nowMs);
+    default:
+      throw new Error('a rollout decides nothing after its outcome');
+  }
+}
+
+/** Applies the store's answer and changes of the members, on which every other rule relies. */
+function toSettleInput(state: ClusterState): ClusterAction | null {
   if (state.recalled !== undefined) return { do: 'take-over', recalled: state.recalled };
-  // Without the store it still finds its members, and rolls them back.
+  // Without the store, the rollout still finds its members, and rolls them back.
   if (state.keeping?.stage === 'recalling' && state.log.problem === null)
     return { do: 'await-store' };
   if (state.dropsDeletedFor !== undefined)
     return { do: 'give-up-deleted', by: state.dropsDeletedFor };
   const left = state.members.find(({ givenUp, stage }) => givenUp && stage !== 'skipped');
   if (left !== undefined) return { do: 'drop', member: left.spec.member };
-  if (state.amendment !== undefined) return { do: 'amend', members: state.amendment };
+  return state.amendment === undefined ? null : { do: 'amend', members: state.amendment };
+}
+
+function toMigrate(state: ClusterState, nowMs: number): ClusterAction {
   return (
-    toGiveUp(state, nowMs) ??
     toReach(state, nowMs) ??
-    toFind(state, nowMs) ??
     toEnd(state) ??
     toBringBack(state, nowMs) ??
     toRollBack(state, nowMs) ??
@@ -130,22 +151,19 @@ function silentUntilMs(member: Member): number {
 
 /** Queries a silent migration, or starts it again if its workflow is gone. */
 function toReach(state: ClusterState, nowMs: number): ClusterAction | null {
-  if (state.found === 'no') return null;
   const silent = membersToReach(state).find((one) => nowMs >= silentUntilMs(one));
   return silent === undefined ? null : { do: 'attach', member: silent.spec.member };
 }
 
-function toFind(state: ClusterState, nowMs: number): ClusterAction | null {
-  const { found, away, members } = state;
-  if (found === 'yes') return null;
+function toFind(state: ClusterState, { hasAsked, away }: Finding, nowMs: number): ClusterAction {
   if (away.length > 0) {
     const reason = away.map(({ reason: why }) => why).join('; ');
     const remedy = 'start the agents of these machines';
     const waiting = { kind: 'host-unreachable', reason, remedy } as const;
     return { do: 'wait-for-agents', waiting, hosts: away.map(({ host }) => host) };
   }
-  if (found === 'no') return { do: 'find-members' };
-  const silent = members
+  if (!hasAsked) return { do: 'find-members' };
+  const silent = state.members
     .filter(({ contact }) => ['asked', 'started'].includes(contact.state))
     // A last report may come before the server has confirmed the question.
     .filter((one) => one.report === null || isOpen(one) || !rules.acceptsEarlyLastReport(state))
@@ -225,10 +243,11 @@ function toCheck(state: ClusterState, nowMs: number): ClusterAction | null {
   }
   const isUnderWay = membersAt(state, 'moving').length > 0 || state.members.some(isBeginning);
   if (isChecked(state) || isUnderWay) return null;
-  const { problem } = state;
-  if (problem === null || nowMs >= (problem.untilMs ?? Infinity)) return { do: 'preflight' };
-  const { waiting, untilMs } = problem;
-  return waitFor(waiting, untilMs ?? Infinity);
+  const { preflight } = state;
+  if (preflight.is === 'failed') return waitFor(preflight.waiting);
+  if (preflight.is === 'waiting' && nowMs < preflight.untilMs)
+    return waitFor(preflight.waiting, preflight.untilMs);
+  return { do: 'preflight' };
 }
 
 /** Waits for an operator after a member has failed or was rolled back. */

@@ -13,7 +13,8 @@ import { memberAttemptOf } from './member-input.ts';
 import type { Member } from './members.ts';
 import { planMember } from './plan-cluster.ts';
 import { rules } from './rules.ts';
-import { memberNamed, membersAt, rolloutOf, type ClusterState, type Reason } from './state.ts';
+import type { Reason } from './stages.ts';
+import { memberNamed, membersAt, rolloutOf, type ClusterState } from './state.ts';
 
 /** The checks read the whole log, so a refusal is not checked again any sooner. */
 const refusedMs = 2 * 60_000;
@@ -40,9 +41,8 @@ export async function preflight(
     membersAt(state, 'pending').map((member) => planOf(state, member)),
   );
   const problems = plans.flatMap((plan) => plan.problems);
-  state.isChecked = problems.length === 0;
-  state.problem = null;
-  if (state.isChecked) {
+  state.preflight = { is: problems.length === 0 ? 'passed' : 'due' };
+  if (problems.length === 0) {
     delete state.blocked;
     return;
   }
@@ -57,7 +57,8 @@ export async function preflight(
   if (state.news !== seen) return;
   if (rolloutOf(state).policy.skipBlockedAfterSeconds !== undefined && isUntouched(state)) {
     const remedy = 'fix the listed problems; otherwise this rollout skips the cluster';
-    state.problem = {
+    state.preflight = {
+      is: 'waiting',
       waiting: {
         kind: 'health',
         reason,
@@ -69,7 +70,7 @@ export async function preflight(
     return;
   }
   const remedy = 'fix the listed problems, then resume to repeat the checks';
-  state.problem = { waiting: { kind: 'failed', reason, remedy }, untilMs: null };
+  state.preflight = { is: 'failed', waiting: { kind: 'failed', reason, remedy } };
 }
 
 function ownedByOthers(
@@ -109,11 +110,16 @@ function awaitOthers(
     reason: `another migration must end first (${advice}): ${reason}`,
     remedy: 'once that migration is finalized or rolled back, this rollout continues',
   } as const;
-  state.problem = { waiting, next, untilMs: checkAgainMs(state, waiting, Date.now()) };
+  state.preflight = {
+    is: 'waiting',
+    waiting,
+    next,
+    untilMs: checkAgainMs(state, waiting, Date.now()),
+  };
 }
 
 function checkLater(state: ClusterState, waiting: Reason): void {
-  state.problem = { waiting, untilMs: checkAgainMs(state, waiting, Date.now()) };
+  state.preflight = { is: 'waiting', waiting, untilMs: checkAgainMs(state, waiting, Date.now()) };
 }
 
 async function planOf(state: ClusterState, member: Member) {

@@ -15,6 +15,7 @@ import { giveUpMs } from './blocked.ts';
 import { checkGroup } from './check-group.ts';
 import { isDown, isGoingBack, isOpen, needsOperator, type Member } from './members.ts';
 import { rules } from './rules.ts';
+import { isOver, preflightCommand } from './stages.ts';
 import {
   clusterNameOf,
   givenUpOf,
@@ -44,7 +45,7 @@ export function reportProblems(state: ClusterState): void {
 }
 
 function problemOf(state: ClusterState): RunProblem | null {
-  if (!rules.notifiesOnce(state) || state.rollout === null || state.isOver) return null;
+  if (!rules.notifiesOnce(state) || state.rollout === null || isOver(state)) return null;
   const need = needBehindWait(state) ?? needOfWait(state);
   const { key = '', kind = 'waiting' } = need?.notice ?? {};
   const failure = key === 'departed' ? null : failureOf(state);
@@ -69,7 +70,7 @@ function isAboutToBeSkipped(state: ClusterState): boolean {
 
 /** What a fleet counts as a failed cluster. */
 function failureOf(state: ClusterState): RunProblem | null {
-  const { waiting, problem } = state;
+  const { waiting, preflight } = state;
   const isRefused = waiting?.kind === 'failed';
   if (!isRefused && stageOf(state, Date.now()) !== 'failed') return null;
   const cluster = clusterNameOf(state);
@@ -79,9 +80,10 @@ function failureOf(state: ClusterState): RunProblem | null {
   const resume = `quorumshift ${fleet === undefined ? `cluster resume ${cluster}` : `fleet resume ${fleet}`}`;
   const failed = membersAt(state, 'failed', 'rolled-back');
   const member = failed.find(needsRepair) ?? failed[0];
-  if (member === undefined || (isRefused && (problem !== null || !needsRepair(member)))) {
+  const isOfPreflight = preflight.is === 'waiting' || preflight.is === 'failed';
+  if (member === undefined || (isRefused && (isOfPreflight || !needsRepair(member)))) {
     const { reason = '', remedy = '' } = waiting ?? {};
-    const advice = adviceFor(withNames(remedy, { cluster }), problem?.next ?? resume);
+    const advice = adviceFor(withNames(remedy, { cluster }), preflightCommand(state) ?? resume);
     const isOfMember =
       member?.restartedSeq !== undefined && member.restartedSeq === member.report?.seq;
     return {

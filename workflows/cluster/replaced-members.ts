@@ -6,6 +6,7 @@ import { clusterLine } from './audit-lines.ts';
 import { checkGroup } from './check-group.ts';
 import type { Member } from './members.ts';
 import { rules } from './rules.ts';
+import { isOver } from './stages.ts';
 import { membersAt, rolloutOf, type ClusterState } from './state.ts';
 
 export interface LineLog {
@@ -33,7 +34,7 @@ export async function skipReplaced(state: ClusterState, log: LineLog): Promise<v
   const nowMs = Date.now();
   const since = replaced.map(({ spec: { member } }) => [member, state.replaced?.[member] ?? nowMs]);
   state.replaced = Object.fromEntries(since) as Record<string, number>;
-  if (state.paused || state.isOver) return;
+  if (state.paused || isOver(state)) return;
   for (const member of replaced) {
     const name = member.spec.member;
     if (member.stage !== 'soaking' || nowMs < (state.replaced[name] ?? nowMs) + patienceMs)

@@ -5,6 +5,7 @@ import { keepSent } from '../shared/send-latest-value.ts';
 import { attentionOf, hasPause } from './attention.ts';
 import { isBlocked } from './blocked.ts';
 import { rules } from './rules.ts';
+import { endReasonOf, isOver, outcomeOf } from './stages.ts';
 import {
   membersAt,
   movedCount,
@@ -31,12 +32,12 @@ export function reportToFleet(state: ClusterState, outbox: Outbox): () => boolea
       asked,
       stands,
       failed,
-      state.outcome,
+      outcomeOf(state),
       departedOf(state),
       ...needsOf(state),
     ]);
   };
-  const hasNews = () => state.rollout !== null || state.log.missing !== undefined || state.isOver;
+  const hasNews = () => state.rollout !== null || state.log.missing !== undefined || isOver(state);
   const isHeard = () => fleet.coordinator !== null && hasNews();
   return keepSent({
     value: () => (isHeard() && !isAboutToRetry(state) ? whatMatters() : null),
@@ -100,16 +101,17 @@ function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClu
     seq,
     slotMs: state.fleet.slotMs ?? 0,
     // Without members, it would seem to have migrated all of them.
-    stage: state.rollout === null && state.outcome === null ? 'preflight' : stageOf(state, nowMs),
+    stage:
+      state.rollout === null && outcomeOf(state) === null ? 'preflight' : stageOf(state, nowMs),
     waiting: waitingOf(state),
     moved: movedCount(state),
     total: members.length,
-    outcome: state.outcome,
-    reason: state.reason ?? departureOf(state)?.reason ?? undecided?.reason ?? null,
+    outcome: outcomeOf(state),
+    reason: endReasonOf(state) ?? departureOf(state)?.reason ?? undecided?.reason ?? null,
     ...(departedOf(state).length > 0 && { departed: departedOf(state) }),
     ...(hasPause(state) && { paused: true }),
     ...attentionOf(state),
-    ...(state.outcome !== null && clusterEffect(state)),
+    ...(outcomeOf(state) !== null && clusterEffect(state)),
     ...(rules.notifiesOnce(state) && { notifiesItself: true }),
     ...(isBlocked(state) && { isBlocked: true }),
     ...(state.gaveUp !== undefined && { hasGivenUp: true }),

@@ -48,6 +48,7 @@ import {
   receiveRescue,
 } from './results.ts';
 import { chooseReportRules, chooseRules, rules } from './rules.ts';
+import { isOver, repeatPreflight } from './stages.ts';
 import {
   clusterNameOf,
   goingBack,
@@ -91,7 +92,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       state.paused = false;
       delete state.heldBy;
       endHold(state);
-      state.problem = null;
+      repeatPreflight(state);
       if (state.waiting?.kind === 'failed' && rules.movesWhileRetrying(state)) state.waiting = null;
       const stands = (one: Member) =>
         isUnderWay(one) || one.stage === 'failed' || one.isPaused || isWaitingPaused(one);
@@ -102,7 +103,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
         // Its machine may have refused to finalize, and would refuse the same order again.
         if (state.signed !== undefined && member.report?.phase === 'soak') member.final = null;
         // The storage that was adopted may be its target already.
-        if (isAdopted(member.report)) state.isChecked = false;
+        if (isAdopted(member.report)) state.preflight = { is: 'due' };
         const isLeftOpen = member.isRecorded === 'yes' && !isSpent(member.report);
         const isInTheWay = isLeftOpen && !isOpen(member);
         if (back.length > 0 && !back.includes(member) && !isInTheWay) continue;
@@ -165,7 +166,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       }
       if (member === undefined || !canBeSkipped(member)) return;
       leaveOut(member);
-      state.problem = null;
+      repeatPreflight(state);
       if (rules.forgetsRefusalAtSkip(state)) forgetRefusal(state, member);
     },
   },
@@ -185,7 +186,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
     },
     apply: (state, { member, by, reason }) => {
       rollBack(state, member, { by, reason });
-      state.problem = null;
+      repeatPreflight(state);
       // A fleet would take the earlier failure for one of the rollback, and give its slot away.
       if (state.waiting?.kind === 'failed' && rules.endsFailureAtRollback()) state.waiting = null;
     },
@@ -269,7 +270,7 @@ export function serveCluster(state: ClusterState, log: ClusterLog, isStored = ()
     check: (name) => {
       if (state.rollout === null && name !== 'abandon')
         refuseIn(state, name, 'it must have started', 'it is still loading its configuration');
-      if (!state.isOver) return;
+      if (!isOver(state)) return;
       refuseIn(state, name, 'it must not have ended', 'it is recording its outcome');
     },
     verify: ({ name, given }) =>
@@ -300,7 +301,7 @@ async function requireDeparted(state: ClusterState, name: string): Promise<void>
 
 /** Handles the cancellation of the workflow, whoever requested it. */
 export function cancelCluster(state: ClusterState, log: ClusterLog): void {
-  if (state.abandon !== null || state.isOver) return;
+  if (state.abandon !== null || isOver(state)) return;
   const operation = { by: 'cancel', operationId: 'cancel' };
   takeOrder(state, log, { ...operation, order: 'abandon', reason: 'workflow cancelled' });
 }
@@ -309,18 +310,12 @@ export function cancelCluster(state: ClusterState, log: ClusterLog): void {
  * Obeys or queues an order. An order waits until the rollout has been read, because audit lines
  * name the rollout. Only `abandon` does not, because the pinned configuration may be lost.
  */
-function takeOrder(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
+export function takeOrder(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   if (state.rollout !== null) {
     if (order.order !== 'abandon' || order.ifUnread !== true) obey(state, log, order);
   } else if (order.order === 'abandon' && rules.abandonsUnread()) obey(state, log, order);
-  else state.early = [...state.early, order];
-}
-
-/** Obeys the orders that arrived before the rollout was read. */
-export function obeyEarly(state: ClusterState, log: ClusterLog): void {
-  const orders = state.early;
-  state.early = [];
-  for (const order of orders) takeOrder(state, log, order);
+  else if (state.lifecycle.is === 'unread')
+    state.lifecycle = { is: 'unread', early: [...state.lifecycle.early, order] };
 }
 
 function accept(
@@ -347,7 +342,7 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   if (order.slotMs !== undefined) state.fleet.slotMs = order.slotMs;
   state.fleet.asked += 1;
   state.news += 1;
-  if (state.isOver || !isNew(state, order)) return;
+  if (isOver(state) || !isNew(state, order)) return;
   // A fleet repeats the approval of its wave, which was given for other members.
   if (order.order === 'approve' && state.isAmended === true) return;
   // It was sent to end a pause, and has crossed the report of a failure. A retry names a new slot.
@@ -373,7 +368,7 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
  * begin to stop members unasked, and without a slot in its fleet.
  */
 function checkAgain(state: ClusterState): void {
-  if (state.problem?.untilMs !== null || !rules.keepsFailedPreflight()) state.problem = null;
+  if (state.preflight.is !== 'failed' || !rules.keepsFailedPreflight()) repeatPreflight(state);
 }
 
 /** Whether it has begun or is about to, unless another migration owns it. */

@@ -5,6 +5,7 @@ import { continueDecisions } from './earlier-run.ts';
 import { memberAttemptOf } from './member-input.ts';
 import { beginAnew, Member, takeReport, withoutResumedFailure } from './members.ts';
 import { rules } from './rules.ts';
+import { areFound } from './stages.ts';
 import { memberNamed, membersAt, rollBack, rolloutOf, type ClusterState } from './state.ts';
 
 /** Each retry stops a server again (AVAIL-7). */
@@ -15,19 +16,18 @@ const mostRescues = 2;
  * known. Members that it rolled back are retried.
  */
 export function allFound(state: ClusterState): void {
-  state.found = 'yes';
+  state.lifecycle = { is: 'migrating' };
   for (const member of state.members) {
     const wasBack = member.stage === 'rolled-back' || member.report?.outcome === 'rolled-back';
     if (wasBack) beginAnew(member);
   }
   if (state.members.some(({ step }) => step === 'binary')) beginSecondStep(state);
-  const { rollback } = state;
+  const { direction, pauses } = state;
   continueDecisions(state);
-  if (rollback === null) return;
+  if (direction.is !== 'back-once-found') return;
   // A pause or an emergency stop that came after the request delays the rollback.
-  const { pauses, rollbackPauses = pauses } = state;
-  const isDelayed = state.paused && rollbackPauses < pauses && rules.pausesEarlyRollback();
-  rollBack(state, null, rollback, isDelayed ? rollbackPauses : pauses);
+  const isDelayed = state.paused && direction.pauses < pauses && rules.pausesEarlyRollback();
+  rollBack(state, null, direction.decision, isDelayed ? direction.pauses : pauses);
 }
 
 /**
@@ -46,9 +46,9 @@ export function receiveReport(
   contact.sinceMs = nowMs;
   // Started by an earlier run, and its record does not name it yet.
   const earlier = memberAttemptOf(report.migrationId, rolloutOf(state).rolloutId);
-  const isUnknown = member.migrationId === null || (state.found !== 'yes' && !member.report);
+  const isUnknown = member.migrationId === null || (!areFound(state) && !member.report);
   const runs = report.outcome === null && !report.failed;
-  // Its record says that it has ended: it runs again only to report its outcome.
+  // A migration that the binding record shows as ended runs again only to report its outcome.
   const isEnding = () => contact.isRecalled && report.migrationId === member.migrationId;
   // A start that has crossed the last report runs a spent id again, only to repeat its outcome.
   const isSpent = state.keeping !== undefined && earlier !== null && isBefore(earlier, member);
@@ -143,8 +143,7 @@ function stopRollback(state: ClusterState, member: Member): void {
   member.turn = 'cancelled';
   member.isOrderedBack = false;
   Object.assign(member, { stage: 'failed', isHandled: true, wantsRetry: false, back: null });
-  state.rollback = null;
-  state.rollsBackAll = false;
+  state.direction = { is: 'forward' };
   for (const other of state.members) {
     if (other.stage !== 'soaking' || other.back?.sentMs !== null) continue;
     Object.assign(other, { back: null, reason: null });

@@ -12,13 +12,11 @@ import type { ClusterRollout, RolloutMember } from '../../schemas/cluster-rollou
 import type { KeptCluster } from '../../schemas/kept-run.ts';
 import type {
   Allowance,
-  ClusterOrder,
   ClusterStage,
   ClusterStatus,
   Decision,
   MemberOrder,
   MigrateClusterRequest,
-  RolloutOutcome,
   RolloutWaiting,
 } from '../messages.ts';
 import type { LogState } from '../shared/audit-log.ts';
@@ -42,6 +40,15 @@ import {
   type Rollback,
 } from './members.ts';
 import { ReplayedRules, rules } from './rules.ts';
+import {
+  areFound,
+  isOver,
+  rollsBackAll,
+  type Direction,
+  type Lifecycle,
+  type Preflight,
+  type Stages,
+} from './stages.ts';
 
 export type Order = Unsigned<MemberOrder, 'operationId' | 'migrationId'>;
 
@@ -75,20 +82,16 @@ export interface ClusterRequests {
   abandon: { readonly reason: string };
 }
 
-/** The reason for a wait, without its time. */
-export type Reason = Omit<RolloutWaiting, 'sinceMs'>;
-
-export class ClusterState extends ReplayedRules {
-  /** Raised by any change that a running workflow could not read. */
-  readonly version = 1;
+export class ClusterState extends ReplayedRules implements Stages {
+  /** Raised by any change that needs a conversion (earlier-state.ts). */
+  readonly version = 2;
   /** Where the rollout is read from, and how it was started. */
   readonly request: MigrateClusterRequest;
   rollout: ClusterRollout | null = null;
   readonly startedMs: number;
-  outcome: RolloutOutcome | null = null;
-  reason: string | null = null;
-  /** It has reached its outcome, which is being recorded. */
-  isOver = false;
+  lifecycle: Lifecycle = { is: 'unread', early: [] };
+  direction: Direction = { is: 'forward' };
+  preflight: Preflight = { is: 'due' };
   waiting: RolloutWaiting | null = null;
   /** Absent in a run that an earlier release began. */
   notified?: Notified;
@@ -107,21 +110,6 @@ export class ClusterState extends ReplayedRules {
   refusal?: { readonly of: 'store' | 'record'; readonly difference: string };
 
   members: Member[] = [];
-  /** Migrations of an earlier run: `asked` while they have not all reported. */
-  found: 'no' | 'asked' | 'yes' = 'no';
-  /** Every member that is to begin has passed its preflight. */
-  isChecked = false;
-  /**
-   * The obstacle to beginning. It is checked again at that time or, if null, after the next
-   * request.
-   */
-  problem: {
-    readonly waiting: Reason;
-    readonly untilMs: number | null;
-    readonly next?: string;
-  } | null = null;
-  /** Members that are needed now, but whose machines do not report their state. */
-  away: readonly { readonly host: string; readonly reason: string }[] = [];
 
   /** The group, as its members answered last. */
   group: LastCheck | null = null;
@@ -152,11 +140,6 @@ export class ClusterState extends ReplayedRules {
   isThrottledAlone?: boolean;
   /** Who approved the cutovers; null if nobody has yet. */
   approvedBy: string | null = null;
-  rollback: Decision | null = null;
-  /** That rollback is of all members, not of one. */
-  rollsBackAll?: boolean;
-  /** The pause count when it was requested, if the members had not been found by then. */
-  rollbackPauses?: number;
   /** `unhealthy-node` was allowed for the next finalize. */
   mayBeUnhealthy?: boolean;
   finalizeRefusal?: FinalizeRefusal;
@@ -200,11 +183,6 @@ export class ClusterState extends ReplayedRules {
   /** Its second step begins when its fleet has a slot. */
   needsSlot = false;
 
-  /**
-   * Orders that arrived before the rollout was read. They wait because audit lines name the
-   * rollout.
-   */
-  early: readonly ClusterOrder[] = [];
   /** To be sent to members, oldest first. */
   orders: readonly { readonly to: string; readonly order: Order }[] = [];
   readonly log: LogState<PendingRequest<ClusterRequests>> = { lines: [], problem: null };
@@ -281,6 +259,7 @@ export interface FleetLink {
 export function takeRollout(state: ClusterState, rollout: ClusterRollout): void {
   const { policy, members } = rollout;
   state.rollout = rollout;
+  state.lifecycle = { is: 'finding', hasAsked: false, away: [] };
   const step = policy.shape === 'binary' ? 'binary' : 'storage';
   state.members = members.map((spec) => new Member(spec, step));
   if (policy.approval === 'none') state.approvedBy ??= rollout.requestedBy;
@@ -353,7 +332,7 @@ export function goingBack(state: ClusterState): Member[] {
 
 /** Whether every pending member has passed the preflight. */
 export function isChecked(state: ClusterState): boolean {
-  return state.isChecked || membersAt(state, 'pending').length === 0;
+  return state.preflight.is === 'passed' || membersAt(state, 'pending').length === 0;
 }
 
 export function haveAllEnded(state: ClusterState): boolean {
@@ -361,11 +340,12 @@ export function haveAllEnded(state: ClusterState): boolean {
 }
 
 export function stageOf(state: ClusterState, nowMs: number): ClusterStage {
-  if (state.outcome !== null) return 'ended';
+  if (state.lifecycle.is === 'ended') return 'ended';
   // Its fleet would take any later stage for a canary that has soaked.
   if (state.gaveUp !== undefined || state.refusal !== undefined) return 'preflight';
-  const isBack = state.rollback !== null && haveAllEnded(state) && rules.endsAsRollingBack(state);
-  if (state.isOver || isBack) return state.rollback === null ? 'finalizing' : 'rolling-back';
+  const isForward = state.direction.is === 'forward';
+  const isBack = !isForward && haveAllEnded(state) && rules.endsAsRollingBack(state);
+  if (isOver(state) || isBack) return isForward ? 'finalizing' : 'rolling-back';
   if (goingBack(state).length > 0) return 'rolling-back';
   const final = membersAt(state, 'soaking').filter((one) => one.final !== null);
   // A fleet treats this stage as the end of the soak, and gives the cluster's slot away.
@@ -376,7 +356,7 @@ export function stageOf(state: ClusterState, nowMs: number): ClusterStage {
   if (waitsForSlot(state, nowMs) || (!isChecked(state) && !isMoving)) return 'preflight';
   const undecided = membersAt(state, 'failed', 'rolled-back');
   // Members that an earlier run rolled back are retried as soon as all members are found.
-  const isFinding = state.found !== 'yes' && rules.movesWhileFinding(state);
+  const isFinding = !areFound(state) && rules.movesWhileFinding(state);
   const goesOn = isFinding || (undecided.every(isRetrying) && rules.movesWhileRetrying(state));
   if (undecided.length > 0) return goesOn ? 'moving' : 'failed';
   if (isMoving || membersAt(state, 'pending').length > 0) return 'moving';
@@ -403,13 +383,14 @@ export function rollBack(
   { by, reason }: Decision,
   pauses: number = state.pauses,
 ): void {
-  if (name === null || state.found === 'yes') state.rollback = { by, reason };
+  const decision = { by, reason };
   delete state.finalizeRefusal;
   delete state.mayBeUnhealthy;
-  if (name === null) state.rollsBackAll = true;
-  // Applied to the members once it is known how an earlier run has left them.
-  if (name === null && state.found !== 'yes') {
-    state.rollbackPauses = pauses;
+  if (areFound(state)) {
+    const isOfAll = name === null || rollsBackAll(state);
+    state.direction = { is: isOfAll ? 'all-back' : 'member-back', decision };
+  } else if (name === null) {
+    state.direction = { is: 'back-once-found', decision, pauses };
     return;
   }
   const back: Rollback = { by, reason, next: 'out', sentMs: null, pauses };

@@ -5,6 +5,7 @@ import { storeWaiting } from '../shared/audit-log.ts';
 import { attentionOf } from './attention.ts';
 import { departedOf, departureAdvice } from './departure-advice.ts';
 import { canBeSkipped, canGoBack, isRetrying, isWaitingPaused, memberStatus } from './members.ts';
+import { isOver, outcomeOf, rollsBackAll } from './stages.ts';
 import { goingBack, isChecked, membersAt, rolloutOf, stageOf, type ClusterState } from './state.ts';
 
 export {
@@ -16,7 +17,7 @@ export {
 } from './departure-advice.ts';
 
 export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus {
-  const { members, order, refusals, paused, outcome, bytesPerSecond } = state;
+  const { members, order, refusals, paused, bytesPerSecond } = state;
   const { missing } = state.log;
   if (state.rollout === null && missing) throw new Error(`${missing.reason}. ${missing.remedy}`);
   return {
@@ -30,7 +31,7 @@ export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus
     ...(state.heldBy && { heldBy: state.heldBy }),
     bytesPerSecond,
     actions: actionsOf(state),
-    outcome,
+    outcome: outcomeOf(state),
     ...clusterEffect(state),
     ...refusalOf(state),
     ...attentionOf(state),
@@ -60,11 +61,9 @@ export function stoppedRemedy(state: ClusterState): string {
   return `resume to try again, ${skip}${back}or abandon`;
 }
 
-function refusalOf({
-  finalizeRefusal,
-  isOver,
-}: ClusterState): Pick<ClusterStatus, 'finalizeRefusal'> {
-  if (finalizeRefusal === undefined || isOver) return {};
+function refusalOf(state: ClusterState): Pick<ClusterStatus, 'finalizeRefusal'> {
+  const { finalizeRefusal } = state;
+  if (finalizeRefusal === undefined || isOver(state)) return {};
   const { reason, remedy, code, atMs } = finalizeRefusal;
   return { finalizeRefusal: { reason, remedy, code, atMs } };
 }
@@ -77,7 +76,7 @@ export function clusterStanding(state: ClusterState, isIdle: boolean): ClusterSt
   const kind = isIdle && state.log.lines.length === 0 ? (state.waiting?.kind ?? null) : null;
   return {
     waitsFor: kind === 'failed' && holdsLeader(state) ? 'step-downs' : kind,
-    isRollingBack: state.rollsBackAll === true,
+    isRollingBack: rollsBackAll(state),
     mayFinalize: membersAt(state, 'soaking').some(({ final }) => final === null),
     ...(state.finalizeRefusal?.repeatsFor === null && { refusedMs: state.finalizeRefusal.atMs }),
     undecided: membersAt(state, 'failed', 'rolled-back').map(({ spec, migrationId }) => ({
@@ -120,7 +119,7 @@ export function mayDecline(state: ClusterState): boolean {
 }
 
 function actionsOf(state: ClusterState): string[] {
-  if (state.isOver || state.abandon !== null) return [];
+  if (isOver(state) || state.abandon !== null) return [];
   const { members, paused } = state;
   const isUndecided = membersAt(state, 'failed', 'rolled-back').length > 0;
   const stands = paused || isUndecided || state.needsSlot || members.some(isWaitingPaused);

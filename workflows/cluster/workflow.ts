@@ -35,6 +35,7 @@ import { clusterLine, startLine } from './audit-lines.ts';
 import { noteWait } from './blocked.ts';
 import { watchDepartures } from './departures.ts';
 import { keptCluster, recall } from './earlier-run.ts';
+import { presentClusterState, type FirstClusterState } from './earlier-state.ts';
 import { isDown, isOpen } from './members.ts';
 import { readMembership } from './membership.ts';
 import { MemberMigrations } from './migrations.ts';
@@ -43,13 +44,15 @@ import { reportProblems } from './problems.ts';
 import { reportToFleet } from './reports.ts';
 import { cancelCluster, clusterRequests, serveCluster, type ClusterLog } from './requests.ts';
 import { chooseRules, rules, withRules } from './rules.ts';
+import { areFound, endReasonOf, isOver, outcomeOf, rollbackOf } from './stages.ts';
 import { ClusterState, rolloutOf, stageOf, unreadRollout } from './state.ts';
 import { clusterEffect, clusterStanding, departureOf, holdsLeader, waitingOf } from './status.ts';
 
 export async function migrateCluster(
-  request: MigrateClusterRequest | { readonly state: ClusterState },
+  request: MigrateClusterRequest | { readonly state: ClusterState | FirstClusterState },
 ): Promise<MigrateClusterResult> {
-  const state = 'state' in request ? request.state : new ClusterState(request, Date.now());
+  const state =
+    'state' in request ? presentClusterState(request.state) : new ClusterState(request, Date.now());
   chooseRules(state);
   if ('rollout' in request) takeSigned(state, request);
   state.group &&= withRules(state.group);
@@ -57,7 +60,7 @@ export async function migrateCluster(
   const log: ClusterLog = new AuditLog(
     state,
     (asked) => applyRequest(state, clusterRequests, asked),
-    () => isKept(state) || state.isOver,
+    () => isKept(state) || isOver(state),
   );
   const isStored = keepStored(state, () => keptCluster(state));
   // Requests may have arrived with the start, but the start's line comes first.
@@ -105,7 +108,9 @@ async function migrate(
   }
 
   // It ends once that is recorded, even if that takes days. It accepts no more requests meanwhile.
-  Object.assign(state, { isOver: true, waiting: null });
+  const closing = { reason: whyEnded(state), wereFound: areFound(state) };
+  state.lifecycle = { is: 'recording', ...closing };
+  state.waiting = null;
   if (state.refusal !== undefined) {
     const actual = `it was started with another input: ${state.refusal.difference}`;
     // Its requests have taken no effect, and must not count for the run that has the id.
@@ -113,20 +118,24 @@ async function migrate(
     await condition(() => log.isWritten && isStored() && migrations.areDelivered);
     refuse('rollout.conflict', { rollout: rolloutOf(state).rolloutId, actual });
   }
-  const { givenUp } = state.members.find((one) => one.givenUp) ?? {};
-  state.reason = (state.abandon ?? state.rollback ?? givenUp)?.reason ?? state.gaveUp ?? null;
   if (outcome === 'abandoned') {
     for (const member of state.members.filter(isOpen)) await migrations.release(member);
   }
-  const why = state.reason === null ? '' : `: ${state.reason}`;
+  const why = closing.reason === null ? '' : `: ${closing.reason}`;
   const end = `${(state.rollout ?? unreadRollout(state)).rolloutId}: ${outcome}${why}`;
   log.add(clusterLine(state, { action: 'end', reason: end, key: runId }));
   await condition(() => log.isWritten && isStored());
-  state.outcome = outcome;
+  state.lifecycle = { is: 'ended', outcome, ...closing };
   await condition(() => migrations.areDelivered && isReported() && isShown() && isTold());
   if (!areAnswered(state)) await condition(() => areAnswered(state));
   const members = state.members.map(({ spec, stage }) => [spec.member, stage] as const);
-  return { outcome, reason: state.reason, members: Object.fromEntries(members) };
+  return { outcome, reason: closing.reason, members: Object.fromEntries(members) };
+}
+
+function whyEnded(state: ClusterState): string | null {
+  if (state.refusal !== undefined) return null;
+  const { givenUp } = state.members.find((one) => one.givenUp) ?? {};
+  return (state.abandon ?? rollbackOf(state) ?? givenUp)?.reason ?? state.gaveUp ?? null;
 }
 
 /** Sets the status that is shown while `action` is carried out. */
@@ -146,7 +155,7 @@ function show(state: ClusterState, action: ClusterAction, nowMs: number): void {
 function notifyAbout(state: ClusterState): () => boolean {
   if (!rules.notifies()) return () => true;
   const event = (): NoticeEvent | null => {
-    const { outcome, reason } = state;
+    const [outcome, reason] = [outcomeOf(state), endReasonOf(state)];
     const down = state.members.filter(isDown).map(({ spec }) => spec.member);
     const waiting =
       state.waiting && down.length > 0 ? whileDown(state.waiting, down) : state.waiting;
@@ -196,5 +205,5 @@ function showCluster(state: ClusterState): () => boolean {
     return { QuorumshiftState: kind === undefined ? stage : `waiting-${kind}` };
   };
   const { searchAttributes = [] } = state.request;
-  return keepShown(searchAttributes, { values, isOver: () => state.outcome !== null });
+  return keepShown(searchAttributes, { values, isOver: () => outcomeOf(state) !== null });
 }

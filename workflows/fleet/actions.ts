@@ -17,9 +17,10 @@ import { rules } from './rules.ts';
 import {
   clusterNamed,
   clustersAt,
-  noteEnded,
   hasBegun,
+  isResumed,
   leaveOut,
+  noteEnded,
   passPosition,
   sendOrder,
   type Candidate,
@@ -50,8 +51,8 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
     if (state.keeping !== undefined) await recall(state);
     // A start line after the end would say that the abandon was undone.
     if (state.keeping !== undefined && state.abandon !== undefined) return;
-    const adoptFrom = fresh ? null : 0;
-    Object.assign(state, { isOpened: true, isResumed: !fresh, startedMs, adoptFrom });
+    state.opening = fresh ? { is: 'fresh' } : { is: 'adopting', from: 0 };
+    state.startedMs = startedMs;
     log.add(fleetLine(state, { by: resume?.by ?? requestedBy, action: 'start', reason: '' }));
   },
 
@@ -67,8 +68,10 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
       runs.filter((one) => one.state === 'running'),
     );
     await rollouts.adopt(running.map((one) => add(state, one)));
-    state.adoptFrom = next;
-    state.settledMs = Date.now() + firstReportsMs;
+    state.opening =
+      next === null
+        ? { is: 'adopted', settledMs: Date.now() + firstReportsMs, lostFrom: 0 }
+        : { is: 'adopting', from: next };
   },
 
   async 'adopt-lost'({ state, rollouts }, { from }) {
@@ -84,7 +87,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
       // Its member may be out of service, so it gets the first slot.
       if (moving.includes(clusterWorkflowId(one.cluster))) member.lost = 1;
     }
-    state.lostFrom = next;
+    if (state.opening.is === 'adopted') state.opening = { ...state.opening, lostFrom: next };
   },
 
   async 'read-clusters'({ state }, { from }) {
@@ -234,7 +237,7 @@ async function readPage(
   const listed = page.clusters
     .map((one, n) => ({ ...one, position: from + n }))
     .filter(({ position }) => !hasBegun(state, position));
-  if (!state.isResumed || listed.length === 0) return { clusters: listed, next: page.next };
+  if (!isResumed(state) || listed.length === 0) return { clusters: listed, next: page.next };
   const names = listed.map(({ cluster }) => cluster);
   const results = await untilStored(state, () =>
     storeCalls().endedClusters({ fleet, rolloutId, clusters: names }),

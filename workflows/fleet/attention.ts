@@ -9,7 +9,7 @@ import type { Attention, RolloutWaiting } from '../messages.ts';
 import { adviceFor } from '../shared/problems.ts';
 import { isPaused, isUnread, type FleetCluster, type Stall } from './clusters.ts';
 import { rules } from './rules.ts';
-import { clustersAt, deadlineMsOf, isHeld, notify, type FleetState } from './state.ts';
+import { clustersAt, deadlineMsOf, isHeld, isResumed, notify, type FleetState } from './state.ts';
 
 export function attentionOf(state: FleetState, member: FleetCluster): Attention | undefined {
   const { cluster, standing, report, retry, stall, heardMs } = member;
@@ -92,7 +92,7 @@ function noticeMs({ stall }: { readonly stall?: Stall | undefined }): number {
 /** When a cluster that another rollout has is skipped, like any that cannot begin (ROLL-7). */
 export function skipMs(state: FleetState, { stall, report }: FleetCluster): number {
   // One that has reported to this rollout may have been touched by it, or by its lost workflow.
-  if (stall === undefined || report !== null || state.isResumed) return Infinity;
+  if (stall === undefined || report !== null || isResumed(state)) return Infinity;
   const patienceMs = (state.request.policy.skipBlockedAfterSeconds ?? Infinity) * 1000;
   return Math.min(stall.sinceMs + patienceMs, deadlineMsOf(state));
 }

@@ -84,11 +84,13 @@ export function nextAction(state: FleetState, nowMs: number): FleetAction {
 /** Runs first, because what an earlier run has done counts against every limit. */
 function toBegin(state: FleetState, nowMs: number): FleetAction | null {
   if (state.endings.length > 0) return { do: 'record' };
-  if (!state.isOpened) return { do: 'open' };
-  if (state.adoptFrom !== null) return { do: 'adopt', from: state.adoptFrom };
+  const { opening } = state;
+  if (opening.is === 'unopened') return { do: 'open' };
+  if (opening.is === 'adopting') return { do: 'adopt', from: opening.from };
   if (state.total === 0 && state.nextPage !== null) return { do: 'read-clusters', from: 0 };
+  if (opening.is === 'fresh') return null;
   const isUnheard = clustersAt(state, 'under-way').some(({ report }) => report === null);
-  return isUnheard && nowMs < state.settledMs ? { do: 'wait', untilMs: state.settledMs } : null;
+  return isUnheard && nowMs < opening.settledMs ? { do: 'wait', untilMs: opening.settledMs } : null;
 }
 
 /**
@@ -96,8 +98,9 @@ function toBegin(state: FleetState, nowMs: number): FleetAction | null {
  * Before 0.12.0, such a cluster began again in its turn, unless a rollback or the deadline came.
  */
 function toAdoptLost(state: FleetState, nowMs: number): FleetAction | null {
-  const { isResumed, rollback, lostFrom: from = 0 } = state;
-  if (!isResumed || from === null || !rules.adoptsLostClusters(state)) return null;
+  const { opening, rollback } = state;
+  const from = opening.is === 'adopted' ? opening.lostFrom : null;
+  if (from === null || !rules.adoptsLostClusters(state)) return null;
   const isDue = state.keeping !== undefined || rollback !== null || nowMs >= deadlineMsOf(state);
   return isDue ? { do: 'adopt-lost', from } : null;
 }

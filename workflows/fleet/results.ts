@@ -96,7 +96,7 @@ export function isUnfollowed(state: FleetState, report: SentClusterReport): bool
   const member = clusterNamed(state, report.cluster);
   if (member !== undefined) return member.standing === 'ended';
   // Until then, it may still be adopted.
-  return state.isOpened && state.adoptFrom === null;
+  return state.opening.is === 'fresh' || state.opening.is === 'adopted';
 }
 
 /** Applies a cluster's outcome. An outcome that nobody requested is a failure. */

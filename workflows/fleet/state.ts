@@ -70,26 +70,30 @@ export interface Candidate extends Listed {
 
 type Ending = 'finalized' | 'rolledBack' | 'partly' | 'skipped';
 
+/** How a rollout takes up what earlier runs with its id have done: unopened → adopting → adopted. */
+export type Opening =
+  | { readonly is: 'unopened' }
+  /** The store did not know the rollout, so there is nothing to adopt. */
+  | { readonly is: 'fresh' }
+  /** The search for clusters that are running continues at the position `from`. */
+  | { readonly is: 'adopting'; readonly from: number }
+  | {
+      readonly is: 'adopted';
+      /** Adopted clusters have reported by this time, or count as in progress. */
+      readonly settledMs: number;
+      /** Where the search for clusters without a workflow continues; null when it is complete. */
+      readonly lostFrom: number | null;
+    };
+
 export class FleetState extends ReplayedRules {
-  /** Raised by any change that a running workflow could not read. */
-  readonly version = 1;
+  /** Raised by any change that needs a conversion (earlier-state.ts). */
+  readonly version = 2;
   readonly request: MigrateFleetRequest;
   startedMs: number;
   /** Its exchange with the control store, and what it has taken from there (earlier-run.ts). */
   keeping?: Keeping;
   earlier?: Pick<KeptFleet, 'begunWaves' | 'rollingBack'>;
-  /**
-   * The position from which to search for clusters that an earlier run has begun; null if all are
-   * known.
-   */
-  adoptFrom: number | null = null;
-  /** The same for clusters whose workflows have stopped; absent before that search. */
-  lostFrom?: number | null;
-  /** The store knows of the rollout. `isResumed` means that it did before this chain of runs. */
-  isOpened = false;
-  isResumed = false;
-  /** Clusters that were adopted have reported by then, or count as in progress. */
-  settledMs = 0;
+  opening: Opening = { is: 'unopened' };
   /** The number of clusters in the pinned configuration; 0 until it is read. */
   total = 0;
   /** All positions below `cursor` have begun, and some after it. */
@@ -207,6 +211,11 @@ export function clustersAt({ clusters }: FleetState, ...standings: Standing[]): 
 
 export function clusterNamed({ clusters }: FleetState, name: string): FleetCluster | undefined {
   return clusters.find(({ cluster }) => cluster === name);
+}
+
+/** Whether the store knew the rollout before this chain of runs. */
+export function isResumed({ opening }: FleetState): boolean {
+  return opening.is === 'adopting' || opening.is === 'adopted';
 }
 
 /** Returns whether the fleet is paused or stopped, so that nothing is to move or begin. */

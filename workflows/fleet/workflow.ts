@@ -34,6 +34,7 @@ import { fleetActions, type FleetRun } from './actions.ts';
 import { noteStalls, notifyOfWait } from './attention.ts';
 import { fleetLine } from './audit-lines.ts';
 import { keptFleet } from './earlier-run.ts';
+import { presentFleetState, type FirstPackedFleet } from './earlier-state.ts';
 import { nextAction } from './next-action.ts';
 import { fleetRequests, cancelFleet, serveFleet, type FleetLog } from './requests.ts';
 import { ClusterRollouts } from './rollouts.ts';
@@ -60,12 +61,12 @@ import { stageOf, waitingOf } from './status.ts';
 const longestRunEvents = 1_500;
 
 export async function migrateFleet(
-  request: MigrateFleetRequest | { readonly state: PackedFleet },
+  request: MigrateFleetRequest | { readonly state: PackedFleet | FirstPackedFleet },
 ): Promise<MigrateFleetResult> {
   const nowMs = Date.now();
   const state =
     'state' in request
-      ? unpackFleet(request.state, nowMs, rules.handsReportsOver())
+      ? unpackFleet(presentFleetState(request.state), nowMs, rules.handsReportsOver())
       : new FleetState(request, nowMs);
   if ('fleet' in request) takeSigned(state, request);
   if ('fleet' in request) beginRecall(state);

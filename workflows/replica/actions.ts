@@ -21,6 +21,7 @@ import { findGroups, releaseLocks, requestLock, type LockRun } from './group-loc
 import { expectAlarms, noteAlarms, noteAlarmsOfStep } from './host-alarms.ts';
 import { nextAction, type ReplicaAction, type ReplicaActions } from './next-action.ts';
 import { checkStop, readNode } from './node-checks.ts';
+import { forgetRecord, foundRecord, isContested, isOwned } from './ownership.ts';
 import { noteFailedStart, repeatStart } from './repeated-start.ts';
 import {
   afterEnd,
@@ -79,9 +80,8 @@ export async function attempt(
     else if (failure.kind === 'serves-again') delete state.node.verdict;
     else if (failure.kind === 'superseded') {
       // The record decides who owns the replica: it is read again.
-      delete machine.found;
-      if (machine.ownership === 'owned') machine.ownership = 'contested';
-    } else if (machine.ownership !== 'owned') return error;
+      forgetRecord(machine);
+    } else if (!isOwned(machine)) return error;
     else {
       await readAgain(run, view);
       const isResumed = state.resumes !== resumes;
@@ -150,7 +150,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
 
   async 'wait-for-recovery'({ state }, { untilMs }) {
     await untilNews(state, untilMs);
-    delete state.machine.found;
+    forgetRecord(state.machine);
   },
 
   async 'roll-call'({ state, calls }) {
@@ -165,7 +165,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     const found = await calls.ask.readBinding(addresseeOf(state));
     if (isOlder(state, found) && rules.waitsIfReverted()) afterOlderRecord(state);
     if (isReverted(state)) showFound(state, found);
-    machine.found = found;
+    machine.ownership = { is: 'read', isContested: isContested(machine), found };
     if (found?.migrationId === input.migrationId) machine.mode = found.mode ?? 'stopped';
   },
 
@@ -194,7 +194,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     });
     state.recordReadMs = Date.now();
     if (found?.lastEnded !== state.input.migrationId) return;
-    Object.assign(state.machine, { found, ownership: 'contested' });
+    state.machine.ownership = { is: 'read', isContested: true, found };
     state.problem = null;
   },
 
@@ -220,7 +220,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       inputDigest,
       // A repeated request under this name gets the same response from the machine.
       claim: `${workflowInfo().runId}/${run.claims}`,
-      expectedLease: machine.found?.lease ?? 0,
+      expectedLease: foundRecord(machine)?.lease ?? 0,
       ...(state.reversion
         ? { site: addOverrideOnce({}, 'reverted-machine', true) }
         : { lastSeen: state.lastSeen }),

@@ -10,6 +10,7 @@ import type { AgentCalls } from '../shared/agent-calls.ts';
 import { signalTo, type Outbox } from '../shared/outbox.ts';
 import type { ReplicaActions } from './action.ts';
 import { readNode } from './node-checks.ts';
+import { foundRecord } from './ownership.ts';
 import type { ReplicaState } from './state.ts';
 import { mayBeAsked } from './stop-rules.ts';
 
@@ -51,7 +52,7 @@ export async function requestLock(
     ...locks.held.filter((lock) => lock !== known),
     { ...asked, ...(isForAbsent && { isForAbsent }) },
   ];
-  const phase = (view ?? machine.found)?.phase ?? 'ended';
+  const phase = (view ?? foundRecord(machine))?.phase ?? 'ended';
   const isBeginning = (phase === 'ended' || phase === 'stop') && run.state.rollback === null;
   const isChecked = rollout.coordinator !== null && group === input.replica.cluster;
   await ask(run, group, {

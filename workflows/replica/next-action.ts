@@ -26,6 +26,7 @@ import {
 } from '../../core/phases.ts';
 import { waitFor, waitingSince } from '../shared/actions.ts';
 import type { ReplicaAction } from './action.ts';
+import type { ReadRecord } from './ownership.ts';
 import { whileReverted } from './reversion.ts';
 import { rules } from './rules.ts';
 import {
@@ -59,12 +60,13 @@ export function nextAction(state: ReplicaState, nowMs: number): ReplicaAction {
   const hasEnded = view !== null && positionOf(view).phase === 'ended';
   if (state.abandon !== null && !hasEnded) return { do: 'end', outcome: 'abandoned' };
   if (problem !== null) return untilRepaired(state, problem, nowMs);
-  const isOwned = view !== null && machine.ownership === 'owned';
-  return (
-    whileAway(state, nowMs) ??
-    whileInDoubt(state, nowMs) ??
-    (isOwned ? toMove(state, view, nowMs) : toOwn(state, nowMs))
-  );
+  const unreachable = whileAway(state, nowMs) ?? whileInDoubt(state, nowMs);
+  if (unreachable !== null) return unreachable;
+  const { ownership } = machine;
+  if (ownership.is === 'read') return toOwn(state, ownership, nowMs);
+  return ownership.is === 'owned' && view !== null
+    ? toMove(state, view, nowMs)
+    : { do: 'read-record' };
 }
 
 function untilRepaired(state: ReplicaState, problem: Problem, nowMs: number): ReplicaAction {
@@ -102,15 +104,17 @@ function whileInDoubt({ machine: { doubt } }: ReplicaState, nowMs: number): Repl
  * Chooses the next action until the migration owns the replica. Nothing changes on the machine
  * before the record names this migration.
  */
-function toOwn(state: ReplicaState, nowMs: number): ReplicaAction {
+function toOwn(
+  state: ReplicaState,
+  { found, isContested }: ReadRecord,
+  nowMs: number,
+): ReplicaAction {
   const { machine, input, view } = state;
-  const { found } = machine;
-  if (found === undefined) return { do: 'read-record' };
   // The migration has ended. When it is taken again, the machine returns its outcome.
   if (found?.lastEnded === input.migrationId) return { do: 'own' };
   const recovering = untilRecovered(found, nowMs);
   if (recovering !== null) return recovering;
-  if (machine.ownership === 'contested') {
+  if (isContested) {
     const isTaken = found === null || found.lease > (view?.lease ?? 0);
     return isTaken && found?.recovery === undefined
       ? { do: 'end', outcome: 'superseded' }

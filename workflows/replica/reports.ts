@@ -41,11 +41,19 @@ export function reportToRollout(state: ReplicaState, outbox: Outbox): () => bool
 
 /** Selects only the fields that a rollout decides by or shows, not every step. */
 function whatMatters(state: ReplicaState): readonly unknown[] {
-  const { rollout, waiting, view, outcome, hasFailed } = state;
+  const { rollout, waiting, view, outcome } = state;
   const { coordinator, asked, cancelledMs } = rollout;
   return [
     // What follows is urgent.
-    [coordinator, asked, cancelledMs, view?.rollingBack, view?.direction, outcome, hasFailed],
+    [
+      coordinator,
+      asked,
+      cancelledMs,
+      view?.rollingBack,
+      view?.direction,
+      outcome,
+      hasFailed(state),
+    ],
     // An operator had to decide, and has done so. The earlier report must be replaced.
     waiting !== null && endedByResume.includes(waiting.kind),
     [view?.generation, phaseOf(state) === null, isSoaking(state), waiting?.kind, waiting?.reason],
@@ -72,7 +80,7 @@ function isPassing(state: ReplicaState, sent: string | null): boolean {
 }
 
 function nextReport(state: ReplicaState): SentMemberReport {
-  const { input, view, waiting, outcome, rollout, hasFailed, alarms = [] } = state;
+  const { input, view, waiting, outcome, rollout, alarms = [] } = state;
   const lowSpace = lowSpaceOf(state);
   rollout.reports += 1;
   return {
@@ -89,7 +97,7 @@ function nextReport(state: ReplicaState): SentMemberReport {
     ...(lowSpace && { lowSpace }),
     outcome,
     reason: state.reason ?? rollbackReasonOf(state),
-    failed: hasFailed,
+    failed: hasFailed(state),
     lastSeen: state.lastSeen,
     ...(isPausedInStep(state) && { isPausedInStep: true }),
     ...(alarms.length > 0 && { alarms: alarms.map(alarmName) }),
@@ -99,4 +107,9 @@ function nextReport(state: ReplicaState): SentMemberReport {
     ...effectOf(state),
     ...(rollout.cancelledMs !== undefined && { cancelledMs: rollout.cancelledMs }),
   };
+}
+
+/** Whether the workflow ends with an error, because its migration was refused. */
+function hasFailed({ stage, outcome }: ReplicaState): boolean {
+  return stage === 'ended' && outcome === null;
 }

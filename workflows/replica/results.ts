@@ -11,6 +11,7 @@ import { commonFactsOf, factsOf } from '../../core/migration/step-facts.ts';
 import { mayServe, type Phase } from '../../core/phases.ts';
 import type { MigrationOutcome } from '../messages.ts';
 import type { Failure } from '../shared/failures.ts';
+import { foundRecord } from './ownership.ts';
 import { rules } from './rules.ts';
 import {
   canGoForward,
@@ -77,8 +78,7 @@ export function afterOwn(
   const { machine, isRequested } = state;
   const isFirst = state.view === null;
   const wasReverted = state.reversion !== undefined;
-  machine.ownership = 'owned';
-  delete machine.found;
+  machine.ownership = { is: 'owned' };
   delete state.reversion;
   state.lastSeen = lastSeen;
   state.stage = 'running';
@@ -95,8 +95,9 @@ export function afterOwn(
 export function afterEnd(state: ReplicaState, outcome: MigrationOutcome): void {
   const { view, machine } = state;
   state.outcome = outcome;
-  if (outcome !== 'abandoned' || !machine.found || !rules.yieldsToRepair(state)) return;
-  state.view = { ...machine.found, phase: 'ended', mode: view?.mode ?? machine.mode };
+  const found = foundRecord(machine);
+  if (outcome !== 'abandoned' || found === null || !rules.yieldsToRepair(state)) return;
+  state.view = { ...found, phase: 'ended', mode: view?.mode ?? machine.mode };
   state.reason = 'an operator adopted the storage on its machine; the journal says who and why';
 }
 

@@ -11,6 +11,7 @@ import { giveUpCommand } from '../../core/raft/departure.ts';
 import { waitFor } from '../shared/actions.ts';
 import type { Failure } from '../shared/failures.ts';
 import type { ReplicaAction } from './action.ts';
+import { forgetRecord, foundRecord, isContested } from './ownership.ts';
 import { modeOf, phaseOf, SoakState, type ReplicaState } from './state.ts';
 
 const code = 'record.reverted';
@@ -32,10 +33,11 @@ export function afterReversion(state: ReplicaState, { reason }: Pick<Failure, 'r
     isAllowed: false,
   };
   Object.assign(state, { rollback: null, forward: null, complete: null, problem: null });
-  machine.ownership = 'none';
-  if (reversion?.isAllowed !== false) delete machine.found;
-  // It cannot be read, so it is not read again before the decision.
-  else machine.found ??= view;
+  // After a second failure the record cannot be read, so it is not read again before the decision.
+  machine.ownership =
+    reversion?.isAllowed === false
+      ? { is: 'read', isContested: false, found: foundRecord(machine) ?? view }
+      : { is: 'unread', isContested: false };
 }
 
 /** Without a journal line to ask for, as with an earlier agent, only the counters can tell. */
@@ -43,7 +45,7 @@ export function isOlder(
   { view, machine, input, lastSeen }: ReplicaState,
   found: BindingView | null,
 ): boolean {
-  if (view === null || lastSeen !== undefined || machine.ownership !== 'contested') return false;
+  if (view === null || lastSeen !== undefined || !isContested(machine)) return false;
   if (found === null || found.lease < view.lease) return true;
   const isKnown = [found.migrationId, found.lastEnded].includes(input.migrationId);
   return found.lease === view.lease && (!isKnown || found.step < view.step);
@@ -66,7 +68,7 @@ export function whileReverted(state: ReplicaState): ReplicaAction | null {
   const { reversion, machine, input, abandon, rollback, locks } = state;
   if (reversion?.isAllowed !== false) return null;
   if (abandon !== null) return { do: 'end', outcome: 'abandoned' };
-  if (machine.found === undefined) return null;
+  if (machine.ownership.is !== 'read') return null;
   const phase = phaseOf(state);
   if (phase === null && rollback !== null && rollback.by !== 'quorumshift') {
     const reason =
@@ -96,7 +98,7 @@ export function whileReverted(state: ReplicaState): ReplicaAction | null {
 /** A rollback continues as a rollback, if the machine still has something to roll back. */
 export function continueReverted(state: ReplicaState, by: string): void {
   const { reversion, machine } = state;
-  if (reversion?.isAllowed !== false || machine.found === undefined) return;
+  if (reversion?.isAllowed !== false || machine.ownership.is !== 'read') return;
   // A rollout's failure policy may have answered the wait itself.
   const requested = state.rollback?.by === 'quorumshift' ? null : state.rollback;
   const rollback = requested ?? reversion.rollback;
@@ -118,7 +120,7 @@ export function continueReverted(state: ReplicaState, by: string): void {
     delete state[name];
   delete state.node.verdict;
   delete state.node.seal;
-  delete machine.found;
+  forgetRecord(machine);
   machine.isChecked = false;
   state.rollout.mayStopUntilMs = 0;
   state.controlVersion += 1;

@@ -10,6 +10,7 @@ import {
   type AnsweringAgent,
 } from '../../core/migration/clone-detection.ts';
 import type { AgentCalls } from '../shared/agent-calls.ts';
+import { forgetRecord, isOwned } from './ownership.ts';
 import type { ReplicaState } from './state.ts';
 
 /** While it waits, the agents are queried again after this time, doubled each time. */
@@ -46,7 +47,7 @@ export function afterRollCall(
   const computers = agents.flatMap(({ computer }) => computer ?? []);
   // The replica is partly migrated on its computer, so a clone does not take over when that is
   // down.
-  const isClone = machine.ownership === 'owned' && computers.some((one) => known.includes(one));
+  const isClone = isOwned(machine) && computers.some((one) => known.includes(one));
   if (agents.length === 1 && !isClone) return followAgent(state, computers[0]);
 
   const own = machine.computer ?? '';
@@ -73,8 +74,8 @@ function followAgent({ machine }: ReplicaState, computer: string | undefined): v
   if (computer === machine.computer) return;
   if (computer === undefined) delete machine.computer;
   else machine.computer = computer;
-  if (machine.ownership === 'owned') return;
+  if (isOwned(machine)) return;
   // The record and the checks were those of the other computer.
-  delete machine.found;
+  forgetRecord(machine);
   machine.isChecked = false;
 }

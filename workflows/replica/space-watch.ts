@@ -14,6 +14,7 @@ import { failureOn, hasFailedWith } from '../shared/failures.ts';
 import type { NoticeEvent } from '../shared/notices.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import type { ReplicaAction } from './action.ts';
+import { isOwned } from './ownership.ts';
 import { isReverted } from './reversion.ts';
 import { rules } from './rules.ts';
 import { isSoaking, phaseOf, type ReplicaState } from './state.ts';
@@ -29,7 +30,7 @@ export function watchingSpace(
   nowMs: number,
 ): ReplicaAction {
   const { space, machine } = state;
-  const isReachable = machine.ownership === 'owned' && machine.away === null && !machine.doubt;
+  const isReachable = isOwned(machine) && machine.away === null && !machine.doubt;
   if (space === undefined || !isReachable || !isOnTarget(state) || action.do === 'end')
     return action;
   if (wantsTrim(state)) return { do: 'watch-space' };

@@ -32,14 +32,15 @@ import type {
 import type { LogState } from '../shared/audit-log.ts';
 import type { Notified } from '../shared/notices.ts';
 import type { Told } from '../shared/problems.ts';
+import { foundRecord, type Ownership } from './ownership.ts';
 import { ReplayedRules } from './rules.ts';
 
 /** A time that never comes. Unlike Infinity, it survives JSON. */
 export const never = Number.MAX_SAFE_INTEGER;
 
 export class ReplicaState extends ReplayedRules {
-  /** The state's version. Raise it for any change that a running workflow could not read. */
-  readonly version = 1;
+  /** Raised by any change that needs a conversion (earlier-state.ts). */
+  readonly version = 2;
   readonly input: MigrationInput;
   readonly inputDigest: string;
   /** Search attributes that the namespace has; others must not be set. */
@@ -48,7 +49,6 @@ export class ReplicaState extends ReplayedRules {
   outcome: MigrationOutcome | null = null;
   /** The reason for the migration's outcome, or why its run failed. */
   reason: string | null = null;
-  hasFailed = false;
   /** Whether the agent has rolled the migration back by itself (AVAIL-6). */
   isRescued?: true;
   /** See {@link MigrateReplicaRequest}. */
@@ -178,10 +178,7 @@ export class MachineState {
    */
   away: { readonly what: 'agent' | 'storage host'; readonly retryAtMs: number | null } | null =
     null;
-  /** The record as it was read before the replica was taken; undefined if it has yet to be read. */
-  found?: BindingView | null;
-  /** `contested`: somebody has changed the record under this migration's fencing token. */
-  ownership: 'none' | 'owned' | 'contested' = 'none';
+  ownership: Ownership = { is: 'unread', isContested: false };
   isChecked = false;
   /** When the preflight ended. */
   checkedMs?: number;
@@ -339,13 +336,9 @@ export function canRollBack({ view }: ReplicaState): boolean {
 }
 
 /** Whether a rollback is possible before the migration owns its replica, as while it waits. */
-export function canRollBackUnowned({
-  view,
-  stage,
-  machine: { found },
-  input,
-}: ReplicaState): boolean {
+export function canRollBackUnowned({ view, stage, machine, input }: ReplicaState): boolean {
   if (view !== null || stage !== 'preflight') return false;
+  const found = foundRecord(machine);
   return found?.migrationId !== input.migrationId || rollbackStart(positionOf(found)) !== null;
 }
 

@@ -9,6 +9,7 @@ import { isNodeDown } from '../../core/phases.ts';
 import { refusalsText } from '../../core/raft/stop-verdict.ts';
 import { waitFor } from '../shared/actions.ts';
 import type { ReplicaAction } from './action.ts';
+import { foundRecord } from './ownership.ts';
 import { rules } from './rules.ts';
 import { isSoaking, modeOf, phaseOf, type ReplicaState } from './state.ts';
 
@@ -67,7 +68,7 @@ function needsVerdict(state: ReplicaState, isRollback: boolean): boolean {
 
 /** Null once the groups are locked. A node that the migration has stopped waits for nobody. */
 export function untilLocked(state: ReplicaState, nowMs: number): ReplicaAction | null {
-  const phase = state.machine.found?.phase ?? phaseOf(state);
+  const phase = foundRecord(state.machine)?.phase ?? phaseOf(state);
   const isForAbsent = rules.checksBeforeStop(state) && isNodeDown(modeOf(state), phase);
   return nextLockAction(state, { nowMs, isForAbsent });
 }

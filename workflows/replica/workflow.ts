@@ -18,6 +18,7 @@ import { takeSigned } from '../shared/signed-orders.ts';
 import { attempt } from './actions.ts';
 import { MigrationLog } from './audit-lines.ts';
 import { keepControlled } from './control.ts';
+import { presentReplicaState, type FirstReplicaState } from './earlier-state.ts';
 import { keepLocks, releaseLocks } from './group-locks.ts';
 import { keepAlarmsRead } from './host-alarms.ts';
 import { keepAlive, mayBeRescued, tellAgent } from './keep-alive.ts';
@@ -32,11 +33,10 @@ import { phaseOf, ReplicaState, rollbackReasonOf } from './state.ts';
 import { warningOf } from './status.ts';
 
 export async function migrateReplica(
-  request: MigrateReplicaRequest | { readonly state: ReplicaState },
+  request: MigrateReplicaRequest | { readonly state: ReplicaState | FirstReplicaState },
 ): Promise<MigrateReplicaResult> {
-  const state = 'state' in request ? request.state : new ReplicaState(request, Date.now());
-  // The state of an earlier release has none.
-  state.node ??= {};
+  const state =
+    'state' in request ? presentReplicaState(request.state) : new ReplicaState(request, Date.now());
   chooseRules(state);
   if ('input' in request) takeSigned(state, request);
   if ('input' in request && request.heldBy !== undefined && sharedRules.remembersRuns()) {
@@ -81,7 +81,6 @@ async function migrate(state: ReplicaState, log: MigrationLog): Promise<MigrateR
   }
 
   endReverted(state);
-  state.hasFailed = refusal !== null;
   state.reason = refusal === null ? (state.reason ?? reasonOf(state)) : failureOf(refusal).reason;
   Object.assign(state, { stage: 'ended', waiting: null });
   log.ended();

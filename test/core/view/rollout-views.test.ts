@@ -55,7 +55,12 @@ describe('the view of a cluster', () => {
         'pause abandon',
         null,
       ],
-      ['partly', (state) => Object.assign(state, { outcome: 'partly', isOver: true }), '', null],
+      [
+        'partly',
+        (state) => Object.assign(state, { lifecycle: { is: 'ended', outcome: 'partly' } }),
+        '',
+        null,
+      ],
     ];
 
   test.each(rows)('that is %s', (headline, prepare, actions, next) => {

@@ -1,7 +1,7 @@
 /**
  * A hook of Node's module loader (`module.register`). It gives the product simulated versions of
  * the modules by which it reaches Temporal, child processes, timers and the kernel's mount table.
- * Everything else runs as it ships.
+ * Everything else runs as it ships, except that decisions.ts observes each workflow's decisions.
  */
 import type { LoadHook, ResolveHook } from 'node:module';
 
@@ -11,6 +11,7 @@ const replacements: readonly { imported: RegExp; from?: RegExp; by: string }[] =
   { imported: /^@temporalio\/activity$/, by: 'temporal-activity' },
   { imported: /^node:timers\/promises$/, by: 'timers' },
   { imported: /\/(hook-runner|runnable-command)\.js$/, by: 'hooks' },
+  { imported: /\/shared\/actions\.js$/, by: 'decisions' },
   { imported: /^node:fs\/promises$/, from: /\/(mount-points|free-space)\.js$/, by: 'kernel' },
 ];
 

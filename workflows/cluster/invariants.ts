@@ -1,0 +1,35 @@
+/** The possible combinations of a cluster rollout's stages (stages.ts) and members (members.ts). */
+import type { Invariants } from '../shared/invariants.ts';
+import { areFound } from './stages.ts';
+import { membersAt, type ClusterState } from './state.ts';
+
+export const clusterInvariants: Invariants<ClusterState> = {
+  'a rollout is unread exactly while it lacks its input': ({ lifecycle, rollout }) =>
+    (lifecycle.is === 'unread') === (rollout === null),
+  'an unread rollout has no members and no orders': ({ lifecycle, members, orders }) =>
+    lifecycle.is !== 'unread' || members.length + orders.length === 0,
+  'a rollback reaches the members exactly when they are found': (state) =>
+    state.direction.is === 'forward' ||
+    (state.direction.is === 'back-once-found') !== areFound(state),
+  'no preflight runs before the members are found': (state) =>
+    state.preflight.is === 'due' || areFound(state),
+  'only a staged rollout needs a second slot': ({ needsSlot, rollout }) =>
+    !needsSlot || rollout?.policy.shape === 'staged',
+  'a member that moves, soaks or has failed has a migration': (state) =>
+    membersAt(state, 'moving', 'soaking', 'failed').every((one) => one.migrationId !== null),
+  'a member’s report is of its present migration': ({ members }) =>
+    members.every(
+      ({ migrationId, report }) =>
+        migrationId === null || report === null || report.migrationId === migrationId,
+    ),
+  'a soaking member has a position among the cutovers': (state) =>
+    membersAt(state, 'soaking').every(({ movedAs }) => movedAs !== null),
+  'no two members have the same position': ({ members }) => {
+    const positions = members.flatMap(({ movedAs }) => movedAs || []);
+    return new Set(positions).size === positions.length;
+  },
+  'a pending member is neither finalized nor rolled back': (state) =>
+    membersAt(state, 'pending').every(({ final, back }) => final === null && back === null),
+  'a member whose rollback was cancelled has no order to roll back': ({ members }) =>
+    members.every(({ turn, back }) => turn !== 'cancelled' || back === null),
+};
