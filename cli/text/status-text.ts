@@ -159,7 +159,7 @@ function ownedLines(report: MergedReport): string[] {
   if (said === null) return [];
   const { cluster, member } = report.replica;
   const host = report.status?.input.host ?? '<machine>';
-  const resume = resumeOrphansCommand(cluster, [{ member, host }]);
+  const resume = report.interruption?.next ?? resumeOrphansCommand(cluster, [{ member, host }]);
   return [`${pc.yellow('not finished')} ${said}: ${resume}`];
 }
 

@@ -70,7 +70,7 @@ export class NotificationModel {
     const [, cluster = '', reason = ''] = /^(\S+) failed[^:]*: (.*)/.exec(text) ?? [];
     const last = this.#last.get(cluster);
     const isKnown =
-      last?.isFailure && last.answers === answers && !/^it ended|workflow/.test(reason);
+      last?.isFailure && last.answers === answers && !/^it ended|^terminated|workflow/.test(reason);
     if (isKnown || /clusters failed, more than 0|waits: failed/.test(text))
       world.violate('a fleet repeats the failure of a cluster', text);
   }

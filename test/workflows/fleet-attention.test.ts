@@ -47,7 +47,7 @@ test.each([{ deadlineSeconds: 9 }, { skipBlockedAfterSeconds: 9 }])(
     expect(nextAction(state, nowMs)).toEqual({ do: 'wait', untilMs: nowMs + 9_000 });
     expect(nextAction(state, nowMs + 9_000)).toEqual({ do: 'give-up', clusters: ['c0'] });
     // Its lost workflow may have touched the cluster.
-    Object.assign(state, { isResumed: true, lostFrom: null });
+    state.opening = { is: 'adopted', settledMs: 0, lostFrom: null };
     expect(nextAction(state, nowMs + 9_000).do).toBe('wait');
   },
 );

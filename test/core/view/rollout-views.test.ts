@@ -65,8 +65,8 @@ describe('the view of a cluster', () => {
 
   test.each(rows)('that is %s', (headline, prepare, actions, next) => {
     const state = cluster({ approval: 'per-cluster' }, prepare);
-    const action = nextAction(state, nowMs);
-    if ('waiting' in action) state.waiting = { ...action.waiting, sinceMs: nowMs };
+    const action = state.lifecycle.is === 'ended' ? null : nextAction(state, nowMs);
+    if (action && 'waiting' in action) state.waiting = { ...action.waiting, sinceMs: nowMs };
     const view = clusterView({
       run: 'running',
       status: clusterStatus(state, nowMs),

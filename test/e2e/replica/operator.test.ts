@@ -259,11 +259,11 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     expect(await environment.outcome()).toMatchObject({ outcome: 'abandoned' });
     const resume = ['resume', replicaText(replica), '--from-record'];
     const status = ['status', replicaText(replica)];
-    const advised = ['orphans', replicaText(replica), '--host', environment.host, '--resume'];
+    const advised = ['resume', replicaText(replica)];
     expect((await cli(status)).stdout.toString()).toContain(`quorumshift ${advised.join(' ')}`);
     const env = { QUORUMSHIFT_STATE_DIR: environment.stateDir };
     expect((await cli(status, env)).stdout.toString()).toMatch(
-      /not finished .* migration abandoned open, in phase swap: quorumshift orphans/,
+      /not finished .* migration abandoned open, in phase swap: quorumshift resume/,
     );
     expect(await cli(advised)).toMatchObject({ code: 0 });
     await waiting('approval');
@@ -271,7 +271,8 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     const terminated = (await cli(status, env)).stdout.toString();
     expect(terminated).toMatch(/terminated.*not finished its machine still has/s);
     // Nothing of it can be approved, or rolled back, before it is resumed.
-    expect(terminated).not.toMatch(/waiting|you may|rollback would/);
+    expect(terminated).toMatch(/^waiting +interrupted.*\n.*\nyou may +resume$/m);
+    expect(terminated).not.toContain('rollback would');
     expect(await cli(resume, env)).toMatchObject({ code: 0 });
     await waiting('approval');
     await client.rollback(replica, 'test');
