@@ -1,7 +1,7 @@
 /** `quorumshift inspect`: what an instance holds, read without changing it. */
 import { createHash } from 'node:crypto';
 
-import { hasCode, QuorumshiftError } from '../../core/errors.ts';
+import { fail, hasCode, QuorumshiftError } from '../../core/errors.ts';
 import { configurationPeers, decodeFileMeta } from '../../storage/braft-payloads/configuration.ts';
 import type { Instance, SnapshotReader } from '../../storage/contracts.ts';
 import {
@@ -34,6 +34,15 @@ const typeNames = new Map<number, string>(
 
 export async function inspect(short: string | undefined, options: InspectOptions): Promise<void> {
   const families = await loadFamilies(options.familyModule);
+  if (short !== undefined && !short.includes('://')) {
+    const { entries, log, meta, snapshot, group } = options;
+    if ((entries ?? log ?? meta ?? snapshot ?? group) !== undefined) {
+      const reason = `--entries, --log, --meta, --snapshot and --group need a storage URI, which "inspect <directory>" prints`;
+      throw fail('usage.invalid', { reason });
+    }
+    const { inspectDirectory } = await import('./inspect-directory.ts');
+    return inspectDirectory(families, short, options.output);
+  }
   const uris = instanceUris(families, short, options);
   const instance = await openNamed(families, uris, { files: nodeFileLayer });
   try {

@@ -11,14 +11,14 @@ const run = onDemand(() => import('../commands/inspect.ts'));
 export function addCommands(program: Command): void {
   const command = program
     .command('inspect')
-    .description('print what an instance holds; changes nothing')
-    .argument('[instance]', 'short URI, such as local:///data/a')
+    .description('print what a compaction would gain, or what an instance holds; changes nothing')
+    .argument('[instance]', 'a server’s data directory, or a short URI such as local:///data/a')
     .option('--entries', 'print every entry, with the SHA-256 of its payload')
     .addOption(familyModuleOption())
     .addOption(outputOption())
     .addHelpText(
       'after',
-      '\nExamples:\n  quorumshift inspect local:///data/a\n  quorumshift inspect sqlite:///data/c -o jsonl --entries',
+      '\nWith a directory, it takes no lock, so the server may be running.\n\nExamples:\n  quorumshift inspect /opt/vault/data\n  quorumshift inspect local:///data/a\n  quorumshift inspect sqlite:///data/c -o jsonl --entries',
     );
   addInstanceOptions(command).action(run(({ inspect }) => inspect));
 }

@@ -45,9 +45,14 @@ interface Sized {
   readonly bytes: number;
 }
 
+/** How long a stopped migration of this state keeps its node down. */
+export function stopEstimateMs(bytes: number, limit: number | null): number {
+  return restartMs + planEstimateMs(bytes, limit);
+}
+
 export function downtimeText({ mode, bytes }: Sized, limit: number | null): string {
   if (mode === 'live') return 'no downtime';
-  return `downtime about ${durationText(restartMs + planEstimateMs(bytes, limit))}`;
+  return `downtime about ${durationText(stopEstimateMs(bytes, limit))}`;
 }
 
 /** Until the last member is migrated, if nothing waits for an operator or a window. */
