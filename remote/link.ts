@@ -39,6 +39,8 @@ export interface LinkOptions {
   /** The command that uses the link. By default `migrate`. */
   readonly purpose?: Purpose;
   readonly upload: Upload;
+  /** Throws if the command could not use the machine anyway. */
+  readonly beforeUpload?: () => Promise<unknown>;
   readonly password: SudoPassword;
   readonly directory?: Placement['directory'];
   /** The programs that the hooks need. */
@@ -88,6 +90,7 @@ export class Link {
     const { upload, say } = this.#options;
     const { bytes } = upload;
     if (!this.#has.includes('runtime')) {
+      await this.#options.beforeUpload?.();
       const hasBuild = this.#has.includes('build');
       if (!hasBuild)
         say(`${this.name}: uploading the agent (${Math.round(bytes.length / 1e6)} MB)`);

@@ -7,6 +7,7 @@ import { Machines } from '../../remote/machines.ts';
 import { packUpload } from '../../remote/upload.ts';
 import { findJob } from '../migrate/find-job.ts';
 import { readGiven, requireSiteOptions, usage, type MigrateOptions } from '../migrate/options.ts';
+import { requireTemporal } from '../migrate/own-control-plane.ts';
 import { runJob } from '../migrate/run-job.ts';
 import { showStatus } from '../migrate/status.ts';
 import { Display } from '../migrate/text/display.ts';
@@ -33,7 +34,9 @@ export async function migrate(program: ProgramName | undefined, given: MigrateOp
     });
   }
   const tools = program === undefined ? [] : ['curl'];
-  const machines = new Machines({ upload: await packUpload(say), password, directory, tools, say });
+  const upload = await packUpload(say);
+  const beforeUpload = () => requireTemporal(say);
+  const machines = new Machines({ upload, beforeUpload, password, directory, tools, say });
   let failure: unknown;
   try {
     const found = await findJob(machines, options, say);

@@ -26,7 +26,11 @@ import { portHolder } from '../../worker/dev/port-holder.ts';
 import { whyNoPrivateNetwork } from '../../worker/dev/private-network.ts';
 import { resolveTemporalServer } from '../../worker/dev/temporal-server-source.ts';
 import { freePort } from '../../worker/dev/temporal-server.ts';
-import { connectClient } from '../../worker/temporal/temporal-connection.ts';
+import {
+  connectClient,
+  temporalFailure,
+  temporalTarget,
+} from '../../worker/temporal/temporal-connection.ts';
 import { serveApi } from '../commands/api.ts';
 import { processToken } from '../commands/token.ts';
 import { identity } from '../connection/identity.ts';
@@ -34,8 +38,16 @@ import { usage } from './options.ts';
 
 export type OwnControlPlane = Awaited<ReturnType<typeof startControlPlane>>;
 
-/** Resolves when every agent polls. */
-export async function startControlPlane(machines: Machines, directory: string, say: Log) {
+let foundServer: Promise<{ readonly isExternal: boolean }> | undefined;
+
+/** Finds, installs or reaches the Temporal server, once for each command. */
+export function requireTemporal(say: Log): Promise<{ readonly isExternal: boolean }> {
+  return (foundServer ??= findServer(say).catch((error: unknown) => {
+    throw temporalFailure(temporalTarget(), error);
+  }));
+}
+
+async function findServer(say: Log): Promise<{ readonly isExternal: boolean }> {
   // A first use downloads the server, which the user should see.
   const wanted = { env: process.env, install: true, external: true, log: say };
   const server = await resolveTemporalServer(wanted);
@@ -43,6 +55,12 @@ export async function startControlPlane(machines: Machines, directory: string, s
   if (isExternal)
     say(`using the Temporal server at ${server.address}, because of ${server.foundBy}`);
   if (isExternal) await requireOwnNamespace();
+  return { isExternal };
+}
+
+/** Resolves when every agent polls. */
+export async function startControlPlane(machines: Machines, directory: string, say: Log) {
+  const { isExternal } = await requireTemporal(say);
   const exposure = isExternal ? null : await whyNoPrivateNetwork();
   await mkdir(directory, { recursive: true, mode: 0o700 });
   await enroll(machines, directory);

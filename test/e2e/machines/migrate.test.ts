@@ -21,6 +21,11 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
   async () => {
     const cluster = await InstalledCluster.start('vault', { shared: installation() });
     onTestFinished(() => cluster.network.close());
+    const variables = { TEMPORAL_ADDRESS: '127.0.0.1:1' };
+    const { text: withoutTemporal } = await startMigrate(cluster, command, { variables }).ended;
+    expect(withoutTemporal).toContain('127.0.0.1:1');
+    expect(withoutTemporal).not.toContain('uploading');
+
     const untilStopped = await holdNext(cluster, 'ExecStopPost');
     let migrate = startMigrate(cluster, command);
     const expectUnharmed = underWrites(cluster);
