@@ -175,6 +175,9 @@ prepare_nomad() {
   wait_for bootstrap_acl
   call 1 POST acl/token '{"Name": "quorumshift", "Type": "management"}' |
     field SecretID >"$dir/token"
+  # Nomad refuses variables until its keyring is ready.
+  wait_for call 1 PUT var/cluster-is-up '{"Items": {"up": "yes"}}'
+  call 1 DELETE var/cluster-is-up >/dev/null
 }
 
 prepare_vault() {
