@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 
 import { expect, test } from 'vitest';
 
-import { shellBlocks } from './page-blocks.ts';
+import { runInDemo, shellBlocks } from './page-blocks.ts';
 
 const block = (language: string, script: string) => `\`\`\`${language}\n${script}\n\`\`\`\n`;
 
@@ -14,6 +14,13 @@ test('every tutorial is followed by a test', () => {
     .join('');
   const pages = readdirSync('docs/tutorials').map((name) => `docs/tutorials/${name}`);
   expect(pages.filter((page) => !tests.includes(`Reader.open('${page}')`))).toEqual([]);
+});
+
+test('the guide to schedules shows the request and the program that other tests run', () => {
+  const guide = readFileSync('docs/operate/schedule-fleet.md', 'utf8');
+  const [request = 'a request'] = runInDemo.exec(guide) ?? [];
+  expect(readFileSync('README.md', 'utf8')).toContain(request);
+  expect(guide).toContain(readFileSync('examples/library/schedule-fleet.ts', 'utf8'));
 });
 
 test('shell blocks are run, except those that the gate runs or that need braft', () => {
