@@ -1,4 +1,4 @@
-/** Two teams use a real API, with signing, as docs/operate/teams.md sets them up. */
+/** Two teams use a real API, with signing, as docs/operate/security.md sets them up. */
 import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
@@ -57,7 +57,7 @@ describe.skipIf(missing('temporal'))('two teams', { timeout: timeLimits.journey 
   test('are set up by the commands of the manual', async () => {
     const { fleet } = teams;
     await fleet.files(teams.policy);
-    const page = await readFile('docs/operate/teams.md', 'utf8');
+    const page = await readFile('docs/operate/security.md', 'utf8');
     let shown = '';
     for (const [, block = ''] of page.matchAll(/^```sh\n([^]*?)\n```/gm)) {
       const env =
