@@ -2,6 +2,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 
 import { expect, test } from 'vitest';
+import { parse } from 'yaml';
 
 import { runInDemo, shellBlocks } from './page-blocks.ts';
 
@@ -16,11 +17,14 @@ test('every tutorial is followed by a test', () => {
   expect(pages.filter((page) => !tests.includes(`Reader.open('${page}')`))).toEqual([]);
 });
 
-test('the guide to schedules shows the request and the program that other tests run', () => {
+test('the guide to schedules shows the request, program and policy that other tests run', () => {
   const guide = readFileSync('docs/operate/schedule-fleet.md', 'utf8');
   const [request = 'a request'] = runInDemo.exec(guide) ?? [];
   expect(readFileSync('README.md', 'utf8')).toContain(request);
   expect(guide).toContain(readFileSync('examples/library/schedule-fleet.ts', 'utf8'));
+  const [, policy = ''] = /^```json\n([^]*?)^```/m.exec(guide) ?? [];
+  const example = readFileSync('examples/rollout/compaction.yaml', 'utf8');
+  expect(JSON.parse(policy)).toEqual(parse(example));
 });
 
 test('shell blocks are run, except those that the gate runs or that need braft', () => {
