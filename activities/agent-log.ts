@@ -1,6 +1,6 @@
 /**
  * The agent's log: each step with its result, each decision, and each failure with its code. The
- * journal beside the record is the proof of what was done (docs/operate/audit.md).
+ * journal beside the record is the proof of what was done (docs/reference/audit.md).
  */
 import { QuorumshiftError, messageOf } from '../core/errors.ts';
 import { replicaText, type ReplicaName } from '../core/ids.ts';
