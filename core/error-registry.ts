@@ -9,6 +9,7 @@
 import { afterCutoverErrors } from './error-codes/after-cutover.ts';
 import { agentErrors } from './error-codes/agent.ts';
 import { controlPlaneErrors } from './error-codes/control-plane.ts';
+import { controlStoreErrors } from './error-codes/control-store.ts';
 import { hostErrors } from './error-codes/host.ts';
 import { migrationErrors } from './error-codes/migration.ts';
 import { recordErrors } from './error-codes/record.ts';
@@ -26,4 +27,5 @@ export const errorRegistry = {
   ...migrationErrors,
   ...afterCutoverErrors,
   ...controlPlaneErrors,
+  ...controlStoreErrors,
 } as const;

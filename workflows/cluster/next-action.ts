@@ -84,9 +84,11 @@ export function nextAction(state: ClusterState, nowMs: number): ClusterAction {
       );
     case 'migrating':
       return toSettleInput(state) ?? toGiveUp(state, nowMs) ?? toMigrate(state, nowMs);
-    default:
-      throw new Error('a rollout decides nothing after its outcome');
+    case 'recording':
+    case 'ended':
+      break;
   }
+  throw new Error('a rollout decides nothing after its outcome');
 }
 
 /** Applies the store's answer and changes of the members, on which every other rule relies. */

@@ -70,7 +70,7 @@ export interface Candidate extends Listed {
 
 type Ending = 'finalized' | 'rolledBack' | 'partly' | 'skipped';
 
-/** How a rollout takes up what earlier runs with its id have done: unopened → adopting → adopted. */
+/** How a rollout takes up the work of earlier runs: unopened → adopting → adopted. */
 export type Opening =
   | { readonly is: 'unopened' }
   /** The store did not know the rollout, so there is nothing to adopt. */

@@ -1,0 +1,69 @@
+/** Errors of the control store, with its backups, audit log and tokens. */
+import { away, corrupt, exitCodes, refused, type ErrorDefinition } from './definition.ts';
+
+export const controlStoreErrors = {
+  'store.unusable': {
+    ...refused,
+    message: 'Cannot use the control store {file}: {reason}',
+    remedy:
+      'Name the store’s directory with --control-dir or QUORUMSHIFT_CONTROL_DIR, or its configuration with --control-config. "dev" keeps its store in "control" in the agent’s state directory. If permission is denied, run the command as the control worker’s user, and give that user the directory and its files (chown -R). A store of a newer release needs that release. Restore a damaged store from a backup (docs/operate/backup.md).',
+  },
+  'store.unavailable': {
+    ...away,
+    message: 'Cannot reach the control store at {place}: {reason}',
+    remedy:
+      'Check that PostgreSQL is running and has the database, and check "postgres" in the configuration. The password comes from "passwordFile" or PGPASSWORD. Running processes reconnect by themselves.',
+  },
+  'store.moved': {
+    ...refused,
+    message: 'Cannot use the control store {file}: it has moved to {place}',
+    remedy:
+      'Restart the process with a configuration that has "postgres". Give commands that file with --control-config, instead of --control-dir. To use SQLite again, move that directory away.',
+  },
+  'store.not-moved': {
+    ...refused,
+    message: 'Cannot use PostgreSQL as the control store: {controlDir} still has a SQLite store',
+    remedy:
+      'Move it with "quorumshift move-store --control-config <file>". If you do not need its content, choose another "controlDir".',
+  },
+  'store.not-empty': {
+    ...refused,
+    message: 'Cannot {action}: the control store {place} is not empty',
+    remedy:
+      'Nothing was changed. Stop the API servers and control workers. Then name an empty PostgreSQL database, or move the files control.db* out of "controlDir". Leave audit.head where it is.',
+  },
+  'backup.not-written': {
+    ...refused,
+    message: 'Cannot write the backup {file}: {reason}',
+    remedy: 'Name a new file in a directory that you can write to and that has enough space.',
+  },
+  'backup.invalid': {
+    ...corrupt,
+    message: 'Cannot use the backup {file}: {reason}',
+    remedy:
+      'Nothing was restored. Name a complete file of "quorumshift backup <file>". If you have a copy of control.db instead, put it into "controlDir" and run "quorumshift restore --in-place".',
+  },
+  'audit.conflict': {
+    ...refused,
+    message: 'Cannot write audit entry "{id}": line {seq} has the same id and different content',
+    remedy: 'Give each operation its own id.',
+  },
+  'audit.broken': {
+    ...corrupt,
+    message: 'Cannot trust the audit log {place}: {reason}',
+    remedy:
+      'Quorumshift does not append to a log that has lost its last lines. "quorumshift audit verify" shows what is left. If no newer copy exists, "quorumshift restore --in-place" records the loss and lets the log continue.',
+  },
+  'token.unknown': {
+    retryable: false,
+    httpStatus: 404,
+    exitCode: exitCodes.refused,
+    message: 'Cannot {action} token "{name}": it does not exist',
+    remedy: 'See "quorumshift token list".',
+  },
+  'token.exists': {
+    ...refused,
+    message: 'Cannot create token "{name}": {actual}',
+    remedy: 'Choose another name, or revoke the existing token first.',
+  },
+} as const satisfies Record<string, ErrorDefinition>;
