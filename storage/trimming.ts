@@ -48,6 +48,8 @@ export interface Trimming {
   trimmableBytes(files: FileLayer, paths: readonly string[]): Promise<number>;
   /** Predicts a trim of the files as they are now. They may be in use. @throws `data.corrupt` */
   forecast?(files: FileLayer, paths: TrimmableFiles): Promise<TrimForecast>;
+  /** The Raft directory of a server's data directory; the given one if it has none. */
+  raftDirectory?(files: FileLayer, directory: string): Promise<string>;
   /** Lists what takes the space in a data directory, with remedies. @throws `instance.fenced` */
   describeUsage?(files: FileLayer, directory: string): Promise<string[]>;
   /**

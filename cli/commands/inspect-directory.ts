@@ -11,7 +11,6 @@ import { futilityText } from '../../core/migration/compaction.ts';
 import { bytesText } from '../../core/text/amount-text.ts';
 import { oneLine } from '../../core/text/one-line.ts';
 import type { Family, InstanceUris } from '../../storage/contracts.ts';
-import { raftDirectory } from '../../storage/families/hashicorp/trim/trim-directory.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { allocatedBytes } from '../../storage/files/disk-usage.ts';
 import { nodeFileLayer as files } from '../../storage/files/node-file-layer.ts';
@@ -96,8 +95,9 @@ async function storageIn(families: FamilyRegistry, given: string) {
       error.code === 'EACCES' ? unreadable : 'is not a directory; name the one that has it',
     );
   });
-  const { old } = await trimmingOf(families).filesIn(files, real);
-  const raft = await raftDirectory(files, real);
+  const trimming = trimmingOf(families);
+  const { old } = await trimming.filesIn(files, real);
+  const raft = (await trimming.raftDirectory?.(files, real)) ?? real;
   const options = (await isFile(join(dirname(raft), 'vault.db'))) ? '?snapshots=external' : '';
   const found: { uri: string; directory: string }[] = [];
   for (const [scheme, mark] of Object.entries(marks)) {

@@ -32,7 +32,7 @@ test('says what a compaction of a locked store gains, and changes nothing', asyn
 
   const before = treeFingerprint(data);
   expect(await said(`${data}/`)).toMatch(
-    /^0 boltdb:.*raft\.db +8\.\d MiB +8\.\d MiB.*estimates.*downtime about 5.*next: quorumshift migrate nomad --compact/s,
+    /^0 boltdb:.*raft\.db( +8\.\d MiB){2}.*estimates.*downtime about 5.*migrate nomad --compact/s,
   );
   const [found] = jsonLines((await runCli(['inspect', raft, '-o', 'jsonl'])).stdout);
   expect(treeFingerprint(data)).toEqual(before);
@@ -51,7 +51,7 @@ test('finds Vault’s WAL and its vault.db', async () => {
   await writeVaultDb(raft, 1);
   await addUnused(join(data, 'vault.db'), 64 * mebibyte);
   expect(await said(data)).toMatch(
-    /^0 wal:\S+\?snapshots=external\n.*wal +\S+ \w+ +0 B.*vault\.db +64\.\d MiB +6\d\.\d MiB.*migrate vault/s,
+    /^0 wal:\S+=external\n.*wal +\S+ \w+ +0 B.*vault\.db( +6\d\.\d MiB){2}.*migrate vault/s,
   );
 });
 

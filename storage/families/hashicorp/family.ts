@@ -21,7 +21,7 @@ import { filesBesideStore, recoveryName, snapshotsName } from './side-files.ts';
 import { straysAmongSnapshots } from './snapshots/stray-files.ts';
 import { storedServers } from './stored-servers.ts';
 import { describeUsage } from './trim/space-usage.ts';
-import { boltFilesIn, trimDirectory } from './trim/trim-directory.ts';
+import { boltFilesIn, raftDirectory, trimDirectory } from './trim/trim-directory.ts';
 import { trimFiles, trimmableBytes } from './trim/trim-files.ts';
 import { forecast } from './trim/trim-forecast.ts';
 import { vaultDbPath } from './vault-index.ts';
@@ -89,6 +89,7 @@ export function raftFamily(format: StoreFormat): Family {
     trimming: {
       trimmableBytes,
       forecast,
+      raftDirectory,
       describeUsage,
       trimFiles,
       filesIn: boltFilesIn,
