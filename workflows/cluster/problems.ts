@@ -29,7 +29,10 @@ import {
 export function reportProblems(state: ClusterState): void {
   void keepReporting((state.told ??= { members: [], remedy: '', atMs: 0 }), {
     problem: () => problemOf(state),
-    isUndecided: () => !['', 'failed', 'stopped'].includes(state.notified?.['run'] ?? ''),
+    isUndecided: () =>
+      !['', 'failed', 'stopped'].includes(state.notified?.['run'] ?? '') ||
+      // The checks of the pending members hide a failure only while they run.
+      (stageOf(state, Date.now()) === 'preflight' && membersAt(state, 'failed').length > 0),
     progress: () =>
       JSON.stringify([
         state.members.map((one) => [one.stage, stopOf(one)?.isDown, !one.report?.soakProblem]),
