@@ -56,10 +56,13 @@ export async function revivedBy(
   });
   const latest = await sources.latest(workflowId);
   if (latest?.run === 'running') {
+    if (isStart) {
+      // A start waits for a workflow that is still recording its abandon.
+      const { past } = (await sources.recall({ subject: workflowId, id })) ?? {};
+      return past?.abandonedBy == null ? null : { workflowId, reason: 'it was abandoned' };
+    }
     const hasPart =
-      !isStart &&
-      latest.id !== null &&
-      (await hasAbandonedPart(context, { workflowId, id: latest.id }));
+      latest.id !== null && (await hasAbandonedPart(context, { workflowId, id: latest.id }));
     return hasPart ? { workflowId, reason: abandonedPart } : null;
   }
   const found = await findInterrupted(sources, wanted);

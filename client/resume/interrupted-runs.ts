@@ -214,7 +214,7 @@ export async function hasAbandonedMember(
   sources: RunSources,
   run: InterruptedRun,
 ): Promise<boolean> {
-  if (!run.workflowId.startsWith('cluster/')) return false;
+  if (run.workflowId.startsWith('replica/')) return false;
   const replicas = run.recalled?.details?.replicas ?? [];
   const runs = await Promise.all(
     replicas.map(({ replica }) => sources.latest(replicaWorkflowId(replica))),

@@ -172,7 +172,7 @@ async function ofCluster(store: ControlStore, known: Known): Promise<OwnDetails>
 
 async function ofFleet(
   store: ControlStore,
-  { subject, id: rolloutId }: Known,
+  { subject, id: rolloutId, past }: Known,
 ): Promise<OwnDetails> {
   const fleet = subject.slice('fleet/'.length);
   const snapshot = await store.rollouts.pinned({ fleet, rolloutId });
@@ -181,8 +181,8 @@ async function ofFleet(
   const { policy, requestedBy } = info;
   const clusters = await pinnedClusters(store, snapshot);
   const { root } = new ClusterTree(clusters.map((one) => ({ ...one, policy })));
-  const begun = (await store.runs.withId(rolloutId)).flatMap(({ run }) =>
-    run?.kind === 'cluster' && run.coordinator === subject ? run : [],
+  const begun = (await store.runs.withId(rolloutId)).flatMap(({ run, version }) =>
+    run?.kind === 'cluster' && run.coordinator === subject ? { ...run, storedMs: version } : [],
   );
   const names = begun.map(({ input }) => input.cluster);
   const results = await store.rollouts.results({ fleet, rolloutId, clusters: names });
@@ -190,8 +190,18 @@ async function ofFleet(
   const open = begun
     .filter(({ input }) => !ended.has(input.cluster))
     .toSorted((a, b) => Number(b.isMoving) - Number(a.isMoving));
+  const after = past?.startSeq ?? 0;
+  const abandons = await store.audit.page({ action: 'migration.abandon', after, limit: 1000 });
+  // A cluster that has stored its state since then says itself whether the abandon stands.
+  const hasUnseenAbandon = ({ input, storedMs }: (typeof open)[number]): boolean =>
+    abandons.some(
+      (line) =>
+        line.subject.startsWith(`replica/${input.cluster}/`) &&
+        line.outcome === 'done' &&
+        Date.parse(line.at) > storedMs,
+    );
   return {
-    hasAbandonedPart: open.some(({ hasAbandon }) => hasAbandon),
+    hasAbandonedPart: open.some((one) => one.hasAbandon || hasUnseenAbandon(one)),
     replicas: open.flatMap(replicasOf).slice(0, mostRecalledReplicas),
     pinned: { snapshot, policy, requestedBy, root },
   };

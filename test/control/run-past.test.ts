@@ -4,8 +4,10 @@ import { expect, test } from 'vitest';
 import { recallRun } from '../../control/runs/recall-run.ts';
 import { runPasts } from '../../control/runs/run-past.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
+import { keptCluster } from '../../workflows/cluster/earlier-run.ts';
+import { ClusterState } from '../../workflows/cluster/state.ts';
 import { missing } from '../setup/toolchain.ts';
-import { manyRollouts, onBothDatabases } from './open-store.ts';
+import { auditFact, manyRollouts, onBothDatabases } from './open-store.ts';
 
 /** @param story words such as `pause`, `pause:ann`, `r2/start` or the API's `fleet.stop!` */
 function pastsOf(subject: string, story: string) {
@@ -68,6 +70,35 @@ onBothDatabases(missing('postgres'), (withStore) => {
       await runs.put({ ...name, version: 1_800_000_000_002, run });
       await runs.put({ ...name, version: 1_800_000_000_001, run: { ...run, bytesPerSecond: 1 } });
       expect(await runs.withId('r1')).toEqual([{ ...name, version: 1_800_000_000_002, run }]);
+    }));
+
+  test('a fleet has an abandoned part if its cluster has not seen a member’s abandon [AUTH-1]', () =>
+    withStore(async (store) => {
+      const [input] = manyRollouts(1);
+      if (input === undefined) throw new Error('no rollout');
+      const { cluster, rolloutId: id } = input;
+      const snapshot = await store.snapshots.put([input]);
+      await store.rollouts.open({ fleet: 'f', rolloutId: id, snapshot });
+      const state = new ClusterState(
+        { rollout: { kind: 'given', input }, coordinator: 'fleet/f' },
+        0,
+      );
+      const kept = { subject: `cluster/${cluster}`, id, run: keptCluster(state)?.run ?? null };
+      const hasPart = async () =>
+        (await recallRun(store, { subject: 'fleet/f', id, withDetails: true })).details
+          ?.hasAbandonedPart;
+      await store.runs.put({ ...kept, version: 1 });
+      expect(await hasPart()).toBe(false);
+      const subject = `replica/${cluster}/n1`;
+      await store.audit.append({
+        ...auditFact('a'),
+        action: 'migration.abandon',
+        subject,
+        outcome: 'done',
+      });
+      expect(await hasPart()).toBe(true);
+      await store.runs.put({ ...kept, version: Date.now() + 1 });
+      expect(await hasPart()).toBe(false);
     }));
 
   test('the start line of an earlier release refuses another policy [OPS-17]', () =>
