@@ -3,6 +3,8 @@ import { describe, expect, test } from 'vitest';
 
 import type { Phase } from '../../core/phases.ts';
 import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
+import { continueDecisions } from '../../workflows/cluster/earlier-run.ts';
+import { holdRepeatedStarts } from '../../workflows/cluster/repeated-starts.ts';
 import { nextAction as nextOfCluster } from '../../workflows/cluster/next-action.ts';
 import { clusterRequests } from '../../workflows/cluster/requests.ts';
 import { allFound, receiveReport } from '../../workflows/cluster/results.ts';
@@ -217,4 +219,17 @@ test('the lock of a group tells a request that is repeated again why it waits', 
   takeRequest(state, request('n2'));
   Object.assign(state, { check });
   expect(nextOfGroup(state, nowMs)).toMatchObject({ do: 'answer', reason });
+});
+
+test('a recalled pause is sent to a member that begins to repeat its start [AVAIL-3]', () => {
+  const state = cluster();
+  const keeping = { stage: 'kept', version: 1, wasHeld: true };
+  Object.assign(state, { paused: true, isUnattended: true, keeping });
+  const member = memberNamed(state, 'n2');
+  Object.assign(member ?? {}, { migrationId: 'r-s1', stage: 'soaking' });
+  continueDecisions(state);
+  expect(state.orders).toEqual([]);
+  Object.assign(member ?? {}, { outage: { repeatsStart: true } });
+  holdRepeatedStarts(state, 'ann');
+  expect(state.orders).toEqual([{ to: 'n2', order: { order: 'pause', by: 'ann' } }]);
 });

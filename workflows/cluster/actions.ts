@@ -164,7 +164,10 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
         contact.isRecalled = binding?.migrationId == null;
         if (!contact.isRecalled && rules.tracksRecords(state)) member.isRecorded = 'yes';
         if (state.keeping !== undefined && binding && !contact.isRecalled) {
-          member.isFoundSettled = binding.rollingBack || isSoaking(binding);
+          // A rollback that has not stopped its node would stop one more.
+          member.isFoundSettled = binding.rollingBack
+            ? binding.phase !== 'rollback-stop'
+            : isSoaking(binding);
           if (binding.rollingBack) recallRollback(state, member);
         }
         // If its run fails, a retry must read the outcome again, and not begin the migration anew.

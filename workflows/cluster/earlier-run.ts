@@ -13,6 +13,7 @@ import { untilStored } from '../shared/audit-log.ts';
 import { wasRequested } from '../shared/kept-run.ts';
 import { readRecord } from '../shared/read-record.ts';
 import { storeCalls } from '../shared/store-calls.ts';
+import { amend } from './amendment.ts';
 import { recordDifference } from './member-input.ts';
 import { canBeSkipped, canGoBack, isAdopted, isOpen, type Member } from './members.ts';
 import { areFound, rollbackOf, rollsBackAll } from './stages.ts';
@@ -27,7 +28,7 @@ import {
 } from './state.ts';
 
 /** A pause count below every real one, so that any pause delays a recalled rollback. */
-const beforeAnyPause = -1;
+export const beforeAnyPause = -1;
 
 /** Undefined while the run has nothing to store. */
 export function keptCluster(
@@ -124,8 +125,12 @@ function takeDecisions(state: ClusterState, kept: KeptCluster, isByFleet: boolea
   }
   // A start with the files brings the present members itself.
   const keepsMembers = isByFleet ? kept.isAmended : request.resume !== undefined;
-  if (keepsMembers && !haveSameMembers(input, kept.input) && !rolloutDifference(input, kept.input))
-    state.amendment ??= kept.input.members;
+  const hasOthers = !haveSameMembers(input, kept.input) && !rolloutDifference(input, kept.input);
+  // At once, because a member that has joined may have been skipped too.
+  if (keepsMembers && hasOthers && state.amendment === undefined) {
+    amend(state, kept.input.members);
+    if (state.fleet.coordinator !== null) state.isAmended = true;
+  }
   state.earlier = { approvedBy, rollbacks };
   for (const { member: name, givenUp } of kept.skipped) {
     const member = memberNamed(state, name);
@@ -175,7 +180,7 @@ export function continueDecisions(state: ClusterState): void {
       rollBack(state, member.spec.member, back, beforeAnyPause);
     // Its machine keeps the earlier workflow's pause, which its first report may not show.
     if (state.keeping?.wasHeld !== true) continue;
-    if (state.paused) member.isPaused = true;
+    if (state.paused) member.mayBePaused = true;
     else if (member.stage !== 'failed')
       sendOrder(state, member, { order: 'resume', by: rolloutOf(state).requestedBy });
   }

@@ -64,7 +64,7 @@ export class Member {
   wasReverted?: boolean;
   /** An operator has skipped it. */
   isLeftOut?: boolean;
-  /** Its record showed a soak or a rollback when it was found, which no pause interrupts. */
+  /** True if the member was found in its soak, or on its way back, which no pause interrupts. */
   isFoundSettled?: boolean;
   /** It has left its group, and an operator has skipped it (departures.ts). */
   givenUp?: Decision;
@@ -84,6 +84,8 @@ export class Member {
   wantsRetry = false;
   /** Paused by this rollout, and not resumed since. */
   isPaused = false;
+  /** True if the member's machine may keep an earlier workflow's pause. */
+  mayBePaused?: boolean;
   /** The permission that was given last: for which proof, and when. */
   granted: { readonly digest: string; readonly atMs: number } | null = null;
 

@@ -158,6 +158,8 @@ export class MemberMigrations extends Children<Order, ClusterState> {
         by: member.back.by,
         reason: member.back.reason,
       });
+      if (paused && member.isFoundSettled === false && !areFound(state))
+        sendOrder(state, member, { order: 'pause', by });
     } else if (paused && !isSettled && (member.stage === 'moving' || isBeginning(member))) {
       sendOrder(state, member, { order: 'pause', by });
     }

@@ -95,7 +95,11 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       repeatPreflight(state);
       if (state.waiting?.kind === 'failed' && rules.movesWhileRetrying(state)) state.waiting = null;
       const stands = (one: Member) =>
-        isUnderWay(one) || one.stage === 'failed' || one.isPaused || isWaitingPaused(one);
+        isUnderWay(one) ||
+        one.stage === 'failed' ||
+        one.isPaused ||
+        one.mayBePaused === true ||
+        isWaitingPaused(one);
       sendToAll(state, stands, { order: 'resume', by });
       // During a rollback, members that have rolled back stay so.
       const back = goingBack(state);

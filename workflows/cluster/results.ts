@@ -1,7 +1,7 @@
 /** Applies the news from a cluster's migrations to the rollout's state. */
 import type { Marked } from '../../activities/contract.ts';
 import type { MemberReport } from '../messages.ts';
-import { continueDecisions } from './earlier-run.ts';
+import { beforeAnyPause, continueDecisions } from './earlier-run.ts';
 import { memberAttemptOf } from './member-input.ts';
 import { beginAnew, Member, takeReport, withoutResumedFailure } from './members.ts';
 import { rules } from './rules.ts';
@@ -27,7 +27,11 @@ export function allFound(state: ClusterState): void {
   if (direction.is !== 'back-once-found') return;
   // A pause or an emergency stop that came after the request delays the rollback.
   const isDelayed = state.paused && direction.pauses < pauses && rules.pausesEarlyRollback();
-  rollBack(state, null, direction.decision, isDelayed ? direction.pauses : pauses);
+  // A fleet that is resumed repeats its rollback, which the recalled pause had delayed.
+  const isRepeated =
+    state.heldBy !== undefined && direction.decision.by === state.fleet.coordinator;
+  const own = isDelayed ? direction.pauses : pauses;
+  rollBack(state, null, direction.decision, isRepeated ? beforeAnyPause : own);
 }
 
 /**

@@ -366,7 +366,7 @@ export function stageOf(state: ClusterState, nowMs: number): ClusterStage {
 /** Sends an order after those before it. */
 export function sendOrder(state: ClusterState, member: Member, order: Order): void {
   if (order.order === 'pause') member.isPaused = true;
-  if (order.order === 'resume') member.isPaused = false;
+  if (order.order === 'resume') Object.assign(member, { isPaused: false, mayBePaused: false });
   if (order.order === 'rollback') member.isOrderedBack = true;
   // A failure that is known already is retried, whatever its time.
   const keepsFailuresFromMs = Math.max(Date.now(), (member.report?.waiting?.sinceMs ?? 0) + 1);

@@ -18,6 +18,23 @@ const interruptions = {
 };
 
 describe('an interrupted cluster [OPS-16]', () => {
+  test('that was paused does not retry the failed stop of a rollback', async () => {
+    const fleet = await openFleet({ shape: 'binary' });
+    const run = fleet.rollOut('cluster');
+    await fleet.waits(run, 'finalize');
+    fleet.break('stop c1/n1');
+    await fleet.request(run, 'rollback', { member: 'n1' });
+    await fleet.waits(run, 'failed');
+    await fleet.request(run, 'pause');
+    fleet.repair();
+    fleet.server.loseAll();
+    await fleet.resume(run);
+    await fleet.pass(10 * minuteMs);
+    expect(fleet.node('c1/n1').isStopped || fleet.did('probe-back').length > 0).toBe(false);
+    await fleet.request(run, 'resume');
+    await fleet.after('c1/n1 probe-back');
+  });
+
   test.each([
     ['terminated', 'resume'],
     ['lost', 'resume'],
@@ -190,6 +207,43 @@ describe('an interrupted fleet [OPS-16]', () => {
     await fleet.resume(run);
     expect(await fleet.ends(run)).toBe('rolled-back');
     expect([fleet.did('probe-back').length, fleet.did('stop').length]).toEqual([6, 6]);
+  });
+
+  test('does not continue its rollback in a cluster that an operator has paused', async () => {
+    const fleet = await openFleet({ shape: 'binary' });
+    const run = fleet.rollOut('fleet');
+    await fleet.waits(run, 'finalize');
+    await fleet.request(run, 'rollback');
+    await fleet.until(() => fleet.did('rollback-stop').length > 0);
+    await fleet.request('cluster/c1', 'pause', { by: 'ann' });
+    await fleet.pass(2 * minuteMs);
+    fleet.server.loseAll();
+    await fleet.resume(run);
+    await fleet.pass(10 * minuteMs);
+    expect(fleet.did('rollback-stop')).toHaveLength(1);
+    await fleet.request('cluster/c1', 'resume');
+    expect(await fleet.ends(run)).toBe('rolled-back');
+  });
+
+  test('keeps the skip of a member that joined one of its clusters', async () => {
+    const fleet = await openFleet({ ...quick, approval: 'per-cluster' });
+    const [run, { members: all = [] } = {}] = ['fleet/prod', fleet.rollouts[0]];
+    const joined = all
+      .slice(-1)
+      .map((one) => Object.assign({}, one, { member: 'n4', raftId: 'n4' }));
+    fleet.rollOut('fleet');
+    await fleet.waits('cluster/c1', 'approval');
+    await fleet.request('cluster/c1', 'pause');
+    await fleet.request('cluster/c1', 'amend', { members: [...all, ...joined] });
+    await fleet.pass(minuteMs);
+    await fleet.request('cluster/c1', 'skip', { member: 'n4' });
+    await fleet.pass(minuteMs);
+    fleet.server.loseAll();
+    await fleet.resume(run);
+    await fleet.pass(minuteMs);
+    expect(fleet.status('cluster/c1')).toMatchObject({
+      members: [{}, {}, {}, { member: 'n4', stage: 'skipped' }],
+    });
   });
 
   test('that was abandoned is not continued by one of its clusters', async () => {
