@@ -19,6 +19,7 @@ import { openNamed } from '../../storage/uris/open-checked-family.ts';
 import type { FamilyOptions } from '../options/family-options.ts';
 import { instanceUris, type InstanceOptions } from '../options/instance-options.ts';
 import { toJson, type OutputFormat } from '../text/output.ts';
+import { inspectDirectory } from './inspect-directory.ts';
 
 interface InspectOptions extends InstanceOptions, FamilyOptions {
   readonly entries?: boolean;
@@ -40,7 +41,6 @@ export async function inspect(short: string | undefined, options: InspectOptions
       const reason = `--entries, --log, --meta, --snapshot and --group need a storage URI, which "inspect <directory>" prints`;
       throw fail('usage.invalid', { reason });
     }
-    const { inspectDirectory } = await import('./inspect-directory.ts');
     return inspectDirectory(families, short, options.output);
   }
   const uris = instanceUris(families, short, options);

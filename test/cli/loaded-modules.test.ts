@@ -6,6 +6,7 @@ import { modulesOf, packagesOf } from './loaded-packages.ts';
 const nowhere = '127.0.0.1:1';
 
 const always = ['commander', 'picocolors'];
+const httpClient = ['eventsource-parser', 'openapi-fetch'];
 
 test.each([
   { args: ['--help'] },
@@ -21,7 +22,7 @@ test.each([
 test('a status loads neither schemas nor storage engines, and of Temporal only its settings', async () => {
   // Not that of a `dev` that runs on this machine: its records are read with schemas.
   const status = ['status', 'kv/n1', '--state-dir', '/nowhere'];
-  const reading = ['@koromix/koffi-linux-x64', ...always, 'koffi', 'openapi-fetch'].toSorted();
+  const reading = ['@koromix/koffi-linux-x64', ...always, 'koffi', ...httpClient].toSorted();
   expect(await packagesOf([...status, '--local'])).toEqual(reading);
   expect(await packagesOf([...status, '--api', `http://${nowhere}`])).toEqual(reading);
   const direct = await packagesOf([...status, '--address', nowhere]);
