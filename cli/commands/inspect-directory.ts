@@ -13,6 +13,7 @@ import { oneLine } from '../../core/text/one-line.ts';
 import type { Family, InstanceUris } from '../../storage/contracts.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { allocatedBytes } from '../../storage/files/disk-usage.ts';
+import { isErrno } from '../../storage/files/durable-files.ts';
 import { nodeFileLayer as files } from '../../storage/files/node-file-layer.ts';
 import { trimmingOf } from '../../storage/trimming.ts';
 import { print, type OutputFormat } from '../text/output.ts';
@@ -87,17 +88,15 @@ export async function inspectDirectory(
 
 async function storageIn(families: FamilyRegistry, given: string) {
   const refuse = (what: string) => fail('usage.invalid', { reason: `${given} ${what}` });
-  const real = await files.realPath(given).catch((error: NodeJS.ErrnoException) => {
-    throw refuse(error.code === 'EACCES' ? unreadable : 'does not exist');
-  });
-  await files.list(real).catch((error: NodeJS.ErrnoException) => {
-    throw refuse(
-      error.code === 'EACCES' ? unreadable : 'is not a directory; name the one that has it',
-    );
-  });
+  const real = await resolved(given);
+  if (real === null) throw refuse('does not exist');
+  if ((await files.stat(real))?.kind === 'file')
+    throw refuse('is not a directory; name the one that has it');
   const trimming = trimmingOf(families);
   const { old } = await trimming.filesIn(files, real);
   const raft = (await trimming.raftDirectory?.(files, real)) ?? real;
+  if ((await files.stat(raft)) !== null && (await resolved(raft)) === null)
+    throw refuse(`has the link ${raft}, whose target is missing; mount its disk`);
   const options = (await isFile(join(dirname(raft), 'vault.db'))) ? '?snapshots=external' : '';
   const found: { uri: string; directory: string }[] = [];
   for (const [scheme, mark] of Object.entries(marks)) {
@@ -114,14 +113,17 @@ async function storageIn(families: FamilyRegistry, given: string) {
   throw refuse(`has more than one Raft store; give the URI of the one that is in use: ${uris}`);
 }
 
-const unreadable = 'may not be read; run the command as the server’s user, or with sudo';
+/** Null if the path, or the target of a link in it, is missing. */
+function resolved(path: string): Promise<string | null> {
+  return files.realPath(path).catch((error: unknown) => {
+    if (isErrno(error, 'ENOENT') || isErrno(error, 'ENOTDIR')) return null;
+    throw error;
+  });
+}
 
 /** A guard against another family is a dangling link or a directory (CUT-16). */
 async function isFile(path: string): Promise<boolean> {
-  const real = await files.realPath(path).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'EACCES') return null;
-    throw fail('usage.invalid', { reason: `${path} ${unreadable}` });
-  });
+  const real = await resolved(path);
   return real !== null && (await files.stat(real))?.kind === 'file';
 }
 

@@ -13,6 +13,7 @@ import {
 } from '../../storage/entry-batch.ts';
 import { digestInstance } from '../../storage/equivalence/state-digest.ts';
 import { loadFamilies } from '../../storage/families/registry.ts';
+import { isErrno } from '../../storage/files/durable-files.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 import { StateJudge } from '../../storage/state-judge.ts';
 import { openNamed } from '../../storage/uris/open-checked-family.ts';
@@ -41,7 +42,11 @@ export async function inspect(short: string | undefined, options: InspectOptions
       const reason = `--entries, --log, --meta, --snapshot and --group need a storage URI, which "inspect <directory>" prints`;
       throw fail('usage.invalid', { reason });
     }
-    return inspectDirectory(families, short, options.output);
+    return inspectDirectory(families, short, options.output).catch((error: unknown) => {
+      if (!isErrno(error, 'EACCES')) throw error;
+      const reason = `this user may not read ${short}; run the command as the server’s user, or with sudo`;
+      throw fail('usage.invalid', { reason });
+    });
   }
   const uris = instanceUris(families, short, options);
   const instance = await openNamed(families, uris, { files: nodeFileLayer });
