@@ -24,7 +24,7 @@ function startAsService({ config }: HostPlace): string {
       await (await StorageHost.start({ config, files, families: defaultFamilies(), log })).stop();
     };
     const [text, place] = [readFileSync(process.argv[1], 'utf8'), dirname(process.argv[1])];
-    const other = mkdtempSync(place);
+    const other = mkdtempSync(place + '-');
     for (const _ of ['create', 'open']) await run(text.replaceAll(place, other));
     rmSync(other, { recursive: true });
     process.setgroups([]); process.setgid(${nobody}); process.setuid(${nobody});
