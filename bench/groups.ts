@@ -1,6 +1,6 @@
 /**
  * Migrates many small braft groups on three nodes to `rocksdb` with one `fleet start --discover`,
- * by the policy of docs/operate/many-groups.md. Every group is written meanwhile. At the end the
+ * by the policy of docs/operate/storage-host.md. Every group is written meanwhile. At the end the
  * nodes are killed and restarted without Quorumshift, and each must have every acknowledged write.
  *
  *     BRAFT_ROOT=/opt/braft npm run bench:groups -- [--groups 64] [--per-machine N]
