@@ -4,8 +4,8 @@
  * archive follows it in the same stream.
  */
 import { createHash } from 'node:crypto';
-import { existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
-import { cp, mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
+import { cpSync, existsSync, readFileSync, realpathSync, statSync } from 'node:fs';
+import { mkdir, mkdtemp, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { machine } from 'node:os';
 import { dirname, join, relative } from 'node:path';
@@ -14,6 +14,7 @@ import { fileURLToPath } from 'node:url';
 import type { Log } from '../core/log.ts';
 import { runTool } from '../storage/os/run-command.ts';
 import { productCache } from '../worker/dev/product-cache.ts';
+import { gzipLevel, parallelGzip } from './parallel-gzip.ts';
 import { uploadNeeds, type UploadNeeds } from './upload-needs.ts';
 
 export interface Upload {
@@ -55,9 +56,9 @@ export async function packUpload(say: Log): Promise<Upload> {
 /** Packs the paths into a gzipped tar archive. The same files give the same bytes. */
 async function archive(directory: string, paths: readonly string[]): Promise<Buffer> {
   const fixed = ['--sort=name', '--mtime=2020-01-01Z', '--owner=0', '--group=0', '--numeric-owner'];
-  const args = ['-czhf', '-', '-C', directory, '--exclude=*.map', '--exclude=*.ts', ...fixed];
+  const args = ['-chf', '-', '-C', directory, '--exclude=*.map', '--exclude=*.ts', ...fixed];
   const options = { encoding: 'buffer', maxBuffer: Infinity } as const;
-  return (await runTool('tar', [...args, ...paths], options)).stdout;
+  return parallelGzip((await runTool('tar', [...args, ...paths], options)).stdout);
 }
 
 async function runtimeArchive(say: Log): Promise<Buffer> {
@@ -68,6 +69,7 @@ async function runtimeArchive(say: Log): Promise<Buffer> {
     process.arch,
     process.versions,
     unusedFiles.source,
+    gzipLevel,
     versions,
   ]);
   const file = join(productCache(process.env), 'uploads', `${sha256(key).slice(0, 16)}.tar.gz`);
@@ -76,10 +78,10 @@ async function runtimeArchive(say: Log): Promise<Buffer> {
   await mkdir(dirname(file), { recursive: true });
   const staging = await mkdtemp(`${file}.`);
   try {
-    await cp(process.execPath, join(staging, 'bin/node'));
+    cpSync(process.execPath, join(staging, 'bin/node'));
     for (const [place, directory] of packages) {
       const filter = (path: string) => !unusedFiles.test(relative(directory, path));
-      await cp(directory, join(staging, place), { recursive: true, filter });
+      cpSync(directory, join(staging, place), { recursive: true, filter });
     }
     const bytes = await archive(staging, ['bin', 'node_modules']);
     await writeFile(join(staging, 'archive'), bytes, { flush: true });
