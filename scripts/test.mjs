@@ -102,7 +102,9 @@ async function runTests(excluded, stored) {
     const before = readResults(file).length;
     const exclude = excluded.map((path) => `--exclude=${asCompiled(join('test', path))}`);
     const mayBeDone = given.includes(continueRun) ? ['--passWithNoTests'] : [];
-    const args = [program('vitest/vitest.mjs'), 'run', ...exclude, ...mayBeDone, ...forVitest];
+    const sharing = chosenSuite() === 'quick' ? ['--no-isolate'] : [];
+    const options = [...exclude, ...mayBeDone, ...sharing, ...forVitest];
+    const args = [program('vitest/vitest.mjs'), 'run', ...options];
     const code = await run(process.execPath, args, { env });
     return { code, results: readResults(file).slice(before) };
   } finally {

@@ -3,7 +3,9 @@
  * would otherwise spend half of their time waiting for syncs whose effect they cannot observe.
  * With `--all`, they use the disk.
  */
-import { expect, inject } from 'vitest';
+import { tmpdir } from 'node:os';
+
+import { afterAll, expect, inject } from 'vitest';
 
 import { matches, sourceOf } from './suites.ts';
 import { isExhaustive } from './sampling.ts';
@@ -27,5 +29,8 @@ const inMemory = [
 
 const file = sourceOf(expect.getState().testPath ?? '');
 if (!isExhaustive && inMemory.some((entry) => matches(entry, file))) {
+  const usual = tmpdir();
   process.env['TMPDIR'] = inject('memoryDirectory');
+  // The next file may run in this process.
+  afterAll(() => void (process.env['TMPDIR'] = usual));
 }

@@ -14,21 +14,27 @@ declare module 'vitest' {
 
 const sampleMs = 5_000;
 
-await takeSlots(inject('slots'), weightOf(sourceOf(expect.getState().testPath ?? '')));
+const slots = await takeSlots(
+  inject('slots'),
+  weightOf(sourceOf(expect.getState().testPath ?? '')),
+);
 
 const start = performance.now();
+const earlierSeconds = usageOfTree().cpuSeconds;
 const most = { cpuSeconds: 0, peakMiB: 0 };
 const { file } = TestRunner.getCurrentSuite();
 
 /** Keeps the largest figures. The CPU time falls when a tree of processes is killed. */
 function sample(): void {
   const { cpuSeconds, residentMiB } = usageOfTree();
-  most.cpuSeconds = Math.max(most.cpuSeconds, Math.round(cpuSeconds * 10) / 10);
+  most.cpuSeconds = Math.max(most.cpuSeconds, Math.round((cpuSeconds - earlierSeconds) * 10) / 10);
   most.peakMiB = Math.max(most.peakMiB, Math.round(residentMiB));
 }
 
-setInterval(sample, sampleMs).unref();
+const sampling = setInterval(sample, sampleMs).unref();
 afterAll(() => {
+  clearInterval(sampling);
+  slots.destroy();
   sample();
   file.meta.cost = { seconds: Math.round((performance.now() - start) / 100) / 10, ...most };
 });

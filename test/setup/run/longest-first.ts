@@ -3,6 +3,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 import { sourceOf } from '../suites.ts';
 import { knownDurations } from './durations.ts';
+import { mayShareProcess } from './shared-processes.ts';
 import { weightOf } from './slots.ts';
 
 /** Assumed for each slot of a file that was never measured. */
@@ -21,10 +22,14 @@ export class LongestFirst extends BaseSequencer {
       const seconds = durations[file]?.seconds ?? unknownSeconds * weight;
       return { specification, isHeavy: weight > 1, seconds };
     });
-    return [true, false]
+    const sorted = [true, false]
       .flatMap((isHeavy) => spread(files.filter((file) => file.isHeavy === isHeavy)))
       .toSorted((a, b) => a.start - b.start)
       .map(({ specification }) => specification);
+    if (this.ctx.config.isolate) return sorted;
+    // Vitest keeps a process only if the next file can use it.
+    const sharing = sorted.filter(({ moduleId }) => mayShareProcess(moduleId));
+    return [...sorted.filter((one) => !sharing.includes(one)), ...sharing];
   }
 }
 
