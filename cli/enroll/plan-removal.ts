@@ -160,7 +160,7 @@ export function removalOf(survey: Survey, cluster: string, fleet: Fleet): Machin
   );
   const copies = survey.records
     .flatMap(({ replica, kept = [] }) => (replica.cluster === cluster ? kept : []))
-    .map((path) => `the kept copy ${path} stays (docs/operate/cleanup.md)`);
+    .map((path) => `the kept copy ${path} stays (docs/operate/compaction.md)`);
   const whyKept = whyAgentStays(survey, cluster, fleet);
   if (whyKept !== null) {
     const edited =

@@ -226,7 +226,7 @@ export const controlPlaneErrors = {
     ...invalid,
     message: 'Cannot read {file}: {reason}',
     remedy:
-      'Name a file that exists and that this user may read. For example configurations, see agent.md, storage-host.md and control-plane.md in docs/operate/.',
+      'Name a file that exists and that this user may read. For example configurations, see agent.md, storage-host.md and production.md in docs/operate/.',
   },
   'config.invalid': {
     ...invalid,
@@ -260,7 +260,7 @@ export const controlPlaneErrors = {
     ...refused,
     message: 'Cannot use the discovered groups: {problems}',
     remedy:
-      'Nothing was started. Name every machine that has a member, and fix the listed problems (docs/operate/many-groups.md). --skip-incomplete continues with the complete groups, if there are any.',
+      'Nothing was started. Name every machine that has a member, and fix the listed problems (docs/operate/storage-host.md). --skip-incomplete continues with the complete groups, if there are any.',
   },
   'inventory.changed': {
     ...refused,

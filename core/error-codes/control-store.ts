@@ -6,7 +6,7 @@ export const controlStoreErrors = {
     ...refused,
     message: 'Cannot use the control store {file}: {reason}',
     remedy:
-      'Name the store’s directory with --control-dir or QUORUMSHIFT_CONTROL_DIR, or its configuration with --control-config. "dev" keeps its store in "control" in the agent’s state directory. If permission is denied, run the command as the control worker’s user, and give that user the directory and its files (chown -R). A store of a newer release needs that release. Restore a damaged store from a backup (docs/operate/backup.md).',
+      'Name the store’s directory with --control-dir or QUORUMSHIFT_CONTROL_DIR, or its configuration with --control-config. "dev" keeps its store in "control" in the agent’s state directory. If permission is denied, run the command as the control worker’s user, and give that user the directory and its files (chown -R). A store of a newer release needs that release. Restore a damaged store from a backup (docs/operate/upgrade.md).',
   },
   'store.unavailable': {
     ...away,

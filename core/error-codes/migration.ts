@@ -37,7 +37,7 @@ export const migrationErrors = {
     ...refused,
     message: 'The fence at "{path}" is still needed: {actual}',
     remedy:
-      'Leave the fence in place. If it only guards data that you no longer need, move that data elsewhere and try again. The fence of a finalized source always stays (docs/operate/cleanup.md).',
+      'Leave the fence in place. If it only guards data that you no longer need, move that data elsewhere and try again. The fence of a finalized source always stays (docs/operate/compaction.md).',
   },
   'location.missing': {
     ...needsOperator,

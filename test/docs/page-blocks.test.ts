@@ -4,7 +4,8 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { parse } from 'yaml';
 
-import { runInDemo, shellBlocks } from './page-blocks.ts';
+import { fileIn } from './guide.ts';
+import { shellBlocks } from './page-blocks.ts';
 
 const block = (language: string, script: string) => `\`\`\`${language}\n${script}\n\`\`\`\n`;
 
@@ -17,14 +18,9 @@ test('every tutorial is followed by a test', () => {
   expect(pages.filter((page) => !tests.includes(`Reader.open('${page}')`))).toEqual([]);
 });
 
-test('the guide to schedules shows the request, program and policy that other tests run', () => {
-  const guide = readFileSync('docs/operate/schedule-fleet.md', 'utf8');
-  const [request = 'a request'] = runInDemo.exec(guide) ?? [];
-  expect(readFileSync('README.md', 'utf8')).toContain(request);
-  expect(guide).toContain(readFileSync('examples/library/schedule-fleet.ts', 'utf8'));
-  const [, policy = ''] = /^```json\n([^]*?)^```/m.exec(guide) ?? [];
-  const example = readFileSync('examples/rollout/compaction.yaml', 'utf8');
-  expect(JSON.parse(policy)).toEqual(parse(example));
+test('the guide to schedules shows the example policy', () => {
+  const request = JSON.parse(fileIn('docs/operate/schedule-fleet.md', 'json'));
+  expect(request.policy).toEqual(parse(readFileSync('examples/rollout/compaction.yaml', 'utf8')));
 });
 
 test('shell blocks are run, except those that the gate runs or that need braft', () => {

@@ -29,9 +29,13 @@ const headingOrBlock = new RegExp(`${headingLine}|(?:${marker})?${fenced}`, 'gm'
 
 /**
  * The blocks to run, in order. `<!-- needs: braft -->` above a block excludes it.
+ * @param options.withMachines also returns the blocks that other tests run
  * @throws Error for a block that may hold commands and would not be run
  */
-export function shellBlocks(page: string): ShellBlock[] {
+export function shellBlocks(
+  page: string,
+  { withMachines = false }: { readonly withMachines?: boolean } = {},
+): ShellBlock[] {
   const blocks: ShellBlock[] = [];
   let section = '';
   for (const { groups = {} } of page.matchAll(headingOrBlock)) {
@@ -39,7 +43,8 @@ export function shellBlocks(page: string): ShellBlock[] {
     if (heading !== undefined) section = heading;
     else if (needs !== undefined) requireMissingInCi(needs);
     else if (language !== 'sh') requireNoCommands({ language, script });
-    else if (!isRunByTheGate(script) && !runInDemo.test(script)) blocks.push({ section, script });
+    else if (withMachines || (!isRunByTheGate(script) && !runInDemo.test(script)))
+      blocks.push({ section, script });
   }
   return blocks;
 }

@@ -210,6 +210,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'control/machines-down.test.ts': 'Needs QUORUMSHIFT_LONG=1 and an idle machine',
   'docs/family-tutorial.test.ts':
     'Installs two packages, and checks LMDB. storage/families/modules/ loads and checks a family too',
+  'docs/guides.test.ts':
+    'Installs two packages. package/examples resumes and schedules through the API too',
   'docs/hashicorp-tutorials.test.ts': 'e2e/machines/enroll rolls out real servers too',
   'docs/rollout-tutorials.test.ts': 'e2e/demo and web/steering roll out clusters and a fleet too',
   'e2e/alerts.test.ts': 'Waits minutes for the scrapes of Prometheus and for a missed schedule',
@@ -279,6 +281,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'Waits out a cut connection and a reboot. e2e/machines/migrate has a rescue too',
   'e2e/machines/migrate-full-disk.test.ts':
     'Fills the disks of five clusters. activities/steps/full-disk and workflows/low-space have the rules',
+  'e2e/machines/migrate-guide.test.ts':
+    'e2e/machines/migrate runs these commands with a shorter soak',
   'e2e/machines/migrate-nomad.test.ts': 'Needs machines of its own. remote/first-run has the rules',
   'e2e/machines/migrate-troubles.test.ts':
     'Waits out step-downs and probes. cli/migrate-next-move and the simulator have the rules',

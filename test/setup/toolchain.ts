@@ -22,6 +22,7 @@ export const toolchains = {
   machines: 'QUORUMSHIFT_TEST_MACHINES',
   go: null,
   java: null,
+  jq: null,
   python3: null,
   cc: null,
   chromium: null,

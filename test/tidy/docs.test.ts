@@ -10,3 +10,15 @@ test('every link of a page leads to a file and a heading that are there', () => 
   expect(pages.length).toBeGreaterThan(10);
   expect(pages.flatMap((page) => brokenLinks(root, page))).toEqual([]);
 });
+
+test('every page that a message or a comment names is there', () => {
+  const named = sourceFiles(['.ts', '.tsx', '.go', '.h', '.proto', '.yaml'])
+    .filter(({ path }) => !path.startsWith('test/') && !path.startsWith('native/'))
+    .flatMap(({ text }) => text.match(/(?<![\w/])docs\/[\w/-]+\.md(#[\w-]+)?/g) ?? []);
+  expect(named.length).toBeGreaterThan(50);
+  // The messages of earlier releases name these, which now only point to other pages.
+  const moved = ['backup', 'cleanup', 'control-plane', 'full-disks', 'many-groups'];
+  const links = [...named, ...moved.map((name) => `docs/operate/${name}.md`)];
+  const text = links.map((link) => `[](${link})`).join('\n');
+  expect(brokenLinks(root, { path: 'messages', text })).toEqual([]);
+});

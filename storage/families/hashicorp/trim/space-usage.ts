@@ -34,7 +34,7 @@ export async function describeUsage(files: FileLayer, directory: string): Promis
       current.filter((path) => path.endsWith('/vault.db')),
     ],
     [
-      `old copies (${copies.join(', ')}): delete them only after their migration has ended, as docs/operate/cleanup.md describes`,
+      `old copies (${copies.join(', ')}): delete them only after their migration has ended, as docs/operate/compaction.md describes`,
       copies,
     ],
   ];

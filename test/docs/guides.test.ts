@@ -1,0 +1,149 @@
+/** The commands of the guides to resuming and scheduling, as written. Only the soak is shortened. */
+import { execFile } from 'node:child_process';
+import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
+import { resolve } from 'node:path';
+
+import { describe, expect, onTestFinished, test } from 'vitest';
+
+import { HttpControlPlane } from '../../library/http.ts';
+import { program } from '../cli/run-cli.ts';
+import { FleetEnvironment } from '../e2e/fleet/fleet-environment.ts';
+import { registryEnvironment } from '../setup/process-environment.ts';
+import { timeLimits } from '../setup/time-limits.ts';
+import { missing } from '../setup/toolchain.ts';
+import { commandsIn, fileIn, scriptsIn } from './guide.ts';
+
+const [resuming, scheduling] = ['docs/operate/resume.md', 'docs/operate/schedule-fleet.md'];
+
+/** A control plane with the cluster `kv`, and a shell that has a token of this role. */
+async function installed(role: 'operate' | 'admin') {
+  const fleet = await FleetEnvironment.create({
+    machines: 1,
+    clusters: ['kv'],
+    withPrograms: ['kv'],
+  });
+  onTestFinished(() => fleet.close());
+  await fleet.run([...fleet.processes, 'api']);
+  const cwd = fleet.path('home');
+  await mkdir(cwd);
+  await symlink(program, `${cwd}/quorumshift`);
+
+  /** @returns the exit code, a space, and the output */
+  const run = (script: string, variables: object) =>
+    new Promise<string>((done) => {
+      const { PATH, ...own } = registryEnvironment();
+      const env = { ...own, PATH: `${cwd}:${PATH}`, NO_COLOR: '1', ...variables };
+      execFile('bash', ['-eo', 'pipefail', '-c', script], { cwd, env }, (error, stdout, stderr) =>
+        done(`${error?.code ?? 0} ${stdout}${stderr}`),
+      );
+    });
+  const [create = ''] = commandsIn(scheduling, 'Create an API token');
+  const tokenOf = async (name: string, wanted: string) => {
+    const here = create.replace('/etc/quorumshift/control.yaml', fleet.path('control.json'));
+    const said = await run(here.replace('scheduler --role admin', `${name} --role ${wanted}`), {});
+    return /qs_\S+/.exec(said)?.[0] ?? said;
+  };
+  const admin = await tokenOf('scheduler', 'admin');
+  const token = role === 'admin' ? admin : await tokenOf('on-call', role);
+  const inventory = JSON.parse(await readFile(fleet.path('inventory.yaml'), 'utf8'));
+  inventory.clusters.kv.labels = { env: 'prod' };
+  const plane = new HttpControlPlane({ url: fleet.apiUrl, token: admin });
+  await plane.putInventory(inventory, { dryRun: false });
+  const api = { QUORUMSHIFT_API: fleet.apiUrl, QUORUMSHIFT_API_TOKEN: token };
+  const shell = (script: string, variables: object = api) => run(script, variables);
+  return { fleet, plane, cwd, shell };
+}
+
+describe.skipIf(missing('temporal'))(
+  'the guide to resuming',
+  { timeout: timeLimits.journey },
+  () => {
+    const replica = { cluster: 'kv', member: 'n2' };
+    const workflows = ['fleet/prod', 'cluster/kv', 'replica/kv/n2'];
+
+    /** Terminates a fleet's rollout, with its parts, while its first node is being stopped. */
+    async function interrupted() {
+      const made = await installed('operate');
+      const { fleet } = made;
+      const hold = await fleet.holdStop('kv');
+      await fleet.cli('fleet', 'start', 'prod', ...(await fleet.files({ soakSeconds: 3_600 })));
+      await hold.reached();
+      const terminate = async () => {
+        for (const id of workflows) await fleet.workflow(id).terminate('test');
+      };
+      await terminate();
+      await hold.release();
+      return { ...made, terminate };
+    }
+
+    test('shows the interruption, and each resume continues the fleet', async () => {
+      const { fleet, shell, terminate } = await interrupted();
+      const looks = commandsIn(resuming, 'See what happened');
+      const orphans = looks.pop() ?? '';
+      for (const look of looks)
+        expect(await shell(look)).toMatch(/kv\/n2 is down; its workflow was terminated.* resume /s);
+      expect(await shell(orphans)).toMatch(/^8 .*fleet prod/s);
+      const [check = ''] = scriptsIn(resuming, 'Check that it is over');
+      for (const [i, resume] of commandsIn(resuming, 'Continue the whole run').entries()) {
+        if (i > 0) await terminate();
+        expect(await shell(resume)).toMatch(/^0 continued fleet prod/);
+        expect(await shell(check)).toMatch(/^0 .*soak/s);
+        await fleet.untilCluster('kv', 'the soak', ({ waiting }) => waiting?.kind === 'soak');
+      }
+      expect(await shell(orphans)).toMatch(/^0 /);
+    });
+
+    test('brings back only the node', async () => {
+      const { fleet, shell } = await interrupted();
+      const [resume = ''] = commandsIn(resuming, 'Bring back only the node');
+      expect(await shell(resume)).toMatch(/kv\/n2 .*resumed/);
+      const [watch = ''] = commandsIn(resuming, 'Check that it is over');
+      expect(await shell(watch)).toMatch(/^0 /);
+      expect((await fleet.migrations.status(replica)).status?.phase).toBe('soak');
+      expect(await shell('quorumshift fleet status prod')).toContain('has left no node down');
+      expect(await fleet.storeOf('kv', 'n3').read()).toBeNull();
+    });
+
+    test('returns the node to its old storage', async () => {
+      const { fleet, shell } = await interrupted();
+      const [rollback = ''] = commandsIn(resuming, 'Return the node to its old storage');
+      expect(await shell(rollback, fleet.env)).toMatch(/^0 /);
+      expect((await fleet.primaries('kv'))[1]).toBe(fleet.sources('kv')[1]);
+    });
+  },
+);
+
+describe.skipIf(missing('temporal') || missing('jq'))(
+  'the guide to schedules',
+  { timeout: timeLimits.journey },
+  () => {
+    async function withRequest() {
+      const made = await installed('admin');
+      await writeFile(`${made.cwd}/weekly.json`, fileIn(scheduling, 'json').replace('"1h"', '"1s"'));
+      return made;
+    }
+
+    test('creates and runs the schedule with curl', async () => {
+      const { shell } = await withRequest();
+      const [create = '', trigger = ''] = scriptsIn(scheduling, 'With curl');
+      const repeated = `until ${trigger.trim().split('\n').at(-1)} | jq -e .result; do :; done`;
+      expect(await shell([create, trigger, repeated].join('\n'))).toMatch(
+        /^0 .*"state":"done".*"pinnedClusters":\["kv"\].*"outcome": "finalized"/s,
+      );
+      expect(await shell(scriptsIn(scheduling, 'Watch it').join(''))).toMatch(
+        /^0 .*Europe\/Berlin.*finalized/s,
+      );
+    });
+
+    test('does the same in TypeScript', async () => {
+      const { shell, cwd } = await withRequest();
+      await writeFile(`${cwd}/schedule.mts`, fileIn(scheduling, 'ts'));
+      await writeFile(`${cwd}/package.json`, '{}');
+      const guide = await readFile(scheduling, 'utf8');
+      const commands = guide.match(/(?<=`)np[mx] [^`]+/g) ?? [];
+      expect(await shell(commands.join('\n').replace('./dist', resolve('dist')))).toMatch(
+        /^0 .*\[ 'kv' \] \S+T0[12]:00:00\S*\nfinalized/s,
+      );
+    });
+  },
+);
