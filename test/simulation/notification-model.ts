@@ -12,6 +12,9 @@ const newsMs = 90_000;
 /** A wait that has passed by itself is a new problem once it has lasted this long again. */
 const lastingMs = 300_000;
 
+/** An answer may cross the notification of a failure, and then still ends that problem. */
+const underwayMs = 1_000;
+
 const ofServers = /^\S+ (is down|is sealed|does not answer|serves again|is no longer)/;
 const ofRun = /(?:^|\. )The (?:rollout|migration) of (\S+) (?:has stopped|waits|is overdue)/;
 const ofOthers =
@@ -50,17 +53,21 @@ export class NotificationModel {
       if (isKeptDown && [cluster, name].includes(run) && !out.includes(member))
         world.violate('a notification hides that a server is down', `${name}: ${text}`);
     }
-    const { answers } = this.#server;
+    const { answeredMs } = this.#server;
     const said = `${out.join()} ${advice.exec(text)?.[0] ?? text}`;
     const last = this.#last.get(run);
     const mayHavePassed = kind === 'waiting' && world.nowMs >= (last?.atMs ?? 0) + lastingMs;
-    if (last?.said === said && last.answers === answers && !mayHavePassed)
+    if (last?.said === said && last.answers === answeredMs.length && !mayHavePassed)
       world.violate('a notification is repeated', text);
-    this.#last.set(run, { said, isFailure: kind === 'failed', answers, atMs: world.nowMs });
+    const isFailure = kind === 'failed';
+    const answers = answeredMs.filter(
+      (atMs) => !isFailure || atMs < world.nowMs - underwayMs,
+    ).length;
+    this.#last.set(run, { said, isFailure, answers, atMs: world.nowMs });
   }
 
   #checkOther({ kind, subject, text }: Notice): void {
-    const { world, answers } = this.#server;
+    const { world, answeredMs } = this.#server;
     if (ofServers.test(text)) return void this.#last.delete(subject.replace(/^\w+\//, ''));
     if (subject.startsWith('schedule') || kind === 'ended') return;
     // A member's own notifications of its disk and its storage host are other problems.
@@ -70,7 +77,9 @@ export class NotificationModel {
     const [, cluster = '', reason = ''] = /^(\S+) failed[^:]*: (.*)/.exec(text) ?? [];
     const last = this.#last.get(cluster);
     const isKnown =
-      last?.isFailure && last.answers === answers && !/^it ended|^terminated|workflow/.test(reason);
+      last?.isFailure &&
+      last.answers === answeredMs.length &&
+      !/^it ended|^terminated|workflow/.test(reason);
     if (isKnown || /clusters failed, more than 0|waits: failed/.test(text))
       world.violate('a fleet repeats the failure of a cluster', text);
   }

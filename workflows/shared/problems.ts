@@ -33,6 +33,8 @@ export interface Told {
   atMs: number;
   /** The operator's own answer brings those servers back, which is no news. */
   isRoutine?: boolean;
+  /** The remedy of the overdue stop that was notified, for as long as that stop lasts. */
+  overdue?: string;
 }
 
 export interface ProblemSource {
@@ -91,6 +93,7 @@ export async function keepReporting(told: Told, source: ProblemSource): Promise<
     const isSettled = (): boolean => problem()?.isSettling !== true;
     if (!isSettled()) await condition(isSettled, settleMs);
     seen = sight();
+    if (problem()?.remedy !== told.overdue) delete told.overdue;
     if (seen === '') continue;
     const before = problem();
     const isWell = before?.isRoutine && told.members.length === 0 && !source.hasStoppedServer();
@@ -105,6 +108,7 @@ export async function keepReporting(told: Told, source: ProblemSource): Promise<
     if (news === null) continue;
     const { members, remedy } = news;
     told.remedy = remedy;
+    if (present?.kind === 'overdue') told.overdue = present.remedy;
     // A store that refuses it says so in its own log.
     await storeCalls()
       .notify({ kind: news.kind, subject: subject(news.kind), text: news.text })
@@ -140,7 +144,8 @@ function newsOf(
   const isNews =
     problem === null
       ? back.length > 0
-      : hasChanged || problem.kind === 'overdue' || remedy !== told.remedy;
+      : hasChanged ||
+        (problem.kind === 'overdue' ? problem.remedy !== told.overdue : remedy !== told.remedy);
   if (!isNews) return null;
   const fateOf = (member: string): string =>
     outage.left.includes(member) ? 'is no longer part of the run' : 'serves again';

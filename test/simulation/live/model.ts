@@ -133,6 +133,8 @@ export class LiveModel {
   /** Makes a change of the host or the agent, and checks that it has destroyed no last copy. */
   async around({ call, path }: Change, make: () => Promise<void>): Promise<void> {
     if (call !== 'remove' || path.startsWith('/state')) return make();
+    // A snapshot that was never committed is no copy, although a lost disk may have left no other.
+    if (this.isDamaged && path.includes('/snapshot/temp/')) return make();
     const { files } = this.#disks.at(path);
     const isFile = (await files.stat(path))?.kind === 'file';
     const held = [...tokensIn([isFile ? await readWhole(files, path, 2 ** 20) : null])];

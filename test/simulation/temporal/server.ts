@@ -30,8 +30,8 @@ export class Server implements ServerOfRun {
   onStart: (options: StartOptions) => void = () => {};
   /** Called when a signal is sent. */
   onSignal: (workflowId: string, message: Message) => void = () => {};
-  /** Counts the starts, and the requests with which an operator answers a wait. */
-  answers = 0;
+  /** The times of the starts, and of the requests with which an operator answers a wait. */
+  readonly answeredMs: number[] = [];
   /** Signals and starts that are on their way. */
   inFlight = 0;
   readonly #memos = new Map<string, StartOptions['memo']>();
@@ -87,7 +87,7 @@ export class Server implements ServerOfRun {
       (before?.as === 'completed' && policy === 'ALLOW_DUPLICATE_FAILED_ONLY');
     if (isRefused) throw new WorkflowExecutionAlreadyStartedError('it exists', workflowId, type);
     this.#memos.set(workflowId, options.memo);
-    if (type.startsWith('migrate')) this.answers += 1;
+    if (type.startsWith('migrate')) this.answeredMs.push(this.world.nowMs);
     this.onStart(options);
     return new Promise((onEnd) => this.#begin(options, { firstRunId: null, onEnd }));
   }
@@ -125,7 +125,7 @@ export class Server implements ServerOfRun {
         if (run?.closing !== null) return reject(new Error(`${workflowId} is not running`));
         // A parent passes a request on as an order, which may arrive much later.
         const { order = message.name } = (message.given ?? {}) as { order?: unknown };
-        if (answering.test(String(order))) this.answers += 1;
+        if (answering.test(String(order))) this.answeredMs.push(this.world.nowMs);
         return run.activateNow(() => {
           try {
             resolve(run.receive(overTheWire(message)));
