@@ -3,27 +3,13 @@
  * It uses Temporal only. The machine's record is in the status of the running workflow or, if there
  * is none, in `quorumshift status --local`.
  */
-import { type Client, type WorkflowExecutionDescription } from '@temporalio/client';
+import type { Client } from '@temporalio/client';
 
-import type { Marked, ProofName } from '../../activities/contract.ts';
-import { assert, fail, hasCode } from '../../core/errors.ts';
-import {
-  controlTaskQueue,
-  replicaText,
-  replicaWorkflowId,
-  type ReplicaName,
-} from '../../core/ids.ts';
-import { migrationDifference } from '../../core/migration/input-difference.ts';
-import { strictTerms, type Override } from '../../core/migration/overrides.ts';
-import type { Signed } from '../../core/signed-orders.ts';
-import { inputDigest } from '../../schemas/input-digest.ts';
-import type { MigrationInput } from '../../schemas/migration.ts';
-import type {
-  Accepted,
-  MigrateReplicaResult,
-  MigrationStatus,
-  Resuming,
-} from '../../workflows/messages.ts';
+import type { ProofName } from '../../activities/contract.ts';
+import { fail, hasCode } from '../../core/errors.ts';
+import { replicaText, replicaWorkflowId, type ReplicaName } from '../../core/ids.ts';
+import type { Override } from '../../core/migration/overrides.ts';
+import type { Accepted, MigrateReplicaResult, MigrationStatus } from '../../workflows/messages.ts';
 import type { PlanAnswer, planReplica } from '../../workflows/replica/plan-replica.ts';
 import type { migrateReplica } from '../../workflows/replica/workflow.ts';
 import type { MigrationRequest } from '../migration-request.ts';
@@ -34,21 +20,17 @@ import type {
   Migrations,
   StartedMigration,
 } from '../migrations.ts';
-import { inputIn, type InterruptedRun } from '../resume/interrupted-runs.ts';
 import { idIn, migrationSubject, type CallOptions, type MigrationRun } from '../run-names.ts';
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
 import { missingAgent } from './connected-machines.ts';
 import { Interruptions, type ResumeOptions } from './interruptions.ts';
-import { lastSeenBy } from './last-seen.ts';
-import { MachineClient } from './machine-client.ts';
-import { isLeftByRollout, ownInput, recordedInput } from './orphaned-migrations.ts';
+import { MigrationStarter, type StartOptions } from './migration-starter.ts';
+import { recordedInput } from './orphaned-migrations.ts';
 import { pendingStep } from './pending-step.ts';
 import { interruptedText } from './rollout-runs.ts';
 import { allOf, listedPage, type Page, type Run, type RunPageRequest } from './run-page.ts';
 import { runPlan } from './run-plan.ts';
 import { runResult } from './run-result.ts';
-import { hasStore } from './recent-pollers.ts';
-import { SearchAttributes } from './search-attributes.ts';
 import {
   runState,
   WorkflowCalls,
@@ -58,26 +40,15 @@ import {
   type PauseOptions,
 } from './workflow-calls.ts';
 
+export type { StartOptions };
+
 const workflowIdPrefix = 'replica/';
-
-export interface StartOptions {
-  /** The reason for an immediate rollback, which the run decides before it does anything else. */
-  readonly rollback?: string;
-  /**
-   * The input is from a machine's record, and the run continues that migration. It needs no start
-   * order and gets none, because the machine could have written any input.
-   */
-  readonly isFromRecord?: boolean;
-}
-
-/** How a resume starts a workflow. It passes earlier orders on, and signs no start. */
-type Continuing = Resuming & { readonly earlier?: Signed };
 
 export class MigrationClient implements Migrations {
   readonly #client: Client;
   readonly #calls: WorkflowCalls;
   readonly #interruptions: Interruptions;
-  readonly #searchAttributes: SearchAttributes;
+  readonly #starter: MigrationStarter;
   readonly #knownHosts: ClientOptions['knownHosts'];
 
   constructor(options: ClientOptions) {
@@ -85,7 +56,7 @@ export class MigrationClient implements Migrations {
     this.#knownHosts = options.knownHosts;
     this.#calls = new WorkflowCalls(options);
     this.#interruptions = new Interruptions(options, this.#calls);
-    this.#searchAttributes = new SearchAttributes(options.client);
+    this.#starter = new MigrationStarter(options.client, this.#calls, this.#interruptions.sources);
   }
 
   /**
@@ -94,69 +65,7 @@ export class MigrationClient implements Migrations {
    *   `migration.illegal-action` when another migration of the replica runs; `agent.duplicate`
    */
   start(request: MigrationRequest, options: StartOptions = {}): Promise<StartedMigration> {
-    return this.#start(request, options, {});
-  }
-
-  async #start(
-    request: MigrationRequest,
-    options: StartOptions,
-    { resume, earlier }: Continuing,
-  ): Promise<StartedMigration> {
-    const input = await this.#inputOf(request);
-    const workflowId = replicaWorkflowId(input.replica);
-    const digest = inputDigest(input);
-    const { migrationId, replica } = input;
-    const searchAttributes = await this.#searchAttributes.ours();
-    const typedSearchAttributes = await this.#searchAttributes.of(input);
-    const rollback =
-      options.rollback === undefined
-        ? null
-        : { by: this.#calls.identity, reason: options.rollback };
-    const fresh = await this.#calls.startOnce(workflowId, {
-      isSame: (run) => this.#isSame(run, input, options),
-      start: async () => {
-        await this.#requireOneAgent('start', input);
-        const notifies = await hasStore(this.#client);
-        const seen = await this.#seenByLastRun(workflowId, migrationId);
-        const isNamed = notifies && request.migrationId !== undefined;
-        const recalled = isNamed
-          ? await this.#interruptions.sources.recall({ subject: workflowId, id: migrationId })
-          : null;
-        const heldBy = recalled?.past?.hold;
-        const back = { kind: 'rollback', subject: workflowId, id: migrationId } as const;
-        const signed = await this.#calls.signed(async (signer) => ({
-          ...(options.isFromRecord !== true &&
-            earlier === undefined &&
-            (await signer.migration(digest))),
-          ...(rollback && (await signer.decision(back))),
-        }));
-        await this.#client.workflow.start<typeof migrateReplica>('migrateReplica', {
-          workflowId,
-          taskQueue: controlTaskQueue,
-          args: [
-            {
-              input,
-              inputDigest: digest,
-              searchAttributes,
-              notifies,
-              ...seen,
-              ...(options.isFromRecord === true
-                ? { resumedBy: this.#calls.identity }
-                : { site: strictTerms }),
-              ...(rollback && { rollback }),
-              ...(heldBy && { heldBy }),
-              ...(resume && { resume, resumedBy: resume.by }),
-              ...(earlier?.signed === undefined ? signed : earlier),
-            },
-          ],
-          memo: { migrationId, inputDigest: digest },
-          typedSearchAttributes,
-          workflowIdConflictPolicy: 'FAIL',
-          workflowIdReusePolicy: 'ALLOW_DUPLICATE',
-        });
-      },
-    });
-    return { replica, migrationId, workflowId, fresh };
+    return this.#starter.start(request, options);
   }
 
   /**
@@ -181,72 +90,14 @@ export class MigrationClient implements Migrations {
   }
 
   /**
-   * Reads the last step that this migration's previous run saw. A new run must not hide that the
-   * machine has lost what its predecessor saw (CUT-20).
-   */
-  async #seenByLastRun(workflowId: string, migrationId: string): Promise<Marked> {
-    if ((await this.#calls.describe(workflowId))?.memo?.['migrationId'] !== migrationId) return {};
-    return lastSeenBy(this.#client.workflow.getHandle(workflowId));
-  }
-
-  /**
-   * Whether a run, open or completed, is this same migration.
-   * @throws `migration.conflict`, `migration.illegal-action`
-   */
-  async #isSame(
-    run: WorkflowExecutionDescription,
-    input: MigrationInput,
-    { isFromRecord }: StartOptions,
-  ): Promise<boolean> {
-    const open = runState(run.status.name) === 'running';
-    const sameId = run.memo?.['migrationId'] === input.migrationId;
-    const migration = input.migrationId;
-    if (sameId && run.memo?.['inputDigest'] !== inputDigest(input)) {
-      // The record takes precedence over a closed workflow, which its machine may have refused.
-      if (!open && isFromRecord === true) return false;
-      const first = await this.#firstInput(input, open);
-      const difference = first && migrationDifference(first, input);
-      if (difference === null) return false;
-      const actual = `it was started with different options${difference ? `: ${difference}` : ''}`;
-      throw fail('migration.conflict', { migration, actual });
-    }
-    if (open && !sameId) {
-      throw fail('migration.illegal-action', {
-        action: `start ${migration} as`,
-        replica: replicaText(input.replica),
-        required: 'no other migration may be running',
-        actual: `${String(run.memo?.['migrationId'])} does`,
-      });
-    }
-    if (!sameId || open) return sameId;
-    // A run that failed, was terminated or abandoned may be started again. The new one adopts the
-    // machine's record.
-    if (run.status.name !== 'COMPLETED') return false;
-    const { outcome } = await this.result(input);
-    return outcome === 'finalized' || outcome === 'rolled-back';
-  }
-
-  /** The input that the migration's id stands for: its record's, or else its last workflow's. */
-  async #firstInput(
-    { replica, host, migrationId }: MigrationInput,
-    isOpen: boolean,
-  ): Promise<MigrationInput | undefined> {
-    const { sources } = this.#interruptions;
-    const [placed] = isOpen ? [] : await sources.records([{ replica, host }], true);
-    const recorded = placed?.record?.input;
-    if (recorded?.migrationId === migrationId) return recorded;
-    return inputIn(await sources.argumentOf(replicaWorkflowId(replica)));
-  }
-
-  /**
    * Runs the checks of a start with this input, and changes nothing.
    * @throws `usage.invalid`, `agent.unreachable`, `agent.duplicate`, `control.unreachable`
    */
   async plan(request: MigrationRequest): Promise<PlanAnswer> {
-    const input = await this.#inputOf(request);
+    const input = await this.#starter.inputOf(request);
     const { replica, host } = input;
     const subject = { workflowId: replicaText(replica), text: replicaText(replica) };
-    await this.#requireOneAgent('plan', input);
+    await this.#starter.requireOneAgent('plan', input);
     try {
       const plan = { workflow: 'planReplica', input, subject, host, signer: this.#calls.signer };
       return await runPlan<typeof planReplica>(this.#client, plan);
@@ -263,11 +114,6 @@ export class MigrationClient implements Migrations {
   missingAgent(host: string): Promise<string | null> {
     // This only adds to a message, so it must not turn a start into a failure.
     return missingAgent(this.#client, host, this.#knownHosts).catch(() => null);
-  }
-
-  #requireOneAgent(verb: string, { replica, host }: MigrationInput): Promise<void> {
-    const action = `${verb} the migration of ${replicaText(replica)}`;
-    return new MachineClient(this.#client).requireOneAgent([host], action);
   }
 
   /** Reports the state of a migration, also of an interrupted one. @throws `migration.not-found` */
@@ -332,26 +178,9 @@ export class MigrationClient implements Migrations {
     const continued = await this.#interruptions.resume(
       migrationSubject(replica),
       options,
-      (run, resume) => this.#continue(run, resume),
+      (run, resume) => this.#starter.continue(run, resume),
     );
     return continued ?? this.#update(replica, 'resume', options, {});
-  }
-
-  async #continue({ workflowId, placed }: InterruptedRun, resume: Resuming): Promise<unknown> {
-    assert(placed !== undefined, 'an interrupted migration has a machine');
-    const { replica, host, record } = placed;
-    if (record === null || record?.migrationId === null) {
-      // It had not taken its replica, so only its workflow has its input and its order.
-      const argument = await this.#interruptions.sources.argumentOf(workflowId);
-      const { state, ...first } = argument as Signed & { readonly state?: Signed };
-      const [input, { signed }] = [inputIn(argument), state ?? first];
-      assert(input !== undefined, 'its machine was read from this input');
-      return this.#start(input, {}, { ...resume, earlier: signed ? { signed } : {} });
-    }
-    const known =
-      record && !isLeftByRollout(record) ? ownInput(host, { ...record, replica }) : null;
-    const input = known ?? (await recordedInput(this.#client, host, replica));
-    return this.#start(input, { isFromRecord: true }, resume);
   }
 
   /** Approves the cutover, based on this proof. @throws `proof.stale` */
@@ -433,15 +262,6 @@ export class MigrationClient implements Migrations {
   async page(request: RunPageRequest): Promise<Page<MigrationListing>> {
     const of = { type: 'migrateReplica', prefix: workflowIdPrefix, ...request };
     return listedPage(this.#client, of, nameOf);
-  }
-
-  /**
-   * Builds the migration's input from a request. It loads the schemas and storage families on
-   * demand, because only a start or a plan needs them.
-   */
-  async #inputOf(request: MigrationRequest): Promise<MigrationInput> {
-    const { migrationInput } = await import('../migration-request.ts');
-    return migrationInput(request, this.#calls.identity);
   }
 
   #update(

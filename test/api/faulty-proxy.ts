@@ -48,7 +48,7 @@ export class FaultyProxy {
     const fault = await (this.#isDown ? 502 : this.faults.shift());
     if (typeof fault === 'number') return reply.writeHead(fault).end('<h1>proxy</h1>');
     if (Array.isArray(fault)) {
-      const [status, type, body] = fault as unknown as Page;
+      const [status, type, body] = fault;
       return reply.writeHead(status, { 'content-type': type }).end(body);
     }
     if (fault === 'reset') return asked.socket.resetAndDestroy();

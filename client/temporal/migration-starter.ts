@@ -1,0 +1,206 @@
+/** Starts a migration's workflow: for a request, from a machine's record, or for a resume. */
+import type { Client, WorkflowExecutionDescription } from '@temporalio/client';
+
+import type { Marked } from '../../activities/contract.ts';
+import { assert, fail } from '../../core/errors.ts';
+import { controlTaskQueue, replicaText, replicaWorkflowId } from '../../core/ids.ts';
+import { migrationDifference } from '../../core/migration/input-difference.ts';
+import { strictTerms } from '../../core/migration/overrides.ts';
+import type { Signed } from '../../core/signed-orders.ts';
+import { inputDigest } from '../../schemas/input-digest.ts';
+import type { MigrationInput } from '../../schemas/migration.ts';
+import type { MigrateReplicaResult, Resuming } from '../../workflows/messages.ts';
+import type { migrateReplica } from '../../workflows/replica/workflow.ts';
+import type { MigrationRequest } from '../migration-request.ts';
+import type { StartedMigration } from '../migrations.ts';
+import { inputIn, type InterruptedRun } from '../resume/interrupted-runs.ts';
+import { migrationSubject } from '../run-names.ts';
+import { lastSeenBy } from './last-seen.ts';
+import { MachineClient } from './machine-client.ts';
+import { isLeftByRollout, ownInput, recordedInput } from './orphaned-migrations.ts';
+import { runResult } from './run-result.ts';
+import { hasStore } from './recent-pollers.ts';
+import { SearchAttributes } from './search-attributes.ts';
+import { runState, WorkflowCalls } from './workflow-calls.ts';
+import type { TemporalSources } from './temporal-sources.ts';
+
+export interface StartOptions {
+  /** The reason for an immediate rollback, which the run decides before it does anything else. */
+  readonly rollback?: string;
+  /**
+   * The input is from a machine's record, and the run continues that migration. It needs no start
+   * order and gets none, because the machine could have written any input.
+   */
+  readonly isFromRecord?: boolean;
+}
+
+/** How a resume starts a workflow. It passes earlier orders on, and signs no start. */
+type Continuing = Resuming & { readonly earlier?: Signed };
+
+export class MigrationStarter {
+  readonly #client: Client;
+  readonly #calls: WorkflowCalls;
+  readonly #sources: TemporalSources;
+  readonly #searchAttributes: SearchAttributes;
+
+  constructor(client: Client, calls: WorkflowCalls, sources: TemporalSources) {
+    this.#client = client;
+    this.#calls = calls;
+    this.#sources = sources;
+    this.#searchAttributes = new SearchAttributes(client);
+  }
+
+  async start(
+    request: MigrationRequest,
+    options: StartOptions,
+    { resume, earlier }: Continuing = {},
+  ): Promise<StartedMigration> {
+    const input = await this.inputOf(request);
+    const workflowId = replicaWorkflowId(input.replica);
+    const digest = inputDigest(input);
+    const { migrationId, replica } = input;
+    const searchAttributes = await this.#searchAttributes.ours();
+    const typedSearchAttributes = await this.#searchAttributes.of(input);
+    const rollback =
+      options.rollback === undefined
+        ? null
+        : { by: this.#calls.identity, reason: options.rollback };
+    const fresh = await this.#calls.startOnce(workflowId, {
+      isSame: (run) => this.#isSame(run, input, options),
+      start: async () => {
+        await this.requireOneAgent('start', input);
+        const notifies = await hasStore(this.#client);
+        const seen = await this.#seenByLastRun(workflowId, migrationId);
+        const isNamed = notifies && request.migrationId !== undefined;
+        const recalled = isNamed
+          ? await this.#sources.recall({ subject: workflowId, id: migrationId })
+          : null;
+        const heldBy = recalled?.past?.hold;
+        const back = { kind: 'rollback', subject: workflowId, id: migrationId } as const;
+        const signed = await this.#calls.signed(async (signer) => ({
+          ...(options.isFromRecord !== true &&
+            earlier === undefined &&
+            (await signer.migration(digest))),
+          ...(rollback && (await signer.decision(back))),
+        }));
+        await this.#client.workflow.start<typeof migrateReplica>('migrateReplica', {
+          workflowId,
+          taskQueue: controlTaskQueue,
+          args: [
+            {
+              input,
+              inputDigest: digest,
+              searchAttributes,
+              notifies,
+              ...seen,
+              ...(options.isFromRecord === true
+                ? { resumedBy: this.#calls.identity }
+                : { site: strictTerms }),
+              ...(rollback && { rollback }),
+              ...(heldBy && { heldBy }),
+              ...(resume && { resume, resumedBy: resume.by }),
+              ...(earlier?.signed === undefined ? signed : earlier),
+            },
+          ],
+          memo: { migrationId, inputDigest: digest },
+          typedSearchAttributes,
+          workflowIdConflictPolicy: 'FAIL',
+          workflowIdReusePolicy: 'ALLOW_DUPLICATE',
+        });
+      },
+    });
+    return { replica, migrationId, workflowId, fresh };
+  }
+
+  async continue({ workflowId, placed }: InterruptedRun, resume: Resuming): Promise<unknown> {
+    assert(placed !== undefined, 'an interrupted migration has a machine');
+    const { replica, host, record } = placed;
+    if (record === null || record?.migrationId === null) {
+      // It had not taken its replica, so only its workflow has its input and its order.
+      const argument = await this.#sources.argumentOf(workflowId);
+      const { state, ...first } = argument as Signed & { readonly state?: Signed };
+      const [input, { signed }] = [inputIn(argument), state ?? first];
+      assert(input !== undefined, 'its machine was read from this input');
+      return this.start(input, {}, { ...resume, earlier: signed ? { signed } : {} });
+    }
+    const known =
+      record && !isLeftByRollout(record) ? ownInput(host, { ...record, replica }) : null;
+    const input = known ?? (await recordedInput(this.#client, host, replica));
+    return this.start(input, { isFromRecord: true }, resume);
+  }
+
+  /**
+   * Builds the migration's input from a request. It loads the schemas and storage families on
+   * demand, because only a start or a plan needs them.
+   */
+  async inputOf(request: MigrationRequest): Promise<MigrationInput> {
+    const { migrationInput } = await import('../migration-request.ts');
+    return migrationInput(request, this.#calls.identity);
+  }
+
+  requireOneAgent(verb: string, { replica, host }: MigrationInput): Promise<void> {
+    const action = `${verb} the migration of ${replicaText(replica)}`;
+    return new MachineClient(this.#client).requireOneAgent([host], action);
+  }
+
+  /**
+   * Reads the last step that this migration's previous run saw. A new run must not hide that the
+   * machine has lost what its predecessor saw (CUT-20).
+   */
+  async #seenByLastRun(workflowId: string, migrationId: string): Promise<Marked> {
+    if ((await this.#calls.describe(workflowId))?.memo?.['migrationId'] !== migrationId) return {};
+    return lastSeenBy(this.#client.workflow.getHandle(workflowId));
+  }
+
+  /**
+   * Whether a run, open or completed, is this same migration.
+   * @throws `migration.conflict`, `migration.illegal-action`
+   */
+  async #isSame(
+    run: WorkflowExecutionDescription,
+    input: MigrationInput,
+    { isFromRecord }: StartOptions,
+  ): Promise<boolean> {
+    const open = runState(run.status.name) === 'running';
+    const sameId = run.memo?.['migrationId'] === input.migrationId;
+    const migration = input.migrationId;
+    if (sameId && run.memo?.['inputDigest'] !== inputDigest(input)) {
+      // The record takes precedence over a closed workflow, which its machine may have refused.
+      if (!open && isFromRecord === true) return false;
+      const first = await this.#firstInput(input, open);
+      const difference = first && migrationDifference(first, input);
+      if (difference === null) return false;
+      const actual = `it was started with different options${difference ? `: ${difference}` : ''}`;
+      throw fail('migration.conflict', { migration, actual });
+    }
+    if (open && !sameId) {
+      throw fail('migration.illegal-action', {
+        action: `start ${migration} as`,
+        replica: replicaText(input.replica),
+        required: 'no other migration may be running',
+        actual: `${String(run.memo?.['migrationId'])} does`,
+      });
+    }
+    if (!sameId || open) return sameId;
+    // A run that failed, was terminated or abandoned may be started again. The new one adopts the
+    // machine's record.
+    if (run.status.name !== 'COMPLETED') return false;
+    const { outcome } = await runResult<MigrateReplicaResult>(
+      this.#client,
+      migrationSubject(input),
+    );
+    return outcome === 'finalized' || outcome === 'rolled-back';
+  }
+
+  /** The input that the migration's id stands for: its record's, or else its last workflow's. */
+  async #firstInput(
+    { replica, host, migrationId }: MigrationInput,
+    isOpen: boolean,
+  ): Promise<MigrationInput | undefined> {
+    const sources = this.#sources;
+    const [placed] = isOpen ? [] : await sources.records([{ replica, host }], true);
+    const recorded = placed?.record?.input;
+    if (recorded?.migrationId === migrationId) return recorded;
+    return inputIn(await sources.argumentOf(replicaWorkflowId(replica)));
+  }
+}
