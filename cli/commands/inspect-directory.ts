@@ -106,6 +106,10 @@ async function storageIn(families: FamilyRegistry, given: string) {
       found.push({ uri: `${scheme}://${directory}${isRaft ? options : ''}`, directory });
   }
   const [first] = found;
+  if (first === undefined && old.length > 0)
+    throw refuse(
+      `has only copies of a migration (${old.join(', ')}); leave them as they are, and continue that migration`,
+    );
   if (first === undefined)
     throw refuse('has no Raft storage; name the server’s data directory, or give a storage URI');
   if (found.length === 1) return { ...first, oldCopies: old };

@@ -1,5 +1,5 @@
 /** `inspect` with a plain path, on directories that real programs wrote. */
-import { cp, mkdir, stat, symlink, writeFile } from 'node:fs/promises';
+import { cp, mkdir, rename, stat, symlink, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
 import { expect, test } from 'vitest';
@@ -76,6 +76,9 @@ test('refuses an ambiguous directory with the URIs, and a path without storage',
   expect(refusal).toContain(`"boltdb://${raft}" or "wal://${raft}"`);
   expect(refusal).toMatch(/^2 /);
   expect(await said(await scratch())).toMatch(/^2 .*has no Raft storage/);
+  const moved = await unpack('boltdb-never-voted');
+  await rename(moved, `${moved}.quorumshift-m1-source`);
+  expect(await said(dirname(moved))).toMatch(/^2 .*only copies of a migration .*m1-source/);
   const unmounted = await scratch();
   await symlink(join(unmounted, 'disk/raft'), join(unmounted, 'raft'));
   expect(await said(unmounted)).toMatch(/^2 .*whose target is missing; mount its disk/);
