@@ -144,9 +144,15 @@ describe.skipIf(missing('temporal'))(
       await post(approver, 'clusters/billing/abandon', { reason: 'enough' });
       await fleet.until('f', 'it has failed', ({ counts }) => counts.failed === 1);
       expect(await post(operator, 'fleets/f/resume')).toMatch(/^403 .*a part of it was abandoned/);
+      const refusal = /^403 Cannot continue cluster orders, because it was abandoned/;
+      // A workflow records its abandon before it ends, and a start would wait for that end.
+      const recorded = { subject: 'cluster/orders', id: 'cluster/orders/own/abandon', digests: [] };
+      await teams.store.audit.append({ ...recorded, action: 'abandon', by: 'ann', reason: '' });
+      expect(
+        await post(operator, 'clusters', { cluster: 'orders', rolloutId: 'own', policy }),
+      ).toMatch(refusal);
       await post(approver, 'clusters/orders/abandon', { reason: 'enough' });
       await fleet.clusters.result('orders');
-      const refusal = /^403 Cannot continue cluster orders, because it was abandoned/;
       expect(await post(operator, 'clusters/orders/resume')).toMatch(refusal);
       expect(
         await post(operator, 'clusters', { cluster: 'orders', rolloutId: 'own', policy }),
