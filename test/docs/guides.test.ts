@@ -15,8 +15,10 @@ import { commandsIn, fileIn, scriptsIn } from './guide.ts';
 
 const [resuming, scheduling] = ['docs/operate/resume.md', 'docs/operate/schedule-fleet.md'];
 
+type Role = 'operate' | 'approve' | 'admin';
+
 /** A control plane with the cluster `kv`, and a shell that has a token of this role. */
-async function installed(role: 'operate' | 'admin') {
+async function installed(role: Role) {
   const fleet = await FleetEnvironment.create({
     machines: 1,
     clusters: ['kv'],
@@ -50,7 +52,7 @@ async function installed(role: 'operate' | 'admin') {
   const plane = new HttpControlPlane({ url: fleet.apiUrl, token: admin });
   await plane.putInventory(inventory, { dryRun: false });
   const api = { QUORUMSHIFT_API: fleet.apiUrl, QUORUMSHIFT_API_TOKEN: token };
-  const shell = (script: string, variables: object = api) => run(script, variables);
+  const shell = (script: string) => run(script, api);
   return { fleet, plane, cwd, shell };
 }
 
@@ -62,8 +64,8 @@ describe.skipIf(missing('temporal'))(
     const workflows = ['fleet/prod', 'cluster/kv', 'replica/kv/n2'];
 
     /** Terminates a fleet's rollout, with its parts, while its first node is being stopped. */
-    async function interrupted() {
-      const made = await installed('operate');
+    async function interrupted(role: Role) {
+      const made = await installed(role);
       const { fleet } = made;
       const hold = await fleet.holdStop('kv');
       await fleet.cli('fleet', 'start', 'prod', ...(await fleet.files({ soakSeconds: 3_600 })));
@@ -77,7 +79,7 @@ describe.skipIf(missing('temporal'))(
     }
 
     test('shows the interruption, and each resume continues the fleet', async () => {
-      const { fleet, shell, terminate } = await interrupted();
+      const { fleet, shell, terminate } = await interrupted('operate');
       const looks = commandsIn(resuming, 'See what happened');
       const orphans = looks.pop() ?? '';
       for (const look of looks)
@@ -93,8 +95,8 @@ describe.skipIf(missing('temporal'))(
       expect(await shell(orphans)).toMatch(/^0 /);
     });
 
-    test('brings back only the node', async () => {
-      const { fleet, shell } = await interrupted();
+    test('brings back only the node, and returns it to its old storage', async () => {
+      const { fleet, shell } = await interrupted('approve');
       const [resume = ''] = commandsIn(resuming, 'Bring back only the node');
       expect(await shell(resume)).toMatch(/kv\/n2 .*resumed/);
       const [watch = ''] = commandsIn(resuming, 'Check that it is over');
@@ -102,12 +104,9 @@ describe.skipIf(missing('temporal'))(
       expect((await fleet.migrations.status(replica)).status?.phase).toBe('soak');
       expect(await shell('quorumshift fleet status prod')).toContain('has left no node down');
       expect(await fleet.storeOf('kv', 'n3').read()).toBeNull();
-    });
 
-    test('returns the node to its old storage', async () => {
-      const { fleet, shell } = await interrupted();
-      const [rollback = ''] = commandsIn(resuming, 'Return the node to its old storage');
-      expect(await shell(rollback, fleet.env)).toMatch(/^0 /);
+      const [rollback = ''] = commandsIn(resuming, 'Go back to the old storage');
+      expect(await shell(rollback)).toMatch(/^0 /);
       expect((await fleet.primaries('kv'))[1]).toBe(fleet.sources('kv')[1]);
     });
   },
@@ -119,7 +118,10 @@ describe.skipIf(missing('temporal') || missing('jq'))(
   () => {
     async function withRequest() {
       const made = await installed('admin');
-      await writeFile(`${made.cwd}/weekly.json`, fileIn(scheduling, 'json').replace('"1h"', '"1s"'));
+      await writeFile(
+        `${made.cwd}/weekly.json`,
+        fileIn(scheduling, 'json').replace('"1h"', '"1s"'),
+      );
       return made;
     }
 
