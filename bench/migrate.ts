@@ -3,7 +3,7 @@
  *
  *     npm run bench:migrate -- --against <built checkout> [--runs 3] [--steps]
  *
- * Each run compacts the cluster with an empty cache of uploads, and finalizes with a second command.
+ * Each run compacts the cluster with nothing cached, and finalizes with a second command.
  * It needs what test/e2e/machines/ needs, and prints the table of docs/internals/benchmarks.md.
  */
 import { spawn } from 'node:child_process';

@@ -1,4 +1,4 @@
-// npm run bench:migrate: sets everything up, then times `migrate` on machines (see bench/migrate.ts).
+// npm run bench:migrate: sets everything up, then times `migrate` (see bench/migrate.ts).
 import { join } from 'node:path';
 
 import { build, install, launch, requireNode, root, run } from './prepare.mjs';

@@ -106,15 +106,17 @@ async function storageIn(families: FamilyRegistry, given: string) {
       found.push({ uri: `${scheme}://${directory}${isRaft ? options : ''}`, directory });
   }
   const [first] = found;
-  if (first === undefined && old.length > 0)
-    throw refuse(
-      `has only copies of a migration (${old.join(', ')}); leave them as they are, and continue that migration`,
-    );
-  if (first === undefined)
-    throw refuse('has no Raft storage; name the server’s data directory, or give a storage URI');
+  if (first === undefined) throw refuse(await whyNoStorage(real));
   if (found.length === 1) return { ...first, oldCopies: old };
   const uris = found.map(({ uri }) => `"${uri}"`).join(' or ');
   throw refuse(`has more than one Raft store; give the URI of the one that is in use: ${uris}`);
+}
+
+async function whyNoStorage(directory: string): Promise<string> {
+  const copies = (await files.list(directory)).filter((name) => name.includes('.quorumshift-'));
+  return copies.length === 0
+    ? 'has no Raft storage; name the server’s data directory, or give a storage URI'
+    : `has only copies of a migration (${copies.join(', ')}); leave them as they are, and continue that migration`;
 }
 
 /** Null if the path, or the target of a link in it, is missing. */

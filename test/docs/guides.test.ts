@@ -1,4 +1,4 @@
-/** The commands of the guides to resuming and scheduling, as written. Only the soak is shortened. */
+/** The commands of the guides to resuming and scheduling. Only the soak is shortened. */
 import { execFile } from 'node:child_process';
 import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
 import { resolve } from 'node:path';

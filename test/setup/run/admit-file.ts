@@ -33,7 +33,8 @@ function sample(): void {
 
 const sampling = setInterval(sample, sampleMs).unref();
 afterAll(() => {
-  clearInterval(sampling);
+  // The simulator replaces `clearInterval`.
+  sampling.close();
   slots.destroy();
   sample();
   file.meta.cost = { seconds: Math.round((performance.now() - start) / 100) / 10, ...most };

@@ -18,14 +18,15 @@ import { sourceOf } from '../suites.ts';
 const ownFolders = /^(decisions|e2e|host|simulation)\//;
 
 /** Signs that a file changes its process. */
-const changesProcess =
-  /process\.env\[.*\] (\?\?)?= |process\.(chdir|umask|set[egu]|once?\()|\bvi\.|Runtime|missing\(|simulation\/|node:module/;
+const changesProcess = [
+  /process\.(env\[.*\] (\?\?)?= |chdir|umask|set[egu]|once?\()/,
+  /\bvi\.|Runtime|missing\(|simulation\/|node:module/,
+];
 
 /** @param compiled the path of a test file */
 export function mayShareProcess(compiled: string): boolean {
-  return (
-    !ownFolders.test(sourceOf(compiled)) && !changesProcess.test(readFileSync(compiled, 'utf8'))
-  );
+  const text = readFileSync(compiled, 'utf8');
+  return !ownFolders.test(sourceOf(compiled)) && !changesProcess.some((sign) => sign.test(text));
 }
 
 function mayShare({ files }: PoolTask['context']): boolean {
