@@ -113,10 +113,11 @@ async function storageIn(families: FamilyRegistry, given: string) {
 }
 
 async function whyNoStorage(directory: string): Promise<string> {
-  const copies = (await files.list(directory)).filter((name) => name.includes('.quorumshift-'));
+  const isCopy = (name: string): boolean => /^raft\.quorumshift-[\w-]+$/.test(name);
+  const copies = (await files.list(directory)).filter(isCopy);
   return copies.length === 0
     ? 'has no Raft storage; name the server’s data directory, or give a storage URI'
-    : `has only copies of a migration (${copies.join(', ')}); leave them as they are, and continue that migration`;
+    : `has only copies of a migration (${copies.join(', ')}); move nothing, and look at the status of that migration`;
 }
 
 /** Null if the path, or the target of a link in it, is missing. */

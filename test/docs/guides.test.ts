@@ -60,7 +60,6 @@ describe.skipIf(missing('temporal'))(
   'the guide to resuming',
   { timeout: timeLimits.journey },
   () => {
-    const replica = { cluster: 'kv', member: 'n2' };
     const workflows = ['fleet/prod', 'cluster/kv', 'replica/kv/n2'];
 
     /** Terminates a fleet's rollout, with its parts, while its first node is being stopped. */
@@ -86,7 +85,8 @@ describe.skipIf(missing('temporal'))(
         expect(await shell(look)).toMatch(/kv\/n2 is down; its workflow was terminated.* resume /s);
       expect(await shell(orphans)).toMatch(/^8 .*fleet prod/s);
       const [check = ''] = scriptsIn(resuming, 'Check that it is over');
-      for (const [i, resume] of commandsIn(resuming, 'Continue the whole run').entries()) {
+      const resumes = commandsIn(resuming, 'Continue the whole run').slice(0, -1);
+      for (const [i, resume] of resumes.entries()) {
         if (i > 0) await terminate();
         expect(await shell(resume)).toMatch(/^0 continued fleet prod/);
         expect(await shell(check)).toMatch(/^0 .*soak/s);
@@ -95,19 +95,20 @@ describe.skipIf(missing('temporal'))(
       expect(await shell(orphans)).toMatch(/^0 /);
     });
 
-    test('brings back only the node, and returns it to its old storage', async () => {
+    test('rolls the continued run back', async () => {
       const { fleet, shell } = await interrupted('approve');
-      const [resume = ''] = commandsIn(resuming, 'Bring back only the node');
-      expect(await shell(resume)).toMatch(/kv\/n2 .*resumed/);
-      const [watch = ''] = commandsIn(resuming, 'Check that it is over');
-      expect(await shell(watch)).toMatch(/^0 /);
-      expect((await fleet.migrations.status(replica)).status?.phase).toBe('soak');
-      expect(await shell('quorumshift fleet status prod')).toContain('has left no node down');
-      expect(await fleet.storeOf('kv', 'n3').read()).toBeNull();
-
-      const [rollback = ''] = commandsIn(resuming, 'Go back to the old storage');
-      expect(await shell(rollback)).toMatch(/^0 /);
+      for (const command of commandsIn(resuming, 'Continue the whole run').slice(-2))
+        expect(await shell(command)).toMatch(/^0 /);
+      expect(await fleet.outcome('prod')).toBe('rolled-back');
       expect((await fleet.primaries('kv'))[1]).toBe(fleet.sources('kv')[1]);
+    });
+
+    test('brings back only the node', async () => {
+      const { fleet, shell } = await interrupted('operate');
+      const [recover = ''] = commandsIn(resuming, 'Bring back only the node');
+      expect(await shell(`${recover} --config ${fleet.path('m1.json')} --yes`)).toMatch(/^0 /);
+      expect((await fleet.primaries('kv'))[1]).toBe(fleet.sources('kv')[1]);
+      expect(await shell('quorumshift fleet status prod')).toContain('has left no node down');
     });
   },
 );

@@ -53,21 +53,24 @@ export class NotificationModel {
       if (isKeptDown && [cluster, name].includes(run) && !out.includes(member))
         world.violate('a notification hides that a server is down', `${name}: ${text}`);
     }
-    const { answeredMs } = this.#server;
     const said = `${out.join()} ${advice.exec(text)?.[0] ?? text}`;
     const last = this.#last.get(run);
     const mayHavePassed = kind === 'waiting' && world.nowMs >= (last?.atMs ?? 0) + lastingMs;
-    if (last?.said === said && last.answers === answeredMs.length && !mayHavePassed)
+    if (last?.said === said && last.answers === this.#answersBefore(Infinity) && !mayHavePassed)
       world.violate('a notification is repeated', text);
     const isFailure = kind === 'failed';
-    const answers = answeredMs.filter(
-      (atMs) => !isFailure || atMs < world.nowMs - underwayMs,
-    ).length;
+    const answers = this.#answersBefore(isFailure ? world.nowMs - underwayMs : Infinity);
     this.#last.set(run, { said, isFailure, answers, atMs: world.nowMs });
   }
 
+  /** Every start counts as an answer. */
+  #answersBefore(timeMs: number): number {
+    const { starts, answeredMs } = this.#server;
+    return starts + answeredMs.filter((atMs) => atMs < timeMs).length;
+  }
+
   #checkOther({ kind, subject, text }: Notice): void {
-    const { world, answeredMs } = this.#server;
+    const { world } = this.#server;
     if (ofServers.test(text)) return void this.#last.delete(subject.replace(/^\w+\//, ''));
     if (subject.startsWith('schedule') || kind === 'ended') return;
     // A member's own notifications of its disk and its storage host are other problems.
@@ -78,7 +81,7 @@ export class NotificationModel {
     const last = this.#last.get(cluster);
     const isKnown =
       last?.isFailure &&
-      last.answers === answeredMs.length &&
+      last.answers === this.#answersBefore(Infinity) &&
       !/^it ended|^terminated|workflow/.test(reason);
     if (isKnown || /clusters failed, more than 0|waits: failed/.test(text))
       world.violate('a fleet repeats the failure of a cluster', text);

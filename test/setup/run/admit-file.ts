@@ -4,7 +4,7 @@ import { afterAll, expect, inject, TestRunner } from 'vitest';
 import { sourceOf } from '../suites.ts';
 import type { FileCost } from './durations.ts';
 import { usageOfTree } from './process-usage.ts';
-import { takeSlots, weightOf } from './slots.ts';
+import { fileResources, takeSlots, weightOf } from './slots.ts';
 
 declare module 'vitest' {
   interface TaskMeta {
@@ -14,6 +14,7 @@ declare module 'vitest' {
 
 const sampleMs = 5_000;
 
+fileResources.release();
 const slots = await takeSlots(
   inject('slots'),
   weightOf(sourceOf(expect.getState().testPath ?? '')),
@@ -32,10 +33,12 @@ function sample(): void {
 }
 
 const sampling = setInterval(sample, sampleMs).unref();
-afterAll(() => {
+fileResources.release = () => {
   // The simulator replaces `clearInterval`.
   sampling.close();
   slots.destroy();
+};
+afterAll(() => {
   sample();
   file.meta.cost = { seconds: Math.round((performance.now() - start) / 100) / 10, ...most };
 });

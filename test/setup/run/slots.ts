@@ -60,3 +60,9 @@ export async function takeSlots(path: string, weight: number): Promise<Socket> {
   await once(socket, 'data');
   return socket.unref();
 }
+
+/**
+ * Frees what the previous file of a shared process still holds. Its own `afterAll` could not,
+ * because vitest omits that if the file is skipped or fails to load.
+ */
+export const fileResources = { release: (): void => {} };

@@ -30,7 +30,9 @@ export class Server implements ServerOfRun {
   onStart: (options: StartOptions) => void = () => {};
   /** Called when a signal is sent. */
   onSignal: (workflowId: string, message: Message) => void = () => {};
-  /** The times of the starts, and of the requests with which an operator answers a wait. */
+  /** Counts the starts of runs. */
+  starts = 0;
+  /** The times of the requests with which an operator answers a wait. */
   readonly answeredMs: number[] = [];
   /** Signals and starts that are on their way. */
   inFlight = 0;
@@ -87,7 +89,7 @@ export class Server implements ServerOfRun {
       (before?.as === 'completed' && policy === 'ALLOW_DUPLICATE_FAILED_ONLY');
     if (isRefused) throw new WorkflowExecutionAlreadyStartedError('it exists', workflowId, type);
     this.#memos.set(workflowId, options.memo);
-    if (type.startsWith('migrate')) this.answeredMs.push(this.world.nowMs);
+    if (type.startsWith('migrate')) this.starts += 1;
     this.onStart(options);
     return new Promise((onEnd) => this.#begin(options, { firstRunId: null, onEnd }));
   }
