@@ -36,7 +36,7 @@ export function createStoreActivities(context: StoreContext): StoreActivities {
     }),
     wasTouched: asActivity((request) => wasTouched(store, request)),
     notify: asActivity(async (notice) => {
-      if (notifies) await store.notices.put({ ...notice, id: noticeId(notice) });
+      if (notifies) await store.notices.put({ ...notice, id: notice.id ?? noticeId(notice) });
     }),
     windowAt: asActivity(async ({ windows, atMs }) => windowAt(windows, atMs)),
     openRollout: asActivity((request) => rollouts.open(request)),

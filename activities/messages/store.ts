@@ -27,6 +27,8 @@ export interface AuditEntry {
 }
 
 export interface Notice {
+  /** The store keeps one notification for each id. By default it is that of the activity. */
+  readonly id?: string;
   readonly kind: 'waiting' | 'failed' | 'overdue' | 'ended';
   readonly subject: string;
   readonly text: string;

@@ -3,7 +3,7 @@
  * servers first, so that the text begins with the effect. Another notification follows only if
  * the run has stopped another server, if the remedy has changed, or if a server serves again.
  */
-import { condition } from '@temporalio/workflow';
+import { condition, workflowInfo } from '@temporalio/workflow';
 
 import type { Notice } from '../../activities/contract.ts';
 import { withoutOutput } from '../../core/text/without-output.ts';
@@ -35,6 +35,8 @@ export interface Told {
   isRoutine?: boolean;
   /** The remedy of the overdue stop that was notified, for as long as that stop lasts. */
   overdue?: string;
+  /** The notification until the store confirms it. The next run sends it again, with its id. */
+  unconfirmed?: Notice;
 }
 
 export interface ProblemSource {
@@ -83,6 +85,8 @@ export async function keepReporting(told: Told, source: ProblemSource): Promise<
       : JSON.stringify([remedy, isSettling, progress()]);
   };
   void forgetEnded(told, source);
+  if (told.unconfirmed !== undefined) await send(told, told.unconfirmed);
+  let sent = 0;
   for (let seen = ''; ;) {
     const hasChanged = (): boolean => sight() !== seen;
     const pauseMs = Math.floor(Math.max(shortestPauseMs, (Date.now() - told.atMs) / 4));
@@ -109,14 +113,23 @@ export async function keepReporting(told: Told, source: ProblemSource): Promise<
     const { members, remedy } = news;
     told.remedy = remedy;
     if (present?.kind === 'overdue') told.overdue = present.remedy;
-    // A store that refuses it says so in its own log.
-    await storeCalls()
-      .notify({ kind: news.kind, subject: subject(news.kind), text: news.text })
-      .catch(() => {});
     Object.assign(told, { members, atMs: Date.now(), isRoutine: present?.isRoutine === true });
+    const { workflowId, runId } = workflowInfo();
+    const id = `${workflowId}/${runId}/told-${(sent += 1)}/${news.kind}`;
+    await send(told, { id, kind: news.kind, subject: subject(news.kind), text: news.text });
     // The problem has ended and returned meanwhile.
     if (told.remedy !== remedy) seen = 'outdated';
   }
+}
+
+async function send(told: Told, notice: Notice): Promise<void> {
+  told.unconfirmed = notice;
+  // A store that refuses it says so in its own log.
+  await storeCalls()
+    .notify(notice)
+    .catch(() => {});
+  delete told.unconfirmed;
+  told.atMs = Date.now();
 }
 
 /** A failure after a resume is a new problem, even while the other loop waits for an answer. */
