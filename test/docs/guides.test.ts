@@ -89,8 +89,8 @@ describe.skipIf(missing('temporal'))(
       for (const [i, resume] of resumes.entries()) {
         if (i > 0) await terminate();
         expect(await shell(resume)).toMatch(/^0 continued fleet prod/);
-        expect(await shell(check)).toMatch(/^0 .*soak/s);
         await fleet.untilCluster('kv', 'the soak', ({ waiting }) => waiting?.kind === 'soak');
+        expect(await shell(check)).toMatch(/^0 (?!.*interrupted).*n2 on m1: soaking/s);
       }
       expect(await shell(orphans)).toMatch(/^0 /);
     });

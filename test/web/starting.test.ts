@@ -91,7 +91,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))('from the web page',
     await dialog.getByText('orders', { exact: true }).waitFor();
     await dialog.getByLabel('Reason').fill('the wrong target');
     await button(page, 'Abandon').click();
-    await page.getByText('Abandoned', { exact: true }).waitFor();
+    await page.getByText('Interrupted: abandoned', { exact: true }).waitFor();
     expect(await page.locator('.counts').innerText()).toContain('When it ended');
     await page.getByRole('link', { name: 'orders' }).click();
     await page.getByText('Finalize or roll back', { exact: true }).waitFor();
