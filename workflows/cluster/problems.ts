@@ -62,6 +62,7 @@ function problemOf(state: ClusterState): RunProblem | null {
     reason: need.reason,
     ...adviceFor(withNames(need.remedy, { cluster }), need.next),
     isRoutine: ['approval', 'wave-approval', 'finalize', 'paused'].includes(key),
+    isAbsence: key === 'departed',
   };
 }
 

@@ -23,6 +23,8 @@ export interface RunProblem {
   readonly isSettling?: boolean;
   /** The run only asks for a decision, or was paused. */
   readonly isRoutine?: boolean;
+  /** The problem is a server's absence, whose end the run notices only at its next check. */
+  readonly isAbsence?: boolean;
 }
 
 /** The last notification. It is part of a workflow's state. */
@@ -103,7 +105,11 @@ export async function keepReporting(told: Told, source: ProblemSource): Promise<
     const isWell = before?.isRoutine && told.members.length === 0 && !source.hasStoppedServer();
     const outage = isWell ? noOutage : await look();
     const present = problem();
-    if (present?.remedy !== before?.remedy) {
+    const isOutdated = (): boolean => problem()?.remedy !== before?.remedy;
+    const isBack = told.members.some((member) => !outage.members.includes(member));
+    if (isBack && present?.isAbsence && present.remedy === told.remedy)
+      await condition(isOutdated, settleMs);
+    if (isOutdated()) {
       seen = 'outdated';
       continue;
     }

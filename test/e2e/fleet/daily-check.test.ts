@@ -226,7 +226,7 @@ test.skipIf(missing('temporal') || !isExhaustive)(
 );
 
 test.skipIf(missing('temporal') || !isExhaustive)(
-  'a server that is lost and rebuilt in a rollout is notified once, and fails the check [OPS-12]',
+  'a server that is lost and rebuilt in a rollout is notified once for each remedy, and fails the check [OPS-12]',
   { timeout: timeLimits.journey },
   async () => {
     const fleet = await FleetEnvironment.create({
@@ -266,6 +266,7 @@ test.skipIf(missing('temporal') || !isExhaustive)(
     await fleet.untilCluster('a', 'n2 is rebuilt', ({ attention }) =>
       /no record/.test(attention?.reason ?? ''),
     );
+    await fleet.untilNotified(/no record/);
     expect(await cli('fleet health --check')).toContain('A run has failed');
 
     await fleet.kill('m3');
@@ -273,6 +274,7 @@ test.skipIf(missing('temporal') || !isExhaustive)(
     await fleet.untilNotified(/cluster a has a problem.*machine m3 does not answer/);
     expect((await fleet.notices()).filter((text) => / failed: /.test(text))).toEqual([
       expect.stringContaining('n2 has left'),
+      expect.stringMatching(/n2 serves again.*no record/),
       expect.stringContaining('machine m3'),
     ]);
   },
