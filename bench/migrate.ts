@@ -52,8 +52,8 @@ async function migrate(checkout: string, option: string): Promise<Timeline> {
     if (line.includes(' web page: ')) seen.following = now();
     seen.text += `${now().toFixed(1).padStart(6)} ${line}\n`;
   });
-  const [code] = await once(child, 'close');
-  if (code !== 0) throw new Error(`migrate ${option} has failed:\n${seen.text}`);
+  await once(child, 'close');
+  if (child.exitCode !== 0) throw new Error(`migrate ${option} has failed:\n${seen.text}`);
   if (values.steps)
     console.log(`${checkout} ${option}\n${seen.text}${seen.result.toFixed(1)} result, then exit`);
   return { ...seen, exit: now() };

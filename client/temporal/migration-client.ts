@@ -11,7 +11,6 @@ import { replicaText, replicaWorkflowId, type ReplicaName } from '../../core/ids
 import type { Override } from '../../core/migration/overrides.ts';
 import type { Accepted, MigrateReplicaResult, MigrationStatus } from '../../workflows/messages.ts';
 import type { PlanAnswer, planReplica } from '../../workflows/replica/plan-replica.ts';
-import type { migrateReplica } from '../../workflows/replica/workflow.ts';
 import type { MigrationRequest } from '../migration-request.ts';
 import type {
   AcceptedLoss,

@@ -21,7 +21,7 @@ import { isLeftByRollout, ownInput, recordedInput } from './orphaned-migrations.
 import { runResult } from './run-result.ts';
 import { hasStore } from './recent-pollers.ts';
 import { SearchAttributes } from './search-attributes.ts';
-import { runState, WorkflowCalls } from './workflow-calls.ts';
+import { runState, type WorkflowCalls } from './workflow-calls.ts';
 import type { TemporalSources } from './temporal-sources.ts';
 
 export interface StartOptions {

@@ -47,10 +47,10 @@ async function installed(role: Role) {
   };
   const admin = await tokenOf('scheduler', 'admin');
   const token = role === 'admin' ? admin : await tokenOf('on-call', role);
-  const inventory = JSON.parse(await readFile(fleet.path('inventory.yaml'), 'utf8'));
-  inventory.clusters.kv.labels = { env: 'prod' };
+  const unlabelled = await readFile(fleet.path('inventory.yaml'), 'utf8');
+  const inventory = unlabelled.replace('"kv":{', '"kv":{"labels":{"env":"prod"},');
   const plane = new HttpControlPlane({ url: fleet.apiUrl, token: admin });
-  await plane.putInventory(inventory, { dryRun: false });
+  await plane.putInventory(JSON.parse(inventory), { dryRun: false });
   const api = { QUORUMSHIFT_API: fleet.apiUrl, QUORUMSHIFT_API_TOKEN: token };
   const shell = (script: string) => run(script, api);
   return { fleet, plane, cwd, shell };

@@ -19,7 +19,7 @@ test('every tutorial is followed by a test', () => {
 });
 
 test('the guide to schedules shows the example policy', () => {
-  const request = JSON.parse(fileIn('docs/operate/schedule-fleet.md', 'json'));
+  const request: { policy: unknown } = JSON.parse(fileIn('docs/operate/schedule-fleet.md', 'json'));
   expect(request.policy).toEqual(parse(readFileSync('examples/rollout/compaction.yaml', 'utf8')));
 });
 
