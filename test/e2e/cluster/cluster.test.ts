@@ -322,20 +322,17 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
       expect(await client.start({ ...rollout, requestedBy: 'another' })).toMatchObject({
         fresh: true,
       });
-      // The last one may have begun before the pause, and a resume reaches it once it is found.
       await environment.until(
-        'the members are found',
-        (status) =>
-          memberOf(status, leader)?.report != null ||
-          idOf(status, first) === `${rollout.rolloutId}-s2`,
+        'the members are found, and the pause is recalled',
+        (status) => status.paused && stage(second, 'soaking')(status),
       );
       await client.resume('kv');
       const all = await environment.until('all soak', ({ stage: is }) => is === 'soaking');
-      expect(idOf(all, first)).toBe(`${rollout.rolloutId}-s2`);
+      expect(stagesOf(all)[first]).toBe('skipped');
       // The very migration that went on without its rollout.
       expect(idOf(all, second)).toBe(idOf(mixed, second));
       await client.complete('kv');
-      expect(await environment.outcome()).toBe('finalized');
+      expect(await environment.outcome()).toBe('partly');
       expect(stagesOf(all)[leader]).toBe('soaking');
 
       const late = await environment.rollout({ approval: 'per-cluster', deadlineSeconds: 40 });
@@ -348,9 +345,8 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
       expect(await environment.outcome()).toBe('rolled-back');
       const status = await statusOf(client, 'kv');
       expect(status.members.map(({ stage: is }) => is)).toEqual(['skipped', 'skipped', 'skipped']);
-      expect((await environment.primaryOf(next))?.log).toBe(
-        environment.target(next, rollout.rolloutId),
-      );
+      const source = late.members.find(({ member }) => member === next)?.source.log;
+      expect((await environment.primaryOf(next))?.log).toBe(source);
 
       const lines = (await auditLines(environment.controlDir, 'cluster/kv')).slice(before);
       const asked = lines.filter(({ by }) => by !== 'quorumshift').map(told);
@@ -370,7 +366,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
       ]);
       const begun = lines.filter(({ action }) => action === 'begin').map(({ reason }) => reason);
       // Where the second had begun already it stood back for the first one's way back.
-      const again = idOf(mixed, second)?.endsWith('-s2') ? [first, second] : [first];
+      const again = idOf(mixed, second)?.endsWith('-s2') ? [second] : [];
       const ids = [first, second, leader].map((member) => `${member} (${rollout.rolloutId}-s1)`);
       ids.push(...again.map((member) => `${member} (${rollout.rolloutId}-s2)`));
       // Not again by the run that goes on.
