@@ -325,7 +325,9 @@ async function writeHistory(
 ): Promise<void> {
   const handle = temporal.workflow.getHandle(workflowId);
   const text = JSON.stringify(plain(await handle.fetchHistory()), null, 1);
-  const anonymous = text.replaceAll(`@${hostname()}`, '@machine');
+  const anonymous = text
+    .replaceAll(`@${hostname()}`, '@machine')
+    .replaceAll(resolve(), '/checkout');
   await writeFile(join(histories, `${name}.json.gz`), gzipSync(`${anonymous}\n`));
 }
 
