@@ -114,10 +114,13 @@ async function storageIn(families: FamilyRegistry, given: string) {
 
 async function whyNoStorage(directory: string): Promise<string> {
   const isCopy = (name: string): boolean => /^raft\.quorumshift-[\w-]+$/.test(name);
-  const copies = (await files.list(directory)).filter(isCopy);
+  // Nomad keeps its Raft directory one level down.
+  const server = join(directory, 'server');
+  const parent = (await files.stat(server))?.kind === 'directory' ? server : directory;
+  const copies = (await files.list(parent)).filter(isCopy).map((name) => join(parent, name));
   return copies.length === 0
     ? 'has no Raft storage; name the server’s data directory, or give a storage URI'
-    : `has only copies of a migration (${copies.join(', ')}); move nothing, and look at the status of that migration`;
+    : `has only copies of a migration (${copies.join(', ')}), which may lack later writes; move nothing, and see "A disk or the records are lost" in docs/troubleshoot/migrate.md`;
 }
 
 /** Null if the path, or the target of a link in it, is missing. */

@@ -79,6 +79,9 @@ test('refuses an ambiguous directory with the URIs, and a path without storage',
   const moved = await unpack('boltdb-never-voted');
   await rename(moved, `${moved}.quorumshift-m1-source`);
   expect(await said(dirname(moved))).toMatch(/^2 .*only copies of a migration .*m1-source/);
+  const nomad = await scratch();
+  await mkdir(join(nomad, 'server/raft.quorumshift-retired-m1'), { recursive: true });
+  expect(await said(nomad)).toMatch(/^2 .*server\/raft.quorumshift-retired-m1.*lack later writes/);
   const unmounted = await scratch();
   await symlink(join(unmounted, 'disk/raft'), join(unmounted, 'raft'));
   expect(await said(unmounted)).toMatch(/^2 .*whose target is missing; mount its disk/);
