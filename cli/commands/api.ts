@@ -41,8 +41,9 @@ export async function api(options: ApiOptions): Promise<void> {
   warnOfVariables((text) => log(text, {}, 'warn'));
   warnOfProxy(config.api, log);
   const running = await untilAvailable({ ...options, log }, () => serveApi(target, config));
+  const stopped = new Promise<void>((resolve) => onStop(() => resolve()));
   log(apiText(running.url, config.api));
-  await new Promise<void>((stopped) => onStop(() => stopped()));
+  await stopped;
   await running.close();
 }
 

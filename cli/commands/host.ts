@@ -44,10 +44,10 @@ export async function host({ config: file, logFormat, init = false }: HostOption
     families: await storage.loadFamilies(config.familyModules),
   });
   compileEarly();
-  log(`storage host${markers.ready} at ${config.socket}`);
   onStop(async () => {
     const late = await running.stop();
     // Unclosed replicas and connections would keep the process from exiting.
     process.exit(late.length > 0 ? exitCodes.unexpected : exitCodes.ok);
   });
+  log(`storage host${markers.ready} at ${config.socket}`);
 }

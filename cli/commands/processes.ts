@@ -63,6 +63,7 @@ export async function dev(options: ProcessOptions): Promise<void> {
     const api = overridden(controlConfig.api, listen, options.tokens);
     warnOfProxy(api, log);
     const served = await serveApi(environment, { ...controlConfig, api });
+    const stopped = new Promise<void>((resolve) => (stop = resolve));
     const { address, namespace } = environment;
     log(`Temporal is at ${address}`);
     if (address !== defaultAddress || namespace !== 'default') {
@@ -81,7 +82,6 @@ export async function dev(options: ProcessOptions): Promise<void> {
       controlDir: controlConfig.controlDir,
       postgres: controlConfig.postgres,
     });
-    const stopped = new Promise<void>((resolve) => (stop = resolve));
     await Promise.race([stopped, environment.ended]).finally(forget);
     await page?.revoke();
     await served.close();
