@@ -39,9 +39,10 @@ async function passes(node, env) {
   const tests = [program('vitest/vitest.mjs'), 'run', ...files.map((file) => `dist/test/${file}`)];
   const quickstart = [join(root, 'dist', 'cli', 'quickstart.js')];
   const waits = [program('vitest/vitest.mjs'), 'run', 'dist/test/api/real-proxy'];
+  const withTraefik = { ...env, QUORUMSHIFT_EXHAUSTIVE: '1', QUORUMSHIFT_INSTALL_TOOLCHAINS: '1' };
   const codes = [
     await run(node, tests, { env }),
-    await run(node, waits, { env: { ...env, QUORUMSHIFT_EXHAUSTIVE: '1' } }),
+    await run(node, waits, { env: withTraefik }),
     await run(node, quickstart, { env }),
   ];
   return codes.every((code) => code === 0);
