@@ -26,6 +26,7 @@ import { carryOut } from '../shared/actions.ts';
 import { keepShown } from '../shared/attributes.ts';
 import { AuditLog, unlessAbandoned, untilStored } from '../shared/audit-log.ts';
 import { areAnswered, beginKeeping, beginRecall, isKept, keepStored } from '../shared/kept-run.ts';
+import { noticeIds } from '../shared/notices.ts';
 import { Outbox } from '../shared/outbox.ts';
 import { applyRequest } from '../shared/requests.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
@@ -212,10 +213,13 @@ function showFleet(state: FleetState): () => boolean {
 /** Sends notifications through the store, one at a time, until the workflow ends. */
 async function sendNotices(state: FleetState): Promise<never> {
   const subject = fleetWorkflowId(state.request.fleet);
+  const nextId = noticeIds('fleet');
   for (;;) {
     await condition(() => state.notices.length > 0);
-    const [notice] = state.notices;
-    if (notice === undefined) continue;
+    const [first, ...later] = state.notices;
+    if (first === undefined) continue;
+    const notice = { ...first, id: first.id ?? nextId(first.kind) };
+    state.notices = [notice, ...later];
     await untilStored(state, () => storeCalls().notify({ ...notice, subject }));
     state.notices = state.notices.slice(1);
   }

@@ -2,7 +2,7 @@
  * Tells somebody when a cluster rollout or a migration needs an operator, once for each event. The
  * notification goes through the store, and the workflow's own work never waits for it.
  */
-import { condition } from '@temporalio/workflow';
+import { condition, workflowInfo } from '@temporalio/workflow';
 
 import type { Notice } from '../../activities/contract.ts';
 import { lastingMs, waitRuleOf } from '../../core/view/waits.ts';
@@ -44,6 +44,18 @@ export function isDue(notified: Notified | undefined, topic: string, key: string
   return notified?.[`due ${topic}`] === key;
 }
 
+/**
+ * Returns a source of ids for one topic's notifications. A sender keeps the id in its state until
+ * the store confirms, so that the store recognizes a repetition after continue-as-new.
+ */
+export function noticeIds(topic: string): (kind: Notice['kind']) => string {
+  let count = 0;
+  return (kind) => {
+    const { workflowId, runId } = workflowInfo();
+    return `${workflowId}/${runId}/${topic}-${(count += 1)}/${kind}`;
+  };
+}
+
 /** Runs alongside a workflow until it ends. @returns whether the present event has been notified */
 export function keepNotifying(
   notified: Notified,
@@ -51,6 +63,11 @@ export function keepNotifying(
 ): () => boolean {
   const keyNow = () => event()?.key ?? '';
   const isTold = () => keyNow() === (notified[topic] ?? '');
+  const nextId = noticeIds(topic);
+  const idField = (key: string): string => `unconfirmed ${topic} ${key}`;
+  // An event that has ended since the previous run needs a new id if it returns.
+  for (const field of Object.keys(notified))
+    if (field.startsWith(idField('')) && field !== idField(keyNow())) delete notified[field];
   const run = async () => {
     for (;;) {
       await condition(() => !isTold());
@@ -60,11 +77,13 @@ export function keepNotifying(
       if (defers?.() === true && key !== 'ended') notified[`due ${topic}`] = key;
       else if (present?.key === key) {
         const { kind, text } = present;
+        const id = (notified[idField(key)] ??= nextId(kind));
         // A store that refuses it says so in its own log.
         await storeCalls()
-          .notify({ kind, subject, text })
+          .notify({ id, kind, subject, text })
           .catch(() => {});
       }
+      delete notified[idField(key)];
       notified[topic] = key;
     }
   };

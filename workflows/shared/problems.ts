@@ -3,11 +3,12 @@
  * servers first, so that the text begins with the effect. Another notification follows only if
  * the run has stopped another server, if the remedy has changed, or if a server serves again.
  */
-import { condition, workflowInfo } from '@temporalio/workflow';
+import { condition } from '@temporalio/workflow';
 
 import type { Notice } from '../../activities/contract.ts';
 import { withoutOutput } from '../../core/text/without-output.ts';
 import { noOutage, type Outage } from '../../core/view/outage-view.ts';
+import { noticeIds } from './notices.ts';
 import { storeCalls } from './store-calls.ts';
 
 export interface RunProblem {
@@ -88,7 +89,7 @@ export async function keepReporting(told: Told, source: ProblemSource): Promise<
   };
   void forgetEnded(told, source);
   if (told.unconfirmed !== undefined) await send(told, told.unconfirmed);
-  let sent = 0;
+  const nextId = noticeIds('told');
   for (let seen = ''; ;) {
     const hasChanged = (): boolean => sight() !== seen;
     const pauseMs = Math.floor(Math.max(shortestPauseMs, (Date.now() - told.atMs) / 4));
@@ -120,8 +121,7 @@ export async function keepReporting(told: Told, source: ProblemSource): Promise<
     told.remedy = remedy;
     if (present?.kind === 'overdue') told.overdue = present.remedy;
     Object.assign(told, { members, atMs: Date.now(), isRoutine: present?.isRoutine === true });
-    const { workflowId, runId } = workflowInfo();
-    const id = `${workflowId}/${runId}/told-${(sent += 1)}/${news.kind}`;
+    const id = nextId(news.kind);
     await send(told, { id, kind: news.kind, subject: subject(news.kind), text: news.text });
     // The problem has ended and returned meanwhile.
     if (told.remedy !== remedy) seen = 'outdated';

@@ -27,6 +27,8 @@ export class ControlPlane {
   /** Until then, half of the attempts do their work and are repeated all the same. */
   losesAnswersUntilMs = 0;
   readonly notifications: Notice[] = [];
+  /** The store confirms a notification once this has ended. */
+  afterNotification?: () => Promise<void>;
   readonly model: NotificationModel;
   readonly results = new Map<string, ClusterResult>();
   /** As the server describes any schedule. */
@@ -147,6 +149,7 @@ function storeOf(rollouts: readonly ClusterRollout[], control: ControlPlane): Co
         notified.add(notice.id);
         control.model.check(notice);
         control.notifications.push(notice);
+        if (control.afterNotification) await control.afterNotification();
       },
     },
     runs: {
