@@ -107,6 +107,9 @@ export async function agent(options: ProcessOptions): Promise<void> {
 }
 
 export async function control(options: ControlOptions): Promise<void> {
+  // During startup there is nothing to drain, and the SDK's own handler would swallow the signal.
+  let stop = (): void => process.exit();
+  onStop(() => stop());
   const log = processLog('control', options.logFormat);
   const target = targetOf(options);
   const config = options.config === undefined ? null : await readControlConfig(options.config);
@@ -133,11 +136,11 @@ export async function control(options: ControlOptions): Promise<void> {
   log(`control worker${markers.ready}${config === null ? '' : ', with the store'}`);
   const stopped = new AbortController();
   if (config !== null) void keepChecking({ target, config, log, signal: stopped.signal });
-  onStop(() => {
+  stop = () => {
     stopped.abort();
     worker.shutdown();
     store?.shutdown();
-  });
+  };
   await Promise.all([worker.run(), store?.run()]);
   health?.close();
   await connection.close();

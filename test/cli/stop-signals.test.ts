@@ -1,4 +1,4 @@
-/** A supervisor may stop a service as soon as that has said that it is ready. */
+/** A supervisor may stop a service as soon as that has said that it is ready, or that it waits. */
 import { existsSync } from 'node:fs';
 import { rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -59,3 +59,20 @@ describe('SIGTERM at the moment of the ready line', () => {
     });
   });
 });
+
+test.runIf(isExhaustive && !missing('temporal'))(
+  'SIGTERM ends a control worker that has reached Temporal, and waits for PostgreSQL',
+  async () => {
+    const { root, port } = await makeDevPlace();
+    const config = join(root, 'control.json');
+    const postgres = { url: `postgres://quorumshift@127.0.0.1:${port}/store` };
+    await writeFile(config, JSON.stringify({ controlDir: join(root, 'control'), postgres }));
+    const server = await startTestServer();
+    onTestFinished(() => server.kill());
+    const target = ['--address', server.address, '--namespace', 'default'];
+    const args = ['control', '--wait', '--config', config, ...target];
+    const { code, stderr } = await runCli(args, { env: stoppedAt('waiting:') });
+    expect(stderr).toContain(postgres.url);
+    expect(code).toBe(0);
+  },
+);
