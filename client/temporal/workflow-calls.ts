@@ -13,6 +13,7 @@ import {
   WorkflowUpdateRPCTimeoutOrCancelledError,
   type Client,
   type WorkflowExecutionDescription,
+  type WorkflowHandle,
 } from '@temporalio/client';
 import { ApplicationFailure } from '@temporalio/common';
 
@@ -321,8 +322,7 @@ export class WorkflowCalls {
       id = latest;
       const signed = await this.#signedDecision(workflowId, id, request.decides);
       const argument = { operationId, by: this.identity, ...extra, ...signed };
-      // With the run's id, the request cannot reach a migration that has started since.
-      const handle = this.client.workflow.getHandle(workflowId, run.runId);
+      const handle = chainHandle(this.client, run);
       options?.signal?.throwIfAborted();
       try {
         const accepted = await this.client.withDeadline(untilMs, () =>
@@ -342,6 +342,21 @@ export class WorkflowCalls {
       }
     }
   }
+}
+
+/**
+ * Addresses a run and the runs that continue it, but no migration that has started since. The run's
+ * own id would not do: if an update arrives in the task that continues as new, the closed run
+ * answers every retry with "workflow is closing".
+ */
+function chainHandle(
+  client: Client,
+  { workflowId, runId, raw }: WorkflowExecutionDescription,
+): WorkflowHandle {
+  const firstExecutionRunId = raw.workflowExecutionInfo?.firstRunId ?? '';
+  // Temporal names the first run since 1.25.
+  if (firstExecutionRunId === '') return client.workflow.getHandle(workflowId, runId);
+  return client.workflow.getHandle(workflowId, undefined, { firstExecutionRunId });
 }
 
 export function controlUnreachable(action: string, subject: string, cause?: unknown): Error {
