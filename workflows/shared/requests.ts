@@ -79,6 +79,8 @@ export function serveUpdates<State extends Requestable, Requests>(
       verify?.({ name, given })?.then(() => take(given)) ?? take(given);
     const validator = (given: Given) => {
       check?.(name);
+      // Temporal recognizes a retry only within one run. Its own effect must not refuse it.
+      if (state.operationIds.includes(given.operationId)) return;
       table[name].check?.(state, given);
     };
     setHandler(update, handler, { validator });

@@ -237,3 +237,17 @@ test('a probe reports a low disk at once, and only a new measurement clears it [
   });
   expect(notices).toEqual([true, true, false]);
 });
+
+test('a request that is retried after the run has continued as new is not refused', async () => {
+  const fleet = await openFleet();
+  const run = fleet.migrate('c1/n1', { approval: 'manual' });
+  await fleet.waits(run, 'approval');
+  const first = fleet.server.runOf(run);
+  fleet.server.suggestContinueAsNew(run);
+  await fleet.request(run, 'rollback', { operationId: 'once' });
+  await fleet.until(() => fleet.server.runOf(run) !== first);
+
+  await fleet.request(run, 'rollback', { operationId: 'once' });
+  await expect(fleet.request(run, 'rollback')).rejects.toThrow('already rolling back');
+  expect(await fleet.ends(run)).toBe('rolled-back');
+});
