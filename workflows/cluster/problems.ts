@@ -38,7 +38,9 @@ export function reportProblems(state: ClusterState): void {
         state.members.map((one) => [one.stage, stopOf(one)?.isDown, !one.report?.soakProblem]),
         state.departures?.silent,
       ]),
-    hasStoppedServer: () => state.members.some((one) => stopOf(one) !== undefined),
+    // A pause hides other waits, such as that of a member which an interrupted run left down.
+    mayHaveStoppedServer: () =>
+      state.paused || state.members.some((one) => stopOf(one) !== undefined),
     look: () => lookAtGroup(state),
     // Before 0.12.0, the fleet sent these itself.
     subject: (kind) =>

@@ -43,7 +43,7 @@ export function notifyAbout(state: ReplicaState): () => Promise<unknown> {
     problem: () => problemOf(state),
     isUndecided: () => notified['run'] !== undefined && notified['run'] !== '',
     progress: () => `${isNodeStopped(modeOf(state), phaseOf(state))}`,
-    hasStoppedServer: () => isNodeStopped(modeOf(state), phaseOf(state)),
+    mayHaveStoppedServer: () => isNodeStopped(modeOf(state), phaseOf(state)),
     look: () => lookAtNode(state),
     subject: () => subject,
   });

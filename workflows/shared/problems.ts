@@ -48,7 +48,8 @@ export interface ProblemSource {
   readonly isUndecided: () => boolean;
   /** Changes when a server may have stopped or started. */
   readonly progress: () => string;
-  readonly hasStoppedServer: () => boolean;
+  /** If not, a routine notification does not ask the servers. */
+  readonly mayHaveStoppedServer: () => boolean;
   readonly look: () => Promise<Outage>;
   readonly subject: (kind: Notice['kind']) => string;
 }
@@ -103,7 +104,7 @@ export async function keepReporting(told: Told, source: ProblemSource): Promise<
     if (problem()?.remedy !== told.overdue) delete told.overdue;
     if (seen === '') continue;
     const before = problem();
-    const isWell = before?.isRoutine && told.members.length === 0 && !source.hasStoppedServer();
+    const isWell = before?.isRoutine && told.members.length === 0 && !source.mayHaveStoppedServer();
     const outage = isWell ? noOutage : await look();
     const present = problem();
     const isOutdated = (): boolean => problem()?.remedy !== before?.remedy;
