@@ -1,10 +1,12 @@
 /** All activities of an agent, by the names under which workflows call them. */
-import { contractVersion } from '../core/ids.ts';
+import { contractVersion, replicaText } from '../core/ids.ts';
 import { isStepPhase, phaseNames, type StepPhase } from '../core/phases.ts';
-import type { AgentContext } from './agent-context.ts';
+import { writeControl } from '../storage/binding/record/control-file.ts';
+import { checkAddressee, recordStore, type AgentContext } from './agent-context.ts';
 import { logged } from './agent-log.ts';
 import type {
   ControlActivities,
+  ControlRequest,
   DecisionRequest,
   HostActivities,
   StepActivities,
@@ -14,7 +16,6 @@ import type {
 import { checkFinalize } from './control/check-finalize.ts';
 import { keepAlive } from './control/keep-alive.ts';
 import { marking, unlessReverted } from './control/last-seen.ts';
-import { setControl } from './control/pause-and-throttle.ts';
 import {
   decideToAccept,
   decideToGoForward,
@@ -101,7 +102,8 @@ export function createHostActivities(context: AgentContext): HostActivities {
         async () => {
           const { plannedStopSeconds } = context.config;
           const answer = await preflight(context, request);
-          return plannedStopSeconds === undefined ? answer : { ...answer, plannedStopSeconds };
+          const planned = plannedStopSeconds !== undefined && { plannedStopSeconds };
+          return { ...answer, ...planned, hasDefaultRescue: true as const };
         },
         ({ findings }) => {
           const failed = findings.filter(({ ok }) => !ok).map(({ check }) => check);
@@ -157,4 +159,14 @@ export function createControlActivities(context: AgentContext): ControlActivitie
     readMember: asActivity((request) => readMember(context, request, absence.check())),
     transferLeadership: asActivity((request) => transferLeadership(context, request)),
   };
+}
+
+/** Writes the pause and throttle to the file that running bulk work reads. */
+export async function setControl(context: AgentContext, request: ControlRequest): Promise<void> {
+  checkAddressee(context, request);
+  const { order, paused, bytesPerSecond, heldBy } = request;
+  await writeControl(recordStore(context, request), { order, paused, bytesPerSecond }, heldBy);
+  const replica = replicaText(request.replica);
+  const limit = bytesPerSecond === null ? 'without a limit' : `at ${bytesPerSecond} bytes/s`;
+  context.log(`${replica}: ${paused ? 'paused' : 'not paused'}, ${limit}`, { replica });
 }

@@ -6,13 +6,12 @@ import type { FastifyBaseLogger, FastifyInstance, RawServerDefault } from 'fasti
 import type { ZodTypeProvider } from 'fastify-type-provider-zod';
 
 import type { Editor } from '../client/schedules/pinning.ts';
+import { storeReader } from '../client/resume/store-reader.ts';
 import { ClusterClient } from '../client/temporal/cluster-client.ts';
 import { FleetClient } from '../client/temporal/fleet-client.ts';
 import { MachineClient } from '../client/temporal/machine-client.ts';
 import { MigrationClient } from '../client/temporal/migration-client.ts';
 import { ScheduleClient } from '../client/temporal/schedule-client.ts';
-import type { StoreReader } from '../client/temporal/temporal-sources.ts';
-import { openRollouts, recallRun } from '../control/runs/recall-run.ts';
 import type { ControlStore } from '../control/store/control-store.ts';
 import type { Authentication } from './auth/authentication.ts';
 import type { EventStreams } from './events/event-stream.ts';
@@ -44,18 +43,13 @@ export function clientsOf(
     migrations: new MigrationClient({ client, identity, knownHosts, keyDir, runs }),
     clusters: new ClusterClient({ client, identity, keyDir, runs }),
     fleets: new FleetClient({ client, identity, keyDir, runs }),
-    schedules: new ScheduleClient({ client, identity }),
+    schedules: new ScheduleClient({ client, identity, runs }),
     machines: new MachineClient(client),
     keyDir,
   });
 }
 
-export function storeReader(store: ControlStore): StoreReader {
-  return {
-    recall: (request) => recallRun(store, request),
-    openRollouts: () => openRollouts(store),
-  };
-}
+export { storeReader };
 
 /** The identity for reads, which are not recorded. */
 export const reader = 'api';

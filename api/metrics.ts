@@ -26,8 +26,8 @@ export class ApiMetrics {
     const registers = [this.#registry];
     collectDefaultMetrics({ register: this.#registry });
     // These gauges are named like counters. Each is the sum of another gauge.
-    for (const of of ['handles', 'requests', 'resources']) {
-      this.#registry.removeSingleMetric(`nodejs_active_${of}_total`);
+    for (const kind of ['handles', 'requests', 'resources']) {
+      this.#registry.removeSingleMetric(`nodejs_active_${kind}_total`);
     }
     this.#requests = new Histogram({
       name: 'quorumshift_api_request_seconds',
@@ -101,6 +101,25 @@ export class ApiMetrics {
           if (waits !== undefined) this.set({ kind, name, waits }, 1);
         }
         for (const { kind, name, waits } of seen?.waiting ?? []) this.set({ kind, name, waits }, 1);
+      },
+    });
+  }
+
+  /** Reports the rollouts that were terminated or lost. */
+  showLostRollouts(read: () => Promise<readonly { workflowId: string; cause: string }[]>): void {
+    const rollouts = inTime(read);
+    addGauge({
+      name: 'quorumshift_rollout_interrupted',
+      help: '1 for each rollout whose workflow was terminated or lost',
+      labelNames: ['kind', 'name', 'cause'],
+      registers: [this.#registry],
+      async collect() {
+        const seen = await rollouts();
+        this.reset();
+        for (const { workflowId, cause } of seen ?? []) {
+          const [kind = '', name = ''] = workflowId.split('/');
+          this.set({ kind, name, cause }, 1);
+        }
       },
     });
   }

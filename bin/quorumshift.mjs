@@ -16,6 +16,6 @@ const isBundled = () => changedMs(bundle) > changedMs(new URL('.tsbuildinfo', co
 if (existsSync(main)) {
   await import((isBundled() ? bundle : main).href);
 } else {
-  console.error('quorumshift is not built yet: run "npm ci && npm run build" in its directory.');
+  console.error('quorumshift is not built yet: run "npm run build" in its directory.');
   process.exitCode = 1;
 }

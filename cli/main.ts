@@ -8,28 +8,8 @@ import { CommanderError } from 'commander';
 
 import { exitCodes } from '../core/error-registry.ts';
 import { fail } from '../core/errors.ts';
-import { buildProgram, purpose } from './program/build-program.ts';
+import { buildProgram } from './program/build-program.ts';
 import { logError, printError, type OutputFormat } from './text/output.ts';
-
-const firstSteps = `${purpose}
-
-To see a rollout without any setup: quorumshift demo
-To migrate Consul, Nomad or Vault:  quorumshift migrate --help
-
-To migrate node n1 of cluster kv on machine m1:
-
-  1. Start a Temporal server and this machine's agent, and leave them running:
-       quorumshift dev --config agent.json
-  2. Run the checks, which change nothing:
-       quorumshift plan kv/n1 --host m1 \\
-         --source local:///data/a --target rocksdb:///data/b
-  3. Migrate: run the same command with "start --wait" instead of "plan".
-  4. Keep the target, or roll back:
-       quorumshift finalize kv/n1
-       quorumshift rollback kv/n1
-
-All commands: quorumshift --help
-`;
 
 /** Needed for errors both before and after the options are parsed. */
 function outputFormat(): OutputFormat {
@@ -45,16 +25,11 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
 });
 
 const given = process.argv.slice(2);
-if (given.length === 0) {
-  process.stderr.write(firstSteps);
-  process.exitCode = exitCodes.usage;
-} else {
-  try {
-    await (await buildProgram(given)).parseAsync();
-  } catch (error) {
-    // Workers that were created but never ran would keep the process alive and swallow its signals.
-    process.exit(endOf(error));
-  }
+try {
+  await (await buildProgram(given)).parseAsync();
+} catch (error) {
+  // Workers that were created but never ran would keep the process alive and swallow its signals.
+  process.exit(endOf(error));
 }
 
 /**

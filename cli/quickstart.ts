@@ -24,6 +24,7 @@ import { nodeFileLayer } from '../storage/files/node-file-layer.ts';
 import { runTool } from '../storage/os/run-command.ts';
 import { endsText } from '../worker/agent/crash-counter.ts';
 import { startDev } from '../worker/dev/dev.ts';
+import { useOnlyOwnServers } from '../worker/dev/own-servers.ts';
 import { connectClient } from '../worker/temporal/temporal-connection.ts';
 import { identity } from './connection/identity.ts';
 import { interruptedCode, onStop } from './stop-signals.ts';
@@ -55,6 +56,7 @@ const holdScript = `touch "$0/reached" || exit 0; while [ -d "$0" ] && kill -0 $
 const needsOperator = ['failed', 'held', 'cancelled'];
 
 async function quickstart(): Promise<void> {
+  useOnlyOwnServers();
   const root = await mkdtemp(join(tmpdir(), 'quorumshift-quickstart-'));
   const data = join(root, 'data');
   await mkdir(join(data, 'a'), { recursive: true });

@@ -6,6 +6,7 @@ import type { ProofName, StepProgress } from '../activities/contract.ts';
 import type { ReplicaName } from '../core/ids.ts';
 import type { Loss } from '../core/migration/losses.ts';
 import type { Override } from '../core/migration/overrides.ts';
+import type { ResumeForm } from '../core/situation/commands.ts';
 import type { Accepted, MigrationStatus } from '../workflows/messages.ts';
 import type { PlanAnswer } from '../workflows/replica/plan-replica.ts';
 import type { MigrationRequest } from './migration-request.ts';
@@ -80,7 +81,7 @@ export interface Migrations {
     options?: OperationOptions,
   ): Promise<Accepted>;
   /** Ends a pause, retries a step that waits for an operator, or continues an interrupted run. */
-  resume(replica: MigrationRun, options?: OperationOptions): Promise<Accepted>;
+  resume(replica: MigrationRun, options?: OperationOptions & ResumeForm): Promise<Accepted>;
   /** Approves the cutover, based on this proof. @throws `proof.stale` */
   approve(replica: MigrationRun, proof: ProofName, options?: OperationOptions): Promise<Accepted>;
   /** Throttles copies and comparisons; null removes the limit. */

@@ -4,6 +4,7 @@
  */
 import type { Role } from '../control/store/token-table.ts';
 import { overrideNames, standingNames, type Override } from '../core/migration/overrides.ts';
+import { formOf } from '../core/situation/commands.ts';
 import type { BodyName, BodyOf } from '../schemas/http/steering.ts';
 import type { Accepted } from '../workflows/messages.ts';
 import type { ControlPlane, Schedules } from './control-plane.ts';
@@ -86,10 +87,11 @@ export const migrationRequests = {
   },
   resume: {
     role: 'operate',
-    body: 'plain',
-    description: 'continue after a pause or an interruption, or retry a failed step',
+    body: 'resume',
+    description: 'continue an interrupted migration, lift a pause, or retry a failed step',
     command: { waits: true, overrides: overrideNames },
-    send: ({ migrations }, replica, _body, options) => migrations.resume(replica, options),
+    send: ({ migrations }, replica, body, options) =>
+      migrations.resume(replica, { ...options, ...formOf(body) }),
   },
   allow: {
     ...allowRequest,
@@ -165,11 +167,11 @@ export const clusterRequests = {
   },
   resume: {
     role: 'operate',
-    body: 'plain',
-    description: 'continue after a pause or an interruption, or retry what failed',
-    summary: 'Continue after a pause or an interruption, and retry what failed',
+    body: 'resume',
+    description: 'continue an interrupted rollout, lift a pause, or retry what failed',
     command: { waits: true, overrides: overrideNames },
-    send: ({ clusters }, cluster, _body, options) => clusters.resume(cluster, options),
+    send: ({ clusters }, cluster, body, options) =>
+      clusters.resume(cluster, { ...options, ...formOf(body) }),
   },
   allow: {
     ...allowRequest,
@@ -235,10 +237,11 @@ export const fleetRequests = {
   },
   resume: {
     role: 'operate',
-    body: 'plain',
-    description: 'continue after a pause, a stop or an interruption, and retry what failed',
+    body: 'resume',
+    description: 'continue an interrupted rollout, lift a pause or stop, or retry what failed',
     command: { waits: true, overrides: standingNames },
-    send: ({ fleets }, fleet, _body, options) => fleets.resume(fleet, options),
+    send: ({ fleets }, fleet, body, options) =>
+      fleets.resume(fleet, { ...options, ...formOf(body) }),
   },
   allow: {
     ...allowRequest,

@@ -17,7 +17,7 @@ export interface PhaseDefinition {
   readonly rollback?: 'discard' | 'rollback-stop';
   /** A step of a rollback before which the target is still the primary, and unchanged. */
   readonly isCancellable?: true;
-  /** The step may read a whole copy before it deletes the other one (CUT-11). */
+  /** The step may read a whole copy before it gives up the other one (CUT-7, CUT-11, CUT-17). */
   readonly readsFirst?: true;
 }
 
@@ -79,6 +79,7 @@ export const phases = {
     saysBack: 'roll back: make the new source the primary',
     kind: 'change',
     node: 'down',
+    readsFirst: true,
     ...beforeSwap,
   },
   repoint: {
@@ -93,6 +94,7 @@ export const phases = {
     saysBack: 'roll back: move the new source to its path',
     kind: 'change',
     node: 'down',
+    readsFirst: true,
     ...afterSwap,
   },
   replace: { says: "replace the replica's program", kind: 'hook', node: 'down', ...afterSwap },
@@ -180,7 +182,12 @@ export const phases = {
     kind: 'hook',
     node: 'down',
   },
-  unfence: { says: 'roll back: unfence the source', kind: 'change', node: 'down' },
+  unfence: {
+    says: 'roll back: unfence the source',
+    kind: 'change',
+    node: 'down',
+    readsFirst: true,
+  },
   'replace-back': { says: 'roll back: restore the previous program', kind: 'hook', node: 'down' },
   'start-back': { says: 'roll back: start the replica on the source', kind: 'hook', node: 'down' },
   'probe-back': {

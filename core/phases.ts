@@ -9,6 +9,7 @@
  * A stopped replica:
  *
  *     a process still holds files:       look → stop-again
+ *     a copy changed during a wait:      swap → discard, or in a reversal → copy
  *     the target was written to:         rollback-digest → copy → … → probe → ended
  *       (a reversal, which copies the target back into a fresh instance)
  *     a rollback finds a copy damaged:   → rollback-fence → … → rollback-digest decides again
@@ -80,11 +81,12 @@ export type StepOutcome =
   | 'done'
   /** look: a process still holds files. */
   | 'held'
-  /** validate, digest-again, rollback-digest, rollback-validate, forward-digest: states differ. */
+  /** The validations, the digests, and a stopped replica's swap: states differ. */
   | 'different'
   /**
    * Live, validate and the swaps: the mirror failed and was detached (DUAL-8). Stopped, in a
-   * rollback: the copy that the step relies on is damaged or gone (CUT-11).
+   * rollback: the copy that the step relies on is damaged or gone (CUT-11). Stopped, swap: the
+   * target is ahead of its proof.
    */
   | 'lost'
   /**

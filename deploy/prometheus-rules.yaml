@@ -21,6 +21,14 @@ groups:
         annotations:
           summary: 'A migration has kept {{ $labels.replica }} stopped for longer than planned'
           description: '"quorumshift status {{ $labels.replica }}" shows why.'
+      - alert: QuorumshiftRolloutInterrupted
+        expr: max without (instance) (quorumshift_rollout_interrupted) > 0
+        for: 3m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'The rollout of {{ $labels.kind }} {{ $labels.name }} was {{ $labels.cause }}'
+          description: '"quorumshift {{ $labels.kind }} status {{ $labels.name }}" shows whether a node is down, and how to continue.'
       - alert: QuorumshiftWaitsForApproval
         expr: sum by (kind) (max without (instance) (quorumshift_waiting{waits=~"approval|wave-approval"})) > 0
         for: 15m

@@ -87,6 +87,8 @@ export interface Discovered {
   readonly from: LogStore;
   readonly access: ServerAccess;
   readonly cluster: FoundCluster;
+  /** The cluster's name in this machine's records. No other name may migrate that storage. */
+  readonly recordedAs?: string | undefined;
 }
 
 export interface Condition {
@@ -100,6 +102,8 @@ export interface Condition {
   readonly voters: number;
   /** While it waits to be unsealed by hand. */
   readonly keys?: UnsealKeys;
+  /** While it is sealed: the executable that unseals it. */
+  readonly command?: string;
   readonly problem: string | null;
 }
 
@@ -113,6 +117,25 @@ export interface OutputQuestion {
   readonly replica: ReplicaName;
   /** Of the unit's log; null for the output of the program's validator. */
   readonly period: Period | null;
+}
+
+/** A copy that a migration has moved aside. */
+export interface KeptCopy {
+  readonly path: string;
+  readonly bytes: number;
+  /**
+   * Why it must stay. `ahead`: its log is not known to end within the server's. `other-files`: it
+   * has `otherFile`, which the server lacks (CUT-23).
+   */
+  readonly neededBecause: 'open' | 'ahead' | 'other-files' | null;
+  readonly otherFile?: string;
+}
+
+export interface DiskUse {
+  readonly member: string;
+  /** Its storage, its `vault.db` and the kept copies, as `du` counts them. */
+  readonly bytesOnDisk: number;
+  readonly keptCopies: readonly KeptCopy[];
 }
 
 /** What a machine's records say about its member in one rollout. */
@@ -161,6 +184,8 @@ export interface MachineCalls extends EnrollmentCalls, FullDiskCalls {
   admitAgent(namespace: string): Promise<void>;
   keepJob(job: Job): Promise<void>;
   records(rollout: ClusterRollout): Promise<MemberRecord[]>;
+  /** It opens the storage, so call it only while no step runs. */
+  diskUse(rollout: ClusterRollout): Promise<DiskUse[]>;
   serverOutput(question: OutputQuestion): Promise<string[]>;
   /** Why its member's finalize would be refused now (SITE-7). */
   finalizeObstacles(): Promise<string[]>;

@@ -5,7 +5,7 @@ import { homedir } from 'node:os';
 import { join } from 'node:path';
 
 import { fail, messageOf } from '../core/errors.ts';
-import { clientSettings } from '../core/raft/client-settings.ts';
+import { clientSettings, variableInUse } from '../core/raft/client-settings.ts';
 import type { ProgramName } from '../core/raft/programs.ts';
 import {
   certificatesIn,
@@ -36,12 +36,14 @@ export async function shellCredentials(
   const secrets: Secrets = {};
   const sources: string[] = [];
   for (const name of secretNames.filter((one) => given[one] === undefined)) {
-    for (const source of clientSettings[program][name]) {
+    for (const source of clientSettings[program][name].map((one) => variableInUse(one, env))) {
       const text = await contentOf(name, source, env).catch((cause: unknown) => {
         const file = isInline(source) || !env[source] ? '' : ` in ${env[source]}`;
         const reason = `the ${titles[name]} from ${source} cannot be read${file}: ${messageOf(cause)}`;
         throw fail('usage.invalid', { reason }, { cause });
       });
+      // That file replaces the one in the home directory, which may be for another cluster.
+      if (text === '' && source.endsWith('TOKEN_PATH') && env[source]) break;
       if (text === '') continue;
       secrets[name] = text;
       sources.push(`the ${titles[name]} from ${source}`);
@@ -66,7 +68,7 @@ async function contentOf(
   }
   const value = env[source] ?? '';
   if (value === '' || isInline(source)) return parsed(Buffer.from(value));
-  if (!source.endsWith('PATH')) return parsed(await readFile(value));
+  if (!source.endsWith('CAPATH')) return parsed(await readFile(value));
   const paths = (await readdir(value, { recursive: true })).map((name) => join(value, name));
   const files = paths.filter((path) => statSync(path, { throwIfNoEntry: false })?.isFile());
   const texts = await Promise.all(files.map((file) => readFile(file, 'utf8')));

@@ -31,6 +31,7 @@ export const callSteps: Readonly<Record<keyof MachineCalls, Step>> = {
   acceptsSecrets: reads('the check of the credentials'),
   discover: reads('the discovery of its server'),
   records: reads('its records'),
+  diskUse: reads('the size of its storage'),
   serverOutput: reads('the server’s log'),
   finalizeObstacles: reads('the checks before finalize'),
   finalizeWarnings: reads('the checks before finalize'),

@@ -7,6 +7,7 @@ import { z } from 'zod';
 
 import { standingNames } from '../core/migration/overrides.ts';
 import { clusterRolloutSchema } from './cluster-rollout.ts';
+import { accountsSchema } from './situation.ts';
 
 const decision = z.object({ by: z.string(), reason: z.string() });
 
@@ -39,9 +40,13 @@ const keptClusterSchema = z.object({
   isAmended: z.boolean(),
   /** An operator has throttled the cluster itself, and not its fleet. */
   isThrottledAlone: z.boolean(),
-  /** It is neither soaking nor failed, so it has a slot in its fleet. */
+  /** It has a slot in its fleet, or has failed while a member may be out of service. */
   isMoving: z.boolean(),
-  /** The rollout or a member's migration is abandoned. */
+  /** The operators' pauses and abandons of the rollout and its members. Absent before 0.13.0. */
+  accounts: accountsSchema.exactOptional(),
+  /** By member and migration, the downtime of the attempts that were rolled back. */
+  downtimes: z.record(z.string(), z.record(z.string(), z.number())).exactOptional(),
+  /** For releases before 0.13.0: one of the accounts has an abandon. */
   hasAbandon: z.boolean(),
   /** Who gave the approval, once a member has been stopped under it. */
   approvedBy: z.string().nullable(),

@@ -127,6 +127,8 @@ export const rolloutPolicySchema = z
      * it, for a run that began with single migrations, whose cutovers need no permission.
      */
     continuesSingles: z.boolean().exactOptional(),
+    /** With `false`, a stopped member stays down while its rollout is interrupted (AVAIL-6). */
+    rescue: z.boolean().exactOptional(),
     /** A cluster that is unhealthy, unreachable or refused for this long is left untouched. */
     skipBlockedAfterSeconds: z.number().int().min(1).max(31_536_000).exactOptional(),
     /**
@@ -170,6 +172,10 @@ export const rolloutPolicySchema = z
       message: 'is set only by "migrate": remove it',
     },
   )
+  .refine(({ rescue, replica }) => rescue !== false || replica.rescueAfterSeconds === undefined, {
+    path: ['rescue'],
+    message: 'is false, but "replica.rescueAfterSeconds" asks for a rescue: remove one of them',
+  })
   .refine(({ shape, compact }) => shape !== 'binary' || compact !== true, {
     path: ['compact'],
     message: 'has no meaning for shape "binary", which moves no storage: remove it',

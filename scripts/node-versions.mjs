@@ -1,5 +1,5 @@
-// npm run test:nodes [-- 22 24 …]: the native modules, the client behind a proxy, and the
-// quickstart, on the newest release of each supported Node besides the one that runs this. Their
+// npm run test:nodes [-- 22 24 newest …]: the native modules, the client behind a proxy, and the
+// quickstart, on the last release of each supported Node besides the one that runs this. Their
 // programs come from the npm registry.
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
@@ -38,7 +38,8 @@ async function passes(node, env) {
   const files = ['package/native-parts', 'storage/families/damage/failed-scans'];
   const tests = [program('vitest/vitest.mjs'), 'run', ...files.map((file) => `dist/test/${file}`)];
   const quickstart = [join(root, 'dist', 'cli', 'quickstart.js')];
-  const waits = [program('vitest/vitest.mjs'), 'run', 'dist/test/api/real-proxy'];
+  // The file's other case builds an earlier release, and runs the same client.
+  const waits = [program('vitest/vitest.mjs'), 'run', 'dist/test/api/real-proxy', '-t', 'today'];
   const withTraefik = { ...env, QUORUMSHIFT_EXHAUSTIVE: '1', QUORUMSHIFT_INSTALL_TOOLCHAINS: '1' };
   const codes = [
     await run(node, tests, { env }),
@@ -52,8 +53,8 @@ await launch(async () => {
   requireNode();
   await install();
   await build();
-  const env = temporalEnvironment(await temporal({ external: false }));
-  const asked = process.argv.slice(2);
+  const env = temporalEnvironment(await temporal());
+  const asked = process.argv.slice(2).map((name) => (name === 'newest' ? supported.at(-1) : name));
   const failed = [];
   for (const major of asked.length > 0 ? asked : supported) {
     const node = await nodeProgram(major);

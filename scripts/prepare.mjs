@@ -1,7 +1,7 @@
 // What every launcher does first on a fresh machine: install what is missing, build, find a
 // Temporal server. Plain Node without dependencies: it runs before node_modules exists.
 import { spawn } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, readFileSync, statSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 
@@ -17,6 +17,8 @@ export class LauncherError extends Error {}
  * Ends the process with one clear line for a {@link LauncherError}, with the stack for the rest.
  */
 export async function launch(main) {
+  // npm, Vite and Vitest would each act differently with the shell's value.
+  delete process.env.NODE_ENV;
   try {
     process.exitCode = await main();
   } catch (error) {
@@ -35,6 +37,12 @@ export function requireNode() {
   throw new LauncherError(
     `Node ${process.versions.node} is too old: quorumshift needs ${wanted} or newer (nodejs.org).`,
   );
+}
+
+/** Whether the clone's owner has used sudo, so that a build would leave files of root there. */
+export function isSudo() {
+  const { uid } = statSync(root);
+  return process.getuid?.() === 0 && uid !== 0 && process.env.SUDO_UID === String(uid);
 }
 
 /** Runs `work` as a named part and prints how long it took. */
@@ -114,7 +122,7 @@ function installed() {
 export async function install() {
   if (installed()) return;
   await part('install packages (npm ci)', async () => {
-    const code = await run('npm', ['ci', '--no-audit', '--no-fund'], {
+    const code = await run('npm', ['ci', '--include=dev', '--no-audit', '--no-fund'], {
       signOfLife: 'npm is installing',
     });
     if (code !== 0) throw new LauncherError('npm ci failed: see above. Is the registry reachable?');
@@ -136,18 +144,14 @@ export async function build() {
 /**
  * A Temporal server for this machine, in the order that worker/dev/temporal-server-source.ts gives;
  * installs a binary when there is none. Needs the build.
- * @returns {Promise<{ address: string } | { binary: string }>}
+ * @returns {Promise<{ binary: string }>}
  */
-export async function temporal({ external }) {
+export async function temporal() {
   return part('Temporal server', async () => {
     const compiled = join(root, 'dist', 'worker', 'dev', 'temporal-server-source.js');
-    const { resolveTemporalServer } = await import(pathToFileURL(compiled).href);
+    const { findTemporalBinary } = await import(pathToFileURL(compiled).href);
     const log = (line) => console.log(`   ${line}`);
-    const source = await resolveTemporalServer({ env: process.env, external, install: true, log });
-    if (source.kind === 'external') {
-      log(`server at ${source.address} (${source.foundBy})`);
-      return { address: source.address };
-    }
+    const source = await findTemporalBinary({ env: process.env, install: true, log });
     log(`${source.binary}: server ${source.serverVersion} (${source.foundBy})`);
     return { binary: source.binary };
   });
@@ -161,7 +165,5 @@ export function onPath(name) {
 
 /** Environment that hands a found server on to what a launcher starts. */
 export function temporalEnvironment(server) {
-  return 'binary' in server
-    ? { QUORUMSHIFT_TEMPORAL_BIN: server.binary }
-    : { TEMPORAL_ADDRESS: server.address };
+  return { QUORUMSHIFT_TEMPORAL_BIN: server.binary };
 }

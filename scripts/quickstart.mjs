@@ -20,7 +20,7 @@ await launch(async () => {
   await build();
   const job = join(root, 'dist', 'cli', 'quickstart.js');
   if (!existsSync(job)) throw new LauncherError(`The build left no ${job}.`);
-  const server = await temporal({ external: true });
+  const server = await temporal();
   const env = temporalEnvironment(server);
   return run(process.execPath, [job, ...process.argv.slice(2)], { env });
 });

@@ -25,7 +25,7 @@ const shown = [
 
 await launch(async () => {
   await build();
-  const server = await temporal({ external: false });
+  const server = await temporal();
   const env = { ...temporalEnvironment(server), QUORUMSHIFT_SCREENSHOTS: made };
   const test = join('dist', 'test', 'web', 'screenshots.test.js');
   const code = await part('screenshots', () =>

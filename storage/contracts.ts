@@ -561,6 +561,8 @@ export interface Family {
    * snapshot. If absent, all freed bytes count.
    */
   unusedBytes?(uris: InstanceUris, context: OpenContext): Promise<number>;
+  /** Lists the snapshots that a rewrite drops. {@link unusedBytes} includes the abandoned ones. */
+  droppedSnapshots?(uris: InstanceUris, context: OpenContext): Promise<DroppedSnapshot[]>;
   /**
    * Estimates the part of {@link unusedBytes} that is unused space inside pages, which later writes
    * create again.
@@ -575,4 +577,10 @@ export interface Family {
 export interface StoredServer {
   readonly raftId: string;
   readonly address: string;
+}
+
+export interface DroppedSnapshot {
+  readonly path: string;
+  /** An `unfinished` one may still be written. A crash has left an `abandoned` one for good. */
+  readonly kind: 'older' | 'unfinished' | 'abandoned';
 }

@@ -11,6 +11,9 @@ import type { WithEffect } from '../core/migration/compaction.ts';
 import type { Hold } from '../core/migration/holds.ts';
 import type { Override, WithSiteTerms } from '../core/migration/overrides.ts';
 import type { Signed } from '../core/signed-orders.ts';
+import type { Account } from '../core/situation/answers.ts';
+import type { ResumeForm } from '../core/situation/commands.ts';
+import type { Resumed } from '../core/situation/situation.ts';
 import type { ClusterRollout, RolloutMember } from '../schemas/cluster-rollout.ts';
 import type { MigrationStatus } from '../schemas/http/migration.ts';
 import type {
@@ -61,8 +64,19 @@ export interface Allowance {
   readonly allow: readonly Override[];
 }
 
+/** Which holds a resume lifts. By default, those of the run and of all its parts. */
+export interface Lifting extends Pick<ResumeForm, 'lift'> {
+  /** A rollout takes back only the pause that it has passed on. */
+  readonly liftsOnlyOwn?: true;
+}
+
+/** Absent before 0.13.0. */
+export interface WithAccounts {
+  readonly accounts?: readonly Account[];
+}
+
 /** The response to every update. Its effect appears in the status. */
-export interface Accepted {
+export interface Accepted extends WithAccounts {
   /** Whether the request is new. False if this operation id had been seen before. */
   readonly fresh: boolean;
   /** The workflow is paused, so the request has no effect until it is resumed. */
@@ -74,9 +88,11 @@ export interface Accepted {
   readonly continued?: {
     /** Such as `kv/n1`, `cluster kv` or `fleet prod`. */
     readonly name: string;
-    /** It comes back with this pause or stop, which the next resume lifts. */
+    /** It comes back with this pause or stop. */
     readonly hold: Hold | null;
   };
+  /** A client makes this of the `accounts` that the run had when the resume arrived. */
+  readonly resumed?: Resumed;
 }
 
 /** The resume that has started a workflow. A retry of that request must not lift a pause. */
@@ -115,6 +131,8 @@ export interface MigrateReplicaRequest extends Signed, Marked, WithSiteTerms, Re
   readonly roster?: GroupRoster;
   /** Its rollout may keep the node stopped until the next window, so no agent may start it. */
   readonly holdsForWindow?: boolean;
+  /** Its rollout retries it, so its node is rescued even without a setting (AVAIL-6). */
+  readonly rescues?: boolean;
   /** Whether there is a control store, for its notifications and its lines in the audit log. */
   readonly notifies?: boolean;
   /** Search attributes that the namespace has; others must not be set. */
@@ -154,6 +172,7 @@ export type MemberOrder = Operation & {
   /** Sent with a rollback, because the members may have changed since the start. */
   readonly roster?: GroupRoster;
 } & OfCancel &
+  Lifting &
   WithSiteTerms &
   // A step that has not begun by `notAfterMs` (Unix time; the end of the window) needs a new
   // permission.
@@ -256,6 +275,10 @@ export interface MigrateClusterRequest extends Signed, WithSiteTerms, Resuming {
   readonly bytesPerSecond?: number | null;
   /** The fleet's deadline, after which no cutover happens. */
   readonly deadlineAtMs?: number | null;
+  /** Its fleet has restarted it without a slot, so it only brings a stopped member back. */
+  readonly needsSlot?: boolean;
+  /** False if an earlier release began its fleet, which therefore has no default rescue. */
+  readonly rescues?: boolean;
   readonly searchAttributes?: readonly string[];
 }
 
@@ -300,10 +323,10 @@ interface OfCancel {
   readonly cancelledMs?: number;
 }
 
-export interface SentMemberReport extends MemberReport, OfCancel, Marked {
+export interface SentMemberReport extends MemberReport, OfCancel, Marked, WithAccounts {
   /** Absent before 0.12.0. */
   readonly inputDigest?: string;
-  /** Its agent has rolled it back, under the policy's `rescueAfterSeconds`. */
+  /** Its rollback is a rescue, and no failure (AVAIL-6). */
   readonly isRescued?: true;
   /** It has started its node again by itself, after a failure that no operator has answered. */
   readonly isRestarted?: true;
@@ -336,15 +359,17 @@ interface OfSlot {
   readonly slotMs?: number;
 }
 
-interface OfFleet extends Operation, OfSlot, WithSiteTerms {
+interface OfFleet extends Operation, OfSlot, WithSiteTerms, Lifting {
   /** Another rollout of the cluster, begun while the order was on its way, ignores it. */
   readonly rolloutId?: string;
 }
 
 export type ClusterOrder = OfFleet &
   (
-    | { readonly order: 'pause' | 'resume' | 'approve' | 'complete' }
-    /** It has a slot for its second step. */
+    | { readonly order: 'pause' | 'approve' | 'complete' }
+    /** With `needsSlot`, it brings its stopped member back, and then waits for a slot. */
+    | { readonly order: 'resume'; readonly needsSlot?: true }
+    /** It has the slot that it waits for. */
     | { readonly order: 'next-step' }
     /** It ends, unless it has touched a member. */
     | { readonly order: 'give-up' }
@@ -363,7 +388,7 @@ export const unfollowedSignal = defineSignal<[{ readonly rolloutId: string }]>('
 
 export type ClusterReport = FleetStatus['clusters'][number];
 
-export interface SentClusterReport extends ClusterReport, OfSlot, WithEffect {
+export interface SentClusterReport extends ClusterReport, OfSlot, WithEffect, WithAccounts {
   /** Only deleted members remain, so an operator can skip it (ROLL-9). */
   readonly isDeleted?: true;
   /** It notifies of its own failures, as it does since 0.12.0. */

@@ -3,16 +3,24 @@ import { randomUUID } from 'node:crypto';
 
 import { z } from 'zod';
 
+import { defaultRescueSeconds } from '../../core/migration/rescue.ts';
+import { isInTransition } from '../../core/phases.ts';
+import { readControl } from '../../storage/binding/record/control-file.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import { readWhole, writeDurably } from '../../storage/files/durable-files.ts';
 import { checkAddressee, recordStore, type AgentContext } from '../agent-context.ts';
 import type { KeepAliveRequest } from '../messages/migration.ts';
 
 /** `id` changes with each call. A time would depend on a clock that may be set. */
-const contactSchema = z.object({ migrationId: z.string(), holds: z.boolean(), id: z.string() });
+const contactSchema = z.object({
+  migrationId: z.string(),
+  holds: z.boolean(),
+  rescues: z.boolean().optional(),
+  id: z.string(),
+});
 const maxContactBytes = 4096;
 
-/** Like a pause, it can only stall a migration, and so it needs no signed order. */
+/** It needs no signed order, because neither a pause nor the rollback of a stopped node does. */
 export async function keepAlive(context: AgentContext, request: KeepAliveRequest): Promise<void> {
   checkAddressee(context, request);
   const store = recordStore(context, request);
@@ -31,4 +39,26 @@ export async function readContact(
   const bytes = await readWhole(files, directory.contact, maxContactBytes);
   const contact = bytes && contactSchema.parse(JSON.parse(bytes.toString('utf8')));
   return contact?.migrationId === migrationId ? contact : null;
+}
+
+/** Null unless the node may need a rescue, and both the policy and the operators allow one. */
+export async function awaitedRescue(
+  store: RecordStore,
+): Promise<{ sign: string; patienceMs: number } | null> {
+  // `doctor` reports a record that cannot be read.
+  const record = await store.read().catch(() => null);
+  if (record?.migration == null) return null;
+  const { id, input, phase } = record.migration;
+  if (!isInTransition(phase)) return null;
+  // An unreadable file holds no request that could be obeyed, and must not keep the node down.
+  const contact = await readContact(store, id).catch(() => null);
+  const byDefault = contact?.rescues === true ? defaultRescueSeconds : undefined;
+  const { rescueAfterSeconds = byDefault } = input.policy;
+  if (rescueAfterSeconds === undefined) return null;
+  const control = await readControl(store.files, store.directory).catch(() => null);
+  const isPaused = control?.paused === true && control.order.lease === record.lease;
+  if (contact?.holds === true || isPaused) return null;
+  // The attempt does not count, because Temporal retries a step without its workflow.
+  const sign = [record.lease, record.token.step, contact?.id].join();
+  return { sign, patienceMs: rescueAfterSeconds * 1000 };
 }

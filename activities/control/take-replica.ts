@@ -1,11 +1,16 @@
 /** Takes the replica for a workflow, and reads its record. */
 import { fail } from '../../core/errors.ts';
+import { launcherVariable } from '../../core/migrate-launcher.ts';
+import { unknownAuthor } from '../../core/migration/holds.ts';
+import { hasStoppedNode } from '../../core/migration/step-facts.ts';
+import type { MigrationState } from '../../schemas/binding-record.ts';
 import { inputDigest } from '../../schemas/input-digest.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import { recoveryOf, wasRescued } from '../../storage/binding/migration/operator-recovery.ts';
 import { firstLease, ownReplica } from '../../storage/binding/migration/replica-lease.ts';
-import { readControl } from '../../storage/binding/record/control-file.ts';
+import { readControl, readHolds } from '../../storage/binding/record/control-file.ts';
 import { requireNotNewer } from '../../storage/binding/record/generation-stamp.ts';
+import { journaledOf } from '../../storage/binding/record/journal-times.ts';
 import { namingAlone, requireUnnamed } from '../../storage/binding/record/named-instances.ts';
 import { requireFamilies } from '../../storage/binding/record/record-families.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
@@ -25,9 +30,11 @@ import type {
   OwnActivityRequest,
   OwnAnswer,
 } from '../contract.ts';
+import { hooksOf } from '../hooks/hook-step.ts';
 import { includedVaultDb } from '../preflight/compaction-checks.ts';
 import { alarmsOf } from '../steps/live/host-reports.ts';
 import { modeOf, sharedStatus } from '../steps/live/storage-host-calls.ts';
+import { awaitedRescue, keepAlive } from './keep-alive.ts';
 
 /**
  * Makes the record name this migration, or takes it over from an earlier run.
@@ -61,14 +68,36 @@ export async function own(context: AgentContext, request: OwnActivityRequest): P
         return write();
       }),
   });
+  const { migrationId } = input;
+  const rescues = request.rescues === true && hasDefaultRescue(context, input);
+  const isRescued = async (isBack: boolean): Promise<boolean> =>
+    isBack &&
+    (rescues || input.policy.rescueAfterSeconds !== undefined) &&
+    wasRescued(store, migrationId);
+  const isAgain = owned.kind === 'ended' || record?.migration?.id === migrationId;
+  const journaled = isAgain ? await journaledOf(store, migrationId) : null;
   if (owned.kind === 'ended') {
-    const mayBe = owned.result === 'rolled-back' && input.policy.rescueAfterSeconds !== undefined;
-    return mayBe && (await wasRescued(store, input.migrationId))
-      ? { ...owned, isRescued: true }
-      : owned;
+    const rescued =
+      (await isRescued(owned.result === 'rolled-back')) && ({ isRescued: true } as const);
+    return { ...owned, ...rescued, ...(journaled && { journaled }) };
   }
-  const control = await controlOf(store, input.migrationId);
-  return { kind: 'owned', view: viewOf(owned.record, input.migrationId), control };
+  const view = viewOf(owned.record, migrationId);
+  // Later phases have had their keep-alives, and a full disk must not refuse a takeover.
+  if (rescues && view.phase === 'stop')
+    await keepAlive(context, { ...input, agentId, holds: false, rescues });
+  return {
+    kind: 'owned',
+    view,
+    control: await controlOf(store, migrationId),
+    ...(journaled && { journaled }),
+    ...(request.rescues && !rescues && { declinesRescue: true }),
+    ...((await isRescued(view.rollingBack)) && { isRescued: true }),
+  };
+}
+
+/** `migrate` rescues and retries by itself, and without a hook only a person starts the node. */
+function hasDefaultRescue(context: AgentContext, { replica }: MigrationInput): boolean {
+  return process.env[launcherVariable] === undefined && hooksOf(context, replica).start !== 'none';
 }
 
 /**
@@ -85,7 +114,20 @@ async function controlOf(
   const found = await readControl(files, directory).catch(() => null);
   if (found === null || found.order.lease < (await firstLease(store, migrationId))) return null;
   const { paused, bytesPerSecond } = found;
-  return { paused, bytesPerSecond };
+  const holds = paused ? await readHolds(store, found.order) : null;
+  return { paused, bytesPerSecond, ...(holds && { holds }) };
+}
+
+async function holdsAndStart(
+  store: RecordStore,
+  { id: migrationId, results }: MigrationState,
+): Promise<Pick<BindingAnswer, 'holds' | 'startedMs' | 'awaitsRescue' | 'isUnstopped'>> {
+  const { paused, holds = paused ? [{ kind: 'paused', ...unknownAuthor } as const] : [] } =
+    (await controlOf(store, migrationId)) ?? {};
+  const journaled = await journaledOf(store, migrationId);
+  const rescue = (await awaitedRescue(store)) && { awaitsRescue: true };
+  const unstopped = !hasStoppedNode(results) && { isUnstopped: true };
+  return { holds, ...rescue, ...unstopped, ...(journaled && { startedMs: journaled.startedMs }) };
 }
 
 /**
@@ -117,5 +159,6 @@ export async function readBinding(
     ...(recovery && { recovery }),
     ...alarms,
     ...(input && { input }),
+    ...(request.withHolds && record.migration && (await holdsAndStart(store, record.migration))),
   };
 }

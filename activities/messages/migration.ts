@@ -2,6 +2,8 @@
 import type { ReplicaName } from '../../core/ids.ts';
 import type { AnsweringAgent } from '../../core/migration/clone-detection.ts';
 import type { Space } from '../../core/migration/compaction.ts';
+import type { Downtime } from '../../core/migration/downtime.ts';
+import type { Hold } from '../../core/migration/holds.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import type { WithSiteTerms } from '../../core/migration/overrides.ts';
 import type { TightSpace } from '../../core/migration/space-budget.ts';
@@ -84,6 +86,8 @@ export interface PreflightAnswer {
   readonly mode: MigrationMode;
   /** As in the agent's configuration. Absent from earlier releases. */
   readonly plannedStopSeconds?: number;
+  /** Absent from agents before 0.13.0, which rescue only under `rescueAfterSeconds`. */
+  readonly hasDefaultRescue?: true;
 }
 
 export interface OwnActivityRequest extends Signed, Marked, WithSiteTerms {
@@ -96,6 +100,8 @@ export interface OwnActivityRequest extends Signed, Marked, WithSiteTerms {
   readonly expectedLease: number;
   /** Its rollout is approved, so an approval that is not valid is refused before the stop. */
   readonly isApproved?: true;
+  /** Arms the default rescue before any step stops the node (AVAIL-6). */
+  readonly rescues?: true;
 }
 
 /** What an operator approves: a proof's digest, and the generation that it was made for. */
@@ -139,30 +145,50 @@ export interface BindingRequest extends Addressee {
   readonly withAlarms?: true;
   /** Agents before 0.12.0 ignore it. */
   readonly withInput?: true;
+  /** Adds `holds` and `startedMs`. Agents before 0.13.0 ignore it. */
+  readonly withHolds?: true;
 }
 
 export interface BindingAnswer extends BindingView, Pick<SoakAnswer, 'alarms'> {
   /** The input of the open migration, if it was requested. */
   readonly input?: MigrationInput;
+  readonly holds?: readonly Hold[];
+  readonly startedMs?: number;
+  /** The agent starts the node if its workflow stays silent (AVAIL-6). */
+  readonly awaitsRescue?: boolean;
+  /** Its `stop` step has not succeeded, so the node may serve in any phase of a rollback. */
+  readonly isUnstopped?: boolean;
 }
 
 /** The last pause or throttle that was requested for a migration, by any workflow. */
 export interface RequestedControl {
+  /** Who has paused it; absent if the machine was not sent that. */
+  readonly holds?: readonly Hold[];
   readonly paused: boolean;
   readonly bytesPerSecond: number | null;
 }
 
-export type OwnAnswer =
+/** What the journal has of a migration that is taken over. */
+export interface Journaled extends Downtime {
+  readonly startedMs: number;
+}
+
+export type OwnAnswer = Ownership & { readonly journaled?: Journaled };
+
+type Ownership =
   | {
       readonly kind: 'owned';
       readonly view: BindingView;
       /** Null if nothing was requested for this migration yet. */
       readonly control: RequestedControl | null;
+      /** The default rescue does not apply to this node. */
+      readonly declinesRescue?: true;
+      readonly isRescued?: true;
     }
   | {
       readonly kind: 'ended';
       readonly result: 'finalized' | 'rolled-back' | 'abandoned';
-      /** The agent has rolled it back, under the policy's `rescueAfterSeconds`. */
+      /** Its rollback was a rescue (AVAIL-6). */
       readonly isRescued?: true;
     };
 
@@ -243,6 +269,8 @@ export interface AcceptRequest extends DecisionRequest {
 }
 
 export interface ControlRequest extends Addressee {
+  /** The authors of the pause. Agents before 0.13.0 ignore them. */
+  readonly heldBy?: readonly Hold[];
   /** The order of requests: the later one counts, even if it arrives first. */
   readonly order: { readonly lease: number; readonly version: number };
   readonly paused: boolean;
@@ -253,6 +281,8 @@ export interface KeepAliveRequest extends Addressee {
   readonly migrationId: string;
   /** The node stays down until the next request, however long that takes. */
   readonly holds: boolean;
+  /** The default rescue applies. */
+  readonly rescues?: boolean;
 }
 
 /** Heartbeat details of bulk steps; what `status` shows as progress. */

@@ -24,6 +24,11 @@ export function unchecked(what: string, remedy: string): Warning {
   return { warning: `${uncheckedPrefix}${what}`.slice(0, 500), remedy, status: 'unchecked' };
 }
 
+/** The result of a check that can never be made here. It has no remedy, and so is no warning. */
+export function uncheckable(what: string): Warning {
+  return unchecked(what, '');
+}
+
 /** Fails a check, with a remedy that depends on the cause. */
 export class Obstacle extends Error {
   readonly remedy: string;

@@ -1,5 +1,6 @@
 /** Runs the checks of a node's site, and applies the operator's overrides to them (SITE-1). */
 import { messageOf } from '../../core/errors.ts';
+import { hasVaultApi } from '../../core/raft/programs.ts';
 import {
   addOverrides,
   isAllowed,
@@ -16,7 +17,7 @@ import { ServerApi } from '../members/adapters/server-api.ts';
 import type { StopManner } from '../members/adapters/server-program.ts';
 import type { Site, SiteCheck } from '../server/site.ts';
 import { shrunkenText } from '../../core/raft/stop-verdict.ts';
-import { Obstacle, unchecked, type Check, type Warning } from './findings.ts';
+import { Obstacle, uncheckable, unchecked, type Check, type Warning } from './findings.ts';
 
 interface Asked extends WithSiteTerms {
   readonly input: MigrationInput;
@@ -88,6 +89,7 @@ export function unanswered(claim: string, error: unknown): Warning {
 export function settingCheck(site: Site): SiteCheck {
   const measure = async () => {
     const problem = await site.settingProblem();
+    if (problem === undefined) return uncheckable(`whether ${claim}: the agent cannot read it`);
     if (problem !== null) throw new Obstacle(problem, settingRemedy);
     return 'it does';
   };
@@ -111,7 +113,7 @@ export function groupChecks(
     measure: () => server.rejoins(new ServerApi(access), manner),
   };
   // Vault's autopilot keeps at least three voters.
-  if (input.standalone !== null || access.kind === 'vault') return [rejoins];
+  if (input.standalone !== null || hasVaultApi(access.kind)) return [rejoins];
   const measure = async () => {
     const shrunken = shrunkenText(await server.adapter(access).view());
     if (shrunken !== null) throw new Obstacle(shrunken, 'bring the missing server back');

@@ -5,6 +5,7 @@ import { readFile } from 'node:fs/promises';
 import { messageOf } from '../../core/errors.ts';
 import { parseReplica } from '../../core/ids.ts';
 import { uncheckedPrefix } from '../../core/migration/warnings.ts';
+import { hasVaultApi } from '../../core/raft/programs.ts';
 import type { AgentConfig, ServerAccess } from '../../schemas/agent-config.ts';
 import type { Finding } from '../contract.ts';
 import { refusalOf } from '../members/adapters/http-call.ts';
@@ -63,10 +64,9 @@ async function checkAccess(access: ServerAccess, cluster: string): Promise<Findi
   } catch (error) {
     return [unreadable(check, error)];
   }
-  const lasting =
-    kind === 'vault'
-      ? 'a token that has a -period (or a token_period in its role, if it has a role)'
-      : 'a token that does not expire';
+  const lasting = hasVaultApi(kind)
+    ? 'a token that has a -period (or a token_period in its role, if it has a role)'
+    : 'a token that does not expire';
   const remedy = `Put ${lasting} into ${tokenFile ?? 'the adapter’s "tokenFile"'}, which "quorumshift enroll" with --token-file does on all servers.`;
   try {
     const [expiry] = await Promise.all([
@@ -115,10 +115,9 @@ async function checkParent(access: ServerAccess, cluster: string): Promise<Findi
  */
 export function tokenExpiry(access: ServerAccess): Promise<number | null | Warning> {
   return lookUpExpiryMs(access).catch((error: unknown) => {
-    const ifRefused =
-      access.kind === 'vault'
-        ? 'use a valid token that has the policy "default", which lets it look itself up'
-        : 'use a valid token';
+    const ifRefused = hasVaultApi(access.kind)
+      ? 'use a valid token that has the policy "default", which lets it look itself up'
+      : 'use a valid token';
     return unchecked(
       `when the token expires: ${messageOf(error)}`,
       refusalOf(error) === 'token' ? ifRefused : 'check again while the server responds',

@@ -1,8 +1,9 @@
 /** The sites of this machine, from systemd, /proc and the servers' files. */
+import { hasVaultApi } from '../../core/raft/programs.ts';
 import type { AgentContext } from '../agent-context.ts';
 import { serverAccessOf, serverPrograms } from '../members/adapters/registry.ts';
 import { ServerApi } from '../members/adapters/server-api.ts';
-import { Obstacle, unchecked, type Warning } from '../preflight/findings.ts';
+import { Obstacle, uncheckable, unchecked, type Warning } from '../preflight/findings.ts';
 import { findServer, type Server } from './find-server.ts';
 import { requireKeyPairs } from './key-pairs.ts';
 import { procText } from './processes.ts';
@@ -10,11 +11,12 @@ import { sealCheck } from './seal-check.ts';
 import { allPaths, changedSince, configAt, configOf, type ServerConfig } from './server-config.ts';
 import { serverOutputFile } from './server-output.ts';
 import { unitOf } from './server-settings.ts';
-import { requireAccepted, requireLasting, settingProblem } from './setting-checks.ts';
+import { examineSetting, requireAccepted, requireLasting } from './setting-checks.ts';
 import type { Change, Dependent, NodeOnStorage, Site, SiteCheck, Sites } from './site.ts';
 import { selectedStore } from './store-setting.ts';
 import { clearStartLimit, startObstacle, startUnits, stoppedWith } from './systemd.ts';
 import {
+  definitions,
   executableOf,
   isReplaced,
   passes,
@@ -48,10 +50,10 @@ async function find(context: AgentContext, node: NodeOnStorage): Promise<Site | 
     checks: (change) => [
       ...unitChecks(seen, change),
       ...configChecks(seen, change),
-      ...(access?.kind === 'vault' ? [sealCheck({ access, config, running })] : []),
+      ...(hasVaultApi(access?.kind) ? [sealCheck({ access, config, running })] : []),
     ],
     settingProblem: async () =>
-      program && settingProblem({ ...server, program }, store, askVersion),
+      program === null ? undefined : examineSetting({ ...server, program }, store, askVersion),
     editedStore: async () => {
       if (program === null || edited === null) return null;
       if ((await passes(edited.path)) === false) return 'no file';
@@ -120,14 +122,25 @@ async function requireFiles({
   executable,
 }: Seen): Promise<string | Warning> {
   const isConfined = unit !== null && unit.words('RootDirectory', 'RootImage').length > 0;
-  const missing = unit === null || isConfined ? [] : await unmetRequirements(unit);
+  const read = [
+    ...(await configAt(unit === null ? [] : definitions(unit))).files,
+    ...(config?.files ?? []),
+  ];
+  const unseen = read.flatMap(({ path, text }) => (text === null && path !== '' ? path : []));
+  if (isConfined) unseen.push(`the root directory of ${unit.name}`);
+  const look: typeof passes = async (path, test) => {
+    const found = await passes(path, test);
+    // Any other value is optional, or not a path.
+    if (found === null && /^[/%]/.test(path)) unseen.push(path);
+    return found;
+  };
+  const missing = unit === null || isConfined ? [] : await unmetRequirements(unit, look);
   const named = config && running ? [...allPaths(config), ...loadedFiles(config, running)] : [];
   for (const path of named) {
-    // A unit may have private mounts, and a start fills the runtime directories again.
-    const isPrivate =
-      /^(\/var)?\/(run|dev)\//.test(path) ||
-      (await passes(`/proc/${running?.pid}/root${path}`)) === true;
-    if (!isPrivate && (await passes(path)) === false) missing.push(path);
+    // A unit may have private mounts, and a start may fill the runtime directories again.
+    if ((await passes(`/proc/${running?.pid}/root${path}`)) || (await look(path)) !== false)
+      continue;
+    (/^(\/var)?\/(run|dev)\//.test(path) ? unseen : missing).push(path);
   }
   if (missing.length > 0) {
     throw new Obstacle(
@@ -149,7 +162,11 @@ async function requireFiles({
     (path) => path !== executable && !/^\/run\/(?!systemd\/system\/)/.test(path),
   );
   const changed = await changedSince([...new Set(lasting)], running.startedMs);
-  if (changed.length === 0) return 'none is missing or changed';
+  if (changed.length + unseen.length === 0) return 'none is missing or changed';
+  if (changed.length === 0)
+    return uncheckable(
+      `the files that a start requires: the agent cannot examine ${[...new Set(unseen)].join(', ')}`,
+    );
   return {
     warning: `${changed.join(', ')} changed since the server started, and the restart may apply that`,
     remedy: 'review the change, or try a restart of one server first',

@@ -5,6 +5,12 @@ export function procText(pid: number, name: string): Promise<string> {
   return readFile(`/proc/${pid}/${name}`, 'utf8').catch(() => '');
 }
 
+/** Empty if the agent may not read it. */
+export async function environmentOf(pid: number): Promise<Record<string, string>> {
+  const texts = (await procText(pid, 'environ')).split('\0').filter((text) => /^.+=/.test(text));
+  return Object.fromEntries(texts.map((text) => text.split(/=(.*)/s, 2) as [string, string]));
+}
+
 export async function processes(): Promise<{ pid: number; argv: string[] }[]> {
   const found = [];
   for (const pid of (await readdir('/proc')).map(Number).filter(Number.isInteger))

@@ -58,6 +58,13 @@ export const allPaths = ({ paths, files }: ServerConfig): string[] => [
   ...new Set([...paths, ...files.map(({ path }) => path)]),
 ];
 
+/** Says why a check cannot see all of the configuration; null if it can. */
+export function unreadText(config: Pick<ServerConfig, 'files'> | null): string | null {
+  if (config === null || config.files.length === 0) return 'its configuration is not found';
+  const unread = config.files.filter(({ text }) => text === null).map(({ path }) => path);
+  return unread.length === 0 ? null : `the agent cannot read ${unread.join(', ')}`;
+}
+
 /** By the time of the inode, because tools that restore a file also restore its own time. */
 export async function changedSince(paths: readonly string[], sinceMs: number): Promise<string[]> {
   const changed = [];

@@ -9,9 +9,16 @@ import {
   type ProgramName,
   type Version,
 } from '../../core/raft/programs.ts';
-import { Obstacle, unchecked, type Warning } from '../preflight/findings.ts';
+import { Obstacle, uncheckable, unchecked, type Warning } from '../preflight/findings.ts';
 import { commandsText, statOf, type Server } from './find-server.ts';
-import { allPaths, changedSince, configAt, configOf, type ServerConfig } from './server-config.ts';
+import {
+  allPaths,
+  changedSince,
+  configAt,
+  configOf,
+  unreadText,
+  type ServerConfig,
+} from './server-config.ts';
 import { flagsOf } from './server-settings.ts';
 import { filesWith, selectedStore, settingText } from './store-setting.ts';
 import { readUnits, type Unit } from './systemd.ts';
@@ -29,22 +36,29 @@ const real = (path: string) => realpath(path).catch(() => path);
 
 /** Null if the configuration on disk selects `store`, or cannot be read. */
 export async function settingProblem(
+  ...given: Parameters<typeof examineSetting>
+): Promise<string | null> {
+  return (await examineSetting(...given)) ?? null;
+}
+
+/** The same, but undefined if it cannot be read. */
+export async function examineSetting(
   server: KnownServer,
   store: LogStore,
   askVersion?: () => Promise<Version>,
-): Promise<string | null> {
+): Promise<string | null | undefined> {
   const { program, running, edited } = server;
   let config = running && (await configOf(program, running));
   if (edited !== null && (config === null || (await isTemplate(server, config)))) {
     config = await configAt([edited.path]);
   }
-  if (config === null || config.paths.length === 0) return null;
+  if (config === null || config.paths.length === 0) return undefined;
   for (const { path, text } of config.files) {
     const isDeleted =
       running !== null &&
       (await passes(path)) === false &&
       (await whyRendered(server, path)) === null;
-    if (text === null && !isDeleted) return null;
+    if (text === null && !isDeleted) return undefined;
   }
   // Consul's default depends on its version, but it has opened its store with these very files.
   const changed = running && (await changedSince(allPaths(config), running.startedMs));
@@ -70,8 +84,12 @@ export async function requireLasting(
   const written = edited === null ? config : await configAt([edited.path], config.format);
   const path = await settingPath(program, written);
   const why = await whyRendered(server, path);
+  const unseen =
+    server.unit === null
+      ? uncheckable(`whether ${path} is rendered at each start: the server has no systemd unit`)
+      : null;
   if (edited === null) {
-    if (why === null) return 'it is not rendered';
+    if (why === null) return unseen ?? 'it is not rendered';
     return unchecked(
       `whether the setting lasts: ${path} ${why}`,
       'make the "repoint" hook change its template',
@@ -90,7 +108,7 @@ export async function requireLasting(
       'make sure of it yourself',
     );
   }
-  if (await isRead(path, config)) return `it is kept in ${path}`;
+  if (await isRead(path, config)) return unseen ?? `it is kept in ${path}`;
   throw new Obstacle(
     `the setting would go into ${path}, but the server reads ${config.paths.join(', ')}`,
     `name that ${option}`,
@@ -101,8 +119,9 @@ export async function requireLasting(
 export async function requireAccepted(
   { program, edited, running }: KnownServer,
   config: ServerConfig,
-): Promise<string> {
-  if (edited === null) return 'your own hook writes it';
+): Promise<string | Warning> {
+  const claim = 'whether the server accepts the setting';
+  if (edited === null) return uncheckable(`${claim}: your own hook writes it`);
   const isInline = flagsOf(running?.argv ?? []).some(
     ([name, text]) =>
       name === '-hcl' &&
@@ -130,7 +149,8 @@ export async function requireAccepted(
       'write the hooks again with "init"',
     );
   }
-  return 'nothing excludes it';
+  const unread = unreadText(config);
+  return unread === null ? 'nothing excludes it' : uncheckable(`${claim}: ${unread}`);
 }
 
 /** Which of the server's paths a hook should put the setting into. */

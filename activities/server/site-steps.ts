@@ -13,7 +13,7 @@ import {
 } from '../../core/migration/overrides.ts';
 import type { StepFacts } from '../../core/migration/step-facts.ts';
 import type { Migration } from '../../storage/binding/migration/copies.ts';
-import { resultsOf } from '../../storage/binding/migration/migration-history.ts';
+import { resultsOf, wasCutOver } from '../../storage/binding/migration/migration-history.ts';
 import { recoveredBy } from '../../storage/binding/migration/operator-recovery.ts';
 import { isInPlace } from '../../storage/binding/migration/path-occupant.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
@@ -225,7 +225,7 @@ export function unlessNeedless(repoint: StepBody): StepBody {
 /** Whether the node, as it is configured now, would start on the source or not at all. */
 async function startsOnSource({ context, guard: { migration }, phase }: Step): Promise<boolean> {
   if (phase !== 'repoint-back' && migration.direction !== 'back') return false;
-  if (resultsOf(migration, 'swap').length === 0) return true;
+  if (!wasCutOver(migration)) return true;
   const { input } = migration;
   const selected = (await (await siteOf(context, input, 'source'))?.editedStore()) ?? null;
   if (selected === null || !isInPlace(migration)) return false;

@@ -40,8 +40,8 @@ export interface Site {
   dependents(): Promise<readonly Dependent[] | null>;
   /** Whether it would start again. */
   checks(change: Change): readonly SiteCheck[];
-  /** Null unless its configuration on disk selects another store than its own. */
-  settingProblem(): Promise<string | null>;
+  /** Null if its configuration on disk selects its own store; undefined if that is not visible. */
+  settingProblem(): Promise<string | null | undefined>;
   /** The store that the file of a hook of `init` selects; null for any other hook. */
   editedStore(): Promise<LogStore | 'no file' | null>;
   afterFailure(hook: 'start' | 'probe'): Promise<void>;

@@ -39,7 +39,10 @@ export async function passes(path: string, test: FileTest = () => true): Promise
   }
 }
 
-const definitions = (unit: Unit) => [...unit.values('FragmentPath'), ...unit.words('DropInPaths')];
+export const definitions = (unit: Unit): string[] => [
+  ...unit.values('FragmentPath'),
+  ...unit.words('DropInPaths'),
+];
 
 /** The files whose change takes effect at the next start. */
 export function unitFiles(unit: Unit): string[] {
@@ -48,18 +51,23 @@ export function unitFiles(unit: Unit): string[] {
   return [...definitions(unit), ...environment, ...programs];
 }
 
-/** The settings of the unit that would keep it from starting, each with its path. */
-export async function unmetRequirements(unit: Unit): Promise<string[]> {
+/**
+ * The settings of the unit that would keep it from starting, each with its path.
+ * @param look tests each path
+ */
+export async function unmetRequirements(
+  unit: Unit,
+  look: typeof passes = passes,
+): Promise<string[]> {
   // `systemctl show` prints neither conditions nor credentials.
   const texts = definitions(unit).map((path) => readFile(path, 'utf8').catch(() => ''));
   const text = (await Promise.all(texts)).join('\n');
   const unmet = [
-    ...(await unmetConditions(text, 'Condition')),
-    ...(await unmetConditions(text, 'Assert')),
+    ...(await unmetConditions(text, 'Condition', look)),
+    ...(await unmetConditions(text, 'Assert', look)),
   ];
   const require = async (name: string, paths: readonly string[], test?: FileTest) => {
-    for (const path of paths)
-      if ((await passes(path, test)) === false) unmet.push(`${name}=${path}`);
+    for (const path of paths) if ((await look(path, test)) === false) unmet.push(`${name}=${path}`);
   };
   const environment = unit.values('EnvironmentFiles');
   await require('EnvironmentFile', environment.flatMap(
@@ -88,11 +96,11 @@ function assignments(text: string, prefix: string): { name: string; value: strin
 }
 
 /** `!` negates a condition, and one of those with `|` is enough. */
-async function unmetConditions(text: string, kind: string): Promise<string[]> {
+async function unmetConditions(text: string, kind: string, look: typeof passes): Promise<string[]> {
   const judged = [];
   for (const { name, value } of assignments(text, kind)) {
     const [, either, not, path = ''] = /^(\|)?\s*(!)?\s*(.*)/.exec(value) ?? [];
-    const holds = name in conditions ? await passes(path, conditions[name]) : null;
+    const holds = name in conditions ? await look(path, conditions[name]) : null;
     judged.push({ line: `${kind}${name}=${value}`, either, isUnmet: holds === (not === '!') });
   }
   const hasOne = judged.some(({ either, isUnmet }) => either && !isUnmet);
@@ -121,7 +129,8 @@ export async function isReplaced(
   path: string,
 ): Promise<boolean> {
   const [mapped, found] = [await statOf(`/proc/${pid}/exe`), await statOf(path)];
-  if (found === null) return (await passes(path)) === false;
+  if (found === null && (await passes(path)) === false) return true;
+  if (found === null) throw new Error(`the agent may not inspect ${path}`);
   if (mapped !== null) return !isSameFile(mapped, found);
   // The agent may not inspect the process, so only the age of the file or its link tells.
   return [found, await lstat(path)].some((one) => (one.birthtimeMs || one.ctimeMs) > startedMs);

@@ -12,10 +12,11 @@ import { z } from 'zod';
 import type { ProgramName } from '../../core/raft/programs.ts';
 import { runCommand } from '../../storage/os/run-command.ts';
 import { commandEnvironment } from '../hooks/command-environment.ts';
-import { Obstacle, unchecked, type Warning } from '../preflight/findings.ts';
+import { Obstacle, uncheckable, unchecked, type Warning } from '../preflight/findings.ts';
 import type { RunningProcess } from './find-server.ts';
-import { procText } from './processes.ts';
-import { allPaths, changedSince, type ServerConfig } from './server-config.ts';
+import { environmentOf, procText } from './processes.ts';
+import { keyFilesOf, sealsIn } from './seal-stanzas.ts';
+import { allPaths, changedSince, unreadText, type ServerConfig } from './server-config.ts';
 import { keepOutput } from './server-output.ts';
 import { blocksOf, faultyLine, flagsOf } from './server-settings.ts';
 
@@ -108,7 +109,8 @@ export function loadedFiles({ files }: ServerConfig, { cwd }: RunningProcess): s
 /** @throws Obstacle, which names files and quotes none of their text */
 export async function requireValid(given: Validated): Promise<string | Warning> {
   const { program, running, config, executable, outputFile } = given;
-  const paths = [...allPaths(config), ...loadedFiles(config, running)];
+  const keys = sealsIn(config.files).flatMap((seal) => keyFilesOf(seal, running.cwd));
+  const paths = [...allPaths(config), ...loadedFiles(config, running), ...keys];
   const { denied, code, output, isOwnUser } = await validate(given, paths);
   const validator = validators[program];
   const command = `"${program} ${validator?.words.join(' ')}"`;
@@ -133,7 +135,7 @@ export async function requireValid(given: Validated): Promise<string | Warning> 
   ];
   const claim = 'whether the configuration is valid';
   if (problem === undefined) {
-    if (validator === undefined) return 'its syntax is valid';
+    if (validator === undefined) return withoutValidator(config, changed);
     return hasRun
       ? `${command} accepts it`
       : unchecked(`${claim}: ${command} cannot be run`, 'validate it yourself');
@@ -143,6 +145,16 @@ export async function requireValid(given: Validated): Promise<string | Warning> 
     return unchecked(`${claim}: ${problem}`, 'make sure that the server would start');
   }
   throw new Obstacle(`the server would not start again: ${problem}`, 'correct the file');
+}
+
+/** Only a start proves the values in files whose syntax is valid. */
+function withoutValidator(config: ServerConfig, changed: readonly string[]): string | Warning {
+  const unread = unreadText(config);
+  if (unread === null && !allPaths(config).some((path) => changed.includes(path)))
+    return 'its syntax is valid, and the server has started with it';
+  return uncheckable(
+    `the values in the configuration: ${unread ?? 'it has changed, and only its syntax can be checked'}`,
+  );
 }
 
 function syntaxProblems({ files }: ServerConfig): string[] {
@@ -159,12 +171,7 @@ async function validate(given: Validated, paths: readonly string[]) {
     (new RegExp(`^${name}:.*`, 'm').exec(status)?.[0].match(/\d+/g) ?? []).map(Number);
   const [[uid], [gid]] = [ids('Uid'), ids('Gid')];
   if (uid === undefined || gid === undefined) throw new Error('the server has just exited');
-  const variables = (await procText(pid, 'environ'))
-    .split('\0')
-    .filter((text) => /^(?!NOTIFY_SOCKET=).+=/.test(text));
-  const env = Object.fromEntries(
-    variables.map((text) => text.split(/=(.*)/s, 2) as [string, string]),
-  );
+  const { NOTIFY_SOCKET: _ofUnit, ...env } = await environmentOf(pid);
   const directory = await mkdtemp(join(tmpdir(), 'quorumshift-flags-'));
   try {
     await chmod(directory, 0o711);

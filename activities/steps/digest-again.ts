@@ -1,15 +1,15 @@
-/** Reads all of the parked `from` once more, right before the cutover (CUT-7). */
-import { factsOf } from '../../core/migration/step-facts.ts';
+/** Reads all of the parked `from` once more, before the cutover is approved (CUT-7). */
+import { factsOf, type StepFacts } from '../../core/migration/step-facts.ts';
 import type { InstanceRef } from '../../schemas/binding-record.ts';
 import { copiesOf, type Migration } from '../../storage/binding/migration/copies.ts';
 import { digestVersionOf } from '../../storage/binding/migration/migration-history.ts';
+import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import { digestInstance } from '../../storage/equivalence/state-digest.ts';
-import type { StateDigest } from '../../storage/image/state-section.ts';
 import { stateBytes } from '../preflight/state-size.ts';
 import { underControl } from '../step-runner/bulk-work.ts';
 import { byDirection, type Step, type StepBody } from '../step-runner/step.ts';
 import { completeFreshCopy, copyingAgain } from './checks/copy-back-checks.ts';
-import { openWhole, readAll } from './checks/read-copy.ts';
+import { openWhole, readAll, type Digested, type Reading } from './checks/read-copy.ts';
 
 /** Longer than a step takes to follow another, and shorter than any wait that matters. */
 const freshMs = 1_000;
@@ -19,16 +19,22 @@ export const readAgain: StepBody = async (step) => {
   if (migration.proof && wasJustRead(step)) {
     return { outcome: 'done', info: { digest: migration.proof.digest, readBy: 'validate' } };
   }
+  const beganMs = step.context.now().getTime();
   const read = await readAll(step, copiesOf(migration).from);
-  const digest = 'digest' in read ? read.digest.root : null;
-  if ('digest' in read && migration.proof && isProven(read.digest, migration)) {
-    return { outcome: 'done', info: { digest: migration.proof.digest } };
-  }
-  const damage = 'damage' in read ? `: ${read.damage.slice(0, 500)}` : '';
-  const reason = `the source changed after it was validated${damage}`;
+  if (!isProven(read, migration)) return changedSinceProof(step, 'the source', read);
+  const readingMs = step.context.now().getTime() - beganMs;
+  const digest = migration.proof?.digest ?? null;
+  return { outcome: 'done', info: { digest, readingMs } satisfies StepFacts['digest-again'] };
+};
+
+/** Ends the step without a proof, and with the decision to roll back. */
+export function changedSinceProof(step: Step, what: string, read?: Reading<Digested>): StepEnding {
+  const digest = read && 'digest' in read ? read.digest.root : null;
+  const damage = read && 'damage' in read ? `: ${read.damage.slice(0, 500)}` : '';
+  const reason = `${what} changed after it was validated${damage}`;
   return {
     outcome: 'different',
-    info: { digest, proof: migration.proof?.digest ?? null, reason },
+    info: { digest, proof: step.guard.migration.proof?.digest ?? null, reason },
     change: (record, state) => ({
       ...record,
       migration: {
@@ -38,7 +44,7 @@ export const readAgain: StepBody = async (step) => {
       },
     }),
   };
-};
+}
 
 export const readAgainInCopyBack: StepBody = async (step) => {
   const ending = await readAgain(step);
@@ -60,7 +66,9 @@ function wasJustRead({ request, attempt, guard, context }: Step): boolean {
   return ageMs >= 0 && ageMs < freshMs;
 }
 
-function isProven({ root, rootOfVersion1 = root }: StateDigest, migration: Migration): boolean {
+export function isProven(read: Reading<Digested>, migration: Migration): boolean {
+  if ('damage' in read) return false;
+  const { root, rootOfVersion1 = root } = read.digest;
   return (digestVersionOf(migration) === 1 ? rootOfVersion1 : root) === migration.proof?.digest;
 }
 

@@ -3,20 +3,30 @@ import { fail } from '../../core/errors.ts';
 import { copiesOf, type Copy } from '../../storage/binding/migration/copies.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import { byDirection, type Step, type StepBody } from '../step-runner/step.ts';
+import { readBothAgain, readBothAgainInCopyBack, readIfInDoubt } from './checks/proof-checks.ts';
 import { requireSoundTarget } from './checks/target-checks.ts';
 
 /** @throws the errors of `checkProof`; `target.damaged`, since an approval may have taken days */
 export const swapToNew: StepBody = async (step) => {
   checkProof(step);
   await requireSoundTarget(step);
-  return makePrimary(copiesOf(step.guard.migration).new);
+  return swapIfUnchanged(step, readBothAgain);
 };
 
 /** The cutover of a copy back. @throws the errors of `checkProof` */
 export const swapToFresh: StepBody = async (step) => {
   checkProof(step);
-  return swapBack(step);
+  return swapIfUnchanged(step, readBothAgainInCopyBack);
 };
+
+async function swapIfUnchanged(step: Step, readBoth: StepBody): Promise<StepEnding> {
+  const read = await readIfInDoubt(step, readBoth);
+  if (read !== null && read.outcome !== 'done') return read;
+  // The window may have ended during the read.
+  checkProof(step);
+  const ending = makePrimary(copiesOf(step.guard.migration).to);
+  return { ...ending, info: { ...read?.info, ...ending.info } };
+}
 
 export const swapBack: StepBody = async (step) =>
   makePrimary(copiesOf(step.guard.migration).original);

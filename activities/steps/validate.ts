@@ -19,10 +19,12 @@ import { stateBytes } from '../preflight/state-size.ts';
 import { underControl } from '../step-runner/bulk-work.ts';
 import { byDirection, type Step, type StepBody } from '../step-runner/step.ts';
 import { completeFreshCopy, copyingAgain } from './checks/copy-back-checks.ts';
+import { fingerprintOfCopies } from './checks/file-fingerprint.ts';
 import { openWhole, readAll } from './checks/read-copy.ts';
 import { proveVaultDb, validationParts, type ProvenVaultDb } from './vault-db.ts';
 
 export const validateCopy: StepBody = async (step) => {
+  const fingerprint = await fingerprintOfCopies(step);
   const { ofVaultDb, ofLog } = await validationParts(step);
   const comparison = await proveVaultDb(ofVaultDb)
     .then(async (vaultDb) => ({
@@ -30,18 +32,20 @@ export const validateCopy: StepBody = async (step) => {
       vaultDb,
     }))
     .catch((error: unknown) => ({ error }));
-  if ('equal' in comparison && comparison.equal) return prove(step, comparison, comparison.vaultDb);
+  if ('equal' in comparison && comparison.equal) return prove(step, comparison, fingerprint);
   step.attempt.signal.throwIfAborted();
   return reportUnequal(step, comparison);
 };
 
 export const validateCopyBack: StepBody = async (step) => {
+  const fingerprint = await fingerprintOfCopies(step);
   const comparison = await compareBoth(step).catch((error: unknown) => ({ error }));
-  if ('equal' in comparison && comparison.equal) return prove(step, comparison);
+  if ('equal' in comparison && comparison.equal) return prove(step, comparison, fingerprint);
   step.attempt.signal.throwIfAborted();
   // The fault may be in the instance that was copied from.
   const complete = await completeFreshCopy(step);
-  if (complete !== null) return prove(step, { a: complete.digest, b: complete.digest });
+  if (complete !== null)
+    return prove(step, { a: complete.digest, b: complete.digest }, fingerprint);
   return copyingAgain(await reportUnequal(step, comparison));
 };
 
@@ -95,13 +99,16 @@ async function compareBoth(step: Step): Promise<Comparison> {
 
 type Comparison = Awaited<ReturnType<typeof compareInstances>>;
 
+/** @param fingerprint from before the comparison, so that the cutover notices a change during it */
 async function prove(
   step: Step,
   comparison: Pick<Extract<Comparison, { equal: true }>, 'a' | 'b'> & {
     readonly facts?: StepFacts['validate'];
+    readonly vaultDb?: ProvenVaultDb | null;
   },
-  vaultDb: ProvenVaultDb | null = null,
+  fingerprint: string | null,
 ): Promise<StepEnding> {
+  const { vaultDb } = comparison;
   const { record, migration } = step.guard;
   const { generation } = record;
   const { from, to } = copiesOf(migration);
@@ -128,6 +135,8 @@ async function prove(
     info: {
       proof: digest,
       file,
+      fingerprint,
+      provenMs: step.context.now().getTime(),
       ...comparison.facts,
       ...vaultDb?.facts,
     } satisfies StepFacts['validate'],

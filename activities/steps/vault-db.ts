@@ -2,7 +2,7 @@
  * The part of each step that concerns `vault.db`, in a compaction that includes it (CUT-17). The
  * file has only one current content at any time, so a rollback after the cutover leaves it alone.
  */
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
 
 import { fail, hasCode } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
@@ -17,6 +17,7 @@ import {
   type VaultDbNames,
 } from '../../storage/binding/fences/vault-db-fence.ts';
 import { copiesOf, type Migration } from '../../storage/binding/migration/copies.ts';
+import { readProof } from '../../storage/equivalence/proof.ts';
 import type { Pace } from '../../storage/external-database.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { Pacer } from '../../storage/image/rate-limit.ts';
@@ -39,7 +40,7 @@ export function vaultDbOf({ vaultDb, id }: Migration): VaultDbNames | null {
 }
 
 /** A copy back leaves the file alone. */
-function vaultDbToCopy(migration: Migration): VaultDbNames | null {
+export function vaultDbToCopy(migration: Migration): VaultDbNames | null {
   return migration.direction === 'forward' ? vaultDbOf(migration) : null;
 }
 
@@ -162,8 +163,24 @@ export async function proveVaultDb(step: Step): Promise<ProvenVaultDb | null> {
     const ofCopy = await database.digest(copy, pace);
     return ofCopy.digest === (await database.digest(old, pace)).digest ? ofCopy : null;
   });
-  if (digest !== null) return { proof: { path, ...digest }, facts };
+  if (digest !== null)
+    return { proof: { path, ...digest }, facts: { ...facts, vaultDbDigest: digest.digest } };
   throw fail('data.corrupt', { file: staged, offset: 0, reason: `it differs from ${parked}` });
+}
+
+/** Reads both files for the cutover. `changed` names the one that prevents it. */
+export async function readVaultDbsAgain(
+  step: Step,
+): Promise<{ changed?: string; warning?: string }> {
+  const names = vaultDbToCopy(step.guard.migration);
+  if (names === null) return {};
+  const proven = await provenDigest(step);
+  if ((await digestOf(step, names.staged)) !== proven) return { changed: 'the new vault.db' };
+  if ((await digestOf(step, names.parked)) === proven) return {};
+  if (await hasLaterTransaction(step, names)) return { changed: 'the old vault.db' };
+  return {
+    warning: 'the old vault.db is damaged, so check its disk. The new one matches the proof',
+  };
 }
 
 /**
@@ -175,9 +192,9 @@ export const putVaultDbInPlace = before(async (step, names) => {
   const { files } = context;
   // Vault may have run since. A file at another name has then come from a backup.
   if (isUnfenced(guard.migration)) return requireCurrentVaultDb(context, guard.migration);
-  await requireUndamaged(step, names);
+  const wanted = await choose(step, names);
   await guard.effect(async () => {
-    await unfenceVaultDb(files, names, await choose(step, names));
+    await unfenceVaultDb(files, names, wanted);
     await remove(files, names.staged);
   });
 });
@@ -202,40 +219,57 @@ export function thenNameVaultDb(body: StepBody): StepBody {
 }
 
 /**
- * Checks that the old file is undamaged if a complete copy without a proof exists. Such a copy is
- * not used, but it may still be the last readable one.
- */
-async function requireUndamaged(step: Step, { path, parked, staged }: VaultDbNames): Promise<void> {
-  const { context, guard } = step;
-  const { files } = context;
-  if (findValidationFacts(guard.migration).newVaultDb === (await versionOf(files, staged))) return;
-  if (!(await holdsData(files, parked)) || (await transactionOf(step, staged)) === 0n) return;
-  try {
-    await paced(step, { bytesTotal: 0 }, (pace) =>
-      databaseOf(context, guard.migration).digest({ files, path: parked }, pace),
-    );
-  } catch (cause) {
-    if (!hasCode(cause, 'data.corrupt')) throw cause;
-    const found = `${parked} is damaged and must be moved away; ${staged} is an unproven copy`;
-    throw fail('vault-db.misplaced', { path, found }, { cause });
-  }
-}
-
-/**
- * Chooses whether the old or the new file takes the path. Either file may have changed since the
- * proof, during a wait.
+ * Chooses whether the old or the new file takes the path. The other one will be deleted, so the
+ * chosen one is read first, unless the cutover has checked both and neither has changed since.
+ * @throws `vault-db.misplaced` if the old file is damaged, and the new one cannot replace it
  */
 async function choose(step: Step, names: VaultDbNames): Promise<'old' | 'new'> {
-  const { guard, phase } = step;
+  const { path, parked, staged } = names;
+  const { migration } = step.guard;
   const { files } = step.context;
-  const proven = findValidationFacts(guard.migration);
-  if (proven.newVaultDb !== (await versionOf(files, names.staged))) return 'old';
-  if (proven.oldVaultDb === (await versionOf(files, names.parked))) {
-    return phase === 'admit' ? 'new' : 'old';
+  const { oldVaultDb, newVaultDb } = findValidationFacts(migration);
+  const isCutOver = migration.rollback === null && migration.proof !== null;
+  const prefersNew = step.phase === 'admit' && newVaultDb === (await versionOf(files, staged));
+  if (isCutOver && prefersNew && oldVaultDb === (await versionOf(files, parked))) return 'new';
+
+  const proven = (await hasLaterTransaction(step, names)) ? undefined : await provenDigest(step);
+  if (proven !== undefined) {
+    for (const file of prefersNew ? [staged, parked] : [parked, staged])
+      if ((await digestOf(step, file)) === proven) return file === staged ? 'new' : 'old';
+  } else if (
+    (await transactionOf(step, staged)) === 0n ||
+    (await digestOf(step, parked)) !== null
+  ) {
+    // A complete copy without a proof is never used, but it stays if it is the last readable one.
+    return 'old';
   }
-  // Without a later transaction, the change is damage.
-  const transaction = await transactionOf(step, names.parked);
-  return transaction > BigInt(proven.vaultDbTransaction ?? 0) ? 'old' : 'new';
+  if (!(await holdsData(files, parked))) return 'old';
+  const copy = (await holdsData(files, staged)) ? `; ${staged} is an unproven copy` : '';
+  const found = `${parked} is damaged and must be moved away${copy}`;
+  throw fail('vault-db.misplaced', { path, found });
+}
+
+/** Without a later transaction, any change of the old file is damage. */
+async function hasLaterTransaction(step: Step, { parked }: VaultDbNames): Promise<boolean> {
+  const { vaultDbTransaction = 0 } = findValidationFacts(step.guard.migration);
+  return (await transactionOf(step, parked)) > BigInt(vaultDbTransaction);
+}
+
+/** Undefined without a proof. Earlier releases have stored the digest only in the proof's file. */
+async function provenDigest({ context, guard, store }: Step): Promise<string | undefined> {
+  const { vaultDbDigest, file } = findValidationFacts(guard.migration);
+  if (vaultDbDigest !== undefined || file === undefined) return vaultDbDigest;
+  const proof = await unlessDamaged(readProof(context.files, join(store.directory.proofs, file)));
+  return proof?.vaultDb?.digest;
+}
+
+/** Reads the whole file. Null if it is missing or unreadable. */
+async function digestOf(step: Step, path: string): Promise<string | null> {
+  const { files } = step.context;
+  const database = databaseOf(step.context, step.guard.migration);
+  const bytesTotal = (await files.stat(path))?.bytes ?? 0;
+  const reading = paced(step, { bytesTotal }, (pace) => database.digest({ files, path }, pace));
+  return (await unlessDamaged(reading))?.digest ?? null;
 }
 
 export const ifVaultDbIsThere = before(({ context, guard }, { path }) =>
@@ -276,8 +310,12 @@ async function transactionOf(step: Step, path: string): Promise<bigint> {
     files: step.context.files,
     path,
   });
+  return (await unlessDamaged(reading)) ?? 0n;
+}
+
+function unlessDamaged<Result>(reading: Promise<Result>): Promise<Result | null> {
   return reading.catch((error: unknown) => {
-    if (hasCode(error, 'data.corrupt')) return 0n;
+    if (hasCode(error, 'data.corrupt')) return null;
     throw error;
   });
 }

@@ -4,7 +4,7 @@
  * asks each question once.
  */
 import { sameInstance } from '../../client/current-sources.ts';
-import { findInterrupted, inputIn, outermost } from '../../client/resume/interrupted-runs.ts';
+import { findInterrupted, inputIn, outermost } from '../../client/resume/find-interrupted.ts';
 import { revivalOf } from '../../client/resume/rollout-revival.ts';
 import { surveyMachine, type MachineSurvey } from '../../client/temporal/machine-survey.ts';
 import { TemporalSources } from '../../client/temporal/temporal-sources.ts';

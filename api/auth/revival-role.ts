@@ -5,15 +5,11 @@
 import type { FastifyRequest } from 'fastify';
 
 import type { PlacedReplica } from '../../activities/contract.ts';
-import {
-  findInterrupted,
-  hasAbandonedMember,
-  outermost,
-  whyApproval,
-  type Wanted,
-} from '../../client/resume/interrupted-runs.ts';
+import { findInterrupted, outermost, type Wanted } from '../../client/resume/find-interrupted.ts';
+import { readSituation } from '../../client/resume/read-situation.ts';
+import { askingOnce, type RunSources } from '../../client/resume/run-sources.ts';
+import { storedFacts } from '../../client/resume/source-facts.ts';
 import { TemporalSources } from '../../client/temporal/temporal-sources.ts';
-import { WorkflowCalls } from '../../client/temporal/workflow-calls.ts';
 import { stillSelected } from '../../control/rollouts/outdated-schedule.ts';
 import type { Selection } from '../../control/rollouts/rollout-input.ts';
 import { mostRecalledReplicas } from '../../control/runs/recall-run.ts';
@@ -24,7 +20,7 @@ import {
   rolloutIdOf,
   type ReplicaName,
 } from '../../core/ids.ts';
-import type { ClusterStatus, FleetStatus } from '../../workflows/messages.ts';
+import { situationOf } from '../../core/situation/situation.ts';
 import { storeReader, type ApiContext } from '../context.ts';
 
 type Context = Pick<ApiContext, 'temporal' | 'store'>;
@@ -40,6 +36,7 @@ interface Continuing extends Wanted {
   /** The clusters of a rollout's start. */
   readonly selection?: Selection;
   readonly isStart: boolean;
+  readonly ifInterrupted?: boolean | undefined;
 }
 
 /** Null if the request continues nothing. */
@@ -50,29 +47,20 @@ export async function revivedBy(
   const wanted = continuedBy(request);
   if (wanted === null) return null;
   const { workflowId, id, isStart } = wanted;
-  const sources = new TemporalSources({
-    client: context.temporal,
-    runs: storeReader(context.store),
-  });
-  const latest = await sources.latest(workflowId);
-  if (latest?.run === 'running') {
-    if (isStart) {
-      // A start waits for a workflow that is still recording its abandon.
-      const { past } = (await sources.recall({ subject: workflowId, id })) ?? {};
-      return past?.abandonedBy == null ? null : { workflowId, reason: 'it was abandoned' };
-    }
-    const hasPart =
-      latest.id !== null && (await hasAbandonedPart(context, { workflowId, id: latest.id }));
-    return hasPart ? { workflowId, reason: abandonedPart } : null;
+  const runs = storeReader(context.store);
+  const sources = askingOnce(new TemporalSources({ client: context.temporal, runs }));
+  if ((await sources.latest(workflowId))?.run === 'running') {
+    const reason = await approvalWhileRunning(sources, wanted);
+    return reason === null ? null : { workflowId, reason };
   }
   const found = await findInterrupted(sources, wanted);
   if (found !== null) {
     // A start continues only its own run.
-    const run = isStart ? { ...found, parent: null } : found;
-    const reason =
-      whyApproval(run) ??
-      ((await hasAbandonedMember(sources, outermost(run))) ? abandonedPart : null);
-    return { workflowId: outermost(run).workflowId, reason };
+    const run = isStart ? { ...found, parent: null, above: null } : found;
+    const { approval } = await readSituation(sources, run, { isWhole: true });
+    const { parent, workflowId: own } = outermost(run);
+    const isByParent = wanted.ifInterrupted === true && parent !== null && 'running' in parent;
+    return { workflowId: isByParent ? parent.running : own, reason: approval };
   }
   if (wanted.selection === undefined || (await sources.recall({ subject: workflowId, id }))?.past)
     return null;
@@ -83,7 +71,26 @@ export async function revivedBy(
     : null;
 }
 
-const abandonedPart = 'a part of it was abandoned';
+async function approvalWhileRunning(
+  sources: RunSources,
+  wanted: Continuing,
+): Promise<string | null> {
+  const { workflowId: subject, id, isStart, ifInterrupted } = wanted;
+  const workflow = await sources.latest(subject);
+  if (isStart) {
+    // A start waits for a workflow that is still recording its abandon.
+    const stored = storedFacts(await sources.recall({ subject, id }));
+    const own = workflow?.id === id ? workflow : undefined;
+    return situationOf({ subject, runs: [{ subject, workflow: own, stored }] }).approval;
+  }
+  if (ifInterrupted === true || subject.startsWith('replica/')) return null;
+  const run = {
+    workflowId: subject,
+    id: workflow?.id ?? '',
+    accounts: await sources.accounts?.(subject),
+  };
+  return (await readSituation(sources, run, { isWhole: true })).approval;
+}
 
 function continuedBy({ routeOptions, params, query, body }: FastifyRequest): Continuing | null {
   const { url = '' } = routeOptions;
@@ -94,6 +101,7 @@ function continuedBy({ routeOptions, params, query, body }: FastifyRequest): Con
     readonly migrationId?: string;
     readonly rolloutId?: string;
     readonly selection?: Selection;
+    readonly ifInterrupted?: boolean;
   };
   const [, kind, resume] = /^\/v1\/(migrations|clusters|fleets)(\/.*\/resume)?$/.exec(url) ?? [];
   const { cluster = '', member = '', fleet = '', replica = { cluster, member }, host } = given;
@@ -101,36 +109,11 @@ function continuedBy({ routeOptions, params, query, body }: FastifyRequest): Con
   const isStart = resume === undefined;
   const isPlan = (query as { readonly dryRun?: string }).dryRun === 'true';
   if (kind === undefined || (isStart && (id === undefined || isPlan))) return null;
-  if (kind === 'migrations') return { workflowId: replicaWorkflowId(replica), id, host, isStart };
+  const common = { id, isStart, ifInterrupted: given.ifInterrupted };
+  if (kind === 'migrations') return { workflowId: replicaWorkflowId(replica), host, ...common };
   const workflowId = kind === 'fleets' ? fleetWorkflowId(fleet) : clusterWorkflowId(cluster);
   const selection = given.selection ?? { clusters: [cluster] };
-  return { workflowId, id, isStart, ...(isStart && { selection }) };
-}
-
-/** A running rollout's resume starts its abandoned clusters and members again. */
-async function hasAbandonedPart(
-  { temporal, store }: Context,
-  { workflowId, id }: { readonly workflowId: string; readonly id: string },
-): Promise<boolean> {
-  if (workflowId.startsWith('replica/')) return false;
-  const calls = new WorkflowCalls({ client: temporal });
-  if (workflowId.startsWith('cluster/')) {
-    const status = await calls.query<ClusterStatus>(workflowId, 'clusterStatus');
-    if (status !== null)
-      return status.members.some(
-        ({ stage, report }) =>
-          stage === 'failed' && report?.outcome === 'abandoned' && report.phase !== 'ended',
-      );
-  } else {
-    const status = await calls.query<FleetStatus>(workflowId, 'fleetStatus');
-    if (status?.clusters.some(({ outcome }) => outcome === 'abandoned')) return true;
-  }
-  const { details } = await storeReader(store).recall({
-    subject: workflowId,
-    id,
-    withDetails: true,
-  });
-  return details?.hasAbandonedPart === true;
+  return { workflowId, ...common, ...(isStart && { selection }) };
 }
 
 async function replicasOf({ store }: Context, selection: Selection): Promise<PlacedReplica[]> {

@@ -108,6 +108,7 @@ function rolloutPolicy(awaited: readonly RolloutPolicy['approval'][]): Rule<Roll
     failureBudget: ordinary,
     windows: address,
     atWindowEnd: ordinary,
+    rescue: ordinary,
     soakSeconds: afterApproval,
     approval: privileged('approves', (approval) => !awaited.includes(approval)),
     finalize: afterApproval,

@@ -1,6 +1,9 @@
 /** What the fleet's check and the runs have stored. No machine is asked. */
 import { z } from 'zod';
 
+import { lostRollouts } from '../../client/health/lost-rollouts.ts';
+import { storeReader } from '../../client/resume/store-reader.ts';
+import { TemporalSources } from '../../client/temporal/temporal-sources.ts';
 import { fleetHealth } from '../../control/health/fleet-health.ts';
 import {
   clusterHistorySchema,
@@ -12,8 +15,13 @@ import { reader, type ApiApp, type ApiContext } from '../context.ts';
 
 const config = { role: 'view' } as const;
 
-export function addClusterHealth(app: ApiApp, { store, metrics, clients }: ApiContext): void {
+export function addClusterHealth(
+  app: ApiApp,
+  { store, metrics, clients, temporal }: ApiContext,
+): void {
   metrics.showClusters(() => fleetHealth(store));
+  const sources = new TemporalSources({ client: temporal, runs: storeReader(store) });
+  metrics.showLostRollouts(() => lostRollouts(sources, store));
   app.get(
     '/v1/cluster-health',
     {

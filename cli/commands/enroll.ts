@@ -98,7 +98,7 @@ function requireUsable(options: EnrollOptions): void {
   if (options.ssh === undefined) throw usage('name one server with --ssh <user>@<host>');
   if (program !== undefined && (inventory ?? agentConfig ?? live) !== undefined)
     throw usage(
-      '--inventory, --agent-config and --live are for other programs than Consul, Nomad and Vault',
+      '--inventory, --agent-config and --live are for other programs than Consul, Nomad, Vault and OpenBao',
     );
   if ((program ?? inventory ?? remove) === undefined)
     throw usage('name a program, as in "enroll vault", or give --inventory');

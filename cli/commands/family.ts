@@ -1,5 +1,5 @@
 /** `quorumshift family list|check`: the backend families, on this machine, without Temporal. */
-import { mkdtemp, rm } from 'node:fs/promises';
+import { mkdtemp, rm, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import pc from 'picocolors';
@@ -12,7 +12,6 @@ import type { Family, InstanceUris } from '../../storage/contracts.ts';
 import { defaultFamilies, loadFamilies } from '../../storage/families/registry.ts';
 import { nodeFileLayer as files } from '../../storage/files/node-file-layer.ts';
 import { systemFailure } from '../../storage/files/system-errors.ts';
-import { isInMemory } from '../../storage/os/memory-file-systems.ts';
 import { familyCheck, type CheckGroup } from '../../storage/testing/family-check.ts';
 import { damageChecks, killChecks } from '../../storage/testing/fault-checks.ts';
 import type { FamilyOptions } from '../options/family-options.ts';
@@ -154,4 +153,11 @@ function groupText({ group, cases, passed, failed }: GroupResult): string {
     reason.replaceAll(/^/gm, '    '),
   ]);
   return [`${verdict} ${group} (${passed} of ${cases} passed)`, ...reasons].join('\n');
+}
+
+/** TMPFS_MAGIC and RAMFS_MAGIC of statfs(2). */
+const memoryTypes = new Set([0x0102_1994, 0x8584_58f6]);
+
+export async function isInMemory(path: string): Promise<boolean> {
+  return memoryTypes.has((await statfs(path)).type);
 }

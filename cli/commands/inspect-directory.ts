@@ -5,28 +5,24 @@
 import { hostname } from 'node:os';
 import { basename, dirname, join, resolve } from 'node:path';
 
-import { readRunning } from '../../activities/preflight/running-checks.ts';
+import { openPaths, processes } from '../../activities/server/processes.ts';
 import { fail } from '../../core/errors.ts';
-import { futilityText } from '../../core/migration/compaction.ts';
+import { belowThreshold, futilityText, type Space } from '../../core/migration/compaction.ts';
+import { serverProcesses } from '../../core/raft/server-processes.ts';
 import { bytesText } from '../../core/text/amount-text.ts';
 import { oneLine } from '../../core/text/one-line.ts';
-import type { Family, InstanceUris } from '../../storage/contracts.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
-import { allocatedBytes } from '../../storage/files/disk-usage.ts';
 import { isErrno } from '../../storage/files/durable-files.ts';
 import { nodeFileLayer as files } from '../../storage/files/node-file-layer.ts';
 import { trimmingOf } from '../../storage/trimming.ts';
+import { deletionLines } from '../text/kept-text.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 import { downtimeText, stopEstimateMs } from '../text/plan-text.ts';
 import { textTable } from '../text/text-table.ts';
+import { bytesOf, directorySpace, type DirectorySpace } from './directory-space.ts';
 
-interface FileSpace {
-  readonly path: string;
-  readonly bytes: number;
-  readonly reclaimableBytes: number;
-  /** The part of `reclaimableBytes` that ordinary writes soon take again. */
-  readonly refilledBytes: number;
-}
+/** A smaller lasting gain is not worth a restart. bbolt grows its file by this size at a time. */
+const leastGains = ['10%', 16 * 2 ** 20];
 
 /** The file by which each family is recognized. The first two are in the Raft directory. */
 const marks = {
@@ -44,46 +40,75 @@ export async function inspectDirectory(
   output: OutputFormat,
 ): Promise<void> {
   if (given === '') throw fail('usage.invalid', { reason: 'the name of the directory is empty' });
-  const { uri, directory, oldCopies } = await storageIn(families, resolve(given));
+  const { uri, directory, root, oldCopies } = await storageIn(families, resolve(given));
   const uris = families.expand(uri);
   const family = families.familyOf(uris);
-  const parts = await partsOf(family, uris, directory);
-  const sum = (name: Exclude<keyof FileSpace, 'path'>): number =>
-    parts.reduce((total, part) => total + part[name], 0);
+  const all = await directorySpace(families, { uris, directory, root });
+  const { keptCopies, strayFiles, unreadable } = all;
+  const sum = (name: 'bytes' | 'reclaimableBytes' | 'refilledBytes'): number =>
+    all.files.reduce((total, part) => total + part[name], 0);
   const [reclaimableBytes, refilledBytes] = [sum('reclaimableBytes'), sum('refilledBytes')];
   const space = { usedBytes: sum('bytes') - reclaimableBytes, reclaimableBytes, refilledBytes };
   const isMeasured = family.unusedBytes !== undefined;
-  const futility = isMeasured ? futilityText(space) : `${family.name} frees its space by itself`;
+  const futility = isMeasured ? whyNotCompact(space) : `${family.name} frees its space by itself`;
   const next =
     futility === null
       ? `quorumshift migrate ${await programAt(directory)} --compact --ssh <user>@${hostname()}`
       : null;
 
-  const rows = [...parts, { path: 'total', bytes: sum('bytes'), reclaimableBytes }].map((part) => [
-    oneLine(part.path),
-    bytesText(part.bytes),
-    bytesText(part.reclaimableBytes),
-  ]);
   const downtime = downtimeText({ mode: 'stopped', bytes: space.usedBytes }, null);
   const lines = [
     oneLine(uri),
-    textTable([['file', 'size', 'reclaimable'], ...rows]),
+    spaceTable(all, reclaimableBytes),
     '',
     'These are estimates, because the server may be writing.',
-    ...(next !== null && refilledBytes > 0
+    ...(refilledBytes > 0
       ? [`Writes would soon refill ${bytesText(refilledBytes)} of the reclaimable space.`]
       : []),
-    ...oldCopies.map((path) => `A migration has kept the old copy ${oneLine(path)}.`),
+    ...unreadable.map((path) => `The total lacks ${oneLine(path)}, which you may not read.`),
+    ...strayFiles.map(
+      (path) => `A migration would refuse ${oneLine(path)}, which no copy carries.`,
+    ),
+    ...(keptCopies.length > 0
+      ? [`Migrations have kept ${bytesText(bytesOf(keptCopies))}, which no compaction frees.`]
+      : []),
+    ...deletionLines(keptCopies),
     ...(next === null
-      ? [`There is nothing to do: ${futility}.`]
+      ? [`There is nothing ${keptCopies.length > 0 ? 'else ' : ''}to do: ${futility}.`]
       : [
           `A compaction stops one server at a time, with ${downtime} for this one.`,
           `next: ${next}`,
         ]),
   ];
   const downtimeMs = Math.round(stopEstimateMs(space.usedBytes, null));
-  const found = { uri, family: family.name, files: parts, oldCopies, ...space, downtimeMs, next };
+  const found = { uri, family: family.name, ...all, oldCopies, ...space, downtimeMs, next };
   print(output, { t: 'space', isEstimate: true, ...found }, () => lines.join('\n'));
+}
+
+function whyNotCompact(space: Space): string | null {
+  const below = leastGains.map((least) => belowThreshold(space, least)).find(Boolean);
+  return (
+    futilityText(space) ?? (below ? 'a compaction gains too little to be worth a restart' : null)
+  );
+}
+
+function spaceTable(space: DirectorySpace, reclaimable: number): string {
+  const row = (name: string, bytes: number, gain = 0): string[] => [
+    oneLine(name),
+    bytesText(bytes),
+    bytesText(gain),
+  ];
+  return textTable([
+    ['file', 'size', 'reclaimable'],
+    ...space.files.map(({ path, snapshot, bytes, reclaimableBytes }) =>
+      row(snapshot ? `${path} (${snapshot})` : path, bytes, reclaimableBytes),
+    ),
+    ...space.keptCopies.map(({ path, bytes }) => row(`${path} (kept copy)`, bytes)),
+    ...space.otherFiles.map(({ path, bytes }, i, { length }) =>
+      row(i === length - 1 ? 'small files' : `${path} (not Raft storage)`, bytes),
+    ),
+    row('total', space.totalBytes, reclaimable),
+  ]);
 }
 
 async function storageIn(families: FamilyRegistry, given: string) {
@@ -107,7 +132,7 @@ async function storageIn(families: FamilyRegistry, given: string) {
   }
   const [first] = found;
   if (first === undefined) throw refuse(await whyNoStorage(real));
-  if (found.length === 1) return { ...first, oldCopies: old };
+  if (found.length === 1) return { ...first, root: real, oldCopies: old };
   const uris = found.map(({ uri }) => `"${uri}"`).join(' or ');
   throw refuse(`has more than one Raft store; give the URI of the one that is in use: ${uris}`);
 }
@@ -137,40 +162,19 @@ async function isFile(path: string): Promise<boolean> {
   return real !== null && (await files.stat(real))?.kind === 'file';
 }
 
-async function partsOf(family: Family, uris: InstanceUris, at: string): Promise<FileSpace[]> {
-  const part = async (path: string, reclaimable = 0, refilled = 0): Promise<FileSpace> => {
-    const bytes = await allocatedBytes(files, [await files.realPath(path).catch(() => path)]);
-    const reclaimableBytes = Math.round(Math.max(0, Math.min(bytes, reclaimable)));
-    const refilledBytes = Math.round(Math.min(reclaimableBytes, refilled));
-    return { path, bytes, reclaimableBytes, refilledBytes };
-  };
-  if (family.unusedBytes === undefined) return [await part(at)];
-  const parts = [
-    await part(
-      join(at, family.name === 'wal' ? 'wal' : 'raft.db'),
-      (await measured(async () => family.unusedBytes?.(uris, { files }))) ?? 0,
-      await measured(async () => family.refilledBytes?.(uris, { files })),
-    ),
-    await part(join(at, 'snapshots')),
-  ];
-  const path = family.externalSnapshot?.(uris);
-  if (path !== undefined && (await isFile(path))) {
-    const space = await measured(async () => family.externalDatabase?.measure?.({ files, path }));
-    const { bytes } = await part(path);
-    parts.push(await part(path, bytes - (space?.liveBytes ?? bytes), space?.refilledBytes));
+/** Its files are like Vault's, so only its process or its usual path tells. */
+async function isOpenBao(vaultDb: string): Promise<boolean> {
+  for (const { pid, argv } of await processes()) {
+    const runs = serverProcesses.openbao.executable.test(basename(argv[0] ?? ''));
+    if (runs && (await openPaths(pid)).includes(vaultDb)) return true;
   }
-  return parts.filter(({ bytes }) => bytes > 0);
-}
-
-async function measured<Result>(read: () => Promise<Result>): Promise<Result> {
-  const result = await readRunning(read);
-  if (result instanceof Error) throw result.cause;
-  return result;
+  return /\/(open)?bao\//.test(vaultDb);
 }
 
 async function programAt(raft: string): Promise<string> {
   const data = dirname(raft);
-  if (await isFile(join(data, 'vault.db'))) return 'vault';
+  const vaultDb = join(data, 'vault.db');
+  if (await isFile(vaultDb)) return (await isOpenBao(vaultDb)) ? 'openbao' : 'vault';
   if (basename(data) === 'server') return 'nomad';
-  return (await isFile(join(data, 'node-id'))) ? 'consul' : '<consul|nomad|vault>';
+  return (await isFile(join(data, 'node-id'))) ? 'consul' : '<consul|nomad|vault|openbao>';
 }

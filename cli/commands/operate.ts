@@ -5,6 +5,7 @@ import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import type { Override } from '../../core/migration/overrides.ts';
 import { decisionIn } from '../../core/migration/step-facts.ts';
+import { formOf, type ResumeForm } from '../../core/situation/commands.ts';
 import type { Accepted, MigrationStatus } from '../../workflows/messages.ts';
 import { withMigrations, type ConnectionOptions } from '../connection/connection.ts';
 import { identity } from '../connection/identity.ts';
@@ -17,7 +18,7 @@ import { goals, untilRunning, type Goal, type WaitOptions } from '../watch/after
 import { finalizePatienceMs, requireNotRefused } from '../watch/machine-refusal.ts';
 import { withOverrides } from '../watch/with-overrides.ts';
 
-interface OperateOptions extends ConnectionOptions, WaitOptions {
+interface OperateOptions extends ConnectionOptions, WaitOptions, ResumeForm {
   readonly reason?: string;
   readonly proof?: string;
   readonly yes?: boolean;
@@ -111,7 +112,7 @@ export async function resume(text: string, options: OperateOptions): Promise<voi
       withOverrides({
         allow: allow && (() => client.allow(replica, allow)),
         isInterrupted: async () => (await client.status(replica)).interruption !== undefined,
-        send: () => client.resume(replica),
+        send: () => client.resume(replica, formOf(options)),
       });
     return steer(call, goals.resume)(text, options);
   }

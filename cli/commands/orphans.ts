@@ -10,8 +10,10 @@ import { readInventory } from '../../control/inventory/inventory-file.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { fail, QuorumshiftError } from '../../core/errors.ts';
 import { parseReplica, replicaText, rolloutIdOf } from '../../core/ids.ts';
-import { holdText } from '../../core/migration/holds.ts';
-import { resumeCommand, subjectText } from '../../core/view/interruption.ts';
+import { resumeCommand, subjectText, type ResumeForm } from '../../core/situation/commands.ts';
+import { situationTexts } from '../../core/situation/sentences.ts';
+import { isAbove, type Situation } from '../../core/situation/situation.ts';
+import { interruptionText } from '../../core/view/interruption.ts';
 import type { Orphans } from '../../schemas/http/orphans.ts';
 import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import { devBeside } from '../../worker/dev/dev-discovery.ts';
@@ -68,10 +70,15 @@ async function handle(plane: Plane, named: readonly string[], resumes: boolean):
       const { rolloutId } = run;
       const resume = () =>
         kind === 'fleet'
-          ? plane.fleets.resume({ fleet: name, rolloutId })
-          : plane.clusters.resume({ cluster: name, rolloutId });
-      // Somebody has ended it on purpose, so only its own command undoes that.
-      return handled(run, run.cause === 'abandoned' ? run.next : await attempt(resume));
+          ? plane.fleets.resume({ fleet: name, rolloutId }, formFor(run))
+          : plane.clusters.resume({ cluster: name, rolloutId }, formFor(run));
+      // Somebody has ended or held it on purpose, so only its own command undoes that.
+      const { holds = [], next } = run.situation ?? {};
+      const isMeant =
+        run.cause === 'abandoned' ||
+        next?.lift !== undefined ||
+        holds.some((one) => one.kind === 'abandoned' && !isAbove(one.subject, run.workflowId));
+      return handled(run, isMeant || !resumes ? run.next : await attempt(resume));
     },
   );
   const chosen = found.orphans.filter(
@@ -85,14 +92,21 @@ async function handle(plane: Plane, named: readonly string[], resumes: boolean):
     const { rollout } = orphan;
     if (rollouts.some(({ workflowId, resumed }) => workflowId === rollout && resumed))
       return handled(orphan, null);
+    const [state, above] = orphan.situation?.runs ?? [];
+    const own = above && state && resumeCommand(state.subject, formFor(orphan));
+    const next = rollouts.find(({ workflowId }) => workflowId === rollout)?.next;
+    const ofRollout = rollout && (next ?? `wait for ${subjectText(rollout)} to continue`);
     return handled(
       orphan,
-      rollout === null
-        ? `start its cluster or fleet again with --id ${rolloutId}`
-        : resumeCommand(rollout),
+      ofRollout ?? own ?? `start its cluster or fleet again with --id ${rolloutId}`,
     );
   });
   return { rollouts, orphans: migrations, problems: found.problems };
+}
+
+/** An API before 0.13.0 sends no situation, and knows only the plain resume. */
+function formFor({ situation }: { readonly situation?: Situation }): ResumeForm {
+  return { ifInterrupted: situation !== undefined };
 }
 
 function handled<Run>(run: Run, remedy: string | null): Handled<Run> {
@@ -105,11 +119,11 @@ function refusalText(error: unknown): string {
 }
 
 function outcomeText({ rollouts, orphans: found, problems }: Outcome): string {
-  const ofRollouts = rollouts.map(({ workflowId, rolloutId, cause, hold, remedy }) => [
+  const ofRollouts = rollouts.map(({ workflowId, rolloutId, cause, remedy }) => [
     subjectText(workflowId),
     rolloutId,
     cause,
-    remedy ?? (hold === null ? 'resumed' : `resumed, but ${oneLine(holdText(hold))}`),
+    remedy ?? 'resumed',
   ]);
   const rows = found.map(({ replica, host, migrationId, phase, workflow, remedy }) => [
     replicaText(replica),
@@ -119,6 +133,15 @@ function outcomeText({ rollouts, orphans: found, problems }: Outcome): string {
     workflow,
     remedy ?? 'resumed',
   ]);
+  const said = ({ situation }: { readonly situation?: Situation }): string | undefined =>
+    situation && situationTexts(situation).join('; ');
+  const facts = [
+    ...rollouts.map((run) => [
+      subjectText(run.workflowId),
+      said(run) ?? interruptionText({ ...run, down: [], unchecked: null }),
+    ]),
+    ...found.map((one) => [replicaText(one.replica), said(one)]),
+  ].flatMap(([name, text]) => (text === undefined ? [] : oneLine(`${name}: ${text}`)));
   return [
     ...(rollouts.length === 0
       ? []
@@ -126,6 +149,7 @@ function outcomeText({ rollouts, orphans: found, problems }: Outcome): string {
     rows.length === 0
       ? 'no migration without a workflow was found'
       : textTable([['replica', 'machine', 'migration', 'phase', 'workflow', 'next'], ...rows]),
+    ...(facts.length === 0 ? [] : ['', ...facts]),
     ...problems.map((problem) => `not checked: ${problem}`),
   ].join('\n');
 }
@@ -139,9 +163,9 @@ async function withPlane<T>(
   const api = hosts === undefined ? byApi(options) : null;
   if (api !== null) {
     const { clusters, fleets, migrations } = api;
-    const resumeMigration = ({ replica, migrationId, host }: Orphan) =>
+    const resumeMigration = ({ replica, migrationId, host, ...rest }: Orphan) =>
       rolloutIdOf(migrationId) === null
-        ? migrations.resume({ replica, migrationId })
+        ? migrations.resume({ replica, migrationId }, formFor(rest))
         : migrations.resumeFromRecord(replica, { host });
     return work({ clusters, fleets, found: await api.orphans(), resumeMigration });
   }

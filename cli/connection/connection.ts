@@ -7,7 +7,6 @@ import { HttpControlPlane } from '../../client/http/http-control-plane.ts';
 import type { MigrationReport, Migrations } from '../../client/migrations.ts';
 import { fail } from '../../core/errors.ts';
 import type { ReplicaName } from '../../core/ids.ts';
-import { mayBeInterrupted } from '../../core/view/interruption.ts';
 import type { ControlStoreOptions } from '../options/control-store-options.ts';
 import type { TemporalOptions } from '../options/temporal-address.ts';
 
@@ -63,8 +62,7 @@ export async function migrationStatus(
       import('../options/temporal-address.ts'),
     ]);
     const report = await quickStatus(replica, targetOf(options), leftMs());
-    // Only the client can tell whether a closed run is interrupted.
-    if (report !== null && !mayBeInterrupted(report)) return report;
+    if (report !== null) return report;
   }
   return withMigrations(options, (client) => client.status(replica));
 }

@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import { fail, messageOf } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
 import { controlConfigSchema } from '../../schemas/control-config.ts';
+import { useOnlyOwnServers } from '../../worker/dev/own-servers.ts';
 import { findTemporalBinary } from '../../worker/dev/temporal-server-source.ts';
 import { startTemporalServer, type TemporalServer } from '../../worker/dev/temporal-server.ts';
 import { serveApi } from '../commands/api.ts';
@@ -65,6 +66,7 @@ export class DemoSystem {
    * @throws `temporal.no-server`, `temporal.start-failed`, `listen.failed`, `demo.failed`
    */
   async start({ apiPort, log }: { readonly apiPort: number; readonly log: Log }) {
+    useOnlyOwnServers();
     const { binary } = await findTemporalBinary({ env: process.env, install: true, log });
     this.#requireOpen();
     this.#server = startTemporalServer({
@@ -75,7 +77,7 @@ export class DemoSystem {
     const server = await this.#server;
     const reason = 'the Temporal server has exited';
     void server.exited.then(() => this.#fail(fail('demo.failed', { reason })));
-    await this.#useOnly(server);
+    process.env['TEMPORAL_ADDRESS'] = server.address;
     const listen = `127.0.0.1:${apiPort}`;
     const control = { controlDir: this.#path('control'), api: { listen }, fleetCheckSeconds: 20 };
     await this.#configure({ command: 'control' }, control);
@@ -190,15 +192,6 @@ export class DemoSystem {
     }
     client.close();
     return checked;
-  }
-
-  /** The user's Temporal settings may name a production server, which the demo must not reach. */
-  async #useOnly({ address }: TemporalServer): Promise<void> {
-    const names = Object.keys(process.env).filter((name) => name.startsWith('TEMPORAL_'));
-    for (const name of names) delete process.env[name];
-    const profile = this.#path('temporal.toml');
-    await writeFile(profile, '[profile.default]\n');
-    Object.assign(process.env, { TEMPORAL_ADDRESS: address, TEMPORAL_CONFIG_FILE: profile });
   }
 
   #configure(daemon: Daemon, config: object): Promise<void> {

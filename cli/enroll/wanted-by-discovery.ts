@@ -2,7 +2,7 @@
 
 import type { DeclaredMember } from '../../control/inventory/inventory-file.ts';
 import { assert } from '../../core/errors.ts';
-import type { ProgramName } from '../../core/raft/programs.ts';
+import { actualProgram, type ProgramName } from '../../core/raft/programs.ts';
 import type { FoundServer } from '../../remote/ask-cluster.ts';
 import { home, secretNames, type Secrets } from '../../remote/contract.ts';
 import { clusterDirectory, launcher, type Survey } from '../../remote/enrollment.ts';
@@ -14,6 +14,7 @@ import { describeServer, uriOf } from '../../install/cluster-files.ts';
 import {
   askServers,
   findServers,
+  recordedName,
   revertedNotes,
   setupOf,
   type AskedServer,
@@ -63,7 +64,8 @@ export async function wantedByDiscovery(run: Run, program: ProgramName): Promise
   const servers = await findServers(machines, first, options);
   const asked = await askServers(machines, servers, { ...options, secrets });
   skipped.requireSome(asked);
-  const identity = asked.map(({ found }) => found.cluster.identity).find(Boolean) ?? null;
+  const views = asked.map(({ found }) => found.cluster);
+  const identity = views.map((one) => one.identity).find(Boolean) ?? null;
   const members = storedCluster(run)?.members ?? [];
   // A server that joins again with an empty disk may have a new id.
   const storedAs = ({ name, raftId }: FoundServer): DeclaredMember | undefined =>
@@ -91,7 +93,7 @@ export async function wantedByDiscovery(run: Run, program: ProgramName): Promise
     machines: wanted,
     identity,
     // Every Vault server forwards the question to the active one.
-    mayBeOutdated: program !== 'vault' && !isAgreed(asked.map(({ found }) => found.cluster)),
+    mayBeOutdated: views.some((one) => actualProgram(program, one) !== 'vault') && !isAgreed(views),
     addresses: sshHostsOf(options, servers.lasting),
     unreached: skipped.among(
       [...servers.servers, ...servers.unknown].map((one) => ({
@@ -100,7 +102,11 @@ export async function wantedByDiscovery(run: Run, program: ProgramName): Promise
       })),
     ),
     canTransfer: wanted.every(({ canTransfer }) => canTransfer),
-    notes: [...revertedNotes(asked), ...(await ownTokenNotes(program, named))],
+    notes: [
+      ...revertedNotes(asked),
+      ...renamedNotes(asked, cluster),
+      ...(await ownTokenNotes(program, named)),
+    ],
   };
 }
 
@@ -152,6 +158,14 @@ async function wantedMachine(
     storageHost: null,
     canTransfer: setup.canTransfer,
   };
+}
+
+function renamedNotes(asked: readonly AskedServer[], cluster: string): string[] {
+  const name = recordedName(asked) ?? cluster;
+  if (name === cluster) return [];
+  return [
+    `Warning: these servers were migrated as the cluster ${name}, and will refuse a rollout under another name. Enroll them with --cluster ${name}.`,
+  ];
 }
 
 async function ownTokenNotes(program: ProgramName, { tokenFile }: Secrets): Promise<string[]> {

@@ -1,6 +1,6 @@
 /** Chooses between the credentials of the options, of the operator's shell, and of the machines. */
 import type { Log } from '../../core/log.ts';
-import { clientSettings } from '../../core/raft/client-settings.ts';
+import { clientSettings, variableInUse } from '../../core/raft/client-settings.ts';
 import type { ProgramName } from '../../core/raft/programs.ts';
 import type { Job, Question, Secrets } from '../../remote/contract.ts';
 import type { Machines } from '../../remote/machines.ts';
@@ -58,7 +58,7 @@ export function questionOf(
   ...names: string[]
 ): Question {
   const { program, caFile, enrolledAs } = options;
-  const usualName = process.env[clientSettings[program].serverName];
+  const usualName = process.env[variableInUse(clientSettings[program].serverName, process.env)];
   return {
     program,
     isCaBinding: caFile !== undefined,

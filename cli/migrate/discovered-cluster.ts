@@ -122,6 +122,10 @@ export function setupOf(
   return clusterSetup(access, alone, { ...given, ...paths, from, to: given.to ?? from });
 }
 
+export function recordedName(asked: readonly AskedServer[]): string | undefined {
+  return asked.map(({ found }) => found.recordedAs).find(Boolean);
+}
+
 export function revertedNotes(asked: readonly AskedServer[]): string[] {
   return asked
     .flatMap(({ server, found: { settingProblem } }) =>
@@ -135,9 +139,9 @@ export async function discoveredCluster(
   servers: FoundServers,
   options: Options & { readonly secrets: Secrets },
 ): Promise<Draft> {
-  const { program, cluster = program } = options;
   const { addresses } = servers;
   const asked = await askServers(machines, servers, options);
+  const { program, cluster = recordedName(asked) ?? program } = options;
   const setups = asked.map((one) =>
     setupOf(one, { cluster, agentDir: home, command: [migrateLauncher], to: options.to }),
   );

@@ -171,9 +171,13 @@ async function carryOut(running: Running, isContinued: boolean): Promise<boolean
   display.end();
   const outcome = outcomeOf(ending, watch.latest.records);
   if (outcome === 'stuck') await showValidators(running);
+  const isAtRest = outcome !== 'stuck' && watch.latest.unreachable.length === 0;
+  const uses = isAtRest
+    ? await machines.each((link) => link.call('diskUse', job.rollout).catch(() => []))
+    : [];
   if (ending.question === null) await machines.uninstall();
   const isRollingBack = ending.decision === 'rollback';
-  const members = memberResults(job, watch.latest);
+  const members = memberResults(job, watch.latest, uses.flat());
   const result = {
     t: 'migrate',
     cluster,

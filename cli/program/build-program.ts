@@ -3,8 +3,10 @@ import { Command, Option } from 'commander';
 
 import { packageVersion } from '../package-version.ts';
 import { commandSections, otherNames } from './command-list.ts';
+import { firstPage } from './first-page.ts';
+import { groupOptions } from './option-groups.ts';
 
-export const purpose = "Migrates a Raft node's durable state from one backend family to another.";
+export const purpose = "Compacts a Raft node's storage, or migrates it to another backend family.";
 
 /** Declares all commands by name and summary, and the options of the command that `args` name. */
 export async function buildProgram(args: readonly string[]): Promise<Command> {
@@ -18,8 +20,10 @@ export async function buildProgram(args: readonly string[]): Promise<Command> {
       subcommandTerm: (command) => command.name(),
       // Omits "help", which the last line of the overview replaces.
       visibleCommands: ({ commands }) => [...commands],
-    })
-    .addHelpText('after', '\nFor options and examples, run: quorumshift <command> --help');
+    });
+  if (args.includes('--all'))
+    program.addHelpText('after', '\nFor options and examples, run: quorumshift <command> --help');
+  else program.helpInformation = () => firstPage;
   const given = args.find((arg) => arg !== 'help' && !arg.startsWith('-')) ?? '';
   const asked = otherNames[given] ?? given;
   const listed = commandSections.flatMap(([, commands]) => commands);
@@ -30,6 +34,7 @@ export async function buildProgram(args: readonly string[]): Promise<Command> {
     addCommands(program);
   }
   acceptYes(program);
+  groupOptions(program);
   const present = new Set(program.commands.map((command) => command.name()));
   for (const [heading, commands] of commandSections) {
     program.commandsGroup(heading);

@@ -24,8 +24,13 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
     'Start here:',
     [
       [
+        'inspect',
+        'estimate what a compaction frees, or print what storage holds',
+        () => import('./inspect.ts'),
+      ],
+      [
         'migrate',
-        'migrate a cluster over SSH; has --status and --rollback',
+        'compact or migrate Vault, OpenBao, Consul or Nomad over SSH',
         () => import('./migrate.ts'),
       ],
       ['demo', 'watch and approve a fleet rollout on this machine', () => import('./demo.ts')],
@@ -47,7 +52,7 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
     [
       ['list', 'list migrations with their phase or outcome', operations],
       ['pause', 'stop before the next step', operations],
-      ['resume', 'continue after a pause, or retry a failed step', operations],
+      ['resume', 'continue an interrupted or paused run, or retry a failed step', operations],
       ['throttle', 'limit the rate of copies and comparisons', operations],
       ['approve', 'approve the cutover for a proof', operations],
       ['accept', 'continue although a disk was lost or restored', operations],
@@ -62,11 +67,11 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
         'add a cluster to the fleet over SSH, in one command',
         () => import('./enroll.ts'),
       ],
-      ['init', 'write the files for a Consul, Nomad or Vault cluster', () => import('./init.ts')],
+      ['init', 'write the files for agents that you install by hand', () => import('./init.ts')],
       ['inventory', 'declare and check clusters and machines', () => import('./inventory.ts')],
       ['cluster', 'migrate a Raft group, member by member', () => import('./cluster.ts')],
       ['fleet', 'migrate many clusters, in waves', () => import('./fleet.ts')],
-      ['schedule', 'migrate a fleet at set times', () => import('./schedule.ts')],
+      ['schedule', 'compact or migrate a fleet at set times', () => import('./schedule.ts')],
     ],
   ],
   [
@@ -75,16 +80,19 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
       ['doctor', 'check server, workers and agents', () => import('./doctor.ts')],
       ['journal', "show a replica's history from its machine", () => import('./journal.ts')],
       ['audit', 'show who did what through the control plane', () => import('./audit.ts')],
-      ['orphans', 'find and resume migrations without a workflow', () => import('./orphans.ts')],
+      ['orphans', 'list the interrupted runs, or resume them all', () => import('./orphans.ts')],
       ['repair-record', 'restore a damaged binding record', operations],
       ['adopt', 'accept storage that was repaired by hand', () => import('./adopt.ts')],
-      ['recover', 'finish an interrupted migration without Temporal', () => import('./recover.ts')],
+      [
+        'recover',
+        'bring a node back on its own machine while Temporal is down',
+        () => import('./recover.ts'),
+      ],
     ],
   ],
   [
     'Work on files that no process uses:',
     [
-      ['inspect', 'print what an instance holds', () => import('./inspect.ts')],
       ['verify', 'compare two instances, or an instance and an image', transfers],
       ['copy', 'copy an instance to any family, and compare both', transfers],
       ['export', 'write an instance to an image file', transfers],

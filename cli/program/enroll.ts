@@ -41,6 +41,7 @@ export function addCommands(program: Command): void {
     .option('--label <name=value>', 'a label of the cluster; repeatable', repeated)
     .option('-y, --yes', 'ask nothing')
     .option('--dry-run', 'show the plan, and change nothing')
+    .optionsGroup('To replace or remove servers:')
     .option(
       '--replaces <machines>',
       'the cluster’s previous machines, with commas, if all were replaced and it has no identity',
@@ -53,11 +54,13 @@ export function addCommands(program: Command): void {
       'with --remove: skip a machine that is gone; repeatable',
       repeated,
     )
+    .optionsGroup('The agents:')
     .option('--agent-address <host:port>', 'address of Temporal, as the servers reach it')
     .option('--temporal-env <file>', 'the agents’ TEMPORAL_* variables; {host} is the machine')
     .option('--user <name>', 'user of the agents; by default the storage’s owner, if that suffices')
     .option('--listen <host:port>', 'where a new agent serves metrics and health');
   addTemporalOptions(addSiteOptions(command))
+    .optionsGroup('For another Raft program:')
     .addOption(
       new Option(
         '--inventory <file>',
@@ -66,6 +69,7 @@ export function addCommands(program: Command): void {
     )
     .option('--agent-config <file>', 'with --inventory: hooks and adapter; {host} is the machine')
     .option('--live', 'with --inventory: also install storage hosts, for live migrations')
+    .optionsGroup('Options:')
     .addOption(
       new Option('--control-config <file>', 'configuration file of the control plane')
         .env('QUORUMSHIFT_CONTROL_CONFIG')

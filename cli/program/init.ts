@@ -27,11 +27,13 @@ export function addCommands(program: Command): void {
     )
     .addArgument(new Argument('<program>', 'the cluster’s program').choices(programNames))
     .option('--url <url>', 'API of one server; by default, the usual port of 127.0.0.1')
+    .optionsGroup('Credentials:')
     .option('--token-file <file>', 'file with the ACL token')
     .option('--ca-file <file>', 'CA certificates of the servers')
     .option('--cert-file <file>', 'client certificate')
     .option('--key-file <file>', 'key of the client certificate')
     .option('--server-name <name>', 'name in the servers’ certificates, if not the URL’s host')
+    .optionsGroup('Options:')
     .option('--dir <dir>', 'new directory for the files; by default, <cluster>-rollout')
     .option('--cluster <name>', 'name of the cluster in Quorumshift; by default, the program’s')
     .addOption(
@@ -40,12 +42,14 @@ export function addCommands(program: Command): void {
     .addOption(
       familyOption('--to <family>', 'by default wal, if the version has it; the same one compacts'),
     )
+    .optionsGroup('On the machines:')
     .option('--raft-dir <dir>', 'on the machines: directory of raft.db or wal/')
     .option('--server-config <path>', 'on the machines: Vault’s file, or the others’ directory')
     .option('--unit <name>', 'on the machines: systemd unit; by default, the program’s name')
     .option('--agent-dir <dir>', 'on the machines: directory of the hooks', '/etc/quorumshift')
     .option('--agent-state-dir <dir>', 'on the machines: state directory of the agent')
     .option('--member-url <member=url...>', 'on the machines: API of a server, if it differs')
+    .optionsGroup('Options:')
     .addOption(outputOption())
     .addHelpText('after', help)
     .action(run(({ init }) => init));

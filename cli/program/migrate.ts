@@ -30,7 +30,7 @@ export function addCommands(program: Command): void {
   const command = program
     .command('migrate')
     .description(
-      'migrate a whole cluster over SSH, or this machine’s server, with nothing to install',
+      'compact or migrate a whole cluster over SSH, or this machine’s server, with nothing to install',
     )
     .addArgument(new Argument('[program]', 'the cluster’s program').choices(programNames))
     .addOption(new Option('--to <family>', 'the new log store').choices(['boltdb', 'wal']))

@@ -10,7 +10,7 @@ const run = onDemand(() => import('../commands/orphans.ts'));
 
 export function addCommands(program: Command): void {
   addConnectionOptions(program.command('orphans'))
-    .description('list the migrations and rollouts that have no workflow, and resume them')
+    .description('list the interrupted migrations and rollouts, or resume them')
     .argument('[replicas...]', 'only these, each as <cluster>/<member>')
     .option('--inventory <file>', 'ask the agents of its machines; by default the stored inventory')
     .option('--host <names>', 'ask the agents of these machines, such as m1,m2')

@@ -7,6 +7,7 @@ import { onDemand } from './on-demand.ts';
 import {
   addConnectionOptions,
   addControlStoreOptions,
+  addReasonForNote,
   addRolloutInput,
   addSelection,
   allowOption,
@@ -14,8 +15,12 @@ import {
 
 const run = onDemand(() => import('../commands/schedule.ts'));
 
+const whenHeading = 'When it runs:';
+
 export function addCommands(program: Command): void {
-  const schedule = program.command('schedule').description('migrate fleets at set times');
+  const schedule = program
+    .command('schedule')
+    .description('compact or migrate fleets at set times');
   const command = (name: string, description: string, example = '') =>
     addConnectionOptions(schedule.command(name).description(description))
       .addOption(outputOption())
@@ -33,7 +38,7 @@ export function addCommands(program: Command): void {
   );
   addTimes(addControlStoreOptions(addSelection(addRolloutInput(creation))))
     .requiredOption('--fleet <name>', 'the fleet to migrate')
-    .option('--time-zone <name>', 'time zone of the cron expression', 'UTC')
+    .addOption(timeZoneOption().default('UTC'))
     .addOption(overlapOption().default('skip'))
     .addOption(followOption())
     .option('--paused', 'create the schedule paused')
@@ -52,7 +57,7 @@ export function addCommands(program: Command): void {
     .option('--policy <file>', 'replace the policy, including its overrides')
     .addOption(allowOption())
     .option('--fleet <name>', 'the fleet to migrate')
-    .option('--time-zone <name>', 'time zone of the cron expression')
+    .addOption(timeZoneOption())
     .addOption(overlapOption())
     .addOption(followOption())
     .option('--no-follow-inventory', 'keep the clusters that are pinned now')
@@ -65,18 +70,17 @@ export function addCommands(program: Command): void {
   addControlStoreOptions(
     onSchedule('show', 'show a schedule’s next, recent and missed runs'),
   ).action(run(({ show }) => show));
-  onRequest('pause', '--note "freeze"')
-    .addOption(note)
-    .action(run(({ pause }) => pause));
-  onRequest('resume')
-    .addOption(note)
-    .action(run(({ resume }) => resume));
+  addReasonForNote(onRequest('pause', '--reason "freeze"').addOption(note)).action(
+    run(({ pause }) => pause),
+  );
+  addReasonForNote(onRequest('resume').addOption(note)).action(run(({ resume }) => resume));
   onRequest('trigger').action(run(({ trigger }) => trigger));
   addControlStoreOptions(onRequest('delete')).action(run(({ remove }) => remove));
 }
 
 function addTimes(command: Command): Command {
   return command
+    .optionsGroup(whenHeading)
     .addOption(
       new Option('--cron <expressions...>', 'run at these times, such as "0 22 * * sat"').conflicts(
         ['every', 'at'],
@@ -87,14 +91,23 @@ function addTimes(command: Command): Command {
         .argParser(parseInterval)
         .conflicts('at'),
     )
-    .option('--at <time>', 'run once, such as at 2030-01-31T22:00:00Z');
+    .option('--at <time>', 'run once, such as at 2030-01-31T22:00:00Z')
+    .optionsGroup('Options:');
+}
+
+function timeZoneOption(): Option {
+  return new Option('--time-zone <name>', 'time zone of the cron expression').helpGroup(
+    whenHeading,
+  );
 }
 
 function overlapOption(): Option {
   return new Option(
     '--overlap <policy>',
     'what a run does if the previous one is still in progress',
-  ).choices(['skip', 'buffer-one']);
+  )
+    .choices(['skip', 'buffer-one'])
+    .helpGroup(whenHeading);
 }
 
 function followOption(): Option {

@@ -6,11 +6,13 @@ import { onDemand } from './on-demand.ts';
 
 const run = onDemand(() => import('../commands/setting.ts'));
 
+const withSetting = programNames.filter((name) => name !== 'openbao');
+
 export function addCommands(program: Command): void {
   program
     .command('setting')
     .description("check that a server's log store can be selected; hooks also write it with this")
-    .addArgument(new Argument('<program>', 'what the server runs').choices(programNames))
+    .addArgument(new Argument('<program>', 'what the server runs').choices(withSetting))
     .requiredOption('--server-config <path>', 'the file or directory that gets the setting')
     .option('--also-reads <path...>', "the server's other files and directories")
     .option('--config-format <format>', "the value of Consul's -config-format")

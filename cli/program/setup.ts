@@ -22,6 +22,7 @@ export function addCommands(program: Command): void {
       'quorumshift',
     )
     .option('--first', 'control: also create the user, and the key that signs orders')
+    .optionsGroup('For an agent or a storage host:')
     .option('--host <name>', "agent: the machine's name; by default its host name")
     .option(
       '--storage <directory...>',
@@ -29,6 +30,7 @@ export function addCommands(program: Command): void {
     )
     .option('--from <path>', 'agent: install and merge what init has written for this machine')
     .option('--unit <name...>', 'agent: let it stop and start these units, by a polkit rule')
+    .optionsGroup('Options:')
     .option('--listen <host:port>', 'where it serves metrics and health; api: where it serves all')
     .option('--postgres <url>', 'control, api: keep the store in this database; no password')
     .option('--postgres-password-file <file>', 'control, api: the file with its password')
@@ -36,7 +38,7 @@ export function addCommands(program: Command): void {
     .addOption(outputOption())
     .addHelpText(
       'after',
-      `\nThe TEMPORAL_* variables of this shell go into /etc/quorumshift/temporal.env.\nExit code ${exitCodes.needsOperator}: a check has failed.\n\nExample:\n  quorumshift setup agent --user kv --storage /data --address temporal.example.com:7233`,
+      `\nThe TEMPORAL_* variables of this shell go into /etc/quorumshift/temporal.env.\nExit code ${exitCodes.needsOperator}: a check has failed.\n\nExamples:\n  quorumshift setup control --first --address temporal.example.com:7233\n  quorumshift setup api\n  quorumshift setup agent --user kv --storage /data --address temporal.example.com:7233`,
     )
     .action(run(({ setup }) => setup));
 }

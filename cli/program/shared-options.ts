@@ -42,6 +42,13 @@ export function addControlStoreOptions(command: Command): Command {
     );
 }
 
+/** Adds `--reason` to a command whose `--note` has the meaning that `--reason` has elsewhere. */
+export function addReasonForNote(command: Command): Command {
+  return command
+    .addOption(new Option('--reason <text>', 'the same as --note'))
+    .on('option:reason', (text: string) => command.setOptionValueWithSource('note', text, 'cli'));
+}
+
 export function keyDirOption(description: string): Option {
   return new Option('--key-dir <dir>', description).env('QUORUMSHIFT_KEY_DIR');
 }

@@ -12,16 +12,22 @@ import {
 } from '../text/output.ts';
 import { replicaStates } from '../watch/watched-replica.ts';
 import { onDemand } from './on-demand.ts';
-import { addConnectionOptions, addWatchOptions, allowOption } from './shared-options.ts';
+import {
+  addConnectionOptions,
+  addReasonForNote,
+  addWatchOptions,
+  allowOption,
+} from './shared-options.ts';
 
 const run = onDemand(() => import('../commands/start.ts'));
 
 export function addStartOptions(command: Command): Command {
   const sided = addSideOptions(addSideOptions(command, 'source'), 'target');
-  return addConnectionOptions(sided)
+  addConnectionOptions(sided)
     .argument('<replica>', '<cluster>/<member>')
     .option('--source <uri>', 'URI of the current storage, such as local:///data/a')
     .option('--target <uri>', 'URI of the new storage, such as rocksdb:///data/b')
+    .option('--compact', 'rewrite the source in place, to free its unused space; needs no target')
     .requiredOption(
       '--host <name>',
       'the replica’s machine, as "host" in the agent’s configuration names it',
@@ -43,6 +49,14 @@ export function addStartOptions(command: Command): Command {
         .choices(['manual', 'auto'])
         .default(migrationDefaults.finalize),
     )
+    .option('--delete-source', 'delete the source at finalize, instead of moving it aside')
+    .option(
+      '--throttle <bytes>',
+      'limit for copies and comparisons per second, such as 50MiB; "none" is no limit',
+      // Commander would replace null by an empty text.
+      (text: string) => parseLimit(text) ?? false,
+    )
+    .optionsGroup('Special cases:')
     .addOption(
       new Option(
         '--mode <mode>',
@@ -50,14 +64,21 @@ export function addStartOptions(command: Command): Command {
       ).choices(['live', 'stopped']),
     )
     .option('--binary', 'upgrade the program with the "replace" hook, and move no storage')
-    .option('--compact', 'rewrite the source in place, to free its unused space; needs no target')
     .addOption(stateDirOption())
+    .optionsGroup('Health probes:')
     .option(
       '--probe-every <seconds>',
       'interval of probes during the soak; 0 disables them',
       parseSeconds,
       migrationDefaults.probeEverySeconds,
     )
+    .option(
+      '--probe-failures <count>',
+      'roll back after this many consecutive failed probes; 0 never rolls back',
+      parseCount,
+      migrationDefaults.probeFailures,
+    )
+    .optionsGroup('For a live migration:')
     .option(
       '--validate-every <seconds>',
       'live only: interval of comparisons during the soak; 0 disables them',
@@ -74,25 +95,15 @@ export function addStartOptions(command: Command): Command {
       'live only: a higher append p99 counts as a failed probe',
       parseCount,
     )
-    .option(
-      '--probe-failures <count>',
-      'roll back after this many consecutive failed probes; 0 never rolls back',
-      parseCount,
-      migrationDefaults.probeFailures,
-    )
+    .optionsGroup('To override a check:')
     .addOption(allowOption())
-    .option('--delete-source', 'delete the source at finalize, instead of moving it aside')
-    .option(
-      '--throttle <bytes>',
-      'limit for copies and comparisons per second, such as 50MiB; "none" is no limit',
-      // Commander would replace null by an empty text.
-      (text: string) => parseLimit(text) ?? false,
-    )
     .option(
       '--standalone',
       'do not wait for the group’s lock; you must make sure that the group can lose this member',
     )
-    .option('--note <text>', 'why --standalone is safe; recorded in the audit log')
+    .option('--note <text>', 'why --standalone is safe; recorded in the audit log');
+  return addReasonForNote(command)
+    .optionsGroup('Options:')
     .option('--group <id>', 'group id, if several groups share a store (braft: <group>_<idx>)')
     .addOption(outputOption());
 }

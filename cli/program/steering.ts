@@ -1,5 +1,5 @@
 /** Declares the commands of a table of steering requests. */
-import { Argument, Option, type Command } from 'commander';
+import { Argument, InvalidArgumentError, Option, type Command } from 'commander';
 
 import type { SteeringRequests } from '../../client/steering-requests.ts';
 import { lossNames } from '../../core/migration/losses.ts';
@@ -31,9 +31,25 @@ export function reasonOption(): Option {
 
 const reason = reasonOption().default('operator');
 
+function parseHoldIds(text: string): string[] {
+  if (/^[\da-f]{8}(,[\da-f]{8})*$/.test(text)) return text.split(',');
+  if (text === 'none') return [];
+  throw new InvalidArgumentError('Copy the ids from the last line of the status, or give "none".');
+}
+
 /** How the command line takes each body. */
 const inputs: Readonly<Record<BodyName, readonly (Argument | Option)[]>> = {
   plain: [],
+  resume: [
+    new Option(
+      '--if-interrupted',
+      'only continue an interrupted run, and lift no pause or stop; safe to repeat',
+    ).conflicts('lift'),
+    new Option(
+      '--lift <ids>',
+      'lift only these pauses or stops, as the status prints them, or "none"; safe to repeat',
+    ).argParser(parseHoldIds),
+  ],
   overrides: [],
   reason: [reason],
   rate: [

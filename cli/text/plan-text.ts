@@ -2,7 +2,7 @@
 import pc from 'picocolors';
 
 import type { Finding } from '../../activities/contract.ts';
-import { isWarning, passedText } from '../../core/migration/warnings.ts';
+import { isUncheckable, isWarning, passedText } from '../../core/migration/warnings.ts';
 import type { MigrationMode } from '../../core/phases.ts';
 import { isNews, planNotes } from '../../core/view/plan-notes.ts';
 import { durationText } from './output.ts';
@@ -67,6 +67,7 @@ export function findingText(finding: Finding): string {
   const { ok, check, measured, limit, remedy } = finding;
   const todo = `\n        what to do: ${remedy}`;
   if (isWarning(finding)) return `${pc.yellow('warning')} ${check}: ${measured}${todo}`;
+  if (isUncheckable(finding)) return `note    ${check}: ${measured}`;
   const line = `${check}: ${measured} (needs: ${limit})`;
   return ok ? `${pc.green('ok     ')} ${line}` : `${pc.red('refused')} ${line}${todo}`;
 }

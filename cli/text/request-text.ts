@@ -3,15 +3,17 @@ import { defaultConfigFile } from '../../core/agent-config-file.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import { migrateLauncher } from '../../core/migrate-launcher.ts';
 import { holdText } from '../../core/migration/holds.ts';
+import { resumedTexts } from '../../core/situation/sentences.ts';
 import { oneLine } from '../../core/text/one-line.ts';
 import { quoted } from '../../core/text/shell-word.ts';
 import { commandName } from '../../core/view/run-view.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import { launcherConfig } from '../migrate/text/advice.ts';
 
-/** Added to the answer of every request to a paused migration. */
-export function pausedText(replica: string): string {
-  return `it is paused: "quorumshift resume ${replica}" continues it`;
+/** Added to the answer of every request to a paused run. Only its status can name the pause. */
+export function pausedText(name: string, kind?: 'cluster' | 'fleet'): string {
+  const command = kind === undefined ? 'status' : `${kind} status`;
+  return `it is paused: "quorumshift ${command} ${name}" says why, and how to continue`;
 }
 
 /** The response text for `rollback`. */
@@ -38,12 +40,12 @@ export function recoverCommand(replica: ReplicaName, config?: string, option = '
   return words.filter((word) => word !== '').join(' ');
 }
 
-/** The answer to a request. A resume may have continued an interrupted run. */
-export function acceptedText({ continued, migrationId, rolloutId }: Accepted): string {
-  if (continued === undefined) return 'accepted';
-  const { name, hold } = continued;
-  const did = `continued ${name}, which was interrupted (${rolloutId ?? migrationId ?? ''})`;
-  return hold === null
-    ? did
-    : `${did}\nit is still ${hold.kind}, because ${oneLine(holdText(hold))}; another resume lifts that`;
+/** The answer to a request. A resume says what it has done, and what still stands. */
+export function acceptedText({ continued, resumed, migrationId, rolloutId }: Accepted): string {
+  const did = continued
+    ? `continued ${continued.name}, which was interrupted (${rolloutId ?? migrationId ?? ''})`
+    : 'accepted';
+  if (resumed !== undefined) return resumedTexts(resumed, did).map(oneLine).join('\n');
+  const { hold } = continued ?? {};
+  return hold ? `${did}\nstill ${hold.kind}: ${oneLine(holdText(hold))}` : did;
 }

@@ -80,9 +80,10 @@ export function soakLines(soakEndsMs: number | null): string[] {
 
 /** The outcome or, while it runs, what an operator can do. */
 export function closingLines(view: RunView): string[] {
-  const { outcome, actions, next } = view;
+  const { outcome, actions, next, notes = [] } = view;
   const result = resultText(view);
   return [
+    ...notes.map((note) => `${pc.yellow('note')}     ${oneLine(note)}`),
     ...(result === null ? [] : [`result   ${result}`]),
     ...(outcome === null ? [] : [`outcome  ${outcome}`]),
     ...(actions.length === 0 ? [] : [actionsLine(actions)]),

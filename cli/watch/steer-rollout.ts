@@ -4,7 +4,7 @@ import type { Override } from '../../core/migration/overrides.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import { withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
 import { print } from '../text/output.ts';
-import { acceptedText } from '../text/request-text.ts';
+import { acceptedText, pausedText } from '../text/request-text.ts';
 import { untilRunning, untilTakenUp, type Goal, type WaitOptions } from './after-request.ts';
 import type { WatchOptions } from './watch.ts';
 import type { Watched } from './watched.ts';
@@ -47,9 +47,7 @@ export function rolloutSteering({ kind, look, watch }: SteeredRollout): Steer {
       });
     });
     const paused =
-      accepted.paused === true && !accepted.continued
-        ? `; it is paused: "${kind} resume ${name}"`
-        : '';
+      accepted.paused === true && !accepted.continued ? `; ${pausedText(name, kind)}` : '';
     print(
       options.output,
       { t: 'accepted', ...accepted },

@@ -7,7 +7,7 @@ import { packageVersion } from '../../activities/package-version.ts';
 import { hasCode, messageOf } from '../../core/errors.ts';
 import { clusterWorkflowId, contractVersion } from '../../core/ids.ts';
 import { isMovedAlready } from '../../core/migration/already-migrated.ts';
-import { isUnchecked } from '../../core/migration/warnings.ts';
+import { isUnchecked, isWarning } from '../../core/migration/warnings.ts';
 import type { Refusal } from '../../core/raft/quorum.ts';
 import { failedProblem } from '../../core/view/health-view.ts';
 import type { ClusterHealth, HealthProblem } from '../../schemas/http/cluster-health.ts';
@@ -222,7 +222,7 @@ export function judgeCluster(
           check,
           `${check}: ${measured}, before the next run of ${late.schedule} (${remedy || 'replace it'})`,
         );
-      else if (isUnchecked(finding)) unchecked.add(`${member}: ${measured}`);
+      else if (isUnchecked(finding) && isWarning(finding)) unchecked.add(`${member}: ${measured}`);
     }
   }
   const expiries = members.flatMap(({ findings }) =>

@@ -1,17 +1,25 @@
-/** Repeats the fleet's check in a process that has the control store. */
+/** Repeats the fleet's check and the search for lost rollouts, in a process with the store. */
 import { setTimeout as delay } from 'node:timers/promises';
 
-import { openControlStore } from '../../control/store/control-store.ts';
+import type { Client } from '@temporalio/client';
+
+import { openControlStore, type ControlStore } from '../../control/store/control-store.ts';
 import { messageOf } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
 import { dayMs } from '../../core/time/time-zone.ts';
 import type { ControlConfig } from '../../schemas/control-config.ts';
 import { connectClient } from '../../worker/temporal/temporal-connection.ts';
+import { storeReader } from '../resume/store-reader.ts';
+import { TemporalSources } from '../temporal/temporal-sources.ts';
 import { checkFleet } from './check-fleet.ts';
+import { LostRolloutWatch } from './lost-rollouts.ts';
 import { withOwnSignal } from '../../worker/temporal/own-signal.ts';
 
 /** The pause before each round. After a restart, the agents have this long to reconnect. */
 const roundMs = 5 * 60_000;
+
+/** The pause between two searches for rollouts that have no workflow. */
+const watchMs = 60_000;
 
 /** So many rounds must fail in a row, so that a restart of Temporal sends no notification. */
 const notifiedFailures = 3;
@@ -24,31 +32,56 @@ export function checkIntervalMs({
   return fleetCheckSeconds * 1000;
 }
 
-/** Checks the fleet repeatedly until `signal` is aborted. It never rejects. */
-export async function keepChecking(given: {
+interface Checker {
   readonly target: Parameters<typeof connectClient>[0];
   readonly config: ControlConfig;
   readonly log: Log;
   readonly signal: AbortSignal;
-}): Promise<void> {
-  const { target, config, log, signal } = given;
-  const everyMs = checkIntervalMs(config);
-  const round = async () => {
-    const client = await connectClient(target);
+}
+
+/** Checks the fleet and its rollouts repeatedly until `signal` is aborted. It never rejects. */
+export async function keepChecking(given: Checker): Promise<void> {
+  await Promise.all([keepCheckingFleet(given), keepWatchingRollouts(given)]);
+}
+
+async function connected(
+  { target, config, signal }: Checker,
+  work: (client: Client, store: ControlStore) => Promise<unknown>,
+): Promise<void> {
+  const client = await connectClient(target);
+  try {
+    const store = await openControlStore(config);
     try {
-      const store = await openControlStore(config);
-      const checker = { client, store, notifies: config.notify !== null, everyMs, signal };
-      try {
-        await withOwnSignal(signal, (own) =>
-          client.withAbortSignal(own, () => checkFleet(checker)),
-        );
-      } finally {
-        await store.close();
-      }
+      await withOwnSignal(signal, (own) => client.withAbortSignal(own, () => work(client, store)));
     } finally {
-      await client.connection.close();
+      await store.close();
     }
-  };
+  } finally {
+    await client.connection.close();
+  }
+}
+
+async function keepWatchingRollouts(given: Checker): Promise<void> {
+  const { config, log, signal } = given;
+  if (config.notify === null) return;
+  const watch = new LostRolloutWatch();
+  const look = (client: Client, store: ControlStore): Promise<void> =>
+    watch.look(new TemporalSources({ client, runs: storeReader(store) }), store);
+  while (await delay(watchMs, true, { signal, ref: false }).catch(() => false)) {
+    await connected(given, look).catch((error: unknown) => {
+      if (!signal.aborted)
+        log(`the rollouts could not be checked: ${messageOf(error)}`, {}, 'warn');
+    });
+  }
+}
+
+async function keepCheckingFleet(given: Checker): Promise<void> {
+  const { config, log, signal } = given;
+  const everyMs = checkIntervalMs(config);
+  const round = (): Promise<void> =>
+    connected(given, (client, store) =>
+      checkFleet({ client, store, notifies: config.notify !== null, everyMs, signal }),
+    );
   const pauseMs = Math.min(roundMs, everyMs);
   let [failures, sinceMs] = [0, Date.now()];
   const notify = async (kind: 'failed' | 'ended', text: string): Promise<void> => {

@@ -1,5 +1,6 @@
 /** Plans, starts, watches and steers clusters' rollouts through the HTTP API. */
 import type { Override } from '../../core/migration/overrides.ts';
+import { formOf, type ResumeForm } from '../../core/situation/commands.ts';
 import type { ClusterPlan } from '../../workflows/cluster/plan-cluster.ts';
 import type { Accepted, ClusterStatus, MigrateClusterResult } from '../../workflows/messages.ts';
 import type { ClusterRolloutRequest } from '../rollout-request.ts';
@@ -103,8 +104,12 @@ export class HttpClusterClient {
     });
   }
 
-  resume(run: ClusterRun, options?: OperationOptions): Promise<Accepted> {
-    return this.#api.steer('/v1/clusters/{cluster}/resume', { ...clusterSubject(run), options });
+  resume(run: ClusterRun, options?: OperationOptions & ResumeForm): Promise<Accepted> {
+    return this.#api.steer('/v1/clusters/{cluster}/resume', {
+      ...clusterSubject(run),
+      body: formOf(options),
+      options,
+    });
   }
 
   approve(run: ClusterRun, options?: OperationOptions): Promise<Accepted> {

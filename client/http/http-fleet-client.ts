@@ -2,6 +2,7 @@
 import type { z } from 'zod';
 
 import type { Override } from '../../core/migration/overrides.ts';
+import { formOf, type ResumeForm } from '../../core/situation/commands.ts';
 import type { startFleetSchema } from '../../schemas/http/rollout.ts';
 import type { Accepted, FleetStatus, MigrateFleetResult } from '../../workflows/messages.ts';
 import type { FleetListing, FleetReport, StartedFleet } from '../temporal/fleet-client.ts';
@@ -77,8 +78,12 @@ export class HttpFleetClient {
     });
   }
 
-  resume(run: FleetRun, options?: OperationOptions): Promise<Accepted> {
-    return this.#api.steer('/v1/fleets/{fleet}/resume', { ...fleetSubject(run), options });
+  resume(run: FleetRun, options?: OperationOptions & ResumeForm): Promise<Accepted> {
+    return this.#api.steer('/v1/fleets/{fleet}/resume', {
+      ...fleetSubject(run),
+      body: formOf(options),
+      options,
+    });
   }
 
   approve(run: FleetRun, options?: OperationOptions): Promise<Accepted> {

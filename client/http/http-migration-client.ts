@@ -2,6 +2,7 @@
 import type { ProofName } from '../../activities/contract.ts';
 import type { ReplicaName } from '../../core/ids.ts';
 import type { Override } from '../../core/migration/overrides.ts';
+import { formOf, type ResumeForm } from '../../core/situation/commands.ts';
 import type { Accepted, MigrationStatus, MigrateReplicaResult } from '../../workflows/messages.ts';
 import type { PlanAnswer } from '../../workflows/replica/plan-replica.ts';
 import type { MigrationRequest } from '../migration-request.ts';
@@ -116,8 +117,9 @@ export class HttpMigrationClient implements Migrations {
     });
   }
 
-  resume(run: MigrationRun, options?: OperationOptions): Promise<Accepted> {
+  resume(run: MigrationRun, options?: OperationOptions & ResumeForm): Promise<Accepted> {
     return this.#api.steer('/v1/migrations/{cluster}/{member}/resume', {
+      body: formOf(options),
       ...migrationSubject(run),
       options,
     });

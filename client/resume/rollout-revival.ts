@@ -4,7 +4,7 @@ import { strictTerms } from '../../core/migration/overrides.ts';
 import { subjectText } from '../../core/view/interruption.ts';
 import { clusterRolloutSchema, type ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { MigrateClusterRequest, MigrateFleetRequest } from '../../workflows/messages.ts';
-import type { InterruptedRun } from './interrupted-runs.ts';
+import type { InterruptedRun } from './find-interrupted.ts';
 import type { RunSources } from './run-sources.ts';
 
 export type Revival =
@@ -28,7 +28,7 @@ type Argument<Request> = Partial<Request> & {
 /**
  * Takes the input from the store. Temporal's history has it too, for a run that ended before the
  * store had it, such as one of an earlier release.
- * @throws `rollout.needs-start`
+ * @throws `rollout.needs-start`, `run.store-silent`
  */
 export async function revivalOf(sources: RunSources, run: InterruptedRun): Promise<Revival> {
   const isInHistory =
@@ -39,7 +39,13 @@ export async function revivalOf(sources: RunSources, run: InterruptedRun): Promi
   const build = run.workflowId.startsWith('fleet/') ? ofFleet : ofCluster;
   const revival = build(run, argument ?? {});
   if (revival !== null) return revival;
-  throw needsStart(run, 'neither the control store nor Temporal has its input');
+  throw withoutInput(run, 'neither the control store nor Temporal has its input');
+}
+
+/** @param reason applies if the store has answered */
+export function withoutInput(run: InterruptedRun, reason: string): Error {
+  if (run.recalled !== null) return needsStart(run, reason);
+  return fail('run.store-silent', { subject: subjectText(run.workflowId) });
 }
 
 export function needsStart({ workflowId, id }: InterruptedRun, reason: string): Error {

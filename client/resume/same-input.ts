@@ -1,6 +1,7 @@
 /** Compares a rollout's start with what its id already stands for (OPS-17). */
 import { fail } from '../../core/errors.ts';
 import { clusterWorkflowId, dueMsOf, fleetWorkflowId } from '../../core/ids.ts';
+import { recordDifference } from '../../core/migration/member-input.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { RunSources } from './run-sources.ts';
 
@@ -73,8 +74,6 @@ async function requireSameRecords(
   const inputs = (await sources.records(replicas, true)).flatMap(
     ({ record }) => record?.input ?? [],
   );
-  if (inputs.length === 0) return;
-  const { recordDifference } = await import('../../worker/control/record-difference.ts');
   for (const input of inputs) {
     const rollout = rollouts.find(({ cluster }) => cluster === input.replica.cluster);
     const difference = rollout === undefined ? null : recordDifference(rollout, input);

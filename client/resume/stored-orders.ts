@@ -10,8 +10,8 @@ import type { SignedOrders } from '../../core/signed-orders.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import type { RolloutOrder } from '../../schemas/order.ts';
 import { readOrders } from '../../worker/agent/orders/grants.ts';
-import type { InterruptedRun } from './interrupted-runs.ts';
-import { needsStart, type Revival } from './rollout-revival.ts';
+import type { InterruptedRun } from './find-interrupted.ts';
+import { withoutInput, type Revival } from './rollout-revival.ts';
 
 /** @throws `rollout.needs-start` unless a trusted key has signed this input; `key.unusable` */
 export async function renewedOrders(
@@ -30,7 +30,13 @@ export async function renewedOrders(
     if (isOfSchedule) return signed;
     return { ...signed, [name]: await new OrderSigner({ keyDir, by: order.by }).again(order) };
   }
-  throw needsStart(run, 'no trusted key has signed its stored input');
+  const isStored = revival.type === 'migrateFleet' ? revival.root !== null : run.recalled?.kept;
+  throw withoutInput(
+    run,
+    isStored
+      ? 'no trusted key has signed its stored input'
+      : 'the control store lacks its input, as after a restore, and may have forgotten a stop too',
+  );
 }
 
 function covers({ fleet, root }: RolloutOrder, revival: Revival): boolean {

@@ -19,7 +19,9 @@ import type {
   MigrateClusterResult,
 } from '../../workflows/messages.ts';
 import type { MigrationReport } from '../migrations.ts';
+import { resumeRunning } from '../resume/resume-run.ts';
 import { inputConflict, requireSameCluster } from '../resume/same-input.ts';
+import { withLiveAccounts } from '../resume/source-facts.ts';
 import type { ClusterRolloutRequest } from '../rollout-request.ts';
 import { clusterSubject, idIn, type CallOptions, type ClusterRun } from '../run-names.ts';
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
@@ -264,6 +266,7 @@ export class ClusterClient {
     const subject = clusterSubject(cluster);
     return this.#interruptions.report(subject, {
       read: () => this.workflowStatus(cluster, options),
+      accounts: withLiveAccounts,
       lost: ({ id, ...report }) => ({ ...subject.path, rolloutId: id, ...report, migrations: [] }),
       replicas: ({ status }) =>
         (status?.members ?? []).map(({ member, host }) => ({
@@ -348,11 +351,21 @@ export class ClusterClient {
 
   /**
    * Ends a pause, and retries what failed. An interrupted rollout continues instead, and keeps its
-   * pause. @throws `rollout.needs-start`
+   * pause. `ifInterrupted` and `lift` choose one of the two.
+   * @throws `rollout.needs-start`, `run.held`
    */
-  async resume(cluster: ClusterRun, options?: ResumeOptions): Promise<Accepted> {
-    const continued = await this.#interruptions.resume(clusterSubject(cluster), options);
-    return continued ?? this.#update(cluster, 'resume', { options, decides: { kind: 'resume' } });
+  async resume(cluster: ClusterRun, options: ResumeOptions = {}): Promise<Accepted> {
+    const subject = clusterSubject(cluster);
+    return (
+      (await this.#interruptions.resume(subject, options)) ??
+      resumeRunning(this.#interruptions.sources, subject, options, (form) =>
+        this.#update(cluster, 'resume', {
+          options,
+          extra: { ...form },
+          decides: { kind: 'resume' },
+        }),
+      )
+    );
   }
 
   /** Allows the cutovers. */

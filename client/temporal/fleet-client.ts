@@ -12,6 +12,7 @@ import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { rolloutIdSchema } from '../../schemas/names.ts';
 import type { migrateFleet } from '../../workflows/fleet/workflow.ts';
 import type { Accepted, FleetStatus, MigrateFleetResult } from '../../workflows/messages.ts';
+import { resumeRunning } from '../resume/resume-run.ts';
 import { requireSameFleet } from '../resume/same-input.ts';
 import type { FleetStart } from '../rollout-request.ts';
 import { fleetSubject, idIn, type CallOptions, type FleetRun } from '../run-names.ts';
@@ -135,6 +136,7 @@ export class FleetClient {
     const subject = fleetSubject(fleet);
     return this.#interruptions.report(subject, {
       read: () => this.#workflowStatus(fleet, options),
+      accounts: ({ status }) => status?.accounts,
       lost: ({ id, ...report }) => ({ ...subject.path, rolloutId: id, ...report }),
     });
   }
@@ -175,11 +177,17 @@ export class FleetClient {
 
   /**
    * Ends a pause or a stop, and retries what failed. An interrupted rollout continues instead, and
-   * keeps its pause or stop. @throws `rollout.needs-start`
+   * keeps its pause or stop. `ifInterrupted` and `lift` choose one of the two.
+   * @throws `rollout.needs-start`, `run.held`
    */
-  async resume(fleet: FleetRun, options?: ResumeOptions): Promise<Accepted> {
-    const continued = await this.#interruptions.resume(fleetSubject(fleet), options);
-    return continued ?? this.#update(fleet, 'resume', options, { decides: { kind: 'resume' } });
+  async resume(fleet: FleetRun, options: ResumeOptions = {}): Promise<Accepted> {
+    const subject = fleetSubject(fleet);
+    return (
+      (await this.#interruptions.resume(subject, options)) ??
+      resumeRunning(this.#interruptions.sources, subject, options, (form) =>
+        this.#update(fleet, 'resume', options, { ...form, decides: { kind: 'resume' } }),
+      )
+    );
   }
 
   /** Allows the next wave. @throws `rollout.illegal-action` when none waits for it */

@@ -1,4 +1,4 @@
-/** Adds interrupted runs to a status and to a resume, the same for each kind of run (OPS-16). */
+/** A run's situation and its resume through Temporal, the same for each kind of run (OPS-16). */
 import { randomUUID } from 'node:crypto';
 
 import { WorkflowExecutionAlreadyStartedError } from '@temporalio/client';
@@ -6,18 +6,18 @@ import { WorkflowExecutionAlreadyStartedError } from '@temporalio/client';
 import type { PlacedReplica } from '../../activities/contract.ts';
 import { fail, hasCode } from '../../core/errors.ts';
 import { controlTaskQueue } from '../../core/ids.ts';
-import { mayBeInterrupted, resumeCommand, subjectText } from '../../core/view/interruption.ts';
+import type { Account } from '../../core/situation/answers.ts';
+import { subjectText } from '../../core/situation/commands.ts';
+import { interruptionIn, mayBeInterrupted } from '../../core/view/interruption.ts';
+import { sinceFirstStart } from '../../core/view/situation-view.ts';
 import { rolloutDigest } from '../../schemas/input-digest.ts';
 import type { Accepted, Resuming } from '../../workflows/messages.ts';
-import {
-  findInterrupted,
-  holdOf,
-  interruptionOf,
-  outermost,
-  whyApproval,
-  type InterruptedRun,
-} from '../resume/interrupted-runs.ts';
+import { findInterrupted, type InterruptedRun } from '../resume/find-interrupted.ts';
+import { readSituation } from '../resume/read-situation.ts';
+import { continueRun, type ResumeRequest } from '../resume/resume-run.ts';
 import type { Revival } from '../resume/rollout-revival.ts';
+import { askingOnce } from '../resume/run-sources.ts';
+import { needsSituation } from '../resume/source-facts.ts';
 import type { RunSubject } from '../run-names.ts';
 import { SearchAttributes } from './search-attributes.ts';
 import { TemporalSources } from './temporal-sources.ts';
@@ -28,12 +28,7 @@ import type {
   WorkflowCalls,
 } from './workflow-calls.ts';
 
-export interface ResumeOptions extends OperationOptions {
-  /** If false, a run that needs the role `approve` is not continued. The API sets it (AUTH-1). */
-  readonly mayUndoAbandon?: boolean;
-  /** A migration's machine, if neither Temporal nor the control store knows it. */
-  readonly host?: string;
-}
+export interface ResumeOptions extends OperationOptions, ResumeRequest {}
 
 type Resume = Required<Resuming>;
 
@@ -52,7 +47,7 @@ export class Interruptions {
   }
 
   /**
-   * Reads a report, and adds the run's interruption.
+   * Reads a report, and adds the run's situation.
    * @param given.lost completes the report of a run that Temporal does not have
    * @param given.replicas those that the workflow names, in case the store does not
    * @throws what `given.read` throws, unless the run was lost
@@ -62,10 +57,11 @@ export class Interruptions {
     given: {
       readonly read: () => Promise<Report>;
       readonly lost: (report: LostReport) => Report;
+      readonly accounts?: (report: Report) => readonly Account[] | undefined;
       readonly replicas?: (report: Report) => PlacedReplica[];
     },
   ): Promise<Report> {
-    const { sources } = this;
+    const sources = askingOnce(this.sources);
     const { workflowId, idName } = subject;
     const report = await given.read().catch((error: unknown) => {
       if (hasCode(error, 'migration.not-found') || hasCode(error, 'rollout.not-found'))
@@ -73,17 +69,24 @@ export class Interruptions {
       throw error;
     });
     const isMissing = 'error' in report;
-    if (!isMissing && !mayBeInterrupted(report)) return report;
-    const run = await findInterrupted(sources, { workflowId });
     const id = isMissing ? subject.id : (report as Record<string, unknown>)[idName];
+    const accounts = isMissing ? undefined : given.accounts?.(report);
+    if (!isMissing && !mayBeInterrupted(report)) {
+      if (accounts === undefined || !needsSituation(accounts, report.status)) return report;
+      if (report.run !== 'running') return sinceFirstStart(report, accounts[0]?.startedMs);
+      const situation = await readSituation(sources, { workflowId, id: String(id), accounts });
+      return sinceFirstStart({ ...report, situation }, situation.startedMs);
+    }
+    const run = await findInterrupted(sources, { workflowId });
     if (run === null || run.id !== (id ?? run.id)) {
       if (isMissing) throw report.error;
       return report;
     }
-    const replicas = isMissing ? [] : given.replicas?.(report);
-    const interruption = await interruptionOf(sources, run, replicas);
-    if (!isMissing) return { ...report, interruption };
-    const startedAt = new Date(run.startedMs ?? Date.now()).toISOString();
+    const replicas = (isMissing ? [] : given.replicas?.(report)) ?? [];
+    const situation = await readSituation(sources, run, { replicas, accounts });
+    const known = { situation, interruption: interruptionIn(situation, run.cause) };
+    if (!isMissing) return sinceFirstStart({ ...report, ...known }, situation.startedMs);
+    const startedAt = new Date(situation.startedMs ?? run.startedMs ?? Date.now()).toISOString();
     const nothing = {
       closedAt: null,
       status: null,
@@ -91,7 +94,7 @@ export class Interruptions {
       outcome: null,
       failure: null,
     };
-    return given.lost({ id: run.id, run: 'other', startedAt, ...nothing, interruption });
+    return given.lost({ id: run.id, run: 'other', startedAt, ...nothing, ...known });
   }
 
   /**
@@ -102,34 +105,27 @@ export class Interruptions {
   async resume(
     subject: RunSubject,
     options: ResumeOptions = {},
-    startMigration?: (run: InterruptedRun, resume: Resume) => Promise<unknown>,
+    startMigration?: (run: InterruptedRun, resume: Resume) => Promise<{ readonly fresh: boolean }>,
   ): Promise<Accepted | null> {
-    const { workflowId, text, id, idName } = subject;
-    const found = await findInterrupted(this.sources, { workflowId, host: options.host });
-    if (found === null) return null;
-    if (id !== null && id !== found.id)
-      throw fail('run.not-latest', { id, subject: text, latest: found.id });
-    const run = outermost(found);
-    if (run.parent !== null && 'running' in run.parent) {
-      const { running } = run.parent;
-      const actual = `${subjectText(running)} is running, and continues it at "${resumeCommand(running)}"`;
-      const required = 'it continues through its rollout';
-      throw fail('rollout.illegal-action', { action: 'resume', subject: text, required, actual });
-    }
-    const reason = options.mayUndoAbandon === false ? whyApproval(found) : null;
-    if (reason !== null) throw fail('auth.revival', { subject: text, reason, actual: 'operate' });
-    options.signal?.throwIfAborted();
     const resume = { operationId: options.operationId ?? randomUUID(), by: this.#calls.identity };
-    const isMigration = run.workflowId.startsWith('replica/');
-    await (isMigration ? startMigration?.(run, { resume }) : this.#startRollout(run, { resume }));
-    const continued = { name: subjectText(run.workflowId), hold: holdOf(found) };
-    return { fresh: true, paused: continued.hold !== null, [idName]: found.id, continued };
+    const start = async (run: InterruptedRun): Promise<boolean> => {
+      options.signal?.throwIfAborted();
+      if (run.placed === undefined) return this.#startRollout(run, { resume });
+      return (await startMigration?.(run, { resume }))?.fresh !== false;
+    };
+    const continuePart = (rollout: { workflowId: string; id: string }, part: string) => {
+      const text = subjectText(rollout.workflowId);
+      const notRunning = async () => fail('run.interrupted', { subject: text, state: 'closed' });
+      const update = { name: 'continuePart', options, extra: { part }, notRunning };
+      return this.#calls.update({ ...rollout, text }, { ...update, decides: { kind: 'resume' } });
+    };
+    return continueRun({ sources: this.sources, start, continuePart }, subject, options);
   }
 
-  async #startRollout(run: InterruptedRun, resume: Resume): Promise<void> {
+  async #startRollout(run: InterruptedRun, resume: Resume): Promise<boolean> {
     const { workflowId, id: rolloutId } = run;
     const { client } = this.#calls;
-    // Only a revival needs the schemas.
+    // Only this start needs the schemas.
     const { revivalOf } = await import('../resume/rollout-revival.ts');
     const revival = await revivalOf(this.sources, run);
     const signed = await this.#calls.signed(async (signer) => {
@@ -151,10 +147,12 @@ export class Interruptions {
         workflowIdConflictPolicy: 'FAIL',
         workflowIdReusePolicy: 'ALLOW_DUPLICATE',
       });
+      return true;
     } catch (error) {
       // Somebody else has continued it at the same time, and has not meant to lift a pause either.
       const isRace = error instanceof WorkflowExecutionAlreadyStartedError;
       if (!isRace || (await this.sources.latest(workflowId))?.id !== rolloutId) throw error;
+      return false;
     }
   }
 }

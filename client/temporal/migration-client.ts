@@ -19,6 +19,7 @@ import type {
   Migrations,
   StartedMigration,
 } from '../migrations.ts';
+import { resumeRunning } from '../resume/resume-run.ts';
 import { idIn, migrationSubject, type CallOptions, type MigrationRun } from '../run-names.ts';
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
 import { missingAgent } from './connected-machines.ts';
@@ -121,6 +122,7 @@ export class MigrationClient implements Migrations {
     const idle = { replica: subject.path, progress: null, attempt: null };
     return this.#interruptions.report(subject, {
       read: () => this.workflowStatus(replica, options),
+      accounts: ({ status }) => status?.accounts,
       lost: ({ id, ...report }) => ({ ...idle, migrationId: id, ...report }),
     });
   }
@@ -171,15 +173,19 @@ export class MigrationClient implements Migrations {
 
   /**
    * Ends a pause, and retries a step that waits for an operator. An interrupted migration continues
-   * instead, and keeps its pause.
+   * instead, and keeps its pause. `ifInterrupted` and `lift` choose one of the two.
    */
-  async resume(replica: MigrationRun, options?: ResumeOptions): Promise<Accepted> {
-    const continued = await this.#interruptions.resume(
-      migrationSubject(replica),
-      options,
-      (run, resume) => this.#starter.continue(run, resume),
+  async resume(replica: MigrationRun, options: ResumeOptions = {}): Promise<Accepted> {
+    const subject = migrationSubject(replica);
+    const continued = await this.#interruptions.resume(subject, options, (run, resume) =>
+      this.#starter.continue(run, resume),
     );
-    return continued ?? this.#update(replica, 'resume', options, {});
+    return (
+      continued ??
+      resumeRunning(this.#interruptions.sources, subject, options, (form) =>
+        this.#update(replica, 'resume', options, { ...form }),
+      )
+    );
   }
 
   /** Approves the cutover, based on this proof. @throws `proof.stale` */

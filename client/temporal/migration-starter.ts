@@ -13,7 +13,7 @@ import type { MigrateReplicaResult, Resuming } from '../../workflows/messages.ts
 import type { migrateReplica } from '../../workflows/replica/workflow.ts';
 import type { MigrationRequest } from '../migration-request.ts';
 import type { StartedMigration } from '../migrations.ts';
-import { inputIn, type InterruptedRun } from '../resume/interrupted-runs.ts';
+import { inputIn, type InterruptedRun } from '../resume/find-interrupted.ts';
 import { migrationSubject } from '../run-names.ts';
 import { lastSeenBy } from './last-seen.ts';
 import { MachineClient } from './machine-client.ts';
@@ -112,7 +112,10 @@ export class MigrationStarter {
     return { replica, migrationId, workflowId, fresh };
   }
 
-  async continue({ workflowId, placed }: InterruptedRun, resume: Resuming): Promise<unknown> {
+  async continue(
+    { workflowId, placed }: InterruptedRun,
+    resume: Resuming,
+  ): Promise<StartedMigration> {
     assert(placed !== undefined, 'an interrupted migration has a machine');
     const { replica, host, record } = placed;
     if (record === null || record?.migrationId === null) {

@@ -1,15 +1,11 @@
 /** Finds every run that has no workflow: migrations by their machines, rollouts by the store. */
-import { clusterWorkflowId, rolloutIdOf } from '../../core/ids.ts';
-import { resumeCommand } from '../../core/view/interruption.ts';
+import { clusterWorkflowId, replicaWorkflowId, rolloutIdOf } from '../../core/ids.ts';
+import { interruptionIn } from '../../core/view/interruption.ts';
 import type { Orphans } from '../../schemas/http/orphans.ts';
 import { inParallel } from '../in-parallel.ts';
-import {
-  findInterrupted,
-  holdOf,
-  outermost,
-  type InterruptedRun,
-} from '../resume/interrupted-runs.ts';
-import type { RunSources } from '../resume/run-sources.ts';
+import { findInterrupted, outermost, type InterruptedRun } from '../resume/find-interrupted.ts';
+import { readSituation } from '../resume/read-situation.ts';
+import { askingOnce, type RunSources } from '../resume/run-sources.ts';
 import { orphanedMigrations } from './orphaned-migrations.ts';
 import { TemporalSources } from './temporal-sources.ts';
 import type { ClientOptions } from './workflow-calls.ts';
@@ -41,43 +37,34 @@ export async function orphanedRuns(
   );
   const runs = found.filter((run) => run !== null);
   const rollouts = new Map(runs.map(outermost).map((run) => [run.workflowId, run]));
-  return {
-    // A running fleet starts its clusters again itself.
-    rollouts: [...rollouts.values()].filter(({ parent }) => parent === null).map(listed),
-    orphans: orphans.map(({ input: _input, ...orphan }) => {
-      const { replica, migrationId } = orphan;
+  const listed = await inParallel([...rollouts.values()], askedAtOnce, (run) =>
+    listing(sources, run),
+  );
+  const migrations = await inParallel(
+    orphans,
+    askedAtOnce,
+    async ({ input: _input, ...orphan }) => {
+      const { replica, migrationId, host } = orphan;
       const own = runs.find(
         ({ workflowId, id }) =>
           workflowId === clusterWorkflowId(replica.cluster) && id === rolloutIdOf(migrationId),
       );
-      return { ...orphan, rollout: own === undefined ? null : continuerOf(own) };
-    }),
-    problems,
-  };
+      if (own !== undefined) return { ...orphan, rollout: outermost(own).workflowId };
+      const run = await findInterrupted(sources, { workflowId: replicaWorkflowId(replica), host });
+      return {
+        ...orphan,
+        rollout: null,
+        ...(run && { situation: await readSituation(sources, run) }),
+      };
+    },
+  );
+  return { rollouts: listed.flat(), orphans: migrations, problems } as Orphans;
 }
 
-function continuerOf(run: InterruptedRun): string {
-  const { workflowId, parent } = outermost(run);
-  return parent !== null && 'running' in parent ? parent.running : workflowId;
-}
-
-function listed(run: InterruptedRun): Orphans['rollouts'][number] {
+/** A cluster that its running fleet continues unasked needs nobody. */
+async function listing(sources: RunSources, run: InterruptedRun) {
   const { workflowId, id: rolloutId, cause } = run;
-  return { workflowId, rolloutId, cause, hold: holdOf(run), next: resumeCommand(workflowId) };
-}
-
-/** Each cluster of a fleet asks the same about that fleet. */
-function askingOnce(sources: RunSources): RunSources {
-  const answers = new Map<string, Promise<unknown>>();
-  const once = <Answer>(question: unknown, ask: () => Promise<Answer>): Promise<Answer> => {
-    const key = JSON.stringify(question);
-    if (!answers.has(key)) answers.set(key, ask());
-    return answers.get(key) as Promise<Answer>;
-  };
-  return {
-    latest: (workflowId) => once(workflowId, () => sources.latest(workflowId)),
-    recall: (request) => once(request, () => sources.recall(request)),
-    argumentOf: (workflowId) => sources.argumentOf(workflowId),
-    records: (replicas, withInput) => sources.records(replicas, withInput),
-  };
+  const situation = await readSituation(sources, run);
+  const { hold, next } = interruptionIn(situation, cause);
+  return situation.next === null ? [] : [{ workflowId, rolloutId, cause, hold, next, situation }];
 }

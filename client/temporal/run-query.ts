@@ -6,7 +6,7 @@ import { isGrpcServiceError, type Client } from '@temporalio/client';
 
 import { describeWorkflow } from '../../activities/control/describe-workflow.ts';
 import { messageOf } from '../../core/errors.ts';
-import { isEarlyQuery, runIsClosed } from '../../core/temporal/early-query.ts';
+import { markers } from '../../core/text/frozen-texts.ts';
 import type { Unanswered } from '../../core/view/run-view.ts';
 
 /**
@@ -17,6 +17,14 @@ const mostFailures = 3;
 
 /** The pause before a query is repeated. */
 const pauseMs = 100;
+
+/** The argument of a query to a closed run, whose last events will never get a workflow task. */
+export const runIsClosed = 'run-is-closed';
+
+/** Whether workflows/shared/early-events.ts has failed the query, so that it should be repeated. */
+export function isEarlyQuery(message: string): boolean {
+  return message.includes(markers.earlyQuery);
+}
 
 export type QueryAnswer<Status> =
   | { readonly status: Status; readonly unanswered: null }

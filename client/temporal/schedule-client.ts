@@ -40,6 +40,7 @@ import { asSent, unfit } from '../request-fields.ts';
 import type { RolloutPolicyRequest } from '../rollout-request.ts';
 import type { CallOptions } from '../run-names.ts';
 import type { ScheduleRun, ScheduleRunResult, TriggeredRun } from '../schedules/schedule-run.ts';
+import { storedResult } from '../schedules/stored-result.ts';
 import { requirePinned } from './require-pinned.ts';
 import {
   reportOf,
@@ -51,6 +52,7 @@ import {
 import { memoOf, revisionOf, settingsOf } from './schedule-settings.ts';
 import { policiesOf, refusedTimes, replacementOf, specOf } from './schedule-spec.ts';
 import { SearchAttributes } from './search-attributes.ts';
+import { TemporalSources } from './temporal-sources.ts';
 import { triggerTurn } from './trigger-turn.ts';
 import { triggeredResult, triggerRun } from './triggered-run.ts';
 import type { ClientOptions } from './workflow-calls.ts';
@@ -80,9 +82,11 @@ export interface FleetScheduleRequest extends Omit<
 export class ScheduleClient {
   readonly #client: Client;
   readonly #identity: string;
+  readonly #sources: TemporalSources;
   readonly #searchAttributes: SearchAttributes;
 
-  constructor({ client, identity = ownIdentity() }: ClientOptions) {
+  constructor({ client, identity = ownIdentity(), runs }: ClientOptions) {
+    this.#sources = new TemporalSources({ client, runs });
     this.#client = client;
     this.#identity = identity;
     this.#searchAttributes = new SearchAttributes(client);
@@ -342,7 +346,11 @@ export class ScheduleClient {
 
   /** Waits for the end of a run's rollout. @throws `schedule.not-begun`, `run.failed` */
   result(run: ScheduleRun, options?: CallOptions): Promise<ScheduleRunResult> {
-    return triggeredResult(this.#client, run, options);
+    return triggeredResult(this.#client, run, options).catch(async (error: unknown) => {
+      if (!hasCode(error, 'run.not-found')) throw error;
+      const { fleet } = await this.describe(run.schedule);
+      return (await storedResult(this.#sources, { ...run, fleet })) ?? Promise.reject(error);
+    });
   }
 
   /**

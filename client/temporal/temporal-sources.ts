@@ -11,12 +11,13 @@ import type {
 } from '../../activities/contract.ts';
 import { describeWorkflow, payloadValue } from '../../activities/control/describe-workflow.ts';
 import { controlTaskQueue } from '../../core/ids.ts';
+import type { Account } from '../../core/situation/answers.ts';
 import { runState } from '../../core/temporal/run-state.ts';
 import type { PlacedRecord } from '../../workflows/questions/recall-runs.ts';
 import type { LatestRun, RunSources } from '../resume/run-sources.ts';
 import { idIn } from '../run-names.ts';
 import { hasControlWorker, hasStore } from './recent-pollers.ts';
-import { outcomeOfRun } from './run-query.ts';
+import { outcomeOfRun, queryRun } from './run-query.ts';
 
 /** A control worker answers in well under a second. A start and a status work without one. */
 const answerMs = 5_000;
@@ -59,6 +60,13 @@ export class TemporalSources implements RunSources {
     };
   }
 
+  async accounts(workflowId: string): Promise<readonly Account[] | undefined> {
+    const [kind] = workflowId.split('/');
+    const name = kind === 'replica' ? 'status' : `${kind}Status`;
+    const query = { workflowId, name, withinMs: answerMs };
+    return (await queryRun<{ accounts?: Account[] }>(this.#client, query)).status?.accounts;
+  }
+
   async argumentOf(workflowId: string): Promise<unknown> {
     const { workflowService, options } = this.#client;
     const { history } = await workflowService.getWorkflowExecutionHistory({
@@ -81,9 +89,9 @@ export class TemporalSources implements RunSources {
 
   async records(replicas: readonly PlacedReplica[], withInput = false): Promise<PlacedRecord[]> {
     if (replicas.length === 0 || !(await hasControlWorker(this.#client))) return [...replicas];
-    const given = { replicas, withInput, waitMs: agentMs };
+    const given = { replicas, withInput, withNodes: true, waitMs: agentMs };
     return (
-      (await this.#ask<PlacedRecord[]>('readRecords', given, answerMs + 2 * agentMs)) ?? [
+      (await this.#ask<PlacedRecord[]>('readRecords', given, answerMs + 3 * agentMs)) ?? [
         ...replicas,
       ]
     );

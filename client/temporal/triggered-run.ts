@@ -6,7 +6,12 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 
 import { status } from '@grpc/grpc-js';
-import { ScheduleNotFoundError, type Client, type ScheduleDescription } from '@temporalio/client';
+import {
+  ScheduleNotFoundError,
+  WorkflowNotFoundError,
+  type Client,
+  type ScheduleDescription,
+} from '@temporalio/client';
 import { msToTs, tsToMs } from '@temporalio/common/time';
 
 import { describeWorkflow } from '../../activities/control/describe-workflow.ts';
@@ -68,7 +73,7 @@ function runsOf({ info, raw }: ScheduleDescription): number {
   return info.numActionsTaken + info.numActionsSkippedOverlap + Number(raw.info?.bufferSize ?? 0);
 }
 
-/** @throws `schedule.not-begun`, `schedule.not-found`, and as {@link resultError} */
+/** @throws `schedule.not-begun`, `schedule.not-found`, `run.not-found`, and as {@link resultError} */
 export async function triggeredResult(
   client: Client,
   run: ScheduleRun,
@@ -81,6 +86,7 @@ export async function triggeredResult(
     } catch (cause) {
       if (cause instanceof ScheduleNotFoundError)
         throw fail('schedule.not-found', { schedule: run.schedule });
+      if (cause instanceof WorkflowNotFoundError) throw forgottenError(run);
       throw resultError(client, `schedule ${run.schedule}`, cause);
     }
   });
@@ -110,12 +116,18 @@ async function untilStarted(
     }
     if (Date.now() < untilMs) continue;
     const isPassed = info.recentActions.some(({ scheduledAt }) => scheduledAt > at);
+    const isOlder = info.recentActions.every(({ scheduledAt }) => scheduledAt > at);
+    if (isOlder && info.numActionsTaken > info.recentActions.length) throw forgottenError(run);
     if (isPassed || Number(raw.info?.bufferSize ?? 0) === 0)
-      throw notBegunError(run, 'Temporal has skipped it, or no longer knows it');
+      throw notBegunError(run, 'Temporal has skipped it');
     // Only the end of the previous run matters here, and not its outcome.
     for (const { workflow } of info.runningActions)
       await client.workflow.result(workflow.workflowId).catch(() => {});
   }
+}
+
+function forgottenError({ schedule, scheduledAt }: ScheduleRun): Error {
+  return fail('run.not-found', { id: scheduledAt, subject: `schedule ${schedule}` });
 }
 
 function notBegunError({ schedule, scheduledAt }: ScheduleRun, reason: string): Error {

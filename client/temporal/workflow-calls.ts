@@ -22,6 +22,7 @@ import { OrderSigner, type Decided } from '../../control/signing/order-signer.ts
 import { fail, isErrorCode, QuorumshiftError } from '../../core/errors.ts';
 import { isExplicit, type Override } from '../../core/migration/overrides.ts';
 import type { Signed, SignedOrders } from '../../core/signed-orders.ts';
+import type { Situation } from '../../core/situation/situation.ts';
 import { runState, type RunState } from '../../core/temporal/run-state.ts';
 import type { Interruption } from '../../core/view/interruption.ts';
 import type { Unanswered } from '../../core/view/run-view.ts';
@@ -82,7 +83,7 @@ export interface OperationOptions extends CallOptions {
 }
 
 export interface PauseOptions extends OperationOptions {
-  /** The status shows it if the run comes back paused after an interruption. */
+  /** Every status shows it until the pause is lifted. */
   readonly reason?: string | undefined;
 }
 
@@ -108,6 +109,8 @@ export interface RunReport<Status> {
   readonly failure: string | null;
   /** Present if the run has no workflow, and a resume continues it. */
   readonly interruption?: Interruption;
+  /** Absent if the run has ended or has not answered, and from releases before 0.13.0. */
+  readonly situation?: Situation;
 }
 
 interface DescribedReport<Status> {

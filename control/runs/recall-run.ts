@@ -6,7 +6,9 @@ import {
   parseReplica,
   type ReplicaName,
 } from '../../core/ids.ts';
+import { authored, unknownAuthor } from '../../core/migration/holds.ts';
 import { firstDifference, rolloutDifference } from '../../core/migration/input-difference.ts';
+import type { Account } from '../../core/situation/answers.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { rolloutDigest } from '../../schemas/input-digest.ts';
 import type { KeptCluster, KeptRun } from '../../schemas/kept-run.ts';
@@ -54,10 +56,14 @@ export interface Recalled {
 export interface RunDetails {
   /** The store was restored since the run's start, so it may have lost decisions. */
   readonly isRestored: boolean;
-  /** One of the run's clusters or migrations is abandoned. */
+  /** The last accounts of the run's parts. Absent from a store worker before 0.13.0. */
+  readonly parts?: readonly Account[];
+  /** For clients before 0.13.0: one of those has an abandon. */
   readonly hasAbandonedPart: boolean;
   /** The replicas that the run may have stopped, the likely ones first. */
   readonly replicas: readonly PlacedReplica[];
+  /** How many of a fleet's clusters have each outcome, are `open`, and are in the `total`. */
+  readonly counts?: Readonly<Record<string, number>>;
   /** A fleet's input. `root` is what its signed order covers. */
   readonly pinned?: {
     readonly snapshot: string;
@@ -88,7 +94,9 @@ export async function recallRun(store: ControlStore, request: RecallRequest): Pr
       members: inFleet.pinned.members,
       hasResult: inFleet.hasResult,
     },
-    ...(withDetails === true && { details: await detailsOf(store, { subject, id, past, kept }) }),
+    ...(withDetails === true && {
+      details: await detailsOf(store, { subject, id, past, kept, version }),
+    }),
   };
 }
 
@@ -128,7 +136,7 @@ async function fleetOf(store: ControlStore, cluster: string, rolloutId: string) 
   return null;
 }
 
-type Known = RunName & Pick<Recalled, 'past' | 'kept'>;
+type Known = RunName & Pick<Recalled, 'past' | 'kept' | 'version'>;
 
 async function detailsOf(store: ControlStore, known: Known): Promise<RunDetails> {
   const { subject, past } = known;
@@ -136,10 +144,12 @@ async function detailsOf(store: ControlStore, known: Known): Promise<RunDetails>
   const restores = await store.audit.page({ action: restoreAction, after, limit: 1 });
   const [kind] = subject.split('/');
   const of = kind === 'fleet' ? ofFleet : kind === 'cluster' ? ofCluster : ofReplica;
-  return { isRestored: restores.length > 0, ...(await of(store, known)) };
+  const details = await of(store, known);
+  const hasAbandonedPart = details.parts?.some(({ abandon }) => abandon) === true;
+  return { isRestored: restores.length > 0, hasAbandonedPart, ...details };
 }
 
-type OwnDetails = Omit<RunDetails, 'isRestored'>;
+type OwnDetails = Pick<RunDetails, 'parts' | 'replicas' | 'counts' | 'pinned'>;
 
 async function ofReplica(store: ControlStore, { subject, past }: Known): Promise<OwnDetails> {
   const replica = parseReplica(subject.slice('replica/'.length));
@@ -150,24 +160,18 @@ async function ofReplica(store: ControlStore, { subject, past }: Known): Promise
     ...(clusters.find(({ cluster }) => cluster === replica.cluster)?.members ?? []),
   ];
   const hosts = new Set([
-    ...(past === null ? [] : [machineIn(past) ?? []].flat()),
+    ...(past === null ? [] : [past.host ?? machineIn(past) ?? []].flat()),
     ...members.filter(({ member }) => member === replica.member).map(({ host }) => host),
   ]);
-  return { hasAbandonedPart: false, replicas: [...hosts].map((host) => ({ replica, host })) };
+  return { parts: [], replicas: [...hosts].map((host) => ({ replica, host })) };
 }
 
 async function ofCluster(store: ControlStore, known: Known): Promise<OwnDetails> {
-  const { subject, past, kept } = known;
-  if (kept?.kind !== 'cluster') return { hasAbandonedPart: false, replicas: [] };
-  // A member writes no lines itself, and may have been abandoned while its rollout was gone.
-  const abandons = await store.audit.page({
-    subject: subject.replace('cluster/', 'replica/'),
-    action: 'migration.abandon',
-    after: past?.startSeq ?? 0,
-    limit: 100,
-  });
-  const hasAbandonedPart = kept.hasAbandon || abandons.some(({ outcome }) => outcome === 'done');
-  return { hasAbandonedPart, replicas: replicasOf(kept) };
+  const { past, kept, version } = known;
+  if (kept?.kind !== 'cluster') return { parts: [], replicas: [] };
+  const accounts = await accountsOf(store, past, [{ ...kept, storedMs: version }]);
+  const parts = accounts.filter(({ subject }) => subject !== known.subject);
+  return { parts, replicas: replicasOf(kept) };
 }
 
 async function ofFleet(
@@ -177,34 +181,60 @@ async function ofFleet(
   const fleet = subject.slice('fleet/'.length);
   const snapshot = await store.rollouts.pinned({ fleet, rolloutId });
   const info = snapshot === null ? null : await store.snapshots.info(snapshot).catch(unlessUnknown);
-  if (snapshot === null || info === null) return { hasAbandonedPart: false, replicas: [] };
+  if (snapshot === null || info === null) return { parts: [], replicas: [] };
   const { policy, requestedBy } = info;
   const clusters = await pinnedClusters(store, snapshot);
   const { root } = new ClusterTree(clusters.map((one) => ({ ...one, policy })));
   const begun = (await store.runs.withId(rolloutId)).flatMap(({ run, version }) =>
     run?.kind === 'cluster' && run.coordinator === subject ? { ...run, storedMs: version } : [],
   );
-  const names = begun.map(({ input }) => input.cluster);
+  const names = clusters.map(({ cluster }) => cluster);
   const results = await store.rollouts.results({ fleet, rolloutId, clusters: names });
   const ended = new Set(results.map(({ cluster }) => cluster));
   const open = begun
     .filter(({ input }) => !ended.has(input.cluster))
     .toSorted((a, b) => Number(b.isMoving) - Number(a.isMoving));
-  const after = past?.startSeq ?? 0;
-  const abandons = await store.audit.page({ action: 'migration.abandon', after, limit: 1000 });
-  // A cluster that has stored its state since then says itself whether the abandon stands.
-  const hasUnseenAbandon = ({ input, storedMs }: (typeof open)[number]): boolean =>
-    abandons.some(
-      (line) =>
-        line.subject.startsWith(`replica/${input.cluster}/`) &&
-        line.outcome === 'done' &&
-        Date.parse(line.at) > storedMs,
-    );
+  const counts: Record<string, number> = { total: clusters.length, open: open.length };
+  for (const { outcome } of results) counts[outcome] = (counts[outcome] ?? 0) + 1;
   return {
-    hasAbandonedPart: open.some((one) => one.hasAbandon || hasUnseenAbandon(one)),
+    counts,
+    parts: await accountsOf(store, past, open),
     replicas: open.flatMap(replicasOf).slice(0, mostRecalledReplicas),
     pinned: { snapshot, policy, requestedBy, root },
   };
+}
+
+/** What the clusters have stored, and the abandons that the API has accepted for members since. */
+async function accountsOf(
+  store: ControlStore,
+  past: RunPast | null,
+  clusters: readonly (KeptCluster & { readonly storedMs: number })[],
+): Promise<Account[]> {
+  const request = { action: 'migration.abandon', after: past?.startSeq ?? 0, limit: 1000 };
+  const lines = (await store.audit.page(request)).filter(({ outcome }) => outcome === 'done');
+  const accounts: Account[] = [];
+  for (const one of clusters) {
+    accounts.push(...(one.accounts ?? (await accountsBefore13(store, one))));
+    for (const { subject, at, by, reason } of lines) {
+      if (subject.startsWith(`replica/${one.input.cluster}/`) && Date.parse(at) > one.storedMs)
+        accounts.push({ subject, abandon: authored({ by, reason }, Date.parse(at)) });
+    }
+  }
+  return accounts
+    .toSorted((a, b) => Number(!a.abandon) - Number(!b.abandon))
+    .slice(0, mostRecalledReplicas);
+}
+
+/** 0.12.0 stored only whether anything was abandoned. */
+async function accountsBefore13(store: ControlStore, stored: KeptCluster): Promise<Account[]> {
+  const { cluster, rolloutId: id } = stored.input;
+  const subject = clusterWorkflowId(cluster);
+  const { holds = [], abandon } = (await pastOf(store, { subject, id })) ?? {};
+  const member = { subject: `replica/${cluster}/<member>`, abandon: unknownAuthor };
+  return [
+    ...(holds.length > 0 || abandon ? [{ subject, holds, abandon }] : []),
+    ...(stored.hasAbandon && !abandon ? [member] : []),
+  ];
 }
 
 function replicasOf({ input: { cluster, members }, skipped }: KeptCluster): PlacedReplica[] {

@@ -1,6 +1,7 @@
 /** Errors of migrations and rollouts. */
 import { onMachine, retry } from '../text/advice.ts';
 import {
+  away,
   advising,
   busy,
   exitCodes,
@@ -226,7 +227,7 @@ export const migrationErrors = {
     ...refused,
     message: 'The workflow of {subject} has no result, because its state is "{state}"',
     remedy:
-      'Its machines keep their records. Continue it with "resume", "cluster resume" or "fleet resume".',
+      'Its machines keep their records. Continue it with "resume", "cluster resume" or "fleet resume", and --if-interrupted.',
   },
   'run.not-found': {
     ...refused,
@@ -234,6 +235,18 @@ export const migrationErrors = {
     message: 'Cannot find the run {id} of {subject}',
     remedy:
       'Check the id. Temporal forgets an ended run after the namespace’s retention period, and an API before 0.11.0 finds only the latest run. The audit log keeps the outcome.',
+  },
+  'run.held': {
+    ...refused,
+    message: 'Cannot resume {subject} with this --lift, because {actual}',
+    remedy:
+      'Nothing was changed. The status names each pause or stop, and prints the command that lifts it. Ask its author first.',
+  },
+  'run.store-silent': {
+    ...away,
+    message: 'Cannot resume {subject}, because the control store does not answer',
+    remedy:
+      'The store has the run’s input, and any pause or stop. Start its database and "quorumshift control --config <file>", then repeat the command.',
   },
   'run.not-latest': {
     ...refused,
@@ -283,7 +296,7 @@ export const migrationErrors = {
     message:
       'Cannot approve the cutover of {replica} directly: {coordinator} coordinates it, and checks the group before each cutover',
     remedy:
-      'Run "quorumshift cluster approve <cluster>". If the rollout is interrupted, run "quorumshift cluster resume <cluster>" first.',
+      'Run "quorumshift cluster approve <cluster>". If the rollout is interrupted, run "quorumshift cluster resume <cluster> --if-interrupted" first.',
   },
   'recovery.needs-standalone': {
     ...refused,
@@ -308,7 +321,8 @@ export const migrationErrors = {
     httpStatus: 404,
     exitCode: exitCodes.refused,
     message: 'Cannot find a rollout of {subject}',
-    remedy: 'List the rollouts with "quorumshift cluster list" or "quorumshift fleet list".',
+    remedy:
+      'List the rollouts with "quorumshift cluster list" or "quorumshift fleet list". One that Temporal has lost is found only while the control store answers.',
   },
   'rollout.illegal-action': {
     ...refused,

@@ -15,9 +15,9 @@ export interface Downtime {
   readonly sinceMs: number | null;
 }
 
-export function downtimeOf(steps: readonly TimedPhase[]): Downtime {
-  let sinceMs: number | null = null;
-  let sum: number | null = null;
+/** @param before the downtime before the first of the steps */
+export function downtimeOf(steps: readonly TimedPhase[], before?: Downtime): Downtime {
+  let { sinceMs = null, endedMs: sum = null } = before ?? {};
   for (const { phase, startedMs, endedMs, outcome } of steps) {
     const { node } = phases[phase];
     if (node === 'stopping') sinceMs ??= startedMs;

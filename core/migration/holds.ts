@@ -2,14 +2,54 @@
 
 export const holdKinds = ['paused', 'stopped'] as const;
 
-export interface Hold {
-  readonly kind: (typeof holdKinds)[number];
+/** Who has paused, stopped or abandoned a run, when and why. */
+export interface Authored {
   readonly by: string;
   /** Empty if none was given. */
   readonly reason: string;
+  /** Absent if a release before 0.13.0 has accepted the request. */
+  readonly atMs?: number;
+}
+
+export interface Hold extends Authored {
+  readonly kind: (typeof holdKinds)[number];
+}
+
+export const unknownAuthor: Authored = { by: 'an operator', reason: '' };
+
+/** These bound what a run reports to its parent. The audit log has every request in full. */
+const mostHolds = 10;
+const mostLetters = 500;
+
+export function authored(given: { by: string; reason?: string }, atMs: number): Authored {
+  const cut = (text: string): string => Array.from(text).slice(0, mostLetters).join('');
+  return { by: cut(given.by), reason: cut(given.reason ?? ''), atMs };
+}
+
+/** Adds a hold, in place of its author's earlier one. The strongest and newest comes first. */
+export function withHold(holds: readonly Hold[], added: Hold): Hold[] {
+  const rank = (hold: Hold): number => (hold.kind === 'stopped' ? 0 : isInherited(hold) ? 2 : 1);
+  const others = holds.filter(({ kind, by }) => kind !== added.kind || by !== added.by);
+  return [added, ...others].toSorted((a, b) => rank(a) - rank(b)).slice(0, mostHolds);
+}
+
+/** Whether a rollout has passed its own pause on to this run. */
+export function isInherited({ by }: Pick<Hold, 'by'>): boolean {
+  return by.startsWith('fleet/') || by.startsWith('cluster/');
+}
+
+/** The name by which a resume lifts it: the 32-bit FNV-1a of its content. It is no secret. */
+export function holdId({ kind, by, reason, atMs }: Authored & { readonly kind: string }): string {
+  let hash = 0x81_1c_9d_c5;
+  for (const letter of JSON.stringify([kind, by, reason, atMs]))
+    hash = Math.imul(hash ^ (letter.codePointAt(0) ?? 0), 0x01_00_01_93);
+  return (hash >>> 0).toString(16).padStart(8, '0');
 }
 
 /** Such as `ann stopped it: error rate is up`. */
-export function holdText({ kind, by, reason }: Hold): string {
-  return `${by} ${kind} it${reason === '' ? '' : `: ${reason}`}`;
+export function holdText(
+  { kind, by, reason }: Authored & { readonly kind: string },
+  what = 'it',
+): string {
+  return `${by} ${kind} ${what}${reason === '' ? '' : `: ${reason}`}`;
 }

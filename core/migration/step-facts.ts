@@ -43,6 +43,10 @@ interface Validation extends Comparison {
   oldVaultDb: string;
   newVaultDb: string;
   vaultDbTransaction: string;
+  vaultDbDigest: string;
+  /** Stopped: the hash of both copies' metadata before they were read, and when the read ended. */
+  fingerprint: string | null;
+  provenMs: number;
 }
 
 interface Search {
@@ -91,6 +95,8 @@ interface FactsByPhase {
   mirror: { mirror: string; digestVersion: number };
   copy: Range & { place: string; digestVersion: number } & Trim;
   validate: Validation;
+  /** How long its read took, which does not count as a wait. */
+  'digest-again': { digest: string | null; readingMs: number };
   swap: Cutover;
   /** The copy's log URI, the tag that it was parked under, and its stamp. */
   admit: { admitted: string; from: string; generation: number } & Saving;
@@ -138,6 +144,11 @@ export function decisionIn({ info }: StoredResult): DecisionFacts | null {
 export function factsOf<P extends Phase>(result: StoredResult, ...of: P[]): StepFacts[P] | null {
   const isMeant = of.some((phase) => phase === result.did) && decisionIn(result) === null;
   return isMeant ? result.info : null;
+}
+
+/** If not, a rollback passes its phases beside a node that may still serve. */
+export function hasStoppedNode(results: readonly StoredResult[]): boolean {
+  return results.some((result) => factsOf(result, 'stop') !== null);
 }
 
 export function commonFactsOf({ info }: StoredResult): Readonly<Partial<CommonFacts>> {

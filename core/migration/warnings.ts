@@ -29,9 +29,14 @@ export function checkStatus({ status, ok, measured = '', remedy = '' }: Measured
   return remedy === '' ? 'passed' : 'warning';
 }
 
-/** Whether it blocks nothing and still needs attention, as an unchecked one does too. */
+/** Whether it blocks nothing and still needs attention, as an unchecked one with a remedy does. */
 export function isWarning(check: Measured): boolean {
-  return check.ok && checkStatus(check) !== 'passed';
+  return check.ok && checkStatus(check) !== 'passed' && !isUncheckable(check);
+}
+
+/** Whether it can never be made, so that an operator has nothing to do about it (ROLL-2). */
+export function isUncheckable(check: Measured): boolean {
+  return isUnchecked(check) && check.remedy === '';
 }
 
 export function isUnchecked(check: Measured): boolean {

@@ -1,5 +1,6 @@
 /** Whether a member has left its group's Raft configuration, or was rebuilt (ROLL-9). Pure. */
 import { quoted } from '../text/shell-word.ts';
+import { hasVaultApi, programs } from './programs.ts';
 import { withDeclaredViews } from './declared-views.ts';
 import type { SeenMember } from './quorum.ts';
 import { whyNotServing } from './stop-verdict.ts';
@@ -61,11 +62,14 @@ export function deleteCommand(replica: string): string {
  * other. The autopilots of Consul and Nomad remove a dead server by default.
  */
 export function deadVoterText(given: readonly SeenMember[], raftId: string): string | null {
+  const program = given.map(({ raft }) => raft?.program).find(hasVaultApi);
+  if (program === undefined) return null;
+  const { title, command } = programs[program];
   const listed = given
-    .flatMap(({ raft }) => (raft?.program === 'vault' ? raft.members : []))
+    .flatMap(({ raft }) => raft?.members ?? [])
     .filter((peer) => peer.raftId === raftId && peer.voter);
   if (listed.length === 0 || listed.some(({ healthy }) => healthy === true)) return null;
-  return `Vault still counts ${raftId} as a voter (start its machine, or if that is gone for good, run "vault operator raft remove-peer ${quoted(raftId)}")`;
+  return `${title} still counts ${raftId} as a voter (start its machine, or if that is gone for good, run "${command} operator raft remove-peer ${quoted(raftId)}")`;
 }
 
 /**

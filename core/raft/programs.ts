@@ -3,7 +3,7 @@
  * half of a description talks to the server (activities/members/adapters/server-program.ts).
  */
 
-export const programNames = ['consul', 'nomad', 'vault'] as const;
+export const programNames = ['consul', 'nomad', 'vault', 'openbao'] as const;
 
 export type ProgramName = (typeof programNames)[number];
 
@@ -45,8 +45,10 @@ export interface StoreSetting {
 
 export interface Program {
   readonly title: string;
+  /** The name of its executable. */
+  readonly command: string;
   readonly traits: readonly Trait[];
-  /** As HashiCorp's packages install it, like `raftDir` and `serverConfig`. */
+  /** As its vendor's packages install it, like `raftDir` and `serverConfig`. */
   readonly url: string;
   readonly raftDir: string;
   readonly serverConfig: string;
@@ -76,9 +78,43 @@ const knowsLeader = {
 
 const backend = { key: 'backend', values: { boltdb: 'boltdb', wal: 'wal' }, isOptional: true };
 
+const vault: Program = {
+  title: 'Vault',
+  command: 'vault',
+  traits: ['hidesTerm', 'stepsDown', 'startsSealed'],
+  url: 'https://127.0.0.1:8200',
+  raftDir: '/opt/vault/data/raft',
+  serverConfig: '/etc/vault.d/vault.hcl',
+  database: '../vault.db',
+  uriQuery: '?snapshots=external',
+  tokenHeader: 'x-vault-token',
+  probe: {
+    path: 'sys/health?standbyok=true&perfstandbyok=true&sealedcode=200',
+    pattern: 'initialized',
+    comment:
+      'A sealed server passes. The rollout waits until it is unsealed, and shows that reason.',
+  },
+  setting: {
+    block: ['storage', 'raft'],
+    formerWord: 'backend',
+    key: 'raft_wal',
+    values: { boltdb: 'false', wal: 'true' },
+    isOptional: false,
+    isMerged: false,
+  },
+  walSince: [1, 16],
+  walStableSince: null,
+  transferSince: [0, 0],
+  tested: [
+    [1, 19],
+    [2, 0],
+  ],
+};
+
 export const programs: Readonly<Record<ProgramName, Program>> = {
   consul: {
     title: 'Consul',
+    command: 'consul',
     traits: ['hidesChanges', 'removesStopped'],
     url: 'http://127.0.0.1:8500',
     raftDir: '/opt/consul/raft',
@@ -100,6 +136,7 @@ export const programs: Readonly<Record<ProgramName, Program>> = {
   },
   nomad: {
     title: 'Nomad',
+    command: 'nomad',
     traits: ['hidesChanges', 'removesStopped'],
     url: 'http://127.0.0.1:4646',
     raftDir: '/opt/nomad/data/server/raft',
@@ -124,41 +161,27 @@ export const programs: Readonly<Record<ProgramName, Program>> = {
       [1, 11],
     ],
   },
-  vault: {
-    title: 'Vault',
-    traits: ['hidesTerm', 'stepsDown', 'startsSealed'],
-    url: 'https://127.0.0.1:8200',
-    raftDir: '/opt/vault/data/raft',
-    serverConfig: '/etc/vault.d/vault.hcl',
-    database: '../vault.db',
-    uriQuery: '?snapshots=external',
-    tokenHeader: 'x-vault-token',
-    probe: {
-      path: 'sys/health?standbyok=true&perfstandbyok=true&sealedcode=200',
-      pattern: 'initialized',
-      comment:
-        'A sealed server passes. The rollout waits until it is unsealed, and shows that reason.',
-    },
-    setting: {
-      block: ['storage', 'raft'],
-      formerWord: 'backend',
-      key: 'raft_wal',
-      values: { boltdb: 'false', wal: 'true' },
-      isOptional: false,
-      isMerged: false,
-    },
-    walSince: [1, 16],
-    walStableSince: null,
-    transferSince: [0, 0],
+  vault,
+  // It has no WAL, which the `fork` of each of its releases says.
+  openbao: {
+    ...vault,
+    title: 'OpenBao',
+    command: 'bao',
+    raftDir: '/opt/openbao/data/raft',
+    serverConfig: '/etc/openbao/openbao.hcl',
     tested: [
-      [1, 19],
-      [2, 0],
+      [2, 7],
+      [2, 7],
     ],
   },
 };
 
 /** @public @alias */
 export const programDefaults = programs;
+
+export function hasVaultApi(program: ProgramName | undefined): program is 'vault' | 'openbao' {
+  return program === 'vault' || program === 'openbao';
+}
 
 export function hasTrait(view: { readonly program?: ProgramName } | null, trait: Trait): boolean {
   return view?.program !== undefined && programs[view.program].traits.includes(trait);
@@ -173,6 +196,11 @@ export interface Release {
   readonly version: Version;
   /** The name of a fork that has the program's API, but no WAL. */
   readonly fork?: string;
+}
+
+/** The program that a server runs. An operator may have named OpenBao as `vault`. */
+export function actualProgram(named: ProgramName, { fork }: Pick<Release, 'fork'>): ProgramName {
+  return programNames.find((name) => programs[name].title === fork) ?? named;
 }
 
 /** Such as "Consul 1.7". */
@@ -207,10 +235,10 @@ export function walCaution(program: ProgramName, release: Release): string | nul
 
 /** Null if the release is within the range of versions that the tests migrate. */
 export function untestedCaution(program: ProgramName, release: Release): string | null {
-  const { title, tested } = programs[program];
+  const { title, tested } = programs[actualProgram(program, release)];
   const minor: Version = [release.version[0], release.version[1]];
   const isInRange = isAtLeast(minor, tested[0]) && isAtLeast(tested[1], minor);
-  if (isInRange && release.fork === undefined) return null;
+  if (isInRange) return null;
   const range = [...new Set(tested.map((version) => version.join('.')))].join(' to ');
   return `Quorumshift is tested with ${title} ${range}, and not with ${releaseText(program, release)}`;
 }

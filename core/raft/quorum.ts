@@ -227,7 +227,7 @@ export function undeclaredNames(given: readonly SeenMember[]): string[] {
     .map(({ name, raftId }) => name ?? raftId);
 }
 
-function notDeclared(name: string): Refusal {
+export function notDeclared(name: string): Refusal {
   const reason = `the group has a member ${name} that is not in the inventory: add it, for an enrolled cluster by running enroll again`;
   return { kind: 'not-as-declared', member: null, reason };
 }

@@ -51,8 +51,14 @@ export const serverProcesses: Readonly<Record<ProgramName, ServerProcess>> = {
       return [{ host, port, ...(isOn(get('tls/http')) && { tls }) }];
     },
   },
-  vault: {
-    executable: /^(vault|bao)/,
+  vault: vaultProcess(/^(vault|bao|openbao)/, 'VAULT_RAFT_NODE_ID'),
+  openbao: vaultProcess(/^(bao|openbao)/, 'BAO_RAFT_NODE_ID'),
+};
+
+function vaultProcess(executable: RegExp, idVariable: string): ServerProcess {
+  const storages = ['ha_storage', 'ha_backend', 'storage', 'backend'];
+  return {
+    executable,
     configFlags: ['-config'],
     listeners: (_settings, blocks) =>
       blocks.flatMap((block) => {
@@ -63,14 +69,8 @@ export const serverProcesses: Readonly<Record<ProgramName, ServerProcess>> = {
         return tls.certFile === '' ? [] : { host, port: Number(port), tls };
       }),
     ownId: {
-      settings: [
-        'VAULT_RAFT_NODE_ID',
-        'BAO_RAFT_NODE_ID',
-        ...['ha_storage', 'ha_backend', 'storage', 'backend'].map(
-          (block) => `${block}/raft/node_id`,
-        ),
-      ],
+      settings: [idVariable, ...storages.map((block) => `${block}/raft/node_id`)],
       file: '../node-id',
     },
-  },
-};
+  };
+}

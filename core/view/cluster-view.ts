@@ -30,6 +30,7 @@ import {
   type RunView,
   type Wait,
 } from './run-view.ts';
+import { withSituation } from './situation-view.ts';
 
 interface ReportedMember {
   readonly member: string;
@@ -116,7 +117,7 @@ export function clusterView(report: ClusterReport): ClusterView {
     members,
     moved: countAt(status, 'soaking', 'finalized'),
     soakEndsMs: stage === 'soaking' && soakEnds.length > 0 ? Math.max(...soakEnds) : null,
-    ...(isOpen(report) && whileOpen(status, report)),
+    ...(isOpen(report) && withSituation(whileOpen(status, report), report)),
   };
 }
 
@@ -128,7 +129,8 @@ function countAt({ members }: ReportedCluster, ...stages: string[]): number {
   return members.filter(({ stage }) => stages.includes(stage)).length;
 }
 
-function downMembers({ migrations }: ClusterReport): string[] {
+function downMembers({ migrations, situation }: ClusterReport): string[] {
+  if (situation) return situation.down.map((name) => name.slice(name.indexOf('/') + 1));
   return migrations
     .filter(({ status }) => isNodeDown(status?.view?.mode ?? 'stopped', status?.phase ?? null))
     .map(({ replica }) => replica.member);
@@ -194,12 +196,15 @@ function memberView(
   reported: ReportedMember,
   rollout: ClusterReport & { readonly status: ReportedCluster },
 ): MemberView {
-  const { status, migrations } = rollout;
+  const { status, migrations, situation } = rollout;
   const { member, host, stage, reason, report } = reported;
   const spec = status.rollout.members.find((one) => one.member === member);
   const isActive = ['moving', 'soaking', 'failed'].includes(stage);
   const migration = migrations.find((one) => one.replica.member === member && one.status !== null);
-  const own = isActive && migration !== undefined ? replicaView(migration) : null;
+  const own =
+    isActive && migration !== undefined
+      ? replicaView({ ...migration, ...(situation && { situation }) })
+      : null;
   // It may have done anything since its last report.
   const isLeft = isActive && stage !== 'failed' && !isOpen(rollout);
   const { phase = null, waiting = null } = own ?? (isActive && !isLeft ? report : null) ?? {};

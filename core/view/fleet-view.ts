@@ -20,6 +20,7 @@ import {
   type RunView,
   type Wait,
 } from './run-view.ts';
+import { withSituation } from './situation-view.ts';
 import { waitRuleOf } from './waits.ts';
 import { fleetTally, waveHeadline, type ReportedWaves, type Tally } from './wave-view.ts';
 
@@ -132,7 +133,7 @@ export function fleetView(
     total: status.counts.total,
     counts,
     waves: wavesOf(status, details, isOpen(report)),
-    ...(isOpen(report) && whileOpen(status, counts, reports)),
+    ...(isOpen(report) && withSituation(whileOpen(status, counts, reports), report)),
   };
 }
 

@@ -1,26 +1,22 @@
-/** A run that has no workflow, and that a resume continues (OPS-16). */
-import { holdText, type Hold } from '../migration/holds.ts';
+/** A report's `interruption`: the part of its situation that releases before 0.13.0 know. */
+import type { Hold } from '../migration/holds.ts';
+import type { Cause } from '../situation/answers.ts';
+import { resumeCommand, subjectText } from '../situation/commands.ts';
+import { situationTexts } from '../situation/sentences.ts';
+import { situationOf, type Situation } from '../situation/situation.ts';
 
-export const interruptionCauses = ['terminated', 'abandoned', 'failed', 'lost'] as const;
+export { interruptionCauses } from '../situation/answers.ts';
+export { resumeCommand, subjectText };
 
 export interface Interruption {
-  readonly cause: (typeof interruptionCauses)[number];
-  /** The replicas whose records show that their nodes are stopped. */
+  readonly cause: Cause;
+  /** The replicas whose nodes are stopped. */
   readonly down: readonly string[];
   /** The replicas whose agents have not answered. Null if the replicas are unknown. */
   readonly unchecked: readonly string[] | null;
   readonly hold: Hold | null;
   readonly next: string;
 }
-
-const causeTexts: Readonly<Record<Interruption['cause'], string>> = {
-  terminated: 'its workflow was terminated',
-  abandoned: 'it was abandoned',
-  failed: 'its last workflow has failed',
-  lost: 'Temporal no longer has its workflow',
-};
-
-const shownNames = 5;
 
 /** Whether Temporal's own report leaves that open. */
 export function mayBeInterrupted({
@@ -33,37 +29,23 @@ export function mayBeInterrupted({
   return run !== 'running' && (run !== 'completed' || outcome === 'abandoned');
 }
 
-/** `kv/n1`, `cluster kv` or `fleet prod`. */
-export function subjectText(workflowId: string): string {
-  return workflowId.startsWith('replica/')
-    ? workflowId.slice('replica/'.length)
-    : workflowId.replace('/', ' ');
+export function interruptionIn(situation: Situation, cause: Cause): Interruption {
+  const { subject, down, unchecked, holds, next } = situation;
+  const [hold = null] = holds.flatMap(({ kind, by, reason }) =>
+    kind === 'abandoned' ? [] : { kind, by, reason },
+  );
+  const areUnknown = !subject.startsWith('replica/') && unchecked.includes(subjectText(subject));
+  const command = next?.command ?? resumeCommand(subject, { ifInterrupted: true });
+  return { cause, down, unchecked: areUnknown ? null : unchecked, hold, next: command };
 }
 
-export function resumeCommand(workflowId: string): string {
-  const [kind, ...names] = workflowId.split('/');
-  return `quorumshift ${kind === 'replica' ? '' : `${kind} `}resume ${names.join('/')}`;
-}
-
-/** Begins with what matters most: whether a node is down. */
+/** For the report of an earlier API, which has no situation. */
 export function interruptionText({ cause, down, unchecked, hold }: Interruption): string {
-  const unknown =
-    unchecked === null
-      ? 'its nodes were not checked'
-      : `${listText(unchecked)} could not be checked`;
-  const nodes = [
-    ...(down.length === 0 ? [] : [`${listText(down)} ${down.length === 1 ? 'is' : 'are'} down`]),
-    ...(unchecked?.length === 0 ? [] : [unknown]),
-  ];
-  const held = hold === null ? [] : [holdText(hold)];
-  return [
-    ...(nodes.length > 0 ? nodes : ['it has left no node down']),
-    causeTexts[cause],
-    ...held,
-  ].join('; ');
-}
-
-function listText(names: readonly string[]): string {
-  const more = names.length > shownNames ? ` and ${names.length - shownNames} more` : '';
-  return `${names.slice(0, shownNames).join(', ')}${more}`;
+  return situationTexts({
+    ...situationOf({ subject: '', runs: [] }),
+    runs: [{ subject: '', state: 'interrupted', cause }],
+    down,
+    unchecked: unchecked ?? ['its nodes'],
+    holds: hold === null ? [] : [{ ...hold, subject: '', id: '' }],
+  }).join('; ');
 }

@@ -1,5 +1,5 @@
 /** What an operator must know of a plan before confirming it, although its checks pass. Pure. */
-import { isWarning } from '../migration/warnings.ts';
+import { isUncheckable, isWarning } from '../migration/warnings.ts';
 
 /** The ids of the checks whose findings every plan shows. */
 export const shownChecks = { compaction: 'compaction', unsealing: 'unsealing' } as const;
@@ -10,8 +10,8 @@ interface Found {
   readonly remedy: string;
 }
 
-export function isAlwaysShown({ check }: Found): boolean {
-  return Object.values<string>(shownChecks).includes(check);
+export function isAlwaysShown(finding: Found): boolean {
+  return Object.values<string>(shownChecks).includes(finding.check) || isUncheckable(finding);
 }
 
 export function isNews(finding: Found): boolean {

@@ -25,6 +25,7 @@ import {
   type Setting,
   type Wait,
 } from './run-view.ts';
+import { withSituation } from './situation-view.ts';
 
 interface ReplicaStatus extends ReportedStatus {
   readonly input: {
@@ -87,7 +88,7 @@ export function replicaView(report: ReplicaReport): ReplicaView {
     mode,
     phase: phase === 'ended' ? null : phase,
     steps: stepsOf(report, status),
-    ...(isOpen(report) && whileOpen(report, status)),
+    ...(isOpen(report) && withSituation(whileOpen(report, status), report)),
   };
 }
 
@@ -131,8 +132,11 @@ function whileOpen(report: ReplicaReport, status: ReplicaStatus) {
     headline: isPausing ? headlineOf('pausing') : openHeadline(stage, waiting),
     waiting,
   };
+  const isDown =
+    report.situation?.down.includes(replicaText(replica)) ??
+    isNodeDown(status.view?.mode ?? 'stopped', status.phase);
   return {
-    ...(isNodeDown(status.view?.mode ?? 'stopped', status.phase) ? shownDown(shown) : shown),
+    ...(isDown ? shownDown(shown) : shown),
     actions,
     next: choiceCommand([report], 'replica') ?? nextCommand(replica, status, { waiting, actions }),
     soakEndsMs: stage === 'soaking' ? soakEndsMs(status) : null,
@@ -168,7 +172,7 @@ function ownWait(status: ReplicaStatus): Wait | null {
   if (actions.includes('approve')) return { ...waiting, remedy: 'approve it, or roll back' };
   if (coordinator == null) return waiting;
   const remedy = actions.includes('resume')
-    ? 'its rollout is gone: run "quorumshift cluster resume <cluster>", or resume this migration if the group can lose this member'
+    ? 'its rollout is gone: run "quorumshift cluster resume <cluster> --if-interrupted", or resume this migration if the group can lose this member'
     : 'see the status of its rollout, which decides for all members';
   return { ...waiting, kind: 'rollout', remedy };
 }

@@ -14,6 +14,7 @@ export interface ReportedPolicy {
   readonly finalize: string;
   readonly onFailure: string;
   readonly deadlineSeconds: number | null;
+  readonly rescue?: boolean;
   readonly skipBlockedAfterSeconds?: number;
   readonly skipReplacedAfterSeconds?: number;
   readonly windows: readonly {
@@ -46,6 +47,7 @@ export function rolloutSettings(policy: ReportedPolicy): Setting[] {
     ...delaySetting('skip if blocked', policy.skipBlockedAfterSeconds),
     ...delaySetting('skip if replaced', policy.skipReplacedAfterSeconds),
     ...delaySetting('rescue', replica.rescueAfterSeconds),
+    ...(policy.rescue === false ? [{ name: 'rescue', value: 'off' }] : []),
     ...(replica.deleteSource ? [{ name: 'sources', value: deletedAtFinalize }] : []),
     ...(policy.allow ?? []).map((value) => ({ name: 'allowed', value })),
     ...windows.map(({ days = ['daily'], from, to, timeZone }) => ({

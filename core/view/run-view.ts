@@ -10,6 +10,8 @@ import { replicaText, type ReplicaName } from '../ids.ts';
 import { effectText, totalEffectText, type WithEffect } from '../migration/compaction.ts';
 import { holdText, type Hold } from '../migration/holds.ts';
 import { lossNames } from '../migration/losses.ts';
+import { situationTexts } from '../situation/sentences.ts';
+import type { Situation } from '../situation/situation.ts';
 import { withNames } from '../text/advice.ts';
 import { durationText } from '../text/amount-text.ts';
 import { headlineOf, type Headline } from './headlines.ts';
@@ -32,6 +34,7 @@ export interface ReportedRun<Status> {
   readonly outcome?: string | null;
   readonly unanswered?: Unanswered | null;
   readonly interruption?: Interruption;
+  readonly situation?: Situation;
 }
 
 export interface Wait {
@@ -85,6 +88,8 @@ export interface RunView extends WithEffect {
   readonly actions: readonly string[];
   /** The command that lets it continue; null if it needs no operator. */
   readonly next: string | null;
+  /** The facts of an open run's situation, such as who has paused which part. */
+  readonly notes?: readonly string[];
 }
 
 export function outcomeOf({ status, outcome }: ReportedRun<ReportedStatus>): string | null {
@@ -115,25 +120,7 @@ export function bareView(report: ReportedRun<ReportedStatus>): RunView {
     actions: [],
     next: null,
     ...(status?.effect && { effect: status.effect }),
-    ...(interruption && whileInterrupted(interruption)),
-  };
-}
-
-function whileInterrupted(interruption: Interruption): Partial<RunView> {
-  const { cause, down, hold, next } = interruption;
-  // An abandoned run has that outcome, and keeps it as its state.
-  const headline = headlineOf(cause === 'abandoned' ? cause : 'interrupted');
-  const text = cause === 'abandoned' ? 'Interrupted: abandoned' : headline.text;
-  const remedy = hold === null ? 'resume' : `resume, after which it is still ${hold.kind}`;
-  return {
-    headline:
-      down.length === 0
-        ? { ...headline, text }
-        : { ...headline, tone: 'failed', text: `The node is down: ${text.toLowerCase()}` },
-    unanswered: null,
-    waiting: { kind: 'interrupted', reason: interruptionText(interruption), remedy, sinceMs: null },
-    actions: ['resume'],
-    next,
+    ...(interruption && whileInterrupted(interruption, report)),
   };
 }
 
@@ -271,4 +258,29 @@ export function soakSetting(soakSeconds: number): Setting {
 /** The space that it has freed, and its downtime; null if neither is known. */
 export function resultText(view: WithEffect): string | null {
   return 'steps' in view ? effectText(view.effect) : totalEffectText(view.effect);
+}
+
+function whileInterrupted(
+  interruption: Interruption,
+  { situation }: Pick<ReportedRun<unknown>, 'situation'>,
+): Partial<RunView> {
+  const { cause, down, hold } = interruption;
+  // An abandoned run has that outcome, and keeps it as its state.
+  const headline = headlineOf(cause === 'abandoned' ? cause : 'interrupted');
+  const isAbandoned = cause === 'abandoned' || situation?.holds[0]?.kind === 'abandoned';
+  const text = isAbandoned ? 'Interrupted: abandoned' : headline.text;
+  const reason = situation ? situationTexts(situation).join('; ') : interruptionText(interruption);
+  const next = situation?.next === null ? null : interruption.next;
+  const stays = hold !== null && situation?.next?.lift === undefined;
+  const resume = stays ? `resume, after which it is still ${hold.kind}` : 'resume';
+  return {
+    headline:
+      down.length === 0
+        ? { ...headline, text }
+        : { ...headline, tone: 'failed', text: `The node is down: ${text.toLowerCase()}` },
+    unanswered: null,
+    waiting: { kind: 'interrupted', reason, remedy: next ? resume : 'wait', sinceMs: null },
+    actions: next === null ? [] : ['resume'],
+    next,
+  };
 }

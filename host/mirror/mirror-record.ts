@@ -46,10 +46,11 @@ export class MirrorRecord {
     try {
       const written = await this.#store.locked(async ({ record, write }) => {
         const changed = this.#changeOf(event, caller, { present: record, change });
+        if (event === 'dual-begin') await this.#stampJoining(changed.next);
         isBegun = true;
         return write(changed);
       });
-      await this.#stamp(event, written);
+      await stampNamed({ files: this.#store.files, families: this.#families, record: written });
     } catch (error) {
       if (isBegun) instance.poison(error);
       throw error;
@@ -78,11 +79,19 @@ export class MirrorRecord {
     }
   }
 
-  async #stamp(event: string, record: BindingRecord): Promise<void> {
-    const { files } = this.#store;
-    // The directory of a joining mirror is new, and has no stamp that identifies its owner.
-    const made = event === 'dual-begin' ? record.mirror?.ref : undefined;
-    await stampNamed({ files, families: this.#families, record, ...(made && { made }) });
+  /**
+   * Stamps a mirror before the record names it, with the present generation. Otherwise a failure of
+   * the primary's disk in between would leave a mirror with every write that cannot be promoted.
+   */
+  async #stampJoining({ replica, generation, mirror }: RecordChange['next']): Promise<void> {
+    if (!mirror) return;
+    const record = { replica, generation: generation - 1, primary: mirror.ref, mirror: null };
+    await stampNamed({
+      files: this.#store.files,
+      families: this.#families,
+      record,
+      made: mirror.ref,
+    });
   }
 
   #changeOf(

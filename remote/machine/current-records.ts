@@ -4,11 +4,10 @@
  */
 import { recordStore, type ReadingContext } from '../../activities/agent-context.ts';
 import { hasCode } from '../../core/errors.ts';
-import type { ReplicaName } from '../../core/ids.ts';
+import { rolloutIdOf, type ReplicaName } from '../../core/ids.ts';
 import { requireNotNewer } from '../../storage/binding/record/generation-stamp.ts';
 import { readJournal } from '../../storage/binding/record/journal.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
-import { rolloutIdOf } from '../../workflows/cluster/member-input.ts';
 
 interface Traces {
   readonly replica: ReplicaName;

@@ -7,14 +7,24 @@ import { basename, join, resolve } from 'node:path';
 
 import { serverPrograms } from '../../activities/members/adapters/registry.ts';
 import { runningProcess } from '../../activities/server/find-server.ts';
-import { openPaths, processes, procText } from '../../activities/server/processes.ts';
+import {
+  environmentOf,
+  openPaths,
+  processes,
+  procText,
+} from '../../activities/server/processes.ts';
 import { configAt } from '../../activities/server/server-config.ts';
 import { blocksOf, flagsOf, unitOf } from '../../activities/server/server-settings.ts';
 import { pathToEdit, settingProblem } from '../../activities/server/setting-checks.ts';
-import { programs } from '../../core/raft/programs.ts';
+import { variableInUse } from '../../core/raft/client-settings.ts';
+import { actualProgram, hasVaultApi, programs } from '../../core/raft/programs.ts';
 import { serverProcesses } from '../../core/raft/server-processes.ts';
 import type { Discovered, Question, Secrets } from '../contract.ts';
 import { storeAt } from '../../install/detect-store.ts';
+import { knownReplicas } from '../../storage/binding/record/named-instances.ts';
+import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
+import { stateDirectory } from './enrollment/survey.ts';
+import { pathsOf } from './kept-copies.ts';
 import { otherStorageText } from './other-storage.ts';
 import { secretFiles } from './secrets.ts';
 import { findAccess } from './server-access.ts';
@@ -25,7 +35,7 @@ export async function discover(
 ): Promise<Discovered> {
   const { program } = given;
   const { pid, argv, unit, raftDir } = await serverProcess(given);
-  const { configFlags, listeners, ownId } = serverProcesses[program];
+  const { configFlags, listeners } = serverProcesses[program];
   const cwd = await readlink(`/proc/${pid}/cwd`);
   const flags = flagsOf(argv);
   const named = flags.flatMap(([name, path]) =>
@@ -34,8 +44,8 @@ export async function discover(
   const paths = named.length > 0 ? named : [given.serverConfig ?? programs[program].serverConfig];
   const format = new Map(flags).get('-config-format');
   const config = await configAt(paths, format);
-  const variables = (await procText(pid, 'environ')).split('\0');
-  const environment = variables.map((text) => text.split(/=(.*)/s, 2) as [string, string]);
+  const variables = await environmentOf(pid);
+  const environment = Object.entries(variables);
   const blocks = [...config.files.flatMap(({ text }) => blocksOf(text ?? '')), flags, environment];
   const settings = new Map(blocks.flat());
 
@@ -56,10 +66,11 @@ export async function discover(
       .flatMap(([name, file]) => (name.endsWith('/leader_ca_cert_file') ? file : [])),
     files,
   });
+  const { ownId } = serverProcesses[actualProgram(program, cluster)];
   const raftId =
     ownId === undefined
       ? (await serverPrograms[program].adapter(access).view()).raftId
-      : (ownId.settings.map((name) => settings.get(name)).find(Boolean) ??
+      : (ownId.settings.map((name) => settings.get(variableInUse(name, variables))).find(Boolean) ??
         (await readFile(join(raftDir, ownId.file), 'utf8')).trim());
   const server = { program, unit: null, running: await runningProcess(pid), edited: null };
   const setting = {
@@ -67,7 +78,22 @@ export async function discover(
     settingProblem:
       from === 'wal' ? await settingProblem(server, from, async () => cluster.version) : null,
   };
-  return { raftId: raftId ?? '', unit, serverConfig, raftDir, from, access, cluster, ...setting };
+  const storage = {
+    raftDir,
+    from,
+    recordedAs: await recordedCluster(raftDir).catch(() => undefined),
+  };
+  return { raftId: raftId ?? '', unit, serverConfig, access, cluster, ...storage, ...setting };
+}
+
+/** @throws for an unreadable record, which the plan reports */
+async function recordedCluster(raftDir: string): Promise<string | undefined> {
+  for (const store of await knownReplicas(nodeFileLayer, await stateDirectory())) {
+    const record = await store.read();
+    if (record !== null && pathsOf(record.primary.uris).includes(raftDir))
+      return record.replica.cluster;
+  }
+  return undefined;
 }
 
 export async function serverProcess(given: Question) {
@@ -90,7 +116,7 @@ export async function serverProcess(given: Question) {
   }
   const [server, other] = found;
   if (server === undefined) {
-    const elsewhere = given.program === 'vault' ? await otherStorageText(withoutLog) : null;
+    const elsewhere = hasVaultApi(given.program) ? await otherStorageText(withoutLog, title) : null;
     if (elsewhere !== null) throw new Error(elsewhere);
     const where = given.unit === undefined ? 'a systemd unit' : `the unit ${given.unit}`;
     throw new Error(

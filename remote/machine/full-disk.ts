@@ -21,11 +21,14 @@ import type { DiskQuestion, FullDisk, FullDiskCalls } from '../full-disk.ts';
 import { serverProcess } from './discover.ts';
 import { unitOf } from './server-output.ts';
 
+const ofVault = { settings: ['storage/raft/path', 'ha_storage/raft/path'], raft: 'raft' };
+
 /** The settings that name the data directory, by precedence, and the Raft directory in it. */
 const dataDirectories: Readonly<Record<ProgramName, { settings: string[]; raft: string }>> = {
   consul: { settings: ['-data-dir', 'data_dir'], raft: 'raft' },
   nomad: { settings: ['-data-dir', 'data_dir'], raft: 'server/raft' },
-  vault: { settings: ['storage/raft/path', 'ha_storage/raft/path'], raft: 'raft' },
+  vault: ofVault,
+  openbao: ofVault,
 };
 
 /** A server that systemd keeps restarting holds its lock for about this long each time. */

@@ -4,7 +4,6 @@ import { readFile, realpath, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-import { unitPath } from '../../core/installed-paths.ts';
 import {
   createSigningKey,
   readSigningKey,
@@ -12,7 +11,8 @@ import {
   trustedKeysFile,
 } from '../../control/signing/key-directory.ts';
 import { publicKeyOf } from '../../control/signing/signatures.ts';
-import { replicaText, type ReplicaName } from '../../core/ids.ts';
+import { replicaText, rolloutIdOf, type ReplicaName } from '../../core/ids.ts';
+import { unitPath } from '../../core/installed-paths.ts';
 import { migrateLauncher } from '../../core/migrate-launcher.ts';
 import { changeFiles } from '../../install/change-files.ts';
 import { migrateLauncherText, migrateUnitText } from '../../install/migrate-files.ts';
@@ -21,13 +21,12 @@ import { knownReplicas } from '../../storage/binding/record/named-instances.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 import { runTool } from '../../storage/os/run-command.ts';
 import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
-import { rolloutIdOf } from '../../workflows/cluster/member-input.ts';
 import {
   agentConfigFile,
   agentUnit,
   home,
-  jobSchema,
   jobFile,
+  jobSchema,
   statusCommand,
   type Job,
   type NewFile,

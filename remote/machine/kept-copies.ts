@@ -1,12 +1,19 @@
 /** Finds what migrations have moved aside. */
 import { existsSync } from 'node:fs';
-import { readdir } from 'node:fs/promises';
+import { readdir, realpath } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 
+import { readRunning } from '../../activities/preflight/running-checks.ts';
+import { storeAt } from '../../install/detect-store.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
-import type { InstanceUris } from '../../storage/contracts.ts';
-import { controlPlaneFamilies } from '../../storage/families/registry.ts';
+import { otherFilesOf } from '../../storage/binding/locations/other-files.ts';
+import type { InstanceUris, OtherFiles } from '../../storage/contracts.ts';
+import { controlPlaneFamilies, defaultFamilies } from '../../storage/families/registry.ts';
+import type { DiskUsage } from '../../storage/files/disk-usage.ts';
+import { nodeFileLayer as files } from '../../storage/files/node-file-layer.ts';
+import { isSameContent } from '../../storage/side-files.ts';
+import type { KeptCopy } from '../contract.ts';
 
 export async function keptBeside(path: string): Promise<string[]> {
   const names = await readdir(dirname(path)).catch(() => []);
@@ -28,7 +35,86 @@ export async function keptCopies(
   return [...new Set(found)].filter((path) => !/\.(json|lock)$/.test(path)).toSorted();
 }
 
-function pathsOf(uris: InstanceUris): readonly string[] {
+/**
+ * Measures the copies beside these paths of one replica, and judges them without its record.
+ * @param paths the first is that of the log in use
+ */
+export async function measureKept(paths: readonly string[], usage: DiskUsage): Promise<KeptCopy[]> {
+  const beside = [...new Set((await Promise.all(paths.map(keptBeside))).flat())].toSorted();
+  // A migration keeps this marker from its first step to its last (CUT-13).
+  const isOpen = beside.some((path) => path.endsWith('-location'));
+  const used = await reachedFrom(paths);
+  const copies: string[] = [];
+  for (const path of beside.filter(
+    (one) => !/(\.json|\.lock|\.tmp|-location|-guards|-host)$/.test(one),
+  )) {
+    const real = await realpath(path).catch(() => path);
+    if (!used.some((one) => `${one}/`.startsWith(`${real}/`))) copies.push(path);
+  }
+  const [inUse = ''] = paths;
+  const ofAll = isOpen ? 'open' : (await mayBeAhead(copies, inUse)) ? 'ahead' : null;
+  const measured: KeptCopy[] = [];
+  for (const path of copies) {
+    const deniedBefore = usage.denied.length;
+    const bytes = await usage.count(path);
+    const neededBecause = ofAll ?? (usage.denied.length > deniedBefore ? 'ahead' : null);
+    const otherFile = neededBecause === null ? await fileOnlyIn(path, inUse) : undefined;
+    if (otherFile === undefined) measured.push({ path, bytes, neededBecause });
+    else measured.push({ path, bytes, neededBecause: 'other-files', otherFile });
+  }
+  return measured;
+}
+
+/** A stray file of the copy, or a side file that the server does not have with that content. */
+async function fileOnlyIn(copy: string, inUse: string): Promise<string | undefined> {
+  if (storeAt(copy) === undefined) return undefined;
+  const [kept, own] = [await otherFilesAt(copy), await otherFilesAt(inUse)];
+  const [name] =
+    [...kept.sideFiles].find(([one, bytes]) => !isSameContent(bytes, own.sideFiles.get(one))) ?? [];
+  return kept.strays[0]?.path ?? (name && join(copy, name));
+}
+
+function otherFilesAt(raftDir: string): Promise<OtherFiles> {
+  const families = defaultFamilies();
+  const uris = families.expand(`${storeAt(raftDir) ?? 'boltdb'}://${raftDir}`);
+  return otherFilesOf({ files, families }, uris);
+}
+
+/** A repair by hand may have linked the storage, or a part of it, to a former copy. */
+async function reachedFrom(paths: readonly string[]): Promise<string[]> {
+  const all = [...paths];
+  for (const path of paths)
+    for (const name of await readdir(path).catch(() => []))
+      if (!name.includes('.quorumshift-')) all.push(join(path, name));
+  return Promise.all(all.map((path) => realpath(path).catch(() => path)));
+}
+
+/** The server's own directory may have been wiped or restored since the migration. */
+async function mayBeAhead(copies: readonly string[], inUse: string): Promise<boolean> {
+  for (const copy of copies) {
+    if (storeAt(copy) === undefined) {
+      // A copy that has lost its log may still have a snapshot.
+      const isOfStore = storeAt(inUse) !== undefined && copy.startsWith(`${inUse}.`);
+      if (isOfStore && (await readdir(copy).catch(() => [])).length > 0) return true;
+      continue;
+    }
+    const [kept, own] = [await lastIndexAt(copy), await lastIndexAt(inUse)];
+    if (kept === null || own === null || kept > own) return true;
+  }
+  return false;
+}
+
+async function lastIndexAt(raftDir: string): Promise<bigint | null> {
+  const range = await readRunning(async () => {
+    const families = defaultFamilies();
+    // With this option, a log is read whether or not a snapshot is beside it.
+    const uris = families.expand(`${storeAt(raftDir) ?? 'boltdb'}://${raftDir}?snapshots=external`);
+    return families.familyOf(uris).logRange?.(uris, { files, skipsStrayFiles: true });
+  }).catch(() => undefined);
+  return range instanceof Error ? null : (range?.lastIndex ?? null);
+}
+
+export function pathsOf(uris: InstanceUris): readonly string[] {
   try {
     return ownPaths(controlPlaneFamilies, uris);
   } catch {

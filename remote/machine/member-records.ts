@@ -2,31 +2,52 @@
 import { isDeepStrictEqual } from 'node:util';
 
 import { recordStore, type ReadingContext } from '../../activities/agent-context.ts';
-import { replicaText } from '../../core/ids.ts';
+import { replicaText, rolloutIdOf } from '../../core/ids.ts';
 import { quiet } from '../../core/log.ts';
-import { downtimeOf, type TimedPhase } from '../../core/migration/downtime.ts';
-import { isNodeDown, phases, type Phase } from '../../core/phases.ts';
+import { downtimeOf } from '../../core/migration/downtime.ts';
+import { isNodeDown, phases } from '../../core/phases.ts';
 import type { ClusterRollout, RolloutMember } from '../../schemas/cluster-rollout.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
 import { rescuer } from '../../storage/binding/migration/operator-recovery.ts';
+import { migrationOfLine as idOf, timedPhase } from '../../storage/binding/record/journal-times.ts';
 import { readJournal, type JournalLine } from '../../storage/binding/record/journal.ts';
-import { allocatedBytes } from '../../storage/files/disk-usage.ts';
+import { allocatedBytes, DiskUsage } from '../../storage/files/disk-usage.ts';
 import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
 import { readingContext } from '../../worker/agent/configured-agent.ts';
-import { rolloutIdOf } from '../../workflows/cluster/member-input.ts';
-import { agentConfigFile, type MemberRecord, type Period } from '../contract.ts';
+import { agentConfigFile, type DiskUse, type MemberRecord, type Period } from '../contract.ts';
 import { requireCurrentRecords } from './current-records.ts';
-import { keptBeside } from './kept-copies.ts';
+import { keptBeside, measureKept } from './kept-copies.ts';
 import { readOutages } from './outages.ts';
 import { conditionOf } from './server-condition.ts';
 
-export async function memberRecords(rollout: ClusterRollout): Promise<MemberRecord[]> {
-  const context = await readingContext(await readAgentConfig(agentConfigFile), quiet);
-  const own = rollout.members.filter(({ host }) => host === context.config.host);
-  return Promise.all(own.map((spec) => memberRecord(context, rollout, spec)));
+export function memberRecords(rollout: ClusterRollout): Promise<MemberRecord[]> {
+  return ofOwnMembers(rollout, (context, spec) => memberRecord(context, rollout, spec));
 }
 
-const idOf = (line: JournalLine) => String(line['endedMigration'] ?? line['migration']);
+export function diskUse(rollout: ClusterRollout): Promise<DiskUse[]> {
+  return ofOwnMembers(rollout, async (context, { member, source, target }) => {
+    const replica = { cluster: rollout.cluster, member };
+    const record = await recordStore(context, { replica }).read();
+    const paths = [record?.primary.uris ?? source, source, target ?? source]
+      .flatMap((uris) => ownPaths(context.families, uris))
+      .concat(context.config.replicas[replicaText(replica)]?.vaultDb ?? []);
+    const usage = new DiskUsage(context.files);
+    let bytesOnDisk = 0;
+    for (const path of paths) bytesOnDisk += await usage.count(path);
+    const keptCopies = await measureKept(paths, usage);
+    for (const { bytes } of keptCopies) bytesOnDisk += bytes;
+    return { member, bytesOnDisk, keptCopies };
+  });
+}
+
+async function ofOwnMembers<Found>(
+  rollout: ClusterRollout,
+  read: (context: ReadingContext, spec: RolloutMember) => Promise<Found>,
+): Promise<Found[]> {
+  const context = await readingContext(await readAgentConfig(agentConfigFile), quiet);
+  const own = rollout.members.filter(({ host }) => host === context.config.host);
+  return Promise.all(own.map((spec) => read(context, spec)));
+}
 
 async function memberRecord(
   context: ReadingContext,
@@ -96,18 +117,6 @@ function isRescue({ event, by }: JournalLine): boolean {
 }
 
 /** The beginning and the end of a step have a line each. */
-function timedPhase({ event, phase, step, outcome, at }: JournalLine): TimedPhase[] {
-  const name = String(event === 'begin' ? phase : step);
-  if (!['begin', 'finish', 'ended'].includes(String(event)) || !Object.hasOwn(phases, name))
-    return [];
-  const atMs = Date.parse(String(at));
-  const end =
-    event === 'begin'
-      ? { endedMs: null, outcome: null }
-      : { endedMs: atMs, outcome: String(outcome) };
-  return [{ phase: name as Phase, startedMs: atMs, ...end }];
-}
-
 function unprovenStart(lines: readonly JournalLine[], nowMs: number): Period | null {
   let givenUp: Period | null = null;
   let sinceMs: number | null = null;

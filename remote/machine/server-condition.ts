@@ -7,6 +7,7 @@ import { serverAccessOf } from '../../activities/members/adapters/registry.ts';
 import { unsealKeys } from '../../activities/members/adapters/vault-seal.ts';
 import { messageOf } from '../../core/errors.ts';
 import { parseReplica, type ReplicaName } from '../../core/ids.ts';
+import { programs } from '../../core/raft/programs.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
 import { askCluster } from '../ask-cluster.ts';
@@ -30,9 +31,10 @@ export async function conditionOf(context: ReadingContext, server: Server): Prom
     return { ...unanswered, kind: 'up', role, hasLeader: leader !== null, voters };
   } catch (error) {
     const kind = await kindOf(context, server, error);
-    const keys =
-      kind === 'sealed' && (await unsealKeys(serverAccessOf(context.config, server.replica)));
-    return { ...unanswered, kind, problem: messageOf(error), ...(keys && { keys }) };
+    const access = kind === 'sealed' ? serverAccessOf(context.config, server.replica) : null;
+    const keys = await unsealKeys(access);
+    const unsealing = access && { command: programs[access.kind].command, ...(keys && { keys }) };
+    return { ...unanswered, kind, problem: messageOf(error), ...unsealing };
   }
 }
 

@@ -36,7 +36,7 @@ import { discover } from './discover.ts';
 import { finalizeObstacles, finalizeWarnings } from './finalize-obstacles.ts';
 import { fullDiskCalls } from './full-disk.ts';
 import { configure, keepJob, readJob, startAgent, uninstall } from './installation.ts';
-import { memberRecords } from './member-records.ts';
+import { diskUse, memberRecords } from './member-records.ts';
 import { noteOutages } from './outages.ts';
 import { keepSecrets } from './secrets.ts';
 import { acceptsSecrets } from './server-condition.ts';
@@ -130,6 +130,7 @@ const operator: Peer<OperatorCalls> = new Peer(process.stdin, process.stdout, {
   keepJob: inTurn(keepJob),
   acceptsSecrets: inTurn(acceptsSecrets),
   records: inTurn(async (rollout: ClusterRollout) => noteOutages(await memberRecords(rollout))),
+  diskUse: inTurn(diskUse),
   serverOutput,
   finalizeObstacles,
   finalizeWarnings,

@@ -12,6 +12,7 @@ import {
 } from '../migration.ts';
 import { nameSchema } from '../names.ts';
 import { requestMigrationPolicySchema } from '../policy-file.ts';
+import { accountsSchema, situationSchema } from '../situation.ts';
 import { operationOf, reasonSchema } from './operation.ts';
 import { cursorSchema, limitSchema, pageOf } from './paging.ts';
 import {
@@ -114,6 +115,7 @@ export const reportFields = {
     .exactOptional()
     .describe('why `status` is null'),
   interruption: interruptionSchema.exactOptional(),
+  situation: situationSchema.exactOptional(),
 };
 
 const migrationRunFields = {
@@ -218,6 +220,7 @@ export const migrationStatusSchema = z
     waiting: waitingSchema.nullable(),
     paused: z.boolean(),
     heldBy: holdSchema.exactOptional(),
+    accounts: accountsSchema.exactOptional(),
     bytesPerSecond: z.number().nullable(),
     approved: proofNameSchema.nullable(),
     findings: z.array(findingSchema),

@@ -3,6 +3,7 @@ import { z } from 'zod';
 
 import { lossNames } from '../../core/migration/losses.ts';
 import { overrideNames } from '../../core/migration/overrides.ts';
+import { resumedSchema, resumeFormFields } from '../situation.ts';
 import { problemSchema } from './problem.ts';
 import { holdSchema } from './summary.ts';
 
@@ -45,10 +46,9 @@ export const acceptedSchema = z
     rolloutId: z.string().describe('the rollout that has accepted it').exactOptional(),
     continued: z
       .object({ name: z.string(), hold: holdSchema.nullable() })
-      .describe(
-        'a resume has started a workflow for this interrupted run; the next one lifts `hold`',
-      )
+      .describe('a resume has started a workflow for this interrupted run, which keeps `hold`')
       .exactOptional(),
+    resumed: resumedSchema.exactOptional(),
   })
   .meta({ id: 'Accepted' });
 
@@ -58,6 +58,7 @@ export const steeringSchema = operationOf('SteeringOperation', acceptedSchema);
 export const reasonSchema = z.string().min(1).max(500);
 
 export const mayReasonSchema = z.strictObject({ reason: reasonSchema.exactOptional() });
+export const resumeSchema = mayReasonSchema.extend(resumeFormFields);
 export const mustReasonSchema = z.strictObject({ reason: reasonSchema });
 export const acceptLossSchema = z.strictObject({ loss: z.enum(lossNames), reason: reasonSchema });
 export const allowSchema = mayReasonSchema.extend({

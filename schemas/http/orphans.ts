@@ -4,10 +4,11 @@ import { z } from 'zod';
 import { phaseNames } from '../../core/phases.ts';
 import { interruptionCauses } from '../../core/view/interruption.ts';
 import { replicaNameSchema } from '../migration.ts';
+import { situationSchema } from '../situation.ts';
 import { holdSchema } from './summary.ts';
 
 export const orphansQuerySchema = z.strictObject({
-  only: z.literal('rollouts').exactOptional().describe('asks no machine, and lists no migration'),
+  only: z.literal('rollouts').exactOptional().describe('lists no migration'),
 });
 
 export const orphansSchema = z
@@ -19,6 +20,7 @@ export const orphansSchema = z
         cause: z.enum(interruptionCauses),
         hold: holdSchema.nullable(),
         next: z.string().describe('the command that continues it'),
+        situation: situationSchema.exactOptional(),
       }),
     ),
     orphans: z.array(
@@ -32,6 +34,7 @@ export const orphansSchema = z
           .string()
           .nullable()
           .describe('the workflow id of the rollout whose resume continues it'),
+        situation: situationSchema.exactOptional().describe('if it continues alone'),
       }),
     ),
     problems: z.array(z.string()).describe('why a machine or a record was not read'),

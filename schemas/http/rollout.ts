@@ -7,6 +7,7 @@ import { migrationModeSchema } from '../migration.ts';
 import { nameSchema } from '../names.ts';
 import { requestPolicySchema } from '../policy-file.ts';
 import { rolloutPolicySchema } from '../rollout-policy.ts';
+import { accountsSchema } from '../situation.ts';
 import {
   findingSchema,
   listedFields,
@@ -219,6 +220,7 @@ const clusterStatusSchema = z
     refusals: z.array(refusalSchema),
     paused: z.boolean(),
     heldBy: holdSchema.exactOptional(),
+    accounts: accountsSchema.exactOptional(),
     /** The current throttle. Absent from earlier releases. */
     bytesPerSecond: z.number().nullable().exactOptional(),
     actions: z.array(z.string()),
@@ -352,6 +354,7 @@ export const fleetStatusSchema = z
     startedMs: z.number(),
     paused: z.boolean(),
     heldBy: holdSchema.exactOptional(),
+    accounts: accountsSchema.exactOptional(),
     bytesPerSecond: z.number().nullable(),
     /** Present if an operator has removed the limit, so that the policy's does not apply. */
     isLimitRemoved: z.boolean().exactOptional(),

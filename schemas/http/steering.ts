@@ -7,12 +7,14 @@ import {
   allowSchema,
   mayReasonSchema,
   mustReasonSchema,
+  resumeSchema,
   throttleSchema,
 } from './operation.ts';
 import { rollbackClusterSchema, skipClusterSchema, skipMemberSchema } from './rollout.ts';
 
 export const steeringBodies = {
   plain: mayReasonSchema,
+  resume: resumeSchema,
   reason: mustReasonSchema,
   overrides: allowSchema,
   rate: throttleSchema,

@@ -1,12 +1,12 @@
 /** The view of a run (core/view/), which the API sends as `summary`. */
 import { z } from 'zod';
 
-import { holdKinds } from '../../core/migration/holds.ts';
 import { phaseNames } from '../../core/phases.ts';
 import { tones } from '../../core/view/headlines.ts';
 import { interruptionCauses } from '../../core/view/interruption.ts';
 import { stepStates } from '../../core/view/replica-steps.ts';
 import { migrationModeSchema } from '../migration.ts';
+import { holdSchema } from '../situation.ts';
 
 const count = z.number().int();
 const phase = z.enum(phaseNames);
@@ -33,9 +33,7 @@ const wait = z
   })
   .meta({ id: 'Wait' });
 
-export const holdSchema = z
-  .object({ kind: z.enum(holdKinds), by: z.string(), reason: z.string() })
-  .meta({ id: 'Hold', description: 'a pause or a stop that has outlived a workflow' });
+export { holdSchema };
 
 export const interruptionSchema = z
   .object({
@@ -97,6 +95,7 @@ const runFields = {
   waiting: wait.nullable(),
   actions: z.array(z.string()).describe('the requests that would have an effect now'),
   next: text.describe('the command that lets it continue'),
+  notes: z.array(z.string()).exactOptional().describe('the situation, where the wait omits it'),
 };
 
 export const migrationSummarySchema = z

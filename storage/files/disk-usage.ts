@@ -16,6 +16,35 @@ export async function allocatedBytes(files: FileLayer, paths: readonly string[])
   return bytes;
 }
 
+/** Counts exactly as one run of `du` does: directories too, and no file a second time. */
+export class DiskUsage {
+  /** The paths that this user may not read, and that are missing from the counts. */
+  readonly denied: string[] = [];
+  readonly #files: FileLayer;
+  readonly #seen = new Set<string>();
+
+  constructor(files: FileLayer) {
+    this.#files = files;
+  }
+
+  /** The bytes at and below `path` that no earlier call has counted. */
+  async count(path: string): Promise<number> {
+    let bytes = 0;
+    try {
+      const stat = await this.#files.stat(path);
+      if (stat === null || this.#seen.has(`${stat.device}:${stat.inode}`)) return 0;
+      this.#seen.add(`${stat.device}:${stat.inode}`);
+      bytes = stat.allocatedBytes ?? stat.bytes;
+      for (const name of stat.kind === 'directory' ? await listOrGone(this.#files, path) : [])
+        bytes += await this.count(join(path, name));
+    } catch (error) {
+      if (!isErrno(error, 'EACCES')) throw error;
+      this.denied.push(path);
+    }
+    return bytes;
+  }
+}
+
 export async function* statsBelow(
   files: FileLayer,
   paths: readonly string[],

@@ -98,6 +98,8 @@ export interface FileStat {
   readonly inode: bigint;
   /** Last change of its content, in nanoseconds since 1970; absent where nobody keeps it. */
   readonly modifiedNs?: bigint;
+  /** The same for its content or attributes. No program can set this time. */
+  readonly changedNs?: bigint;
   /** How many names it has; absent where there are no hard links. */
   readonly links?: number;
 }

@@ -270,6 +270,7 @@ async function stat(path: string): Promise<FileStat | null> {
       device,
       inode,
       modifiedNs,
+      changedNs: found.ctimeNs,
       links: Number(found.nlink),
     };
   } catch (error) {

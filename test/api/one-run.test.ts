@@ -8,15 +8,18 @@ import { msToTs } from '@temporalio/common/time';
 import proto from '@temporalio/proto';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 
+import { describeWorkflow } from '../../activities/control/describe-workflow.ts';
 import { createApiServer } from '../../api/api-server.ts';
 import { SampledMigrations } from '../../api/events/sampled-migrations.ts';
 import { fleetFailures } from '../../client/health/failed-run.ts';
 import { openControlStore } from '../../control/store/control-store.ts';
 import { controlTaskQueue, scheduledRolloutId, scheduleId } from '../../core/ids.ts';
+import { scheduledRunWorkflowId } from '../../core/ids.ts';
 import { HttpControlPlane, ScheduleClient } from '../../library/clients.ts';
 import { proxyChannelArgs } from '../../worker/temporal/grpc-proxy.ts';
 import { runCli, type CliResult } from '../cli/run-cli.ts';
 import { FleetEnvironment } from '../e2e/fleet/fleet-environment.ts';
+import { eventually } from '../e2e/support/eventually.ts';
 import { freePort } from '../setup/free-ports.ts';
 import { isExhaustive } from '../setup/sampling.ts';
 import { missing } from '../setup/toolchain.ts';
@@ -206,6 +209,25 @@ describe.skipIf(missing('temporal'))('a client', () => {
         client.result({ ...first, scheduledAt: '2020-01-01T00:00:00.001Z' }),
         'schedule.not-begun',
       );
+    }
+
+    // As after Temporal's retention period.
+    for (const { scheduledAt } of [first, third]) {
+      const workflowId = `${scheduledRunWorkflowId('s')}-${scheduledAt.replace(/\.\d+/, '')}`;
+      const { workflowService, options } = fleet.temporal;
+      const request = { namespace: options.namespace, workflowExecution: { workflowId } };
+      await workflowService.deleteWorkflowExecution(request);
+      await eventually(
+        'it is deleted',
+        async () => (await describeWorkflow(fleet.temporal, workflowId)) === null,
+      );
+    }
+    for (const client of [schedules, new ScheduleClient({ client: fleet.temporal })]) {
+      expect(await client.result(first)).toMatchObject({
+        ...abandoned('first'),
+        counts: { total: 1 },
+      });
+      await expectCode(client.result(third), 'run.not-found');
     }
   });
 

@@ -3,18 +3,18 @@ import { PassThrough } from 'node:stream';
 
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 
+import type { Finding } from '../../activities/contract.ts';
 import { gatherFindings } from '../../activities/preflight/findings.ts';
 import { checkServer } from '../../activities/preflight/server-checks.ts';
-import type { Finding } from '../../activities/contract.ts';
 import { adviceFor } from '../../cli/migrate/text/advice.ts';
 import { Display } from '../../cli/migrate/text/display.ts';
 import { soakEvents } from '../../cli/migrate/text/wait-text.ts';
 import { clusterPlanText } from '../../cli/text/cluster-text.ts';
 import { errorRegistry, remedyFor } from '../../core/error-registry.ts';
-import { checkStatus } from '../../core/migration/warnings.ts';
 import { fail } from '../../core/errors.ts';
 import { launcherVariable, migrateLauncher } from '../../core/migrate-launcher.ts';
 import { futilityText } from '../../core/migration/compaction.ts';
+import { checkStatus } from '../../core/migration/warnings.ts';
 import { Peer } from '../../remote/peer.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import { needsChoice } from '../../storage/binding/migration/loss-choice-error.ts';
@@ -22,7 +22,7 @@ import { defaultFamilies } from '../../storage/families/registry.ts';
 import { clusterStatus } from '../../workflows/cluster/status.ts';
 import { standIn, vault } from '../activities/members/stand-in-server.ts';
 import { reports } from '../workflows/cluster-rows.ts';
-import { cluster, migration, nowMs } from '../workflows/situations.ts';
+import { cluster, edit, migration, nowMs } from '../workflows/situations.ts';
 
 describe('a user of migrate', () => {
   const wait = { kind: 'failed', reason: '', remedy: 'Run "quorumshift rollback".', sinceMs: 0 };
@@ -32,7 +32,7 @@ describe('a user of migrate', () => {
     reports(state, 'n1', { phase: 'soak', soakProblem: 'sealed', isSealed: true });
     reports(state, 'n2', { phase: 'soak', soakProblem: 'sealed', isSealed: true });
     reports(state, 'n3', { phase: 'soak', soakProblem: 'the probe has failed' });
-    for (const member of state.members) member.stage = 'soaking';
+    for (const member of state.members) edit(member).stage = 'soaking';
     const events = soakEvents({ status: clusterStatus(state, nowMs) }, ['n1', 'n3']);
     expect(events.map(({ text }) => text).toSorted()).toEqual([
       'n1: the warning of its soak no longer applies',

@@ -19,7 +19,7 @@ async function machine() {
   const root = await mkdtemp(join(tmpdir(), 'quorumshift-setup-'));
   onTestFinished(() => rm(root, { recursive: true }));
   const setup = async (...args: string[]) => {
-    const env = { TEMPORAL_CODEC_AUTH: 'a "quoted" $word' };
+    const env = { TEMPORAL_CODEC_AUTH: 'a "quoted" $word', TEMPORAL_CONFIG_FILE: undefined };
     const { code, stdout, stderr } = await runCli(
       ['setup', '--root', root, '--user', userInfo().username, ...args],
       { env },

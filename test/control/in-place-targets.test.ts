@@ -1,11 +1,12 @@
 import { expect, test } from 'vitest';
 
 import { clusterRollouts } from '../../control/rollouts/rollout-input.ts';
+import { memberInput } from '../../core/migration/member-input.ts';
 import { inputDigest } from '../../schemas/input-digest.ts';
 import { migrationInputSchema } from '../../schemas/migration.ts';
 import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
-import { memberInput, memberInputDigest } from '../../workflows/cluster/member-input.ts';
+import { memberInputDigest } from '../../workflows/cluster/own-migrations.ts';
 
 /** The migrations of two members on one machine. */
 function inputsOf(policy: object) {

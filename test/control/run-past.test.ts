@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { recallRun } from '../../control/runs/recall-run.ts';
 import { runPasts } from '../../control/runs/run-past.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
-import { keptCluster } from '../../workflows/cluster/earlier-run.ts';
+import { storedCluster } from '../../workflows/cluster/stored-run.ts';
 import { ClusterState } from '../../workflows/cluster/state.ts';
 import { missing } from '../setup/toolchain.ts';
 import { auditFact, manyRollouts, onBothDatabases } from './open-store.ts';
@@ -56,6 +56,32 @@ test.each([
   expect(pastsOf(subject, story)).toEqual(pasts);
 });
 
+test('a run that is started again keeps its first start', () => {
+  const lines = ['ann', 'bob'].map((by, i) => ({
+    seq: i + 1,
+    id: `cluster/kv/r1/${i}`,
+    at: new Date(i).toISOString(),
+    by,
+    action: 'start',
+    subject: 'cluster/kv',
+    reason: by,
+    digests: [by],
+    outcome: null,
+    role: null,
+    previous: '',
+    hash: '',
+  }));
+  expect(runPasts(lines)).toMatchObject([
+    {
+      startedMs: 1,
+      firstStartedMs: 0,
+      firstStartedBy: 'ann',
+      firstStart: 'ann',
+      firstDigest: 'ann',
+    },
+  ]);
+});
+
 onBothDatabases(missing('postgres'), (withStore) => {
   test('a late attempt replaces no newer decision', () =>
     withStore(async ({ runs }) => {
@@ -83,7 +109,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
         { rollout: { kind: 'given', input }, coordinator: 'fleet/f' },
         0,
       );
-      const kept = { subject: `cluster/${cluster}`, id, run: keptCluster(state)?.run ?? null };
+      const kept = { subject: `cluster/${cluster}`, id, run: storedCluster(state)?.run ?? null };
       const hasPart = async () =>
         (await recallRun(store, { subject: 'fleet/f', id, withDetails: true })).details
           ?.hasAbandonedPart;

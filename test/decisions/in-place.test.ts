@@ -1,13 +1,14 @@
 /** The decisions of migrations in place and of program upgrades. stories.ts explains the tables. */
-import { cpSync, readdirSync, renameSync, statSync, truncateSync } from 'node:fs';
+import { cpSync, readdirSync, readFileSync, renameSync, statSync, truncateSync } from 'node:fs';
 
 import { expect } from 'vitest';
 
+import { hasCode } from '../../core/errors.ts';
 import { vaultDbNames, type VaultDbNames } from '../../storage/binding/fences/vault-db-fence.ts';
 import { provenCopies } from '../../storage/binding/migration/proven-copies.ts';
 import { readProof } from '../../storage/equivalence/proof.ts';
 import { readSecret, writeSecret } from '../storage/families/hashicorp/vault-db-file.ts';
-import { events, failWrites, lock, put, remove } from './events.ts';
+import { events, failWrites, fileOf, lock, put, remove } from './events.ts';
 import { families, Machine, type Setting } from './machine.ts';
 import {
   all,
@@ -44,6 +45,11 @@ function eventsOf(subject: string, name: keyof VaultDbNames): Events {
   };
 }
 
+/** Keeps the file's size and inode. */
+function overwrite(file: string): void {
+  put(file, readFileSync(file));
+}
+
 const ownEvents: Events = {
   ...eventsOf('vault.db', 'path'),
   ...eventsOf('old file', 'parked'),
@@ -56,6 +62,17 @@ const ownEvents: Events = {
   'log is retired': (m) =>
     renameSync(m.locate('source'), `${m.paths('source')[0]}.quorumshift-retired-m1`),
   'the log cannot be fenced': (m) => failWrites(m, /raft\.quorumshift-fence/),
+  'raft.db is overwritten': (m) => overwrite(fileOf(m, 'source', /raft\.db$/)),
+  'vault.db is overwritten': (m) => overwrite(m.vaultDb),
+  'a failed start will be repeated': async (m) => {
+    // A copy of the disks has other inodes.
+    m.hasOtherState = true;
+    m.world.hooks = { start: { exec: ['false'] } };
+    const error = await m.step('start-back').catch((thrown: unknown) => thrown);
+    if (!hasCode(error, 'hook.failed')) throw new Error('the start has not failed');
+    m.world.hooks = {};
+    m.world.request = { onlyIfFiles: String(error.details['files']) };
+  },
   'a storage host has it': (m) => put(m.store.directory.lock),
 };
 
@@ -328,6 +345,17 @@ vault('vault.db is never replaced by an older or unproven file [CUT-17]', {
   'at start, at soak, vault.db is zeroed, vault.db is locked, allow unhealthy-node, finalize':
     goesTo('ended'),
   'at validate, at admit, new file is deleted, start': hasSecret('first'),
+});
+
+const repeating = 'at validate, rollback, at start-back, a failed start will be repeated';
+const isRepaired = refuses('start.not-repeated', 'its files have changed');
+
+vault('a failed start is repeated only on untouched files [AVAIL-3]', {
+  [`${repeating}, start-back`]: goesTo('probe-back'),
+  [`${repeating}, raft.db is overwritten, start-back`]: isRepaired,
+  [`${repeating}, vault.db is overwritten, start-back`]: isRepaired,
+  [`${repeating}, source gets peers.json, start-back`]: isRepaired,
+  [`${repeating}, node runs, start-back`]: refuses('start.not-repeated', 'may have a process'),
 });
 
 on({ ...vaultSetting, policy: { compact: true, deleteSource: false } })(

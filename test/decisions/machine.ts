@@ -6,8 +6,10 @@ import type { AgentContext } from '../../activities/agent-context.ts';
 import type { StepRequest } from '../../activities/contract.ts';
 import { stepBodies } from '../../activities/step-runner/step-bodies.ts';
 import { runStep, type StepBody } from '../../activities/step-runner/step-runner.ts';
+import { assert } from '../../core/errors.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { sides, type Side } from '../../core/migration/losses.ts';
+import { phases, type PhaseDefinition } from '../../core/phase-table.ts';
 import { isStepPhase, type Phase } from '../../core/phases.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
@@ -244,7 +246,7 @@ export class Machine {
   async perform(call: Call): Promise<void> {
     const driver = new MachineDriver(
       this.context,
-      { name: '', input: this.input },
+      { name: '', input: this.input, heartbeat: requireTimeToRead },
       this.world.memory,
     );
     await driver.perform(call, this.world.attempt);
@@ -308,6 +310,12 @@ export class Machine {
     });
     return [...new Set(found)].toSorted();
   }
+}
+
+/** Only bulk work reports progress. Temporal would end it after ten minutes in a short step. */
+function requireTimeToRead({ phase }: { readonly phase: Phase }): void {
+  const { kind, readsFirst }: PhaseDefinition = phases[phase];
+  assert(kind !== 'change' || readsFirst === true, `${phase} has the time to read a whole copy`);
 }
 
 /** Every name below a directory, with the identity and last change of each file. */

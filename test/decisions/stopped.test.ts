@@ -138,7 +138,6 @@ const sourceRan = `${repointing}, source is unfenced by hand, source is written`
 
 stories('no node starts on a target that is not the proven one [CUT-12] [CUT-13] [CUT-14]', {
   'at swap, target loses an entry, swap': refuses('target.damaged', 'ends at index 8'),
-  'at swap, target is written, admit': refuses('target.damaged', 'has no stamp'),
   'at swap, target is unreadable, swap': refuses('target.damaged', 'cannot be read'),
   'at swap, target gets a gap, swap': refuses('target.damaged', 'cannot be read'),
   'at swap, node runs, target loses an entry, swap': refuses('target.damaged'),

@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { expect, onTestFailed, onTestFinished } from 'vitest';
 
 import { freePorts } from '../setup/free-ports.ts';
-import { registryEnvironment } from '../setup/process-environment.ts';
+import { proxyEnvironment, registryEnvironment } from '../setup/process-environment.ts';
 import { shellBlocks, type ShellBlock } from './page-blocks.ts';
 
 const firstPagePort = 8100;
@@ -53,7 +53,7 @@ export class Reader {
     this.#firstPort = firstPort;
     const installs = blocks.some(({ script }) => script.includes('npm install'));
     const env = {
-      ...(installs ? registryEnvironment() : process.env),
+      ...(installs ? registryEnvironment() : proxyEnvironment()),
       TMPDIR: join(root, 'tmp'),
       TEMPORAL_ADDRESS: `127.0.0.1:${firstPort + pagePortCount}`,
     };

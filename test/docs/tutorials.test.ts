@@ -4,6 +4,7 @@
  */
 import { describe, expect, test } from 'vitest';
 
+import { isExhaustive } from '../setup/sampling.ts';
 import { missing } from '../setup/toolchain.ts';
 import { Reader } from './reader.ts';
 import { familiesOn, objectsIn, timeout } from './tutorial-checks.ts';
@@ -31,17 +32,20 @@ describe.skipIf(missing('temporal'))('the tutorial', { timeout }, () => {
     await reader.finish();
   });
 
-  test.skipIf(missing('go'))('of a live node neither fails nor loses a write', async () => {
-    const reader = await Reader.open('docs/tutorials/live-node.md');
-    await reader.follow('Migrate');
-    expect(await familiesOn(reader, 'n1')).toEqual(['kv/n1 rocksdb local']);
-    await reader.follow('Roll back');
-    expect(await familiesOn(reader, 'n1')).toEqual(['kv/n1 local']);
-    await reader.run('test ! -d $demo/n1/rocksdb');
-    await reader.follow('Migrate again and finalize');
-    expect(await familiesOn(reader, 'n1')).toEqual(['kv/n1 sqlite']);
-    const checked = await reader.follow('Check that no write was lost');
-    expect(objectsIn(checked)).toMatchObject([{ failed: 0, lost: 0 }]);
-    await reader.finish();
-  });
+  test.runIf(isExhaustive && !missing('go'))(
+    'of a live node neither fails nor loses a write',
+    async () => {
+      const reader = await Reader.open('docs/tutorials/live-node.md');
+      await reader.follow('Migrate');
+      expect(await familiesOn(reader, 'n1')).toEqual(['kv/n1 rocksdb local']);
+      await reader.follow('Roll back');
+      expect(await familiesOn(reader, 'n1')).toEqual(['kv/n1 local']);
+      await reader.run('test ! -d $demo/n1/rocksdb');
+      await reader.follow('Migrate again and finalize');
+      expect(await familiesOn(reader, 'n1')).toEqual(['kv/n1 sqlite']);
+      const checked = await reader.follow('Check that no write was lost');
+      expect(objectsIn(checked)).toMatchObject([{ failed: 0, lost: 0 }]);
+      await reader.finish();
+    },
+  );
 });

@@ -200,6 +200,20 @@ describe.skipIf(missing('temporal') || missing('prometheus'))(
       await fires('Failed');
     });
 
+    test('a rollout that was terminated', async () => {
+      const members = { n1: { host: 'away', source: 'sqlite:///a' } };
+      await write('inventory.json', { version: 1, clusters: { gone: { members } } });
+      await write('policy.json', { target: 'rocksdb:///b/{member}' });
+      const files = ['--inventory', at.path('inventory.json'), '--policy', at.path('policy.json')];
+      await command('cluster', 'start', 'gone', ...files);
+      const store = await openControlStore({ controlDir: at.path('control') });
+      const lines = () => store.audit.page({ subject: 'cluster/gone', action: 'start', limit: 1 });
+      await eventually('its start in the store', async () => (await lines()).length > 0);
+      await store.close();
+      await at.temporal.workflow.getHandle('cluster/gone').terminate('test');
+      await fires('RolloutInterrupted');
+    });
+
     test('slow appends, a lost mirror, a dead storage host and a lost primary', async () => {
       const { epoch } = await openReplica(host.client, 'live');
       const stream = new WriteStream(host.client, 'live', epoch);

@@ -9,6 +9,7 @@ import { promisify } from 'node:util';
 import { expect, onTestFinished, test } from 'vitest';
 
 import { runCli } from '../cli/run-cli.ts';
+import { proxyEnvironment } from '../setup/process-environment.ts';
 import { isExhaustive } from '../setup/sampling.ts';
 import { timeLimits } from '../setup/time-limits.ts';
 import { findOnPath } from '../setup/toolchain.ts';
@@ -33,7 +34,7 @@ test.runIf(isExhaustive && qemu !== undefined && existsSync(libraries))(
     const cwd = await mkdtemp(join(tmpdir(), 'quorumshift-arm64-'));
     onTestFinished(() => rm(cwd, { recursive: true }));
     const run = async (program: string, ...words: string[]): Promise<string> =>
-      (await promisify(execFile)(program, words, { cwd })).stdout.trim();
+      (await promisify(execFile)(program, words, { cwd, env: proxyEnvironment() })).stdout.trim();
     await run(
       'cp',
       '-r',

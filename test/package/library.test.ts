@@ -68,9 +68,11 @@ describe('an installed package', () => {
   });
 
   test('forwards each moved module, with its types, from its path in earlier releases', async () => {
-    const moved = Object.entries<string>(
+    const moved = Object.entries<string | string[]>(
       JSON.parse(await readFile('scripts/moved-modules.json', 'utf8')),
-    ).filter(([former]) => !programs.includes(former));
+    )
+      .filter(([former]) => !programs.includes(former))
+      .flatMap(([former, present]) => [present].flat().map((one) => [former, one]));
     const lines = moved.map(
       ([former, present], i) => `
         import * as former${i} from 'quorumshift/dist/${former}.js';

@@ -32,7 +32,7 @@ describe('a configuration as people write it', () => {
     const clusters = { kv: { adapter: { kind: 'HTTP', url: 'http://h' } } };
     expect(problems(JSON.stringify({ host: 'm1', roots: ['/d'], clusters }))).toEqual([
       expect.stringMatching(
-        /clusters\.kv\.adapter\.kind: must be one of "http", "braft", "consul", "nomad", "vault", "exec"$/,
+        /kv\.adapter\.kind: must be one of "http", "braft", "consul", "nomad", "vault", "openbao", "exec"$/,
       ),
     ]);
   });

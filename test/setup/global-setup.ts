@@ -10,10 +10,11 @@ import { join } from 'node:path';
 
 import type { TestProject } from 'vitest/node';
 
+import { useOnlyOwnServers } from '../../worker/dev/own-servers.ts';
 import type { TemporalServer } from '../../worker/dev/temporal-server.ts';
 import { ReadyProcesses } from '../e2e/support/ready-processes.ts';
 import { makeHungTests, type HungTests } from './run/hung-tests.ts';
-import { lightenProcesses } from './process-environment.ts';
+import { lightenProcesses, standardizeProcesses } from './process-environment.ts';
 import { provideToolchains } from './provide-toolchains.ts';
 import { storeResult } from './run/run-results.ts';
 import { serveSlots } from './run/slots.ts';
@@ -48,11 +49,13 @@ let memory: string | undefined;
 let looking: NodeJS.Timeout | undefined;
 
 export async function setup(project: TestProject): Promise<void> {
+  useOnlyOwnServers();
   // A Temporal server would ask its makers for news.
   process.env['TEMPORAL_VERSION_CHECK_DISABLED'] = '1';
   const install = process.env['QUORUMSHIFT_INSTALL_TOOLCHAINS'] === '1';
   await provideToolchains(project.vitest.state.getPaths(), { install });
   lightenProcesses();
+  standardizeProcesses();
   // The name is short because a socket's path has at most 107 bytes. Other users write there too.
   memory = await makeMemoryDirectory('q');
   await chmod(memory, 0o1777);

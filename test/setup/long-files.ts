@@ -40,6 +40,7 @@ export const gateAndAll: readonly string[] = [
   'cli/help.test.ts',
   'cli/hook-script.test.ts',
   'cli/init.test.ts',
+  'cli/inspect-directory.test.ts',
   'cli/inspect.test.ts',
   'cli/loaded-modules.test.ts',
   'cli/quick-status.test.ts',
@@ -74,9 +75,7 @@ export const gateAndAll: readonly string[] = [
   'control/fleet-health.test.ts',
   'e2e/fleet/upgrade.test.ts',
   'e2e/fleet/upgraded-schedules.test.ts',
-  'e2e/schedules/commands.test.ts',
   'e2e/in-place/verify-proof.test.ts',
-  'e2e/machines/enroll.test.ts',
   'e2e/machines/migrate.test.ts',
   'e2e/replay.test.ts',
   'e2e/replica/agent-log.test.ts',
@@ -176,10 +175,9 @@ export const gateAndAll: readonly string[] = [
   'storage/replication/crash.test.ts',
   'storage/replication/prepared-snapshots.test.ts',
   'storage/replication/random.test.ts',
-  'web/host-alarms.test.ts',
   'web/many-clusters.test.ts',
   'web/overview.test.ts',
-  'web/steering.test.ts',
+  'web/starting.test.ts',
   'worker/renew-tokens.test.ts',
   'worker/rescue.test.ts',
   'worker/restricted-server.test.ts',
@@ -212,8 +210,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'Installs two packages, and checks LMDB. storage/families/modules/ loads and checks a family too',
   'docs/guides.test.ts':
     'Installs two packages. package/examples resumes and schedules through the API too',
-  'docs/hashicorp-tutorials.test.ts': 'e2e/machines/enroll rolls out real servers too',
-  'docs/rollout-tutorials.test.ts': 'e2e/demo and web/steering roll out clusters and a fleet too',
+  'docs/hashicorp-tutorials.test.ts': 'e2e/machines/migrate rolls out real servers too',
+  'docs/rollout-tutorials.test.ts': 'e2e/demo rolls out clusters and a fleet too',
   'e2e/alerts.test.ts': 'Waits minutes for the scrapes of Prometheus and for a missed schedule',
   'e2e/cluster/cluster-shapes.test.ts':
     'workflows/cluster-next-action and simulation/rollout have the shapes and failure policies',
@@ -225,11 +223,10 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/dev.test.ts': 'Starts dev again for each of its failures. docs/tutorials runs dev too',
   'e2e/failures/busy-processes.test.ts': 'Waits for the time-outs of stopped processes',
   'e2e/failures/kill-at-random.test.ts':
-    'e2e/failures/kill kills in every phase, and the simulator at random',
+    'e2e/failures/kill kills in the phases, and the simulator at random',
   'e2e/failures/machine-down.test.ts':
     'Waits out absences in real time. e2e/replica/operator has an absent agent',
-  'e2e/fleet/audit-trail.test.ts':
-    'control/audit tests the log, and web/steering reads that of a real rollout',
+  'e2e/fleet/audit-trail.test.ts': 'control/audit and control/audit-chain test the log',
   'e2e/fleet/changed-members.test.ts': 'workflows/cluster-amendment has the rules',
   'e2e/fleet/cloned-machine.test.ts': 'workflows/second-agent and the simulator clone machines too',
   'e2e/fleet/commands-through-api.test.ts':
@@ -262,15 +259,16 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'Needs five failing rollouts. workflows/notices has the rules',
   'e2e/fleet/witness.test.ts': 'core/witnesses has the rules',
   'e2e/hashicorp/compaction.test.ts':
-    'e2e/machines/enroll compacts real servers, and storage/families/hashicorp/ the files of Nomad',
-  'e2e/hashicorp/consul.test.ts': 'e2e/machines/enroll compacts Consul by a schedule too',
+    'e2e/machines/migrate compacts real servers, and storage/families/hashicorp/ the files of Nomad',
+  'e2e/hashicorp/consul.test.ts': 'storage/families/hashicorp/ has the files of Consul',
   'e2e/hashicorp/lost-seal.test.ts':
     'activities/preflight/seal has the check, and simulation/scripted/unattended the repeated start',
   'e2e/hashicorp/outages.test.ts': 'simulation/availability has sealed servers too',
-  'e2e/hashicorp/vault.test.ts':
-    'e2e/machines/migrate and e2e/machines/enroll migrate and compact Vault too',
+  'e2e/hashicorp/vault.test.ts': 'e2e/machines/migrate migrates and compacts Vault too',
   'e2e/in-place/recover.test.ts':
     'decisions/in-place and activities/steps/in-place-crash have the steps, and e2e/failures/recover the command',
+  'e2e/machines/enroll.test.ts':
+    'Packs a release, and boots five machines. cli/enroll-plan has the rules, and e2e/machines/migrate real servers',
   'e2e/machines/enroll-again.test.ts':
     'Runs enroll some thirty times. cli/enroll-plan has the rules',
   'e2e/machines/enroll-unattended.test.ts':
@@ -290,6 +288,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/machines/migrate-versions.test.ts':
     'Boots four clusters of older servers. storage/families/hashicorp/msgpack-versions runs their libraries',
   'e2e/machines/migrate-waits.test.ts': 'Waits out real time limits. remote/waits has the rules',
+  'e2e/machines/openbao.test.ts':
+    'Needs a bao, which no package source has. activities/members/openbao has its recorded answers',
   'e2e/machines/production.test.ts': 'Deploys by hand what e2e/machines/enroll installs',
   'e2e/machines/sites.test.ts':
     'activities/preflight/ and simulation/availability have the checks of a site',
@@ -303,15 +303,19 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'workflows/low-space and activities/steps/full-disk have the rules',
   'e2e/replica/replacement.test.ts': 'activities/steps/replacement has the steps',
   'e2e/replica/watched-end.test.ts': 'cli/watch has the exit codes',
+  'e2e/schedules/commands.test.ts':
+    'e2e/fleet/schedules has real schedules, and simulation/scripted/schedule the rules',
   'e2e/signing/changed-rollouts.test.ts':
     'workflows/cluster-amendment and worker/signed-orders have the rules',
+  'e2e/signing/rescue.test.ts':
+    'Waits five minutes, and builds an earlier release. simulation/scripted/rescue has the rules',
   'e2e/signing/resume.test.ts':
     'simulation/scripted/resume has the rules, and package/examples resumes through the API',
   'e2e/signing/second-agent.test.ts':
     'workflows/second-agent and core/clone-detection have the rules',
   'e2e/signing/signed-recovery.test.ts': 'e2e/signing/signed-migrations resumes signed runs too',
   'e2e/signing/signed-rollouts.test.ts':
-    'worker/signed-orders has the rules, and e2e/machines/enroll runs a signed fleet',
+    'worker/signed-orders has the rules, and e2e/signing/followed-inventory runs a signed fleet',
   'e2e/time-skipping/clusters.test.ts': 'simulation/rollout also waits for days on a virtual clock',
   'e2e/time-skipping/fleets.test.ts': 'simulation/rollout also waits for days on a virtual clock',
   'host/mirror/live-rollback.test.ts': 'decisions/live and simulation/live have the rollbacks',
@@ -324,10 +328,12 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'Needs QUORUMSHIFT_LONG=1, and builds an earlier release',
   'integrations/cpp/rocksdb-other-openers.test.ts':
     'Builds an earlier release. storage/engines/failing-recovery has the same power losses',
+  'package/install-command.test.ts': 'Builds a copy of the checkout three times',
   'package/light-client.test.ts': 'Installs and bundles the client, which package/examples runs',
   'package/release.test.ts':
     'Installs and compresses every dependency. package/library tests the packed package',
   'simulation/reach.test.ts': 'Runs 600 seeds. The other files of simulation/ run a sample',
-  'web/starting.test.ts': 'web/steering plans and starts a rollout too',
+  'web/host-alarms.test.ts': 'decisions/mirror and core/view/replica-view have the alarms',
+  'web/steering.test.ts': 'web/starting starts and approves runs from the page too',
   'worker/certificate-rotation.test.ts': 'Waits for each process to read its certificates again',
 };

@@ -1,4 +1,8 @@
-/** What the thousands of processes that tests start inherit, so that they cost less. */
+/** What the thousands of processes that tests start inherit. */
+import { proxyVariable } from '../../worker/dev/own-servers.ts';
+
+/** Keeps the proxy's variables, as JSON, for those that download. */
+const keptProxy = 'QUORUMSHIFT_TEST_PROXIES';
 
 /** Keeps NODE_EXTRA_CA_CERTS for those that need it. */
 const keptCertificates = 'QUORUMSHIFT_TEST_CA_CERTS';
@@ -20,7 +24,21 @@ export function lightenProcesses({ env } = process): void {
   delete env['NODE_EXTRA_CA_CERTS'];
 }
 
+/** After the toolchains were installed: tests have one time zone, one locale and no proxy. */
+export function standardizeProcesses({ env } = process): void {
+  const proxies = Object.entries(env).filter(([name]) => proxyVariable.test(name));
+  if (proxies.length > 0) env[keptProxy] = JSON.stringify(Object.fromEntries(proxies));
+  for (const name of Object.keys(env))
+    if (proxyVariable.test(name) || /^(LC_|LANGUAGE$)/.test(name)) delete env[name];
+  Object.assign(env, { TZ: 'UTC', LANG: 'C.UTF-8' });
+}
+
+/** For a program that may download, such as Go. */
+export function proxyEnvironment(env: NodeJS.ProcessEnv = process.env): NodeJS.ProcessEnv {
+  return { ...(JSON.parse(env[keptProxy] ?? '{}') as NodeJS.ProcessEnv), ...env };
+}
+
 /** For npm. */
 export function registryEnvironment({ env } = process): NodeJS.ProcessEnv {
-  return { NODE_EXTRA_CA_CERTS: env[keptCertificates], ...env };
+  return { NODE_EXTRA_CA_CERTS: env[keptCertificates], ...proxyEnvironment(env) };
 }

@@ -14,6 +14,7 @@ import { productCache } from '../../worker/dev/product-cache.ts';
 import { eventually } from '../e2e/support/eventually.ts';
 import { freePorts } from './free-ports.ts';
 import { PostgresServer } from './postgres-server.ts';
+import { proxyEnvironment } from './process-environment.ts';
 
 const run = promisify(execFile);
 const version = '1.31.2';
@@ -41,7 +42,7 @@ export class ProductionTemporal {
       );
       await run('go', ['install', ...packages], {
         cwd: '/',
-        env: { ...process.env, GOBIN: program('') },
+        env: { ...proxyEnvironment(), GOBIN: program('') },
       });
     }
     const database = await PostgresServer.start();

@@ -16,6 +16,7 @@ import { findPythonProgram, installPythonProgram, isPythonProgram } from './pyth
 import { findTimeSkipping, installTimeSkipping } from './time-skipping.ts';
 import {
   areRequired,
+  findOnPath,
   isOnPath,
   mayBeMissing,
   toolchains,
@@ -84,6 +85,7 @@ async function programOf(toolchain: Toolchain, install: boolean): Promise<string
   if (toolchain === 'postgres') return there(findPostgres());
   if (toolchain === 'machines') return machineRoot(env, install);
   if (toolchain === 'braft') return findBraft();
+  if (toolchain === 'openbao') return there(env[toolchains.openbao] ?? findOnPath('bao') ?? null);
   if (toolchain === 'cpp') return findCppTools();
   return there(isOnPath(toolchain) ? toolchain : null);
 }

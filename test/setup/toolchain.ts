@@ -29,13 +29,15 @@ export const toolchains = {
   openssl: null,
   // A tree of braft and brpc, which no package source has.
   braft: 'BRAFT_ROOT',
+  // A `bao`, which neither Debian nor conda-forge has.
+  openbao: 'QUORUMSHIFT_TEST_OPENBAO',
 } as const;
 
 export type Toolchain = keyof typeof toolchains;
 
 /** Whether the toolchain is not available everywhere, so that even CI may skip its suites. */
 export function mayBeMissing(toolchain: Toolchain): boolean {
-  return toolchain === 'braft' || toolchain === 'machines';
+  return ['braft', 'machines', 'openbao'].includes(toolchain);
 }
 
 /**

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 
 import { runSimulator, search } from './run-simulator.ts';
-import { seed } from '../setup/sampling.ts';
+import { isExhaustive, seed } from '../setup/sampling.ts';
 
 const simulateLive = (...args: string[]) => runSimulator('--scenario', 'live', ...args);
 
@@ -12,5 +12,6 @@ test('one seed gives one trace of a live migration', async () => {
 });
 
 test('live migrations keep their guarantees under random faults [I19] [DUAL-5] [DUAL-8] [CUT-11] [CUT-13]', async () => {
-  expect(await search('live', { first: seed, count: 50 })).toMatchObject({ code: 0, failures: '' });
+  const count = isExhaustive ? 50 : 25;
+  expect(await search('live', { first: seed, count })).toMatchObject({ code: 0, failures: '' });
 });

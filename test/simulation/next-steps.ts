@@ -1,7 +1,9 @@
 /** Checks that the steps which a status advises parse, and that the runs would accept them now. */
 import { ApplicationFailure } from '@temporalio/common';
 
+import { withLiveAccounts } from '../../client/resume/source-facts.ts';
 import { messageOf } from '../../core/errors.ts';
+import { ownSituation } from '../../core/situation/situation.ts';
 import { clusterView } from '../../core/view/cluster-view.ts';
 import { fleetView } from '../../core/view/fleet-view.ts';
 import { replicaView } from '../../core/view/replica-view.ts';
@@ -24,6 +26,8 @@ export function checkNextSteps(server: Server, workflowId: string, status: Statu
   // It is recording its end.
   if (status.actions.length === 0) return;
   const { view, ofMembers } = printed(server, status);
+  if (status.accounts?.[0]?.holds?.length && /resume \S+$/.test(view.next ?? ''))
+    server.world.violate('the status of a held run prints a plain resume', `${view.next}`);
   const [, kind = '', subject] = /^(?:replica|(\w+))\/(.*)/.exec(workflowId) ?? [];
   const remedies = [view.waiting, ...ofMembers].map(unconditionalRemedy).join('\n');
   const quoted = [...`"${view.next}" ${remedies}`.matchAll(/"quorumshift ([^"]+)"/g)];
@@ -54,13 +58,15 @@ export function printed(
   status: Status,
 ): { view: RunView; ofMembers: (Wait | null)[] } {
   if ('input' in status) return { view: replicaView(migrationReport(status)), ofMembers: [] };
-  if ('waves' in status) return { view: fleetView({ run: 'running', status }), ofMembers: [] };
+  if ('waves' in status)
+    return { view: fleetView(situated({ run: 'running', status })), ofMembers: [] };
   const migrations = status.members
     .flatMap(
       ({ member }) => migrationOf(server, `replica/${status.rollout.cluster}/${member}`) ?? [],
     )
     .map(migrationReport);
-  const view = clusterView({ run: 'running', status, migrations });
+  const report = { run: 'running', status, migrations };
+  const view = clusterView(situated(report, withLiveAccounts(report)));
   return { view, ofMembers: view.members.map(({ waiting }) => waiting) };
 }
 
@@ -69,8 +75,15 @@ function migrationOf(server: Server, workflowId: string): MigrationStatus | unde
   return server.runOf(workflowId)?.query('status') as MigrationStatus | undefined;
 }
 
-function migrationReport(status: MigrationStatus): Parameters<typeof replicaView>[0] {
-  return { run: 'running', status, replica: status.input.replica, progress: null };
+function migrationReport(status: MigrationStatus) {
+  return situated({ run: 'running', status, replica: status.input.replica, progress: null });
+}
+
+function situated<Report extends { readonly status: Status }>(
+  report: Report,
+  accounts = report.status.accounts,
+): Report {
+  return accounts?.[0]?.holds ? { ...report, situation: ownSituation(accounts) } : report;
 }
 
 /** Expands `accept kv/n1 <source-lost|target-lost>`. */
@@ -80,10 +93,16 @@ function choicesOf(line: string): string[] {
 }
 
 /** Runs the validators of the updates that the command would send. */
-function validate(server: Server, line: string): void {
+export function validate(server: Server, line: string): void {
   const { workflowId, messages } = updatesOf(server, line);
   if (!server.isRunning(workflowId)) return;
-  for (const message of messages) server.runOf(workflowId)?.validate(message);
+  try {
+    for (const message of messages) server.runOf(workflowId)?.validate(message);
+  } catch (error) {
+    // That is its purpose, if the hold has changed since the run's last report.
+    const isOvertaken = error instanceof ApplicationFailure && error.type === 'run.held';
+    if (!isOvertaken || server.world.nowMs > server.heldMs + 600_000) throw error;
+  }
 }
 
 /** The updates that a command sends. */

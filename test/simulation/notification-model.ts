@@ -3,7 +3,10 @@
  * the texts, the simulated nodes and the operator's requests, and by no rule of the product.
  */
 import type { Notice } from '../../activities/contract.ts';
+import { messageOf } from '../../core/errors.ts';
+import type { MigrationStatus } from '../../workflows/messages.ts';
 import { hookOutput } from './boundaries/hooks.ts';
+import { validate } from './next-steps.ts';
 import type { Server } from './temporal/server.ts';
 
 /** A check of the group and a slow message take less. */
@@ -43,6 +46,8 @@ export class NotificationModel {
     const { kind, subject, text } = notice;
     world.note('notified', `${subject} ${kind}: ${text}`);
     if (text.includes(hookOutput)) world.violate('a notification quotes a log', text);
+    this.#checkCommands(text);
+    this.#checkPromise(text);
     const found = ofRun.exec(text);
     if (found?.[1] === undefined) return this.#checkOther(notice);
     if (!text.includes('"quorumshift ')) world.violate('a notification has no command', text);
@@ -53,7 +58,7 @@ export class NotificationModel {
       if (isKeptDown && [cluster, name].includes(run) && !out.includes(member))
         world.violate('a notification hides that a server is down', `${name}: ${text}`);
     }
-    const said = `${out.join()} ${advice.exec(text)?.[0] ?? text}`;
+    const said = `${out.join()} ${text.includes('no longer repeated')} ${advice.exec(text)?.[0] ?? text}`;
     const last = this.#last.get(run);
     const mayHavePassed = kind === 'waiting' && world.nowMs >= (last?.atMs ?? 0) + lastingMs;
     if (last?.said === said && last.answers === this.#answersBefore(Infinity) && !mayHavePassed)
@@ -61,6 +66,43 @@ export class NotificationModel {
     const isFailure = kind === 'failed';
     const answers = this.#answersBefore(isFailure ? world.nowMs - underwayMs : Infinity);
     this.#last.set(run, { said, isFailure, answers, atMs: world.nowMs });
+  }
+
+  /** A command may only be refused if an operator or a start has just overtaken it. */
+  #checkCommands(text: string): void {
+    const server = this.#server;
+    const { world, answeredMs, heldMs } = server;
+    if (/serves again.*"quorumshift pause/.test(text) && !text.includes('is down'))
+      world.violate('a notification advises the pause of a server that is back', text);
+    if (world.nowMs < Math.max(heldMs, answeredMs.at(-1) ?? 0) + newsMs) return;
+    const certain = text.replaceAll(/\bIf [^.]*\./g, '');
+    for (const [, line = ''] of certain.matchAll(/"quorumshift ([^"<…]+)"/g)) {
+      try {
+        validate(server, line);
+      } catch (error) {
+        world.violate('a notification’s command is refused', `${messageOf(error)} (${text})`);
+      }
+    }
+  }
+
+  /** A promised start comes, unless the status withdraws the promise. */
+  #checkPromise(text: string): void {
+    const server = this.#server;
+    const [, name] = /the start of (\S+) is repeated/.exec(text) ?? [];
+    const { world } = server;
+    if (name === undefined || world.nodes.get(name)?.hasFiles === false) return;
+    const sinceMs = world.nowMs;
+    world.after(4 * lastingMs, () => {
+      const run = server.runOf(`replica/${name}`);
+      const status = run?.closing === null ? (run.query('status') as MigrationStatus) : undefined;
+      const hasCome = status?.timeline?.some(({ startedMs }) => startedMs > sinceMs);
+      if (
+        status?.accounts?.[0]?.start === 'repeated' &&
+        !hasCome &&
+        !world.nodes.get(name)?.isUpAt(world.nowMs)
+      )
+        world.violate('a promised start does not come', text);
+    });
   }
 
   /** Every start counts as an answer. */

@@ -2,6 +2,7 @@
 import type { Phase } from '../../core/phases.ts';
 import { armBarrier, type PhaseBarrier } from '../e2e/support/phase-barrier.ts';
 import { isLong } from '../setup/long.ts';
+import { sample } from '../setup/sampling.ts';
 import { KillableFleet } from './fleet/killable-fleet.ts';
 import { MigratingReplica, type RunningMigration } from './migrating-replica.ts';
 import { forwardPhases, reversalPhases, rollbackPhases } from './walk-phases.ts';
@@ -10,7 +11,7 @@ import { forwardPhases, reversalPhases, rollbackPhases } from './walk-phases.ts'
 const replicasOfMachine = 4;
 
 /**
- * A test holds the replicas of one part: with three tests each phase comes up once. By
+ * A test holds the replicas of one part: with three tests each sampled phase comes up once. By
  * QUORUMSHIFT_LONG=1 each test holds all.
  */
 const parts = isLong ? 1 : 3;
@@ -37,11 +38,12 @@ export async function startSubjects(
   bin: string,
   ways: readonly Way[],
 ): Promise<{ fleet: KillableFleet; subjects: readonly PhaseSubject[] }> {
-  const wanted = [
+  const all = [
     ...forwardPhases.map((phase) => ({ phase, way: 'forward' as const })),
     ...rollbackPhases.map((phase) => ({ phase, way: 'rollback' as const })),
     ...reversalPhases.map((phase) => ({ phase, way: 'reversal' as const })),
   ].filter(({ way }) => ways.includes(way));
+  const wanted = sample(all, { oneIn: 2 });
   const machines = Math.ceil(wanted.length / parts / replicasOfMachine);
   const fleet = await KillableFleet.start({ bin, machines, hasBarriers: true });
   const subjects: PhaseSubject[] = [];

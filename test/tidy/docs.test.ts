@@ -17,8 +17,17 @@ test('every page that a message or a comment names is there', () => {
     .flatMap(({ text }) => text.match(/(?<![\w/])docs\/[\w/-]+\.md(#[\w-]+)?/g) ?? []);
   expect(named.length).toBeGreaterThan(50);
   // The messages of earlier releases name these, which now only point to other pages.
-  const moved = ['backup', 'cleanup', 'control-plane', 'full-disks', 'many-groups'];
+  const moved = ['audit', 'backup', 'cleanup', 'control-plane', 'full-disks', 'many-groups'];
   const links = [...named, ...moved.map((name) => `docs/operate/${name}.md`)];
   const text = links.map((link) => `[](${link})`).join('\n');
   expect(brokenLinks(root, { path: 'messages', text })).toEqual([]);
+});
+
+test('every text in the table of waits is one that the product prints', () => {
+  const page = pages.find(({ path }) => path === 'docs/troubleshoot/README.md')?.text ?? '';
+  const table = page.split(/^## /m).find((section) => section.startsWith('A run waits')) ?? '';
+  const texts = table.match(/(?<=^\| `)[^`]+/gm) ?? [];
+  const sources = sourceFiles(['.ts']).filter(({ path }) => !path.startsWith('test/'));
+  expect(texts.length).toBeGreaterThan(10);
+  expect(texts.filter((wait) => !sources.some(({ text }) => text.includes(wait)))).toEqual([]);
 });

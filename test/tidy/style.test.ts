@@ -68,7 +68,7 @@ describe('source files', () => {
     );
     expect(linesWhere(source, (line) => /\binfo\[/.test(line))).toEqual([]);
     const deciding = source.filter(({ path }) => basename(path) !== 'rules.ts');
-    expect(linesWhere(deciding, (line) => /\bpatched\(|\bhas\w+Rules\b/.test(line))).toEqual([]);
+    expect(linesWhere(deciding, (line) => /\bpatched\(|\bruleSets\[/.test(line))).toEqual([]);
   });
 
   test('silence neither compiler nor linter without a reason', () => {

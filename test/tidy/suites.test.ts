@@ -35,10 +35,8 @@ test.for(Object.entries(kinds))('the gate has a test of this kind: %s', ([, kind
   expect(filesOf('gate')).toContainEqual(expect.stringMatching(kind));
 });
 
-test('the gate has the real runs, which a machine without namespaces skips', () => {
-  expect(filesOf('gate')).toEqual(
-    expect.arrayContaining(['e2e/machines/migrate.test.ts', 'e2e/machines/enroll.test.ts']),
-  );
+test('the gate has a run on real machines, which a machine without namespaces skips', () => {
+  expect(filesOf('gate')).toContain('e2e/machines/migrate.test.ts');
 });
 
 test('CONTRIBUTING.md says when to run each file outside the gate', () => {

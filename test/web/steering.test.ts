@@ -76,13 +76,16 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
     test('is approved, paused, resumed and, once its name is typed, finalized', async () => {
       await fleet.leaveAtCutover('kv');
       await fleet.startCluster('kv', { approval: 'per-cluster' });
+      await fleet.untilCluster('kv', 'n2 is found', ({ waiting }) => waiting?.kind === 'paused');
+      const member = await open('/replicas/kv/n2', 'approve');
+      await member.getByText('approve it for all members, on the page of cluster kv').waitFor();
+      await fleet.clusters.resume('kv');
+      await fleet.untilCluster('kv', 'it asks', ({ waiting }) => waiting?.kind === 'approval');
       const page = await open('/clusters/kv', 'approve');
       await act(page, 'Pause');
       await fleet.untilCluster('kv', 'it is paused', ({ paused }) => paused);
       await act(page, 'Resume');
       await fleet.untilCluster('kv', 'it asks', ({ waiting }) => waiting?.kind === 'approval');
-      const member = await open('/replicas/kv/n2', 'approve');
-      await member.getByText('approve it for all members, on the page of cluster kv').waitFor();
       await page.getByRole('button', { name: 'Approve cutovers' }).click();
       const asked = page.getByRole('dialog');
       for (const text of ['n3 on ', '{cluster}-{member}-new', 'per-cluster'])

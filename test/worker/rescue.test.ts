@@ -2,11 +2,14 @@
 import { describe, expect, test } from 'vitest';
 
 import type { AgentContext } from '../../activities/agent-context.ts';
-import { keepAlive } from '../../activities/control/keep-alive.ts';
-import { setControl } from '../../activities/control/pause-and-throttle.ts';
+import { keepAlive, readContact } from '../../activities/control/keep-alive.ts';
+import { setControl } from '../../activities/create-activities.ts';
+import { own } from '../../activities/control/take-replica.ts';
 import { Sealed } from '../../activities/members/adapters/member-adapter.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { phaseNames, type Phase } from '../../core/phases.ts';
+import { agentConfigSchema } from '../../schemas/agent-config.ts';
+import { inputDigest } from '../../schemas/input-digest.ts';
 import { writeDurably } from '../../storage/files/durable-files.ts';
 import { CrashFileLayer } from '../../storage/testing/crash-file-layer.ts';
 import { RescueWatch } from '../../worker/recovery/rescue-watch.ts';
@@ -98,6 +101,13 @@ test.for(['rollback-stop', 'rollback-fence'] as const)(
   },
 );
 
+test('says that a node has come back sealed', async () => {
+  const { context } = await disconnectedAt('swap');
+  const lines: string[] = [];
+  await rescueReplica({ ...withNode(context, 2), log: (line) => void lines.push(line) }, replica);
+  expect(lines.at(-1)).toContain('is running again, but is sealed');
+});
+
 test('leaves a live migration and a finalize to the operator', () => {
   const direction = 'forward';
   expect(phaseNames.filter((phase) => rescueOf({ phase, direction, mode: 'live' }, false))).toEqual(
@@ -122,6 +132,28 @@ describe('an installed agent [AVAIL-6]', () => {
     await watch.look(240_000);
     expect((await record())?.lastEnded?.result).toBe('rolled-back');
   });
+
+  test.for([
+    { start: { exec: ['true'] }, isArmed: true },
+    { start: 'none', isArmed: false },
+  ])(
+    'with the start hook $start, arms the default rescue: $isArmed',
+    async ({ start, isArmed }) => {
+      const { files, context } = await disconnectedAt('stop');
+      const config = agentConfigSchema.parse({ ...context.config, hooks: { start } });
+      const input = migrationInput('m1', { source: uriA, target: uriB });
+      const claim = {
+        agentId,
+        input,
+        inputDigest: inputDigest(input),
+        claim: 'c',
+        expectedLease: 1,
+      };
+      const answer = await own({ ...context, config }, { ...claim, rescues: true });
+      expect('declinesRescue' in answer).toBe(!isArmed);
+      expect((await readContact(recordStoreOf(files), 'm1'))?.rescues === true).toBe(isArmed);
+    },
+  );
 
   test.for(['contact', 'control'] as const)('is not stopped by a damaged %s file', async (name) => {
     const { files, context, record } = await disconnectedAt('swap', { policy });

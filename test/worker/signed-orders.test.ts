@@ -14,13 +14,14 @@ import {
   createAnswerActivities,
   type ChallengedAnswer,
 } from '../../activities/members/signed-answers.ts';
-import { clusterRollout, type RolloutPolicyRequest } from '../../client/rollout-request.ts';
 import { migrationInput } from '../../client/migration-request.ts';
+import { clusterRollout, type RolloutPolicyRequest } from '../../client/rollout-request.ts';
 import { appendKeys, createSigningKey } from '../../control/signing/key-directory.ts';
 import { ClusterTree, provenMembership } from '../../control/signing/membership.ts';
 import { OrderSigner, type Decided } from '../../control/signing/order-signer.ts';
 import { contractVersion, scheduledRolloutId } from '../../core/ids.ts';
 import { quiet } from '../../core/log.ts';
+import { memberInput } from '../../core/migration/member-input.ts';
 import { isStepPhase, type Phase } from '../../core/phases.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
@@ -30,13 +31,12 @@ import type { MigrationInput } from '../../schemas/migration.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 import { agentContext } from '../../worker/agent/configured-agent.ts';
+import { readAccepted } from '../../worker/agent/orders/accepted-orders.ts';
+import { migrationGrants, readOrders } from '../../worker/agent/orders/grants.ts';
 import {
   guardedControlActivities,
   guardedHostActivities,
 } from '../../worker/agent/orders/guarded-activities.ts';
-import { readAccepted } from '../../worker/agent/orders/accepted-orders.ts';
-import { migrationGrants, readOrders } from '../../worker/agent/orders/grants.ts';
-import { memberInput } from '../../workflows/cluster/member-input.ts';
 
 const replica = { cluster: 'kv', member: 'n1' };
 const minuteMs = 60_000;

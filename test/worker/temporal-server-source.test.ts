@@ -214,7 +214,6 @@ async function serveArchive(): Promise<NodeJS.ProcessEnv> {
   const address = server.address();
   if (address === null || typeof address === 'string') throw new TypeError('no TCP address');
   return environment({
-    PATH: process.env['PATH'] ?? '',
     QUORUMSHIFT_TEMPORAL_SITE: `http://127.0.0.1:${address.port}`,
     QUORUMSHIFT_TEMPORAL_SHA256: createHash('sha256').update(bytes).digest('hex'),
   });

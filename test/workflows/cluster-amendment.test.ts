@@ -2,7 +2,8 @@ import { expect, test } from 'vitest';
 
 import { amend, unfinishedBesides } from '../../workflows/cluster/amendment.ts';
 import { nextAction } from '../../workflows/cluster/next-action.ts';
-import { rollBack, rolloutOf, type ClusterState } from '../../workflows/cluster/state.ts';
+import { rollBack } from '../../workflows/cluster/rollbacks.ts';
+import { rolloutOf, type ClusterState } from '../../workflows/cluster/state.ts';
 import { asked, reports, soaks } from './cluster-rows.ts';
 import { cluster, nowMs, uris } from './situations.ts';
 
@@ -13,11 +14,14 @@ const stagesOf = ({ members }: ClusterState) =>
 
 test('a member that joins is checked before it begins, and needs a new approval [ROLL-2]', () => {
   const state = cluster({ approval: 'per-cluster' }, (one) => reports(one, 'n2', soaks));
-  Object.assign(state, { approvedBy: 'ada', amendment: [...rolloutOf(state).members, n4] });
+  Object.assign(state.controls, {
+    approvedBy: 'ada',
+    amendment: [...rolloutOf(state).members, n4],
+  });
   expect(nextAction(state, nowMs).do).toBe('amend');
-  amend(state, state.amendment ?? []);
+  amend(state, state.controls.amendment ?? []);
   expect(stagesOf(state)).toBe('n1 pending, n2 soaking, n3 pending, n4 pending');
-  expect([nextAction(state, nowMs).do, state.approvedBy]).toEqual(['preflight', null]);
+  expect([nextAction(state, nowMs).do, state.controls.approvedBy]).toEqual(['preflight', null]);
 });
 
 test('a member that joins during a rollback is not migrated', () => {

@@ -2,10 +2,12 @@
 import { expect, test } from 'vitest';
 
 import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
+import { grantPermission } from '../../workflows/cluster/member/ordered.ts';
 import { nextAction } from '../../workflows/cluster/next-action.ts';
 import { heldDown } from '../../workflows/cluster/plan-cluster.ts';
 import { clusterRequests } from '../../workflows/cluster/requests.ts';
-import { rollBack, rolloutOf, type ClusterState } from '../../workflows/cluster/state.ts';
+import { rollBack } from '../../workflows/cluster/rollbacks.ts';
+import { rolloutOf, type ClusterState } from '../../workflows/cluster/state.ts';
 import {
   asked,
   asksToCutOver,
@@ -16,7 +18,7 @@ import {
   waits,
   type Row,
 } from './cluster-rows.ts';
-import { cluster, names, nowMs } from './situations.ts';
+import { cluster, edit, names, nowMs } from './situations.ts';
 
 const silent = { raft: null, problem: 'no answer' };
 const dead = { ...silent, absence: 'no-process' };
@@ -33,8 +35,8 @@ const rollingBack = (answers: Record<string, object>) => (state: ClusterState) =
 const afterWindow =
   (report: Parameters<typeof reports>[2], mode: 'live' | 'stopped' = 'stopped') =>
   (state: ClusterState) => {
-    reports(state, 'n2', report).mode = mode;
-    state.window = { isOpen: false, changesAtMs: null, untilMs: nowMs + 1 };
+    edit(reports(state, 'n2', report).checked).mode = mode;
+    edit(state).window = { isOpen: false, changesAtMs: null, untilMs: nowMs + 1 };
   };
 
 const rows: readonly Row[] = [
@@ -59,7 +61,7 @@ const rows: readonly Row[] = [
     (one) => {
       rollingBack({ n1: dead, n2: dead, n3: silent })(one);
       const first = reports(one, 'n3', { phase: 'probe-back', rollingBack: true });
-      first.back = { ...asked, next: 'out', sentMs: nowMs };
+      edit(first).back = { ...asked, next: 'out', sentMs: nowMs };
     },
     { do: 'roll-back', member: 'n2' },
   ],
@@ -143,4 +145,17 @@ test('plan warns only of an explicit "hold" [AVAIL-5]', () => {
 
 test('a policy without windows is stored as earlier releases stored it', () => {
   expect(rolloutPolicySchema.parse({ compact: true }).atWindowEnd).toBe('hold');
+});
+
+test.each([
+  ['stopped', 'wait'],
+  ['live', 'finalize'],
+] as const)('with a member to finalize and a %s one that may begin: %s [AVAIL-5]', (mode, next) => {
+  const state = cluster({}, (one) => {
+    edit(reports(one, 'n2', soaks).ordered).final = { by: 'test', sentMs: null };
+    const other = reports(one, 'n3', { phase: null });
+    Object.assign(other.checked, { mode });
+    grantPermission(other, '', nowMs);
+  });
+  expect(nextAction(state, nowMs).do).toBe(next);
 });

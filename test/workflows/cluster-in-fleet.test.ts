@@ -1,11 +1,12 @@
 /** What a cluster's rollout leaves to its fleet, and when it lets the fleet go on without it. */
 import { expect, test } from 'vitest';
 
-import { noteWait, toGiveUp } from '../../workflows/cluster/blocked.ts';
+import { toGiveUp } from '../../workflows/cluster/blocked.ts';
 import { nextAction } from '../../workflows/cluster/next-action.ts';
+import { noteWait } from '../../workflows/cluster/parts/early-end.ts';
 import { membershipName } from '../../workflows/cluster/state.ts';
 import { reports, soaks, waits } from './cluster-rows.ts';
-import { cluster, names, nowMs } from './situations.ts';
+import { cluster, edit, names, nowMs } from './situations.ts';
 
 test.each([
   ['health', [], 'give-up'],
@@ -24,15 +25,15 @@ test('under finalize per-wave, a soaked cluster keeps its sources while it has a
   const state = cluster({ finalize: 'per-wave' });
   for (const name of names) reports(state, name, soaks);
   expect(nextAction(state, nowMs)).toEqual({ do: 'end-soak' });
-  state.fleet.coordinator = 'fleet/f';
+  edit(state.fleet).coordinator = 'fleet/f';
   expect(nextAction(state, nowMs)).toMatchObject(waits('finalize'));
 });
 
 test('no member of a signed fleet begins before the cluster has its part of the order', () => {
   const state = cluster();
   Object.assign(state.request, { rollout: { kind: 'snapshot', cluster: 'kv', snapshot: 's' } });
-  state.signed = {};
+  edit(state).signed = {};
   expect(nextAction(state, nowMs)).toMatchObject(waits('member', 'signed order'));
-  state.signed = { [membershipName]: 'its part' };
+  edit(state).signed = { [membershipName]: 'its part' };
   expect(nextAction(state, nowMs)).toEqual({ do: 'begin', member: 'n2' });
 });

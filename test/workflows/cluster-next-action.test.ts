@@ -2,14 +2,10 @@ import { describe, expect, test } from 'vitest';
 
 import { Member } from '../../workflows/cluster/members.ts';
 import { alarmMs, nextAction } from '../../workflows/cluster/next-action.ts';
+import { sendOrder } from '../../workflows/cluster/orders.ts';
 import { clusterRequests } from '../../workflows/cluster/requests.ts';
-import {
-  progressOf,
-  sendOrder,
-  rollBack,
-  stageOf,
-  type ClusterState,
-} from '../../workflows/cluster/state.ts';
+import { rollBack } from '../../workflows/cluster/rollbacks.ts';
+import { progressOf, stageOf, type ClusterState } from '../../workflows/cluster/state.ts';
 import type { MemberReport } from '../../workflows/messages.ts';
 import {
   asked,
@@ -21,23 +17,29 @@ import {
   waits,
   type Row,
 } from './cluster-rows.ts';
-import { cluster, names, nowMs, proof, raft } from './situations.ts';
+import { cluster, edit, names, nowMs, proof, raft } from './situations.ts';
 
 const beginning: readonly Row[] = [
   [
     'members are found first',
     {},
-    (one) => (one.lifecycle = { is: 'finding', hasAsked: false, away: [] }),
+    (one) => (edit(one.stages).lifecycle = { is: 'finding', hasAsked: false, away: [] }),
     { do: 'find-members' },
   ],
-  ['then all are checked', {}, (one) => (one.preflight = { is: 'due' }), { do: 'preflight' }],
+  [
+    'then all are checked',
+    {},
+    (one) => (edit(one.stages).preflight = { is: 'due' }),
+    { do: 'preflight' },
+  ],
   ['the first in order begins', {}, () => {}, { do: 'begin', member: 'n2' }],
   ['a check that is seconds old is made again', {}, (one) => age(one), { do: 'check-group' }],
   [
     'so is one from before another member moved [ROLL-3]',
     {},
     (one) => {
-      one.group &&= { ...one.group, progress: progressOf(one) };
+      if (one.checks.group)
+        edit(one.checks).group = { ...one.checks.group, progress: progressOf(one) };
       reports(one, 'n3', soaks);
     },
     { do: 'check-group' },
@@ -46,11 +48,11 @@ const beginning: readonly Row[] = [
     'nobody begins outside of the windows',
     { windows: [{ from: '02:00', to: '04:00' }] },
     (one) => {
-      one.window = { isOpen: false, changesAtMs: nowMs + 9, untilMs: nowMs + 9 };
+      edit(one).window = { isOpen: false, changesAtMs: nowMs + 9, untilMs: nowMs + 9 };
     },
     { ...waits('window'), untilMs: nowMs + 9 },
   ],
-  ['nor in a pause', {}, (one) => (one.paused = true), waits('paused')],
+  ['nor in a pause', {}, (one) => (edit(one.controls).paused = true), waits('paused')],
   [
     'nor after the deadline',
     { deadlineSeconds: 1 },
@@ -80,7 +82,7 @@ const beginning: readonly Row[] = [
     {},
     (one) => {
       for (const name of ['n2', 'n3']) reports(one, name, soaks);
-      one.order = ['n1'];
+      edit(one.checks).order = ['n1'];
     },
     { do: 'transfer', from: 'n1', to: 'n2', isRollback: false },
   ],
@@ -88,8 +90,8 @@ const beginning: readonly Row[] = [
     'one that has just been asked gets some time',
     {},
     (one) => {
-      one.order = ['n1'];
-      one.transfer = { atMs: nowMs, from: 'n1', problem: null };
+      edit(one.checks).order = ['n1'];
+      edit(one).transfer = { atMs: nowMs, from: 'n1', problem: null };
     },
     waits('health', 'n1 is the leader'),
   ],
@@ -97,23 +99,23 @@ const beginning: readonly Row[] = [
     'its successor is asked at once',
     {},
     (one) => {
-      one.order = ['n1'];
-      one.transfer = { atMs: nowMs - 1, from: 'n3', problem: null };
+      edit(one.checks).order = ['n1'];
+      edit(one).transfer = { atMs: nowMs - 1, from: 'n3', problem: null };
     },
     { do: 'transfer', from: 'n1' },
   ],
   [
     'nobody counts as a follower by a check from before a handover [ROLL-3]',
     {},
-    (one) => (one.transfer = { atMs: nowMs, from: 'n1', problem: null }),
+    (one) => (edit(one).transfer = { atMs: nowMs, from: 'n1', problem: null }),
     { do: 'check-group' },
   ],
   [
     'a member that has reported its end is not waited for',
     {},
     (one) => {
-      one.lifecycle = { is: 'finding', hasAsked: true, away: [] };
-      reports(one, 'n2', { outcome: 'finalized' }).contact.state = 'asked';
+      edit(one.stages).lifecycle = { is: 'finding', hasAsked: true, away: [] };
+      edit(reports(one, 'n2', { outcome: 'finalized' }).contact).state = 'asked';
     },
     { do: 'go-on' },
   ],
@@ -121,8 +123,8 @@ const beginning: readonly Row[] = [
     'a second step waits for a slot of its fleet',
     { shape: 'staged' },
     (one) => {
-      one.needsSlot = true;
-      one.fleet.coordinator = 'fleet/f';
+      edit(one.fleet).needsSlot = true;
+      edit(one.fleet).coordinator = 'fleet/f';
     },
     waits('slot'),
   ],
@@ -145,7 +147,10 @@ const moving: readonly Row[] = [
     'and at once again, if its workflow was started again meanwhile',
     {},
     (one) => {
-      reports(one, 'n2', asksToCutOver).granted = { digest: proof.digest, atMs: nowMs };
+      edit(reports(one, 'n2', asksToCutOver).ordered).granted = {
+        digest: proof.digest,
+        atMs: nowMs,
+      };
       reports(one, 'n2', { phase: null });
       reports(one, 'n2', asksToCutOver);
     },
@@ -162,23 +167,29 @@ const moving: readonly Row[] = [
     {},
     (one) => {
       reports(one, 'n2', asksToCutOver);
-      one.paused = true;
+      edit(one.controls).paused = true;
     },
     waits('paused'),
   ],
   [
     'nor before an operator has approved it',
     { approval: 'per-cluster' },
-    (one) => reports(one, 'n2', asksToCutOver),
+    (one) => (edit(reports(one, 'n2', asksToCutOver).checked).mode = 'live'),
     waits('approval'),
+  ],
+  [
+    'but a member that was found stopped is started instead of waiting for that',
+    { approval: 'per-cluster' },
+    (one) => reports(one, 'n2', asksToCutOver),
+    { do: 'roll-back', member: 'n2' },
   ],
   [
     'nor, if it is live, while another member lags [ROLL-3]',
     { maxLagEntries: 2 },
     (one) => {
-      reports(one, 'n2', asksToCutOver).mode = 'live';
+      edit(reports(one, 'n2', asksToCutOver).checked).mode = 'live';
       change(one, 'n3', { raft: { ...raft('n3'), appliedIndex: '1' } });
-      if (one.group) one.group = { ...one.group, maxLagEntries: 2 };
+      if (one.checks.group) edit(one.checks).group = { ...one.checks.group, maxLagEntries: 2 };
     },
     waits('health', 'n3: it is 9 committed entries behind'),
   ],
@@ -186,7 +197,7 @@ const moving: readonly Row[] = [
     'what was permitted is not permitted again at once',
     {},
     (one) => {
-      reports(one, 'n2', asksToCutOver).granted = { digest: 'd', atMs: nowMs - 1 };
+      edit(reports(one, 'n2', asksToCutOver).ordered).granted = { digest: 'd', atMs: nowMs - 1 };
     },
     waits('member', 'has been approved'),
   ],
@@ -195,7 +206,7 @@ const moving: readonly Row[] = [
     { atWindowEnd: 'detach', windows: [{ from: '02:00', to: '04:00' }] },
     (one) => {
       reports(one, 'n2', asksToCutOver);
-      one.window = { isOpen: false, changesAtMs: null, untilMs: nowMs + 9 };
+      edit(one).window = { isOpen: false, changesAtMs: null, untilMs: nowMs + 9 };
     },
     { do: 'roll-back', member: 'n2', back: expect.objectContaining({ next: 'again' }) },
   ],
@@ -211,13 +222,13 @@ const moving: readonly Row[] = [
   [
     'a migration whose workflow was terminated is started again [OPS-6]',
     {},
-    (one) => (reports(one, 'n2').contact.state = 'lost'),
+    (one) => (edit(reports(one, 'n2').contact).state = 'lost'),
     { do: 'attach', member: 'n2' },
   ],
   [
     'one that has been silent for long is asked',
     {},
-    (one) => (reports(one, 'n2').contact.sinceMs = nowMs - 600_000),
+    (one) => (edit(reports(one, 'n2').contact).sinceMs = nowMs - 600_000),
     { do: 'attach', member: 'n2' },
   ],
 ];
@@ -232,14 +243,15 @@ const failing: readonly Row[] = [
   [
     'until an operator has decided',
     {},
-    (one) => (reports(one, 'n2', { waiting: waiting('failed') }).isHandled = true),
+    (one) => (edit(reports(one, 'n2', { waiting: waiting('failed') }).failure).isHandled = true),
     waits('stopped', 'n2: why'),
   ],
   [
     'so does one that rolls back by itself',
     {},
     (one) => {
-      reports(one, 'n2', { outcome: 'rolled-back', reason: 'differs' }).isHandled = true;
+      edit(reports(one, 'n2', { outcome: 'rolled-back', reason: 'differs' }).failure).isHandled =
+        true;
     },
     waits('stopped', 'n2: it rolled back: differs'),
   ],
@@ -247,7 +259,8 @@ const failing: readonly Row[] = [
 
 function finalizedAgo(state: ClusterState, agoMs: number): void {
   all(state, soaks);
-  for (const member of state.members) member.final = { by: 'test', sentMs: nowMs - agoMs };
+  for (const member of state.members)
+    edit(member.ordered).final = { by: 'test', sentMs: nowMs - agoMs };
 }
 
 const ending: readonly Row[] = [
@@ -280,7 +293,7 @@ const ending: readonly Row[] = [
     {},
     (one) => {
       all(one, soaks);
-      for (const member of one.members) member.final = { by: 'test', sentMs: null };
+      for (const member of one.members) edit(member.ordered).final = { by: 'test', sentMs: null };
     },
     { do: 'finalize' },
   ],
@@ -302,7 +315,7 @@ const ending: readonly Row[] = [
     'whose rollback leaves the storages moved',
     { shape: 'staged' },
     (one) => {
-      one.members = one.members.map(({ spec }) => new Member(spec, 'binary'));
+      edit(one).members = one.members.map(({ spec }) => new Member(spec, 'binary'));
       rollBack(one, null, asked);
     },
     { do: 'end', outcome: 'partly' },
@@ -321,7 +334,7 @@ const ending: readonly Row[] = [
     {},
     (one) => {
       reports(one, 'n2');
-      one.abandon = asked;
+      edit(one.controls).abandon = asked;
     },
     { do: 'end', outcome: 'abandoned' },
   ],
@@ -332,7 +345,8 @@ function all(state: ClusterState, more: Partial<MemberReport>): void {
 }
 
 function age(state: ClusterState): void {
-  if (state.group !== null) state.group = { ...state.group, atMs: nowMs - 3000 };
+  if (state.checks.group !== null)
+    edit(state.checks).group = { ...state.checks.group, atMs: nowMs - 3000 };
 }
 
 describe('a rollout of a cluster', () => {
@@ -360,25 +374,11 @@ describe('a rollout of a cluster', () => {
     expect(state.orders.at(-1)).toMatchObject({ to: 'n2', order: { order: 'resume' } });
   });
 
-  test.each([
-    ['stopped', 'wait'],
-    ['live', 'finalize'],
-  ] as const)(
-    'with a member to finalize and a %s one that may begin: %s [AVAIL-5]',
-    (mode, next) => {
-      const state = cluster({}, (one) => {
-        reports(one, 'n2', soaks).final = { by: 'test', sentMs: null };
-        Object.assign(reports(one, 'n3', { phase: null }), { mode, granted: { atMs: nowMs } });
-      });
-      expect(nextAction(state, nowMs).do).toBe(next);
-    },
-  );
-
   test.each(['n2', 'n3'])('hands the leadership to %s, if only that one was migrated', (to) => {
     const state = cluster({}, (one) => {
-      for (const member of one.members.slice(1)) member.stage = 'skipped';
+      for (const member of one.members.slice(1)) edit(member).stage = 'skipped';
       Object.assign(reports(one, to, soaks), { stage: 'soaking', movedAs: 1 });
-      one.order = ['n1'];
+      edit(one.checks).order = ['n1'];
     });
     expect(nextAction(state, nowMs)).toMatchObject({ do: 'transfer', from: 'n1', to });
   });
@@ -395,7 +395,7 @@ describe('a rollout of a cluster', () => {
       reports(one, 'n2', asksToCutOver),
     );
     expect(alarmMs(state, nowMs)).toBe(nowMs + 60_000);
-    state.window = { isOpen: true, changesAtMs: nowMs + 9, untilMs: nowMs + 9 };
+    edit(state).window = { isOpen: true, changesAtMs: nowMs + 9, untilMs: nowMs + 9 };
     expect(alarmMs(state, nowMs)).toBe(nowMs + 9);
     expect(alarmMs(state, nowMs + 9)).toBe(nowMs + 60_000);
   });

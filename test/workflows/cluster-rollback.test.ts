@@ -1,16 +1,21 @@
 import { describe, expect, test } from 'vitest';
 
-import { retry } from '../../workflows/cluster/members.ts';
+import { continueMember } from '../../workflows/cluster/member/progress.ts';
 import { nextAction } from '../../workflows/cluster/next-action.ts';
 import { clusterRequests } from '../../workflows/cluster/requests.ts';
-import { rollBack, stageOf, type ClusterState } from '../../workflows/cluster/state.ts';
+import { rollBack } from '../../workflows/cluster/rollbacks.ts';
+import { stageOf, type ClusterState } from '../../workflows/cluster/state.ts';
 import { asked, change, reports, soaks, waiting, waits, type Row } from './cluster-rows.ts';
-import { cluster, nowMs, raft } from './situations.ts';
+import { cluster, edit, nowMs, raft } from './situations.ts';
 
 /** n2 has failed a minute ago, and was told to go back so long ago. */
 function toldToGoBack(state: ClusterState, agoMs: number): void {
   const failed = { ...waiting('failed'), sinceMs: nowMs - 60_000 };
-  reports(state, 'n2', { waiting: failed }).back = { ...asked, next: 'out', sentMs: nowMs - agoMs };
+  edit(reports(state, 'n2', { waiting: failed })).back = {
+    ...asked,
+    next: 'out',
+    sentMs: nowMs - agoMs,
+  };
 }
 
 const operation = { by: 'test', operationId: 'o1' };
@@ -20,7 +25,7 @@ function cancelled(state: ClusterState): void {
   for (const name of ['n2', 'n3']) reports(state, name, soaks);
   rollBack(state, null, asked);
   const rollsBack = reports(state, 'n3', { phase: 'rollback-stop', rollingBack: true });
-  rollsBack.back = { ...asked, next: 'out', sentMs: nowMs - 60_000 };
+  edit(rollsBack).back = { ...asked, next: 'out', sentMs: nowMs - 60_000 };
   reports(state, 'n3', { phase: 'start' });
   reports(state, 'n3', soaks);
 }
@@ -135,7 +140,7 @@ describe('a rollout of a cluster that goes back', () => {
   });
 
   test('keeps its slot while a member that is to be tried again goes back by itself', () => {
-    const state = cluster({}, (one) => retry(reports(one, 'n2', { rollingBack: true })));
+    const state = cluster({}, (one) => continueMember(reports(one, 'n2', { rollingBack: true })));
     expect(stageOf(state, nowMs)).toBe('moving');
     reports(state, 'n2', { rollingBack: true, waiting: waiting('failed') });
     expect(stageOf(state, nowMs)).toBe('failed');

@@ -5,7 +5,7 @@ import type { Member } from '../../workflows/cluster/members.ts';
 import { receiveReport } from '../../workflows/cluster/results.ts';
 import { memberNamed, type ClusterState } from '../../workflows/cluster/state.ts';
 import type { MemberReport } from '../../workflows/messages.ts';
-import { nowMs, proof, report } from './situations.ts';
+import { edit, nowMs, proof, report } from './situations.ts';
 
 export const waiting = (kind: 'approval' | 'finalize' | 'failed') => {
   return { kind, reason: 'why', remedy: '', sinceMs: nowMs };
@@ -19,7 +19,7 @@ export function reports(
 ): Member {
   const one = memberNamed(state, member);
   if (one === undefined) throw new Error(`no member ${member}`);
-  one.migrationId ??= 'r-s1';
+  edit(one).migrationId ??= 'r-s1';
   receiveReport(state, report(member, { seq: nowMs + state.news, ...more }), nowMs);
   return one;
 }
@@ -36,9 +36,9 @@ export const waits = (kind: string, reason = '') => ({
 export type Row = readonly [string, object, (state: ClusterState) => void, object];
 
 export function change(state: ClusterState, member: string, more: object): void {
-  if (state.group === null) return;
-  const members = state.group.members.map((one) =>
+  if (state.checks.group === null) return;
+  const members = state.checks.group.members.map((one) =>
     one.member === member ? { ...one, ...more } : one,
   );
-  state.group = { ...state.group, members };
+  edit(state.checks).group = { ...state.checks.group, members };
 }

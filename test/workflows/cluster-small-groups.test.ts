@@ -5,13 +5,15 @@ import type { RaftView } from '../../core/raft/raft-view.ts';
 import { stopVerdict } from '../../core/raft/stop-verdict.ts';
 import { hasFailedToStart } from '../../workflows/cluster/members.ts';
 import { nextAction } from '../../workflows/cluster/next-action.ts';
+import type { TransferRound } from '../../workflows/cluster/parts/transfer.ts';
 import { clusterRequests } from '../../workflows/cluster/requests.ts';
-import { rollBack, type ClusterState, type TransferRound } from '../../workflows/cluster/state.ts';
+import { rollBack } from '../../workflows/cluster/rollbacks.ts';
+import type { ClusterState } from '../../workflows/cluster/state.ts';
 import { clusterStatus } from '../../workflows/cluster/status.ts';
 import { asked, change, reports, soaks, waiting, waits } from './cluster-rows.ts';
-import { cluster, nowMs } from './situations.ts';
+import { cluster, edit, nowMs } from './situations.ts';
 
-const seen = cluster().group?.members ?? [];
+const seen = cluster().checks.group?.members ?? [];
 const leader = seen[0]?.raft as RaftView;
 
 describe('with smallGroup, the voters of the group decide [AVAIL-1]', () => {
@@ -59,7 +61,7 @@ describe('with smallGroup, the voters of the group decide [AVAIL-1]', () => {
 test('a failed start is undone once', () => {
   const member = reports(cluster(), 'n2', { phase: 'start', waiting: waiting('failed') });
   expect(hasFailedToStart(member)).toBe(true);
-  member.isOrderedBack = true;
+  edit(member.ordered).isBack = true;
   expect(hasFailedToStart(member)).toBe(false);
 });
 
@@ -89,9 +91,9 @@ describe('a leader that comes back [AVAIL-7]', () => {
       for (const name of ['n2', 'n3', ...(round.isRollback ? ['n1'] : [])])
         reports(state, name, soaks);
       if (round.isRollback) rollBack(state, null, asked);
-      state.order = ['n1'];
+      edit(state.checks).order = ['n1'];
       const whole = { isRollback: false, requests: 2, stepDowns: 1, term: 'earlier', ...round };
-      state.transfer = { atMs: nowMs - 20_000, from: 'n1', problem: null, round: whole };
+      edit(state).transfer = { atMs: nowMs - 20_000, from: 'n1', problem: null, round: whole };
       more(state);
     });
   }
@@ -117,7 +119,7 @@ describe('a leader that comes back [AVAIL-7]', () => {
   test('is held until a resume', () => {
     const state = after({ isHeld: true });
     expect(next(state)).toMatchObject(waits('failed', 'stepped down twice'));
-    state.waiting = waiting('failed');
+    edit(state).waiting = waiting('failed');
     expect(clusterStatus(state, nowMs).actions).toContain('resume');
     clusterRequests.resume.apply(state, operation);
     expect(next(state).do).toBe('transfer');

@@ -1,6 +1,6 @@
 /**
- * The workflows of 30e71aa wrote these states in the simulator, each with the action that it then
- * chose. They hold one state for each combination of action and stage that was reached.
+ * The workflows of 30e71aa (1) and ed9a809 (2) wrote these states in the simulator, each with the
+ * action that it then chose. They hold one for each action and stage that was reached.
  */
 import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
@@ -26,13 +26,12 @@ interface Written {
   readonly action: object;
 }
 
-const written = gunzipSync(readFileSync('test/golden/workflows/state-1.jsonl.gz'))
-  .toString()
-  .trim()
-  .split('\n')
+const written = [1, 2]
+  .map((version) => gunzipSync(readFileSync(`test/golden/workflows/state-${version}.jsonl.gz`)))
+  .flatMap((bytes) => bytes.toString().trim().split('\n'))
   .map((line) => JSON.parse(line) as Written);
 
-function expectSameDecisions<State>(
+function expectSameDecisions<State extends { readonly ruleSets: object }>(
   kind: string,
   given: {
     readonly convert: (state: never, nowMs: number) => State;
@@ -43,8 +42,11 @@ function expectSameDecisions<State>(
   const rows = written.filter((row) => row.kind === kind);
   expect(rows.length).toBeGreaterThan(10);
   for (const { state, nowMs, action } of rows) {
-    const present = given.convert(state, nowMs);
-    expect(present).toMatchObject({ version: 2 });
+    const converted = given.convert(state, nowMs);
+    // As while that release's history is replayed.
+    const later = { '0.12.0': Reflect.get(state, 'isUnattended') === true, '0.13.0': false };
+    const present = { ...converted, ruleSets: { '0.6.0': true, ...converted.ruleSets, ...later } };
+    expect(present).toMatchObject({ version: kind === 'replica' ? 2 : 3 });
     expect(brokenInvariants(given.invariants, present)).toEqual([]);
     // As in the file, where an infinite time is null.
     const decided = JSON.stringify(given.decide(present, nowMs));
@@ -57,9 +59,62 @@ test('a cluster decides as the release that wrote its state', () => {
   expectSameDecisions('cluster', { convert, decide, invariants: clusterInvariants });
 });
 
+test('a cluster loses no field of 0.12.0, and confuses none', () => {
+  // Every field of its state that the conversion does not read, with its place today.
+  const ofState = {
+    '': 'news waiting window transfer log orders operationIds signed',
+    stages: 'lifecycle direction preflight',
+    controls:
+      'paused heldBy pauses bytesPerSecond isThrottledAlone approvedBy site amendment abandon',
+    checks: 'group refusals order voters firstVoters unsealed',
+    finalizing: 'mayBeUnhealthy finalizeRefusal>refusal',
+    departed: 'departures>search replaced dropsDeletedFor',
+    earlyEnd:
+      'isTouched blocked>obstacle isSkipped>isSkippedInFleet giveUpAfterMs>notBeforeMs gaveUp>reason',
+    takeover: 'recalled>answer earlier>decisions isVerified refusal>conflict',
+    rescues: 'rescues>retries',
+    fleet: 'needsSlot isAmended',
+    notices: 'notified>events told>problem',
+  };
+  const ofMember = {
+    '': 'stage step reason attempt migrationId report foreign movedAs back',
+    checked: 'mode size standing',
+    record: 'isRecorded>namesMigration lastSeen wasReverted isFoundSettled',
+    details: 'alarms outage pausedSeq restartedSeq',
+    ordered: 'isPaused mayBePaused isOrderedBack>isBack granted final',
+    failure: 'isHandled wantsRetry resumedFailureMs>resumedMs',
+    turn: 'turn>is cancelledMs',
+    removal: 'isLeftOut>isSkippedByOperator givenUp>givenUpAsGone isRebuilt',
+  };
+  const moves = (parts: Record<string, string>) =>
+    Object.entries(parts).flatMap(([part, fields]) =>
+      fields.split(' ').map((field) => {
+        const [from = '', to = from] = field.split('>');
+        return { from, path: part === '' ? to : `${part}.${to}` };
+      }),
+    );
+  const named = (parts: Record<string, string>) =>
+    Object.fromEntries(moves(parts).map(({ from }) => [from, from]));
+  const last: object = written.findLast(({ kind }) => kind === 'cluster')?.state ?? {};
+  const members = [{ ...named(ofMember), contact: { isRecalled: true, tries: 2 } }];
+  const keeping = { stage: 'recalling', version: 7 };
+  const state = presentClusterState({ ...last, ...named(ofState), members, keeping } as never);
+  for (const { from, path } of moves(ofState)) expect(state).toHaveProperty(path, from);
+  for (const { from, path } of moves(ofMember)) expect(state.members[0]).toHaveProperty(path, from);
+  expect(state.storing).toEqual({ stage: 'reading', version: 7 });
+  expect(state.members[0]?.contact).toMatchObject({ awaitsOutcome: true, tries: 2 });
+});
+
 test('a fleet decides as the release that wrote its state', () => {
   const convert = (state: never, nowMs: number) => unpackFleet(presentFleetState(state), nowMs);
   expectSameDecisions('fleet', { convert, decide: nextOfFleet, invariants: fleetInvariants });
+});
+
+test('a fleet keeps the sets of rules that it has handed over', () => {
+  const fleets = written.filter(({ kind }) => kind === 'fleet');
+  const sets = fleets.map(({ state }) => presentFleetState(state).ruleSets);
+  expect(sets[0]).toMatchObject({ '0.10.0': true, '0.12.0': false });
+  expect(sets.at(-1)).toMatchObject({ '0.10.0': true, '0.12.0': true });
 });
 
 test('a migration decides as the release that wrote its state', () => {

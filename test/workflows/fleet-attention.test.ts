@@ -2,10 +2,10 @@ import { expect, test } from 'vitest';
 
 import { watchedFleet } from '../../cli/watch/watched-fleet.ts';
 import { mostUrgent } from '../../client/health/check-cluster.ts';
-import { attentionOf, needBehindWait, receiveAlarms } from '../../workflows/cluster/attention.ts';
-import { cluster, report as memberReport } from './situations.ts';
 import { fleetView } from '../../core/view/fleet-view.ts';
 import { lastingMs } from '../../core/view/waits.ts';
+import { attentionOf, needBehindWait } from '../../workflows/cluster/attention.ts';
+import { receiveDetails } from '../../workflows/cluster/results.ts';
 import { noteStalls } from '../../workflows/fleet/attention.ts';
 import { nextAction } from '../../workflows/fleet/next-action.ts';
 import { fleetRequests } from '../../workflows/fleet/requests.ts';
@@ -13,6 +13,7 @@ import { receiveReport } from '../../workflows/fleet/results.ts';
 import { packFleet, unpackFleet } from '../../workflows/fleet/state.ts';
 import { fleetStatus } from '../../workflows/fleet/status.ts';
 import { begin, fleet, nowMs, report } from './fleet-rows.ts';
+import { cluster, edit, report as memberReport } from './situations.ts';
 
 test('a paused cluster is in the headline and in one notification, across runs [OPS-14]', () => {
   let state = fleet({}, (one) => begin(one, 'soaking'));
@@ -57,11 +58,11 @@ test('a member’s alarm replaces the claim that the sources are kept [DUAL-8]',
   const waiting = { kind: 'finalize', reason: 'all are kept', remedy: '', sinceMs: nowMs } as const;
   const own = cluster({}, (one) => {
     Object.assign(one.members[0] ?? {}, { stage: 'soaking', migrationId: 'r-s1', report: latest });
-    one.fleet.coordinator = 'fleet/f';
-    one.waiting = waiting;
+    edit(one.fleet).coordinator = 'fleet/f';
+    edit(one).waiting = waiting;
   });
-  receiveAlarms(own, latest, ['rollback target lost']);
-  receiveAlarms(own, { ...latest, seq: 1 }, undefined);
+  receiveDetails(own, { ...latest, alarms: ['rollback target lost'] });
+  receiveDetails(own, { ...latest, seq: 1 });
   // The migration has notified.
   expect(needBehindWait(own)).toBeNull();
   const state = fleet({}, (one) => begin(one, 'soaked'));
@@ -71,7 +72,7 @@ test('a member’s alarm replaces the claim that the sources are kept [DUAL-8]',
     waiting: { reason: 'c0: alarm on n1: rollback target lost' },
     next: 'quorumshift status kv/n1',
   });
-  receiveAlarms(own, latest, undefined);
+  receiveDetails(own, latest);
   expect(attentionOf(own)).toEqual({});
 });
 

@@ -281,7 +281,7 @@ describe('a rollout of a fleet', () => {
     passPosition(state, 9);
     expect(nextAction(state, nowMs)).toEqual(chosen(1));
     expect(waitingOf(state, nowMs)).toBeNull();
-    state.countsLaterSkips = true;
+    Object.assign(state, { ruleSets: { ...state.ruleSets, '0.9.0': false } });
     expect(waitingOf(state, nowMs)?.kind).toBe('finalize');
   });
 

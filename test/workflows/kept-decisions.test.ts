@@ -3,28 +3,31 @@ import { describe, expect, test } from 'vitest';
 
 import type { Phase } from '../../core/phases.ts';
 import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
-import { continueDecisions } from '../../workflows/cluster/earlier-run.ts';
-import { holdRepeatedStarts } from '../../workflows/cluster/repeated-starts.ts';
 import { nextAction as nextOfCluster } from '../../workflows/cluster/next-action.ts';
+import { holdRepeatedStarts } from '../../workflows/cluster/orders.ts';
 import { clusterRequests } from '../../workflows/cluster/requests.ts';
 import { allFound, receiveReport } from '../../workflows/cluster/results.ts';
-import { memberNamed, rollBack, type ClusterState } from '../../workflows/cluster/state.ts';
+import { rollBack } from '../../workflows/cluster/rollbacks.ts';
+import { memberNamed, type ClusterState } from '../../workflows/cluster/state.ts';
+import { continueDecisions } from '../../workflows/cluster/stored-run.ts';
 import { FleetCluster } from '../../workflows/fleet/clusters.ts';
 import { nextAction as nextOfFleet } from '../../workflows/fleet/next-action.ts';
 import { fleetRequests } from '../../workflows/fleet/requests.ts';
 import { FleetState } from '../../workflows/fleet/state.ts';
 import {
-  GroupState,
   grant,
+  GroupState,
   nextAction as nextOfGroup,
   takeRequest,
 } from '../../workflows/group/next-action.ts';
 import type { MemberReport } from '../../workflows/messages.ts';
+import { replicaAccount } from '../../workflows/replica/account.ts';
 import { nextAction as nextOfReplica } from '../../workflows/replica/next-action.ts';
-import { replicaRequests, cancelReplica } from '../../workflows/replica/requests.ts';
+import { cancelReplica, replicaRequests } from '../../workflows/replica/requests.ts';
+import { afterOwn } from '../../workflows/replica/results.ts';
 import { ReplicaState } from '../../workflows/replica/state.ts';
 import { applyRequest } from '../../workflows/shared/requests.ts';
-import { cluster, migration, names, nowMs, report, request, view } from './situations.ts';
+import { cluster, edit, migration, names, nowMs, report, request, view } from './situations.ts';
 
 const by = 'test';
 const asked = { by, reason: 'a test' };
@@ -70,6 +73,22 @@ describe('a replica', () => {
     state.node.readMs = nowMs;
     expect(nextOfReplica(state, nowMs)).toEqual({ do: 'step', phase: 'finalize' });
   });
+
+  test('that is paused refers to its machine only where no fence keeps the node down', () => {
+    const asks = (phase: Phase): unknown =>
+      replicaAccount(Object.assign(owned(phase), { paused: true })).ask;
+    expect([asks('copy'), asks('start'), asks('soak')]).toEqual([undefined, 'm1', undefined]);
+  });
+
+  test.each([[[]], [[{ kind: 'paused', by: 'cluster/kv', reason: '' }]]] as const)(
+    'takes over the pause on its machine, with the authors %j',
+    (holds) => {
+      const state = new ReplicaState({ input: migration(), inputDigest: '' }, nowMs);
+      const control = { paused: true, bytesPerSecond: null, holds };
+      afterOwn(state, { view: view('copy'), control }, nowMs);
+      expect([state.paused, state.holds ?? []]).toEqual([true, holds]);
+    },
+  );
 
   test('that has ended says how, though it was to be abandoned meanwhile', () => {
     const state = owned('ended');
@@ -119,32 +138,32 @@ describe('a cluster', () => {
     const state = cluster();
     begun(state, 'n2', {});
     const member = memberNamed(state, 'n2');
-    if (member !== undefined) member.contact.state = 'asked';
+    if (member !== undefined) edit(member.contact).state = 'asked';
     begun(state, 'n2', { seq: 2, outcome: 'abandoned' });
     expect(nextOfCluster(state, nowMs)).toMatchObject({ do: 'handle-failure', member: 'n2' });
   });
 
   test('finds a second try that waits for its lock, while the record names the first', () => {
     const state = cluster();
-    state.lifecycle = { is: 'finding', hasAsked: true, away: [] };
+    edit(state.stages).lifecycle = { is: 'finding', hasAsked: true, away: [] };
     const member = memberNamed(state, 'n2');
     if (member === undefined) throw new Error('n2');
-    const contact = { state: 'asked', sinceMs: nowMs, tries: 1, isRecalled: true } as const;
+    const contact = { state: 'asked', sinceMs: nowMs, tries: 1, awaitsOutcome: true } as const;
     Object.assign(member, { migrationId: 'r-s1', stage: 'moving', contact });
     receiveReport(state, report('n2', { migrationId: 'r-s2', phase: null }), nowMs);
     expect(member).toMatchObject({ migrationId: 'r-s2', attempt: 2 });
     // It is asked to report to this rollout from now on; then nothing else is waited for.
     expect(nextOfCluster(state, nowMs)).toEqual({ do: 'attach', member: 'n2' });
-    member.contact.sinceMs = nowMs;
+    edit(member.contact).sinceMs = nowMs;
     expect(nextOfCluster(state, nowMs)).toEqual({ do: 'go-on' });
   });
 
   test('waits for the end of a member that its record says was rolled back, and tries it anew', () => {
     const state = cluster();
-    state.lifecycle = { is: 'finding', hasAsked: true, away: [] };
+    edit(state.stages).lifecycle = { is: 'finding', hasAsked: true, away: [] };
     const member = memberNamed(state, 'n2');
     if (member === undefined) throw new Error('n2');
-    const contact = { state: 'started', sinceMs: nowMs, tries: 0, isRecalled: true } as const;
+    const contact = { state: 'started', sinceMs: nowMs, tries: 0, awaitsOutcome: true } as const;
     Object.assign(member, { migrationId: 'r-s1', stage: 'moving', contact });
     // On a busy machine it reports that it runs before it has read its record.
     receiveReport(state, report('n2', { migrationId: 'r-s1', phase: null }), nowMs);
@@ -158,7 +177,7 @@ describe('a cluster', () => {
 
   test('rolls back the one member that was named, also while the others are being found', () => {
     const state = cluster();
-    state.lifecycle = { is: 'finding', hasAsked: true, away: [] };
+    edit(state.stages).lifecycle = { is: 'finding', hasAsked: true, away: [] };
     for (const name of names) begun(state, name, { phase: 'soak' });
     rollBack(state, 'n2', asked);
     allFound(state);
@@ -221,15 +240,16 @@ test('the lock of a group tells a request that is repeated again why it waits', 
   expect(nextOfGroup(state, nowMs)).toMatchObject({ do: 'answer', reason });
 });
 
-test('a recalled pause is sent to a member that begins to repeat its start [AVAIL-3]', () => {
+test('a stored pause is sent to a member that begins to repeat its start [AVAIL-3]', () => {
   const state = cluster();
-  const keeping = { stage: 'kept', version: 1, wasHeld: true };
-  Object.assign(state, { paused: true, isUnattended: true, keeping });
+  const storing = { stage: 'stored', version: 1, wasHeld: true };
+  Object.assign(state, { storing });
+  edit(state.controls).paused = true;
   const member = memberNamed(state, 'n2');
   Object.assign(member ?? {}, { migrationId: 'r-s1', stage: 'soaking' });
   continueDecisions(state);
   expect(state.orders).toEqual([]);
-  Object.assign(member ?? {}, { outage: { repeatsStart: true } });
+  Object.assign(member?.details ?? {}, { outage: { repeatsStart: true } });
   holdRepeatedStarts(state, 'ann');
   expect(state.orders).toEqual([{ to: 'n2', order: { order: 'pause', by: 'ann' } }]);
 });

@@ -7,7 +7,7 @@ import { clusterRequests } from '../../workflows/cluster/requests.ts';
 import { spaceEvent, watchingSpace } from '../../workflows/replica/space-watch.ts';
 import { ReplicaState } from '../../workflows/replica/state.ts';
 import { reports, soaks, waiting, waits } from './cluster-rows.ts';
-import { cluster, migration, nowMs, view } from './situations.ts';
+import { cluster, edit, migration, nowMs, view } from './situations.ts';
 
 const mib = 2 ** 20;
 const lowSpace = { reason: 'the disk is low', mayTrim: true };
@@ -27,7 +27,7 @@ test('a rollout begins no member while the disk of another is low [SPACE-6]', ()
   const soaking = (more: object) =>
     cluster({}, (state) => {
       reports(state, 'n2', { ...soaks, ...more });
-      state.order = ['n3', 'n1'];
+      edit(state.checks).order = ['n3', 'n1'];
     });
   expect(nextAction(soaking({}), nowMs)).toMatchObject({ do: 'begin' });
   const state = soaking({ lowSpace });

@@ -7,7 +7,7 @@ import { nextAction } from '../../workflows/cluster/next-action.ts';
 import type { ClusterState } from '../../workflows/cluster/state.ts';
 import { soakingText } from '../../workflows/cluster/unsealing.ts';
 import { asksToCutOver, change, reports, soaks, waits, type Row } from './cluster-rows.ts';
-import { cluster, names, nowMs, raft } from './situations.ts';
+import { cluster, edit, names, nowMs, raft } from './situations.ts';
 
 const peers = (...ids: string[]) => ids.map((raftId) => ({ raftId, voter: true }));
 const sealed = { raft: null, problem: 'it is sealed' };
@@ -33,13 +33,13 @@ const removed = (program: ProgramName) => (state: ClusterState) => {
 };
 
 const leaderIsNext = (isImpossible: boolean) => (state: ClusterState) => {
-  state.order = ['n1'];
-  state.transfer = { atMs: nowMs - 1, from: 'n1', problem: 'refused', isImpossible };
+  edit(state.checks).order = ['n1'];
+  edit(state).transfer = { atMs: nowMs - 1, from: 'n1', problem: 'refused', isImpossible };
 };
 
 function allSoak(state: ClusterState): void {
   runs(state, 'vault');
-  state.unsealed = '';
+  edit(state.checks).unsealed = '';
   for (const name of names) reports(state, name, soaks);
 }
 
@@ -113,7 +113,7 @@ const rows: readonly Row[] = [
     { finalize: 'per-cluster' },
     (one) => {
       allSoak(one);
-      one.unsealed = soakingText(one);
+      edit(one.checks).unsealed = soakingText(one);
     },
     { do: 'end-soak' },
   ],

@@ -11,11 +11,11 @@ import { fleetStatus } from '../../workflows/fleet/status.ts';
 import { afterFailure } from '../../workflows/replica/results.ts';
 import { ReplicaState } from '../../workflows/replica/state.ts';
 import { applyRequest } from '../../workflows/shared/requests.ts';
-import { cluster, migration, nowMs, report, view } from './situations.ts';
+import { cluster, edit, migration, nowMs, report, view } from './situations.ts';
 
 function failedIn(phase: 'start' | 'finalize'): ReplicaState {
   const state = new ReplicaState({ input: migration(), inputDigest: '' }, nowMs);
-  state.view = view(phase);
+  edit(state).view = view(phase);
   const failure = {
     kind: 'other',
     reason: 'exit code 1: why',
@@ -39,9 +39,9 @@ test('a member that was seen while it was down is not shown as down once it has 
   const state = cluster();
   const member = memberNamed(state, 'n2');
   if (member === undefined) throw new Error('there is no n2');
-  member.migrationId = 'r-s1';
+  edit(member).migrationId = 'r-s1';
   receiveReport(state, report('n2', { seq: 1, phase: 'copy' }), nowMs);
-  member.standing = { role: 'unreachable', lag: null, atMs: nowMs };
+  edit(member.checked).standing = { role: 'unreachable', lag: null, atMs: nowMs };
   receiveReport(state, report('n2', { seq: 2, phase: 'copy' }), nowMs);
   expect(memberStatus(member).standing?.role).toBe('unreachable');
   receiveReport(state, report('n2', { seq: 3, phase: 'soak' }), nowMs);
@@ -54,9 +54,9 @@ test('a fleet may be resumed where an earlier run of it has left a cluster pause
   const state = new FleetState(request, nowMs);
   const listed = { position: 0, cluster: 'c0', begun: 1, hosts: ['m0'] };
   const member = new FleetCluster(listed, nowMs);
-  state.clusters = [member];
+  edit(state).clusters = [member];
   expect(fleetStatus(state, nowMs).actions).not.toContain('resume');
-  member.report = { ...reportOf(member, 'r'), paused: true };
+  edit(member).report = { ...reportOf(member, 'r'), paused: true };
   expect(fleetStatus(state, nowMs).actions).toContain('resume');
   const given = { by: 'test', operationId: 'o1', isThorough: true };
   applyRequest(state, fleetRequests, { name: 'resume', given });

@@ -12,6 +12,11 @@ export const names = ['n1', 'n2', 'n3'];
 export const uris = { log: 'local:///a/log', meta: 'local:///a/meta', snapshot: '' };
 export const proof = { digest: 'd', generation: 3 };
 
+/** Lets a test set up a part of a state that only its owner may change. */
+export function edit<Part>(part: Part): { -readonly [Field in keyof Part]: Part[Field] } {
+  return part;
+}
+
 export function raft(member: string, leader = 'n1'): RaftView {
   return {
     role: member === leader ? 'leader' : 'follower',
@@ -60,15 +65,16 @@ export function cluster(
     requestedBy: 'test',
   });
   const state = new ClusterState({ rollout: { kind: 'given', input }, coordinator: null }, nowMs);
-  state.lifecycle = { is: 'migrating' };
-  state.preflight = { is: 'passed' };
-  state.order = ['n2', 'n3', 'n1'];
+  edit(state.stages).lifecycle = { is: 'migrating' };
+  edit(state.stages).preflight = { is: 'passed' };
+  edit(state.checks).order = ['n2', 'n3', 'n1'];
   const seen = names.map((member) => {
     return { member, raftId: member, raft: raft(member), problem: null, halfWay: null };
   });
-  state.group = { members: seen, maxLagEntries: 1000, atMs: nowMs };
+  edit(state.checks).group = { members: seen, maxLagEntries: 1000, atMs: nowMs };
   more(state);
-  state.group &&= { progress: progressOf(state), ...state.group };
+  if (state.checks.group)
+    edit(state.checks).group = { progress: progressOf(state), ...state.checks.group };
   return state;
 }
 

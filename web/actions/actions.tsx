@@ -54,8 +54,8 @@ export function Actions(context: ActionContext & { readonly onDone?: () => void 
           name={chosen.name}
           action={chosen.action}
           close={() => setOpen(null)}
-          done={() => {
-            announce(`${chosen.action.label}: accepted`);
+          done={(answer) => {
+            announce(`${chosen.action.label}: ${answer}`);
             if (chosen.name === 'resume') followAgain();
             onDone?.();
           }}

@@ -3,6 +3,7 @@ import type { ComponentChildren } from 'preact';
 
 import { losses, lossNames, type Loss } from '../../core/migration/losses.ts';
 import type { Role } from '../../core/roles.ts';
+import type { Situation } from '../../core/situation/situation.ts';
 import { quoted } from '../../core/text/shell-word.ts';
 import { deletedAtFinalize } from '../../core/view/run-view.ts';
 import type { GoalShown } from '../parts/goal.tsx';
@@ -34,6 +35,7 @@ export interface ActionContext {
   readonly goal?: GoalShown;
   /** The command that lets it continue, as in its view. */
   readonly next?: string | null;
+  readonly situation?: Situation | undefined;
   /** By action: the members or clusters that may be chosen. */
   readonly parts?: Readonly<Record<string, readonly string[]>>;
   /** Whether there are more parts than the page knows by name. */
@@ -66,7 +68,7 @@ export interface Action {
 const resume: Action = {
   label: 'Resume',
   role: 'operate',
-  says: 'Continues after a pause, and retries what failed. An interrupted run continues, and keeps its pause or stop.',
+  says: 'Lifts every pause or stop, and retries what failed.',
   isMain: true,
 };
 const throttle: Action = {

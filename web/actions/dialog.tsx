@@ -1,6 +1,8 @@
 /** Says what an action does and to what, asks for what it needs, and shows the same command. */
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
 
+import { resumedTexts } from '../../core/situation/sentences.ts';
+import type { Resumed } from '../../core/situation/situation.ts';
 import { bytesOf } from '../../core/text/written-amounts.ts';
 import { useChange, useTask } from '../answer.ts';
 import { SelectField, TextField } from '../parts/field.tsx';
@@ -16,13 +18,14 @@ import {
   type ActionContext,
   type Given,
 } from './definitions.ts';
+import { shownResume } from './resume.ts';
 
 interface DialogOptions extends ActionContext {
   readonly name: string;
   readonly action: Action;
   readonly close: () => void;
   /** The server has accepted the request. */
-  readonly done: () => void;
+  readonly done: (answer: string) => void;
 }
 
 export function ActionDialog(options: DialogOptions) {
@@ -33,6 +36,7 @@ export function ActionDialog(options: DialogOptions) {
   const sending = useTask();
   // The proof that the user has read is approved, even if a newer one arrives meanwhile.
   const [proof] = useState(options.proof ?? null);
+  const [situation] = useState(options.situation);
   const limit = goal?.bytesPerSecond ?? null;
   const [rateGiven, setRate] = useState(writtenRate(limit));
   const [part, setPart] = useState('');
@@ -47,16 +51,17 @@ export function ActionDialog(options: DialogOptions) {
     (action.reason !== 'required' || given.reason !== '') &&
     (action.asks !== 'part' || part !== '') &&
     (action.asks !== 'rate' || rate !== 0);
+  const resume = name === 'resume' && situation ? shownResume(situation, given) : undefined;
+  const request = resume?.request ?? requestOf(subject, name, given);
   const submit = (event: Event) => {
     event.preventDefault();
     if (!isWhole || sending.isRunning) return;
     sending.run(async () => {
-      await send(requestOf(subject, name, given));
+      const { resumed } = ((await send(request)).result ?? {}) as { resumed?: Resumed };
       close();
-      done();
+      done(resumed ? resumedTexts(resumed, 'accepted').join('; ') : 'accepted');
     });
   };
-  const request = requestOf(subject, name, given);
   const isDecision = (action.role === 'approve' && action.asks !== 'part') || name === 'trigger';
   const shownProof = name === 'approve' && proof !== null ? <code>{proof.digest}</code> : null;
 
@@ -66,7 +71,7 @@ export function ActionDialog(options: DialogOptions) {
         <h2 id={title}>
           {action.label}: {subject.name}
         </h2>
-        <p>{effectText(action, goal)}</p>
+        <p>{resume?.says ?? effectText(action, goal)}</p>
         {action.loses !== undefined && (
           <p class="callout tone-failed">
             <strong>This cannot be undone.</strong> {name === 'complete' && loses} {action.loses}
@@ -101,7 +106,7 @@ export function ActionDialog(options: DialogOptions) {
         )}
         <p class="command">
           <span class="hidden">Equivalent command: </span>
-          <code>{commandOf(subject, name, given)}</code>
+          <code>{resume?.command ?? commandOf(subject, name, given)}</code>
         </p>
         {sending.refusal !== null && <Refused refusal={sending.refusal} />}
         <div class="buttons">

@@ -36,6 +36,7 @@ export function Cluster({ name }: { readonly name: string }) {
             subject={{ kind: 'cluster', name }}
             allowed={summary.actions}
             next={summary.next}
+            situation={state.situation}
           />
         ) : (
           <ClusterActions cluster={state} status={status} />
@@ -51,7 +52,7 @@ interface Answered {
   readonly status: ClusterStatus;
 }
 
-function ClusterActions({ cluster: { cluster, summary }, status }: Answered) {
+function ClusterActions({ cluster: { cluster, summary, situation }, status }: Answered) {
   const at = (...stages: string[]) =>
     summary.members.filter(({ member }) =>
       status.members.some((one) => one.member === member && stages.includes(one.stage)),
@@ -69,6 +70,7 @@ function ClusterActions({ cluster: { cluster, summary }, status }: Answered) {
       )}
       goal={summary}
       next={summary.next}
+      situation={situation}
       parts={{
         skip: names(at('pending', 'failed', 'rolled-back')),
         'skip --departed': status.departed ?? [],

@@ -28,14 +28,14 @@ export function Fleet({ name }: { readonly name: string }) {
   return (
     <>
       <RunHead name={`Fleet ${name}`} id={rolloutId} summary={summary} report={state}>
-        <FleetActions name={name} summary={summary} />
+        <FleetActions {...state} />
       </RunHead>
       {status !== null && <Status summary={summary} status={status} hasEnded={!isOpen(state)} />}
     </>
   );
 }
 
-function FleetActions({ name, summary }: { readonly name: string; readonly summary: FleetView }) {
+function FleetActions({ fleet: name, summary, situation }: FleetRollout) {
   const { waves, counts, total, actions, next } = summary;
   const clusters = waves.flatMap((wave) => wave.clusters);
   const namesOf = (some: readonly FleetClusterView[]) => some.map(({ cluster }) => cluster);
@@ -52,6 +52,7 @@ function FleetActions({ name, summary }: { readonly name: string; readonly summa
       allowed={actions}
       goal={summary}
       next={next}
+      situation={situation}
       parts={{ skip: namesOf(clusters.filter(({ canSkip }) => canSkip)) }}
       hasMoreParts={clusters.length < (waves.at(-1)?.last ?? total)}
       loses={`The old storage of ${countText(soaking, 'soaking cluster')} will no longer be usable.`}

@@ -1,6 +1,6 @@
 /** The rollouts that have no workflow. Temporal's lists lack those that it has lost. */
-import { holdText } from '../../core/migration/holds.ts';
-import { subjectText } from '../../core/view/interruption.ts';
+import { subjectText } from '../../core/situation/commands.ts';
+import { situationTexts } from '../../core/situation/sentences.ts';
 import { useAnswer } from '../answer.ts';
 import { answered, calls } from '../api.ts';
 import { Panel } from '../parts/panel.tsx';
@@ -19,7 +19,7 @@ export function Interrupted() {
   if (rollouts.length === 0) return null;
   return (
     <Panel title="Interrupted rollouts">
-      {rollouts.map(({ workflowId, rolloutId, hold }) => {
+      {rollouts.map(({ workflowId, rolloutId, situation }) => {
         const [kind, name = ''] = workflowId.split('/');
         return (
           <p key={workflowId}>
@@ -27,7 +27,7 @@ export function Interrupted() {
               {subjectText(workflowId)}
             </a>{' '}
             <span class="soft">
-              {rolloutId} has no workflow{hold === null ? '' : `; ${holdText(hold)}`}
+              {rolloutId} has no workflow{situation && `: ${situationTexts(situation).join('; ')}`}
             </span>
           </p>
         );

@@ -47,6 +47,7 @@ export function Replica({
           allowed={summary.actions}
           goal={summary}
           next={summary.next}
+          situation={state.situation}
           proof={status?.view?.proof ?? null}
           loses={`${source} will no longer be usable.`}
         />

@@ -1,4 +1,4 @@
-import { isWarning, passedText } from '../../core/migration/warnings.ts';
+import { isUncheckable, isWarning, passedText } from '../../core/migration/warnings.ts';
 import { isNews } from '../../core/view/plan-notes.ts';
 import type { Schemas } from '../api.ts';
 import { capitalized } from '../wording.ts';
@@ -28,7 +28,9 @@ function item(finding: Finding) {
     ? (['failed', 'Failed'] as const)
     : isWarning(finding)
       ? (['asks', 'Warning'] as const)
-      : (['done', 'Passed'] as const);
+      : isUncheckable(finding)
+        ? (['waits', 'Note'] as const)
+        : (['done', 'Passed'] as const);
   return (
     <li key={check}>
       <Shape tone={tone} />

@@ -62,6 +62,11 @@ export function RunHead({
           {failure}
         </p>
       )}
+      {summary.notes?.map((note) => (
+        <p key={note} class="callout tone-held">
+          {note}
+        </p>
+      ))}
       {report.status === null && <Waiting waiting={summary.waiting} />}
       {unanswered !== null && (
         <p class={`callout tone-${outcome === null ? 'failed' : 'waits'}`}>

@@ -7,6 +7,7 @@ import { renewToken } from '../../activities/members/adapters/token-expiry.ts';
 import { messageOf } from '../../core/errors.ts';
 import { parseReplica } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
+import { hasVaultApi } from '../../core/raft/programs.ts';
 import type { AgentConfig, ServerAccess } from '../../schemas/agent-config.ts';
 
 /** How soon a replaced token is noticed. */
@@ -22,7 +23,7 @@ export function renewTokens(config: AgentConfig, log: Log): () => void {
   ];
   const stopped = new AbortController();
   for (const access of new Set(replicas.map((one) => serverAccessOf(config, one))))
-    if (access?.kind === 'vault') void keepRenewing(access, log, stopped.signal);
+    if (hasVaultApi(access?.kind)) void keepRenewing(access, log, stopped.signal);
   return () => stopped.abort();
 }
 

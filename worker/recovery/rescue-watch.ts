@@ -2,11 +2,9 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
 import type { AgentContext } from '../../activities/agent-context.ts';
-import { readContact } from '../../activities/control/keep-alive.ts';
+import { awaitedRescue } from '../../activities/control/keep-alive.ts';
 import { messageOf } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
-import { isInTransition } from '../../core/phases.ts';
-import { readControl } from '../../storage/binding/record/control-file.ts';
 import { knownReplicas } from '../../storage/binding/record/named-instances.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 
@@ -57,7 +55,7 @@ export class RescueWatch {
 
   async #rescueIfDue(store: RecordStore, nowMs: number): Promise<void> {
     const name = replicaText(store.replica);
-    const watched = await watchedState(store);
+    const watched = await awaitedRescue(store);
     if (watched === null) return void this.#silences.delete(name);
     const { sign, patienceMs } = watched;
     const known = this.#silences.get(name);
@@ -70,24 +68,4 @@ export class RescueWatch {
     await rescueReplica(this.#context, store.replica);
     this.#silences.delete(name);
   }
-}
-
-/** Null unless the node may need a rescue, and both the policy and the operators allow one. */
-async function watchedState(
-  store: RecordStore,
-): Promise<{ sign: string; patienceMs: number } | null> {
-  // `doctor` reports a record that cannot be read.
-  const record = await store.read().catch(() => null);
-  if (record?.migration == null) return null;
-  const { id, input, phase } = record.migration;
-  const { rescueAfterSeconds } = input.policy;
-  if (rescueAfterSeconds === undefined || !isInTransition(phase)) return null;
-  // An unreadable file holds no request that could be obeyed, and must not keep the node down.
-  const contact = await readContact(store, id).catch(() => null);
-  const control = await readControl(store.files, store.directory).catch(() => null);
-  const isPaused = control?.paused === true && control.order.lease === record.lease;
-  if (contact?.holds === true || isPaused) return null;
-  // The attempt does not count, because Temporal retries a step without its workflow.
-  const sign = [record.lease, record.token.step, contact?.id].join();
-  return { sign, patienceMs: rescueAfterSeconds * 1000 };
 }

@@ -44,7 +44,7 @@ export async function rescueReplica(context: AgentContext, replica: ReplicaName)
   const { id, source, target } = record.migration;
   const paths = [source, target].flatMap(({ uris }) => ownPaths(context.families, uris));
   const isRunning = async () =>
-    (await answers(context, replica)) ||
+    (await answerOf(context, replica)) !== null ||
     (await context.findHolders(paths, { mayNotLook: 'pass-over', inUse: true })).length > 0;
   const rescue = rescueOf(record.migration, await isRunning());
   if (rescue === null) return;
@@ -69,13 +69,17 @@ export async function rescueReplica(context: AgentContext, replica: ReplicaName)
       },
     },
   );
-  context.log(`${name} is running again`);
+  const isSealed = (await answerOf(context, replica)) === 'sealed';
+  context.log(`${name} is running again${isSealed ? ', but is sealed: unseal it' : ''}`);
 }
 
-async function answers(context: AgentContext, replica: ReplicaName): Promise<boolean> {
+async function answerOf(
+  context: AgentContext,
+  replica: ReplicaName,
+): Promise<'status' | 'sealed' | null> {
   try {
-    return (await context.memberAdapter(replica)?.view()) !== undefined;
+    return (await context.memberAdapter(replica)?.view()) === undefined ? null : 'status';
   } catch (error) {
-    return error instanceof Sealed;
+    return error instanceof Sealed ? 'sealed' : null;
   }
 }

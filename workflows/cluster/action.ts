@@ -4,7 +4,7 @@ import type { RolloutMember } from '../../schemas/cluster-rollout.ts';
 import type { RolloutOutcome } from '../messages.ts';
 import { waitFor, type ActionOf } from '../shared/actions.ts';
 import type { Member, Rollback } from './members.ts';
-import type { Reason } from './stages.ts';
+import type { Reason } from './parts/stages.ts';
 
 export interface ClusterActions {
   /** Waits for a request, a report or the given time. */
@@ -12,7 +12,7 @@ export interface ClusterActions {
   'wait-for-agents': { readonly waiting: Reason; readonly hosts: readonly string[] };
   'read-rollout': object;
   'await-store': object;
-  /** Applies what the store has kept of an earlier workflow. */
+  /** Applies what the store has kept of an interrupted workflow. */
   'take-over': { readonly recalled: Recalled };
   amend: { readonly members: readonly RolloutMember[] };
   /** Finds out in which state an earlier run left the members. */
@@ -60,6 +60,12 @@ export const paused = waitFor({
   kind: 'paused',
   reason: 'an operator paused it',
   remedy: 'resume',
+});
+
+export const withoutSlot = waitFor({
+  kind: 'slot',
+  reason: 'its next member waits for a slot in its fleet',
+  remedy: 'wait; if its fleet has ended or skipped it, run "quorumshift cluster resume <cluster>"',
 });
 
 export function memberWait({ spec }: Member, says: string, untilMs = Infinity): ClusterAction {

@@ -2,6 +2,7 @@
 import { workflowInfo } from '@temporalio/workflow';
 
 import { contractVersion } from '../../core/ids.ts';
+import { memberAttemptOf, memberMigrationId } from '../../core/migration/member-input.ts';
 import { hasTrait } from '../../core/raft/programs.ts';
 import { isSameRaftId } from '../../core/raft/raft-id.ts';
 import type { ActionTable } from '../shared/actions.ts';
@@ -26,10 +27,14 @@ import {
 import { giveUpMs, isUntouched } from './blocked.ts';
 import { checkMembers, checkNext } from './check-members.ts';
 import { dropMember, giveUpDeleted } from './departures.ts';
-import { recallRollback, takeOver, verifyRecord } from './earlier-run.ts';
 import { checkBeforeFinalize } from './finalize-check.ts';
 import { checkAgainMs } from './group-risk.ts';
-import { memberAttemptOf, memberMigrationId } from './member-input.ts';
+import { askAtOnce, awaitOnlyOutcome, stopAsking } from './member/contact.ts';
+import { markHandled } from './member/failure.ts';
+import { decideFinalize, grantPermission, noteFinalizeSent } from './member/ordered.ts';
+import { adoptMigration, becomeSkipped, noteRollbackSent } from './member/progress.ts';
+import { noteRecorded, noteSettled } from './member/record.ts';
+import { isGone } from './member/removal.ts';
 import {
   candidateOf,
   hasFailedToStart,
@@ -40,21 +45,28 @@ import {
 } from './members.ts';
 import type { MemberMigrations } from './migrations.ts';
 import { alarmMs } from './next-action.ts';
+import { sendOrder } from './orders.ts';
+import { endEarly, noteTouched, postponeEarlyEnd } from './parts/early-end.ts';
+import { forgetFinalize, stopRepeatingFinalize } from './parts/finalizing.ts';
+import { noteAmended, oweReport, requireSlot } from './parts/fleet-link.ts';
+import { noteFinding, requirePreflight, rollbackOf, rollsBackAll } from './parts/stages.ts';
+import { noteVerified } from './parts/takeover.ts';
+import { holdLeader, noteTransfer } from './parts/transfer.ts';
 import { preflight } from './preflight.ts';
 import { takeOrder, type ClusterLog } from './requests.ts';
 import { allFound, beginSecondStep } from './results.ts';
+import { rollBack } from './rollbacks.ts';
 import { rules } from './rules.ts';
-import { noteFinding, rollbackOf, rollsBackAll } from './stages.ts';
 import {
   memberNamed,
   membersAt,
-  rollBack,
+  noteWindow,
   rolloutOf,
   takeRollout,
-  sendOrder,
   type ClusterState,
 } from './state.ts';
 import { nextRound } from './step-downs.ts';
+import { restoreRollback, takeOver, verifyRecord } from './stored-run.ts';
 
 /**
  * A member that has not begun the permitted step by then asks again, and the group is checked
@@ -99,9 +111,10 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const reading = untilStored(state, () =>
       storeCalls().readClusterRollout({ snapshot, cluster }),
     );
-    const read = await unlessAbandoned(state, reading);
-    if (read === null || state.abandon !== null) return;
-    const early = state.lifecycle.is === 'unread' ? state.lifecycle.early : [];
+    const read = await unlessAbandoned(state.controls, reading);
+    if (read === null || state.controls.abandon !== null) return;
+    const { lifecycle } = state.stages;
+    const early = lifecycle.is === 'unread' ? lifecycle.early : [];
     takeRollout(state, rolloutId === undefined ? read : { ...read, rolloutId });
     log.add(startLine(state, workflowInfo().firstExecutionRunId));
     for (const order of early) takeOrder(state, log, order);
@@ -117,7 +130,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
 
   amend({ state }, { members }) {
     amend(state, members);
-    if (state.fleet.coordinator !== null && rules.marksAmendmentInFleet()) state.isAmended = true;
+    if (state.fleet.coordinator !== null && rules.marksAmendmentInFleet()) noteAmended(state);
   },
 
   async drop({ state, migrations }, { member: name }) {
@@ -137,7 +150,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
   async 'find-members'({ state, migrations }) {
     const { rolloutId } = rolloutOf(state);
     const checked = await checkMembers(state);
-    const members = checked.members.filter(({ member }) => !theMember(state, member).givenUp);
+    const members = checked.members.filter(({ member }) => !isGone(theMember(state, member)));
     const away = members
       .filter(({ isAway }) => isAway)
       .map(({ member, problem }) => {
@@ -145,39 +158,47 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
       });
     noteFinding(state, { away });
     if (away.length > 0) return;
-    if (state.keeping !== undefined && state.isVerified !== true) {
+    if (state.storing !== undefined && !state.takeover.isVerified) {
       const open = members.filter(({ binding }) =>
         memberAttemptOf(binding?.migrationId ?? null, rolloutId),
       );
       await Promise.all(open.map(({ member }) => verifyRecord(state, theMember(state, member))));
-      if (state.refusal !== undefined) return;
-      state.isVerified = true;
+      if (state.takeover.conflict !== undefined) return;
+      noteVerified(state);
     }
     for (const { member: name, binding } of members) {
       const member = theMember(state, name);
       const { contact } = member;
       const migrationId = binding?.migrationId ?? binding?.lastEnded ?? null;
       const earlier = memberAttemptOf(migrationId, rolloutId);
-      if (member.report !== null || isOpen(member) || (member.isLeftOut && state.keeping)) continue;
+      const isNamed = isOpen(member) && binding?.migrationId === member.migrationId;
+      if (isNamed && rules.notesEveryRecord(state)) noteRecorded(member, 'yes');
+      if (
+        member.report !== null ||
+        isOpen(member) ||
+        (member.removal.isSkippedByOperator && state.storing)
+      )
+        continue;
       if (earlier !== null) {
-        Object.assign(member, earlier, { migrationId, stage: 'moving' });
-        contact.isRecalled = binding?.migrationId == null;
-        if (!contact.isRecalled && rules.tracksRecords(state)) member.isRecorded = 'yes';
-        if (state.keeping !== undefined && binding && !contact.isRecalled) {
+        adoptMigration(member, { ...earlier, migrationId, stage: 'moving' });
+        awaitOnlyOutcome(contact, binding?.migrationId == null);
+        if (!contact.awaitsOutcome && rules.tracksRecords(state)) noteRecorded(member, 'yes');
+        if (state.storing !== undefined && binding && !contact.awaitsOutcome) {
           // A rollback that has not stopped its node would stop one more.
-          member.isFoundSettled = binding.rollingBack
-            ? binding.phase !== 'rollback-stop'
-            : isSoaking(binding);
-          if (binding.rollingBack) recallRollback(state, member);
+          noteSettled(
+            member,
+            binding.rollingBack ? binding.phase !== 'rollback-stop' : isSoaking(binding),
+          );
+          if (binding.rollingBack) restoreRollback(state, member);
         }
         // If its run fails, a retry must read the outcome again, and not begin the migration anew.
-        if (contact.isRecalled && rules.recallsAgain()) member.isRecorded ??= 'maybe';
+        if (contact.awaitsOutcome && rules.rereadsOutcome()) noteRecorded(member, 'maybe');
         // A report that arrived before the record was read was not kept, so request one at once.
-        if (contact.sinceMs > 0 && rules.asksFoundMember()) contact.sinceMs = 0;
+        if (contact.sinceMs > 0 && rules.asksFoundMember()) askAtOnce(contact);
       } else if (contact.state !== 'heard') {
         const first = memberMigrationId({ rolloutId, step: 'storage', attempt: 1 });
         await migrations.ask(member, first);
-        if (contact.tries >= asks) contact.state = 'heard';
+        if (contact.tries >= asks) stopAsking(contact);
       }
     }
     noteFinding(state, { hasAsked: true });
@@ -194,8 +215,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     if (!run.isReadingWindow) {
       run.isReadingWindow = true;
       void untilStored(state, () => readWindow(windows)).then((window) => {
-        state.window = window;
-        state.news += 1;
+        noteWindow(state, window);
         run.isReadingWindow = false;
       });
     }
@@ -204,7 +224,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
 
   async transfer({ state, log }, { from, to, isRollback }) {
     const { spec } = theMember(state, from);
-    const leader = state.group?.members.find(({ member }) => member === from)?.raft;
+    const leader = state.checks.group?.members.find(({ member }) => member === from)?.raft;
     const { term = '', commitIndex = '', members: peers = [] } = leader ?? {};
     const reason = hasTrait(leader ?? null, 'stepsDown')
       ? `${from} steps down, at index ${commitIndex}`
@@ -219,7 +239,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const raftId = peers.find((peer) => isSameRaftId(peer.raftId, declared))?.raftId ?? declared;
     const request = { contractVersion, agentId: spec.agentId, replica, to: raftId };
     const order = { rolloutId, ...signedOf(state) };
-    state.isTouched = true;
+    noteTouched(state);
     let problem: string | null = null;
     let isImpossible = false;
     try {
@@ -233,20 +253,19 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const round = rules.countsStepDowns()
       ? nextRound(state, { from, isRollback }, term)
       : undefined;
-    state.transfer = { atMs: Date.now(), problem, from, isImpossible, round };
+    noteTransfer(state, { atMs: Date.now(), problem, from, isImpossible, round });
   },
 
   'hold-leader'({ state, log }) {
-    const { round, from, atMs } = state.transfer;
-    state.transfer = { ...state.transfer, round: round && { ...round, isHeld: true } };
+    const { from, atMs } = state.transfer;
+    holdLeader(state);
     const reason = `${from} is the leader again after each step-down`;
     log.add(clusterLine(state, { action: 'stop', reason, key: `${atMs}` }));
   },
 
   async begin({ state, log, migrations }, { member: name }) {
     const member = theMember(state, name);
-    delete state.finalizeRefusal;
-    delete state.mayBeUnhealthy;
+    forgetFinalize(state);
     if (await log.permits(beginLine(state, member))) await migrations.attach(member);
   },
 
@@ -256,9 +275,12 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const line = permitLine(state, { member, proof, untilMs: closesMs });
     if (!(await log.permits(line))) return;
     const nowMs = Date.now();
-    const by = state.approvedBy ?? state.earlier?.approvedBy ?? rolloutOf(state).requestedBy;
-    if (rules.tracksRecords(state)) member.isRecorded ??= 'maybe';
-    member.granted = { digest: proof?.digest ?? '', atMs: nowMs };
+    const by =
+      state.controls.approvedBy ??
+      state.takeover.decisions.approvedBy ??
+      rolloutOf(state).requestedBy;
+    if (rules.tracksRecords(state)) noteRecorded(member, 'maybe');
+    grantPermission(member, proof?.digest ?? '', nowMs);
     if (proof === null) {
       const notAfterMs = Math.min(closesMs ?? Infinity, nowMs + permitMs);
       sendOrder(state, member, { order: 'begin', by, notAfterMs });
@@ -274,8 +296,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const member = theMember(state, name);
     const { by, reason } = back;
     log.add(rollbackLine(state, member, back));
-    member.reason = back.next === 'again' ? null : reason;
-    member.back = { ...(member.back ?? back), sentMs: Date.now() };
+    noteRollbackSent(member, back);
     if (!isOpen(member)) await migrations.attach(member);
     // If it were resumed before it has begun to roll back, it would take another step forward.
     if (!rules.resumesAfterRollbackOrder(state)) sendOrder(state, member, { order: 'resume', by });
@@ -290,10 +311,9 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
       onFailure === 'rollback-replica' || (undoFailedStart === true && hasFailedToStart(member));
     const reason = `${member.spec.member} failed: ${member.reason ?? ''}`;
     const decision = { by: 'quorumshift', reason };
-    member.isHandled = true;
+    markHandled(member, true);
     // The member may begin its soak again.
-    if (state.finalizeRefusal)
-      state.finalizeRefusal = { ...state.finalizeRefusal, repeatsFor: null };
+    stopRepeatingFinalize(state);
     // Each failure of the same migration gets its own line.
     const key = `${member.report?.waiting?.sinceMs ?? ''}`;
     const text = `${memberText(state, member)}: ${member.reason ?? ''}`;
@@ -309,16 +329,16 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const pending = membersAt(state, 'pending');
     const names = pending.map(({ spec }) => spec.member).join(', ');
     log.add(clusterLine(state, { action: 'leave-out', reason: `${names}: ${reason}` }));
-    for (const member of pending) Object.assign(member, { stage: 'skipped', reason });
+    for (const member of pending) becomeSkipped(member, reason);
   },
 
   async 'give-up'({ state, log }, { reason }) {
     const { subject, id: startId } = startLine(state, workflowInfo().firstExecutionRunId);
     const request = { subject, startId, rolloutId: rolloutOf(state).rolloutId };
     if (await untilStored(state, () => storeCalls().wasTouched(request))) {
-      state.isTouched = true;
+      noteTouched(state);
       // Its fleet must learn that it cannot be skipped.
-      state.fleet.asked += 1;
+      oweReport(state);
       return;
     }
     const { members } = await checkMembers(state);
@@ -328,13 +348,12 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
       members.flatMap(({ binding }) => binding?.migrationId ?? []).some(isTouching) ||
       !isUntouched(state)
     ) {
-      state.giveUpAfterMs = Date.now() + openMigrationMs;
+      postponeEarlyEnd(state, Date.now() + openMigrationMs);
       return;
     }
     log.add(clusterLine(state, { action: 'leave-out', reason: `all members: ${reason}` }));
-    for (const member of membersAt(state, 'pending'))
-      Object.assign(member, { stage: 'skipped', reason });
-    state.gaveUp = reason;
+    for (const member of membersAt(state, 'pending')) becomeSkipped(member, reason);
+    endEarly(state, reason);
   },
 
   async 'end-soak'({ state, log }) {
@@ -342,29 +361,29 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const reason = soaking.map((member) => memberText(state, member)).join(', ');
     if (!(await log.permits(clusterLine(state, { action: 'finalize', reason })))) return;
     const by = rolloutOf(state).requestedBy;
-    for (const member of soaking) member.final ??= { by, sentMs: null, isAutomatic: true };
+    for (const member of soaking) decideFinalize(member, { by, isAutomatic: true });
   },
 
   'finalize-again'({ state }, { by }) {
     for (const member of membersAt(state, 'soaking'))
-      member.final ??= { by, sentMs: null, isAutomatic: true };
+      decideFinalize(member, { by, isAutomatic: true });
   },
 
   async finalize({ state }) {
     if (rules.checksBeforeFinalize() && !(await checkBeforeFinalize(state))) return;
     for (const member of membersAt(state, 'soaking')) {
-      if (member.final === null || member.givenUp) continue;
-      const { by } = member.final;
-      member.final = { by, sentMs: Date.now() };
+      if (member.ordered.final === null || isGone(member)) continue;
+      const { by } = member.ordered.final;
+      noteFinalizeSent(member, by);
       sendOrder(state, member, { order: 'complete', by });
     }
   },
 
   'begin-second-step'({ state }) {
     beginSecondStep(state);
-    if (state.preflight.is === 'passed') state.preflight = { is: 'due' };
+    if (state.stages.preflight.is === 'passed') requirePreflight(state);
     // It holds no slot while it soaks, so it takes one again.
-    state.needsSlot = true;
+    requireSlot(state);
     // The rollback came too late for members that were being finalized, but not for this step.
     const rollback = rollsBackAll(state) ? rollbackOf(state) : null;
     if (rollback !== null && rules.rollsBackSecondStep(state)) rollBack(state, null, rollback);

@@ -3,9 +3,12 @@
  * the checks of the group refuse every step, including a rollback. Pure.
  */
 import type { RolloutMember } from '../../schemas/cluster-rollout.ts';
+import { becomeSkipped } from './member/progress.ts';
 import { canBeSkipped, Member } from './members.ts';
-import { repeatPreflight, rollsBackAll } from './stages.ts';
-import { memberNamed, rolloutOf, type ClusterState } from './state.ts';
+import { forgetCheck } from './parts/checks.ts';
+import { endAmendment, withdrawApproval } from './parts/controls.ts';
+import { repeatPreflight, requirePreflight, rollsBackAll } from './parts/stages.ts';
+import { memberNamed, replaceMembers, rolloutOf, type ClusterState } from './state.ts';
 
 /** The members that are not among `specs`, and whose migrations have not ended. */
 export function unfinishedBesides(state: ClusterState, specs: readonly RolloutMember[]): Member[] {
@@ -23,15 +26,14 @@ export function amend(state: ClusterState, specs: readonly RolloutMember[]): voi
   const hasJoined = specs.some(({ member }) => memberNamed(state, member) === undefined);
   const members = specs.map((spec) => memberNamed(state, spec.member) ?? joined(state, spec));
   // One of them may have begun since the request was accepted.
-  state.members = [...members, ...unfinishedBesides(state, specs)];
-  state.rollout = { ...rollout, members: state.members.map(({ spec }) => spec) };
-  Object.assign(state, { group: null, refusals: [] });
+  replaceMembers(state, [...members, ...unfinishedBesides(state, specs)]);
+  forgetCheck(state);
   repeatPreflight(state);
-  delete state.amendment;
+  endAmendment(state);
   if (!hasJoined || rollsBackAll(state)) return;
-  state.preflight = { is: 'due' };
+  requirePreflight(state);
   // The approval was given for other members.
-  if (rollout.policy.approval !== 'none') state.approvedBy = null;
+  if (rollout.policy.approval !== 'none') withdrawApproval(state);
 }
 
 function joined(state: ClusterState, spec: RolloutMember): Member {
@@ -39,6 +41,6 @@ function joined(state: ClusterState, spec: RolloutMember): Member {
     spec,
     rolloutOf(state).policy.shape === 'binary' ? 'binary' : 'storage',
   );
-  if (!rollsBackAll(state)) return member;
-  return Object.assign(member, { stage: 'skipped', reason: 'it joined during the rollback' });
+  if (rollsBackAll(state)) becomeSkipped(member, 'it joined during the rollback');
+  return member;
 }

@@ -5,12 +5,14 @@
 import { withNames } from '../../core/text/advice.ts';
 import { commandName, waitOf } from '../../core/view/run-view.ts';
 import { lastingMs, waitRuleOf } from '../../core/view/waits.ts';
-import type { Attention, MemberReport } from '../messages.ts';
+import type { Attention } from '../messages.ts';
+import { pauseAdvice } from '../shared/holds.ts';
 import { waitEvent, type NoticeEvent } from '../shared/notices.ts';
+import { clusterAccounts } from './accounts.ts';
 import { departureAdvice } from './departure-advice.ts';
 import { isOpen, isWaitingPaused, type Member } from './members.ts';
+import { preflightCommand } from './parts/stages.ts';
 import { rules } from './rules.ts';
-import { preflightCommand } from './stages.ts';
 import { clusterNameOf, type ClusterState } from './state.ts';
 
 export interface Need extends Omit<Attention, 'sinceMs'> {
@@ -24,11 +26,11 @@ export const ownWaits: readonly string[] = ['approval', 'health', 'host-unreacha
 const memberWaits: readonly string[] = ['member', 'soak', 'finalize'];
 
 export function isFollowed({ fleet }: ClusterState): boolean {
-  return fleet.coordinator !== null && fleet.isUnfollowed !== true;
+  return fleet.coordinator !== null && !fleet.isUnfollowed;
 }
 
-export function hasPause({ paused, members }: ClusterState): boolean {
-  return paused || members.some(isWaitingPaused);
+export function hasPause({ controls, members }: ClusterState): boolean {
+  return controls.paused || members.some(isWaitingPaused);
 }
 
 /** A need that may pass by itself appears once it has been notified. */
@@ -36,19 +38,19 @@ export function attentionOf(state: ClusterState): { attention?: Attention } {
   const found = needBehindWait(state) ?? needOfAlarm(state) ?? needOfWait(state);
   if (found === null || state.waiting === null) return {};
   const { notice, ...need } = found;
-  if (notice.afterMs !== undefined && state.notified?.['run'] !== notice.key) return {};
+  if (notice.afterMs !== undefined && state.notices.events['run'] !== notice.key) return {};
   const remedy = withNames(need.remedy, { cluster: clusterNameOf(state) });
   return { attention: { ...need, remedy, sinceMs: state.waiting.sinceMs } };
 }
 
 /** The need that the kind of the rollout's wait does not show; null if there is none. */
 export function needBehindWait(state: ClusterState): Need | null {
-  const { waiting, finalizeRefusal } = state;
+  const { waiting, finalizing } = state;
   const cluster = clusterNameOf(state);
   const left = departureAdvice(state);
   if (left !== null) return { ...left, notice: { key: 'departed', kind: 'failed' } };
   if (waiting === null) return null;
-  if (finalizeRefusal && waiting.code === finalizeRefusal.code) {
+  if (finalizing.refusal && waiting.code === finalizing.refusal.code) {
     // An automatic finalize may pass at its next try.
     const notice = { key: 'unfinalized', kind: 'failed', afterMs: 60_000 } as const;
     return {
@@ -61,8 +63,10 @@ export function needBehindWait(state: ClusterState): Need | null {
   if (!rules.showsWaits(state)) return null;
   const pause = waitOf({ waiting, paused: hasPause(state) });
   if (pause?.kind === 'paused') {
-    const next = `quorumshift cluster resume ${cluster}`;
-    const need = { kind: 'paused', reason: pause.reason, remedy: `run "${next}"`, next } as const;
+    const { reason, next } = rules.givesAccount(state)
+      ? pauseAdvice(clusterAccounts(state))
+      : { reason: pause.reason, next: `quorumshift cluster resume ${cluster}` };
+    const need = { kind: 'paused', reason, remedy: `run "${next}"`, next } as const;
     return isFollowed(state) ? null : ifItLasts('paused', need);
   }
   if (!memberWaits.includes(waiting.kind)) return null;
@@ -88,24 +92,15 @@ function needOfMember(cluster: string, { spec, report, foreign }: Member): Need 
   return need('health', `its checks in the soak do not pass: ${soakProblem}`, remedy);
 }
 
-/** Keeps the alarms of a report, if the rollout has accepted that report. */
-export function receiveAlarms(
-  { members }: ClusterState,
-  { member, migrationId, seq }: MemberReport,
-  alarms: readonly string[] | undefined,
-): void {
-  const found = members.find(({ spec }) => spec.member === member);
-  if (found?.report?.seq === seq && found.migrationId === migrationId) found.alarms = alarms;
-}
-
 /** An alarm is only shown, because the member's migration notifies of it (DUAL-8). */
 function needOfAlarm(state: ClusterState): Need | null {
   const { waiting, members } = state;
-  const found = members.find((one) => isOpen(one) && one.alarms !== undefined);
-  if (found?.alarms === undefined || !waiting || !memberWaits.includes(waiting.kind)) return null;
+  const found = members.find((one) => isOpen(one) && one.details.alarms !== undefined);
+  if (found?.details.alarms === undefined || !waiting || !memberWaits.includes(waiting.kind))
+    return null;
   const { member } = found.spec;
   const next = `quorumshift status ${clusterNameOf(state)}/${member}`;
-  const reason = `alarm on ${member}: ${found.alarms.join(', ')}`;
+  const reason = `alarm on ${member}: ${found.details.alarms.join(', ')}`;
   const notice = { key: 'alarm', kind: 'failed' } as const;
   return { kind: waiting.kind, reason, remedy: `follow "${next}"`, next, notice };
 }

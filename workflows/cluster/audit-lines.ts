@@ -4,14 +4,15 @@
  */
 import type { AuditEntry, ProofName } from '../../activities/contract.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
+import { memberInput, memberMigrationId } from '../../core/migration/member-input.ts';
 import { rolloutText } from '../../core/migration/rollout-input-text.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { markers } from '../../core/text/frozen-texts.ts';
 import type { Operation } from '../messages.ts';
 import type { PendingRequest } from '../shared/requests.ts';
 import { sha256Text } from '../shared/sha256-text.ts';
-import { memberInput, memberInputDigest, memberMigrationId } from './member-input.ts';
 import type { Member, Rollback } from './members.ts';
+import { memberInputDigest } from './own-migrations.ts';
 import {
   memberNamed,
   rolloutOf,
@@ -66,16 +67,24 @@ export function requestLine(
     | { readonly name: 'next-step'; readonly given: Operation },
 ): AuditEntry {
   const { by, operationId: key } = request.given;
-  return clusterLine(state, { by, action: request.name, reason: reasonOf(state, request), key });
+  const isOfFleet = request.name === 'resume' && request.given.liftsOnlyOwn === true;
+  const action = request.name === 'continuePart' ? 'continue-part' : request.name;
+  return clusterLine(state, {
+    by,
+    action: isOfFleet ? 'lift-fleet-pause' : action,
+    reason: reasonOf(state, request),
+    key,
+  });
 }
 
 function reasonOf(state: ClusterState, request: Parameters<typeof requestLine>[1]): string {
   if (request.name === 'throttle') return `${request.given.bytesPerSecond ?? 'no limit'}`;
   if (request.name === 'allow') return request.given.allow.join(', ');
+  if (request.name === 'continuePart') return request.given.part;
   if (request.name === 'skip') {
     const { member, departed } = request.given;
     if (departed !== true) return member;
-    return `${member}, which ${memberNamed(state, member)?.isRebuilt ? 'was rebuilt' : 'has left the group'}`;
+    return `${member}, which ${memberNamed(state, member)?.removal.isRebuilt ? 'was rebuilt' : 'has left the group'}`;
   }
   if (request.name === 'abandon' || request.name === 'pause') return request.given.reason ?? '';
   if (request.name === 'amend') {

@@ -2,46 +2,37 @@
  * A rollout that cannot begin ends without having changed anything, so that it stalls neither its
  * fleet nor the next run of a schedule (ROLL-7). Pure.
  */
-import { waitRuleOf } from '../../core/view/waits.ts';
 import { waitFor } from '../shared/actions.ts';
 import type { ClusterAction } from './action.ts';
 import { rules } from './rules.ts';
-import type { Reason } from './stages.ts';
 import { deadlineMsOf, type ClusterState } from './state.ts';
 
 /** As far as this chain of runs knows. The action asks the store and the machines too. */
-export function isUntouched({ isTouched, members, transfer }: ClusterState): boolean {
+export function isUntouched({ earlyEnd, members, transfer }: ClusterState): boolean {
   const hasMigrations = members.some(
     ({ migrationId, attempt }) => migrationId !== null || attempt > 1,
   );
-  return isTouched !== true && !hasMigrations && transfer.atMs === 0;
+  return !earlyEnd.isTouched && !hasMigrations && transfer.atMs === 0;
 }
 
 export function isBlocked(state: ClusterState): boolean {
-  return state.blocked !== undefined && isUntouched(state);
-}
-
-/** The time counts on when one obstacle follows another. */
-export function noteWait(state: ClusterState, { kind, reason }: Reason, nowMs: number): void {
-  if (waitRuleOf(kind).deadline === 'skips-untouched')
-    state.blocked = { sinceMs: nowMs, ...state.blocked, reason };
-  else delete state.blocked;
+  return state.earlyEnd.obstacle !== undefined && isUntouched(state);
 }
 
 /** When the rollout gives up; Infinity if it does not. */
 export function giveUpMs(state: ClusterState): number {
-  const { blocked, paused, rollout, isSkipped, giveUpAfterMs = 0 } = state;
+  const { obstacle, isSkippedInFleet, notBeforeMs = 0 } = state.earlyEnd;
   if (!isUntouched(state) || !rules.endsIfBlocked(state)) return Infinity;
-  if (isSkipped === true) return giveUpAfterMs;
-  if (blocked === undefined || paused) return Infinity;
-  const patienceMs = (rollout?.policy.skipBlockedAfterSeconds ?? Infinity) * 1000;
-  return Math.max(giveUpAfterMs, Math.min(blocked.sinceMs + patienceMs, deadlineMsOf(state)));
+  if (isSkippedInFleet) return notBeforeMs;
+  if (obstacle === undefined || state.controls.paused) return Infinity;
+  const patienceMs = (state.rollout?.policy.skipBlockedAfterSeconds ?? Infinity) * 1000;
+  return Math.max(notBeforeMs, Math.min(obstacle.sinceMs + patienceMs, deadlineMsOf(state)));
 }
 
 export function toGiveUp(state: ClusterState, nowMs: number): ClusterAction | null {
-  if (state.gaveUp !== undefined) return { do: 'end', outcome: 'partly' };
+  if (state.earlyEnd.reason !== undefined) return { do: 'end', outcome: 'partly' };
   if (nowMs < giveUpMs(state)) {
-    if (state.isSkipped !== true || !isUntouched(state)) return null;
+    if (!state.earlyEnd.isSkippedInFleet || !isUntouched(state)) return null;
     const reason = 'it was skipped, but another migration of a member is open';
     return waitFor({
       kind: 'member',
@@ -49,6 +40,6 @@ export function toGiveUp(state: ClusterState, nowMs: number): ClusterAction | nu
       remedy: 'end that migration, or abandon this rollout',
     });
   }
-  const obstacle = state.isSkipped === true ? undefined : state.blocked?.reason;
+  const obstacle = state.earlyEnd.isSkippedInFleet ? undefined : state.earlyEnd.obstacle?.reason;
   return { do: 'give-up', reason: obstacle ?? 'an operator skipped it' };
 }

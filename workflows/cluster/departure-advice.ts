@@ -1,13 +1,17 @@
 /** What a rollout says about the members that departures.ts has found. Pure. */
 import { deleteCommand, giveUpCommand } from '../../core/raft/departure.ts';
+import { minuteText } from '../../core/situation/sentences.ts';
+import { durationText } from '../../core/text/amount-text.ts';
 import type { Attention } from '../messages.ts';
-import { isOver } from './stages.ts';
+import { isGone } from './member/removal.ts';
+import { isOver } from './parts/stages.ts';
+import { rules } from './rules.ts';
 import { memberNamed, remainingMembers, rolloutOf, type ClusterState } from './state.ts';
 
 /** The members that have left the group or were rebuilt, and that an operator can give up. */
 export function departedOf(state: ClusterState): string[] {
-  if (isOver(state) || state.departures === undefined) return [];
-  const { members } = state.departures;
+  if (isOver(state) || state.departed.search === undefined) return [];
+  const { members } = state.departed.search;
   return remainingMembers(state)
     .map(({ spec }) => spec.member)
     .filter((name) => members.includes(name));
@@ -15,12 +19,12 @@ export function departedOf(state: ClusterState): string[] {
 
 /** The departed members whose replicas were deleted. */
 export function deletedOf(state: ClusterState): string[] {
-  return departedOf(state).filter((name) => state.departures?.deleted?.includes(name));
+  return departedOf(state).filter((name) => state.departed.search?.deleted?.includes(name));
 }
 
 /** Whether only deleted members remain, or the rollout ends for that reason. */
 export function isGroupDeleted(state: ClusterState): boolean {
-  if (state.gaveUp !== undefined) return state.members.some(({ givenUp }) => givenUp);
+  if (state.earlyEnd.reason !== undefined) return state.members.some((one) => isGone(one));
   const { length } = deletedOf(state);
   return length > 0 && length === remainingMembers(state).length;
 }
@@ -47,7 +51,7 @@ export function departureAdvice(state: ClusterState): Omit<Attention, 'sinceMs'>
   }
   const host = memberNamed(state, name)?.spec.host ?? '';
   const giveUp = `give it up with "${next}", which deletes none of its copies`;
-  if (state.departures?.rebuilt?.includes(name) === true) {
+  if (state.departed.search?.rebuilt?.includes(name) === true) {
     return {
       kind: 'failed',
       reason: `${name} serves, but its agent has no record of the migration`,
@@ -55,11 +59,29 @@ export function departureAdvice(state: ClusterState): Omit<Attention, 'sinceMs'>
       next,
     };
   }
+  const isReplaced =
+    state.departed.search?.hasNewServer === true && rules.advisesOnSuccessor(state);
+  const first = isReplaced
+    ? successorText(state, name)
+    : `start the server and the agent on ${host}, so that it can rejoin`;
   return {
     kind: 'host-unreachable',
     reason: `${name} has left the Raft configuration`,
-    remedy: `start the server and the agent on ${host}, so that it can rejoin. If it is gone for good, ${giveUp}.`,
+    remedy: `${first}. If it is gone for good, ${giveUp}.`,
     // Autopilot also drops a server that is only switched off.
-    next: state.departures?.hasNewServer === true ? next : `quorumshift doctor --host ${host}`,
+    next: state.departed.search?.hasNewServer === true ? next : `quorumshift doctor --host ${host}`,
   };
+}
+
+/** Says when replaced-members.ts gives the member up. */
+function successorText(state: ClusterState, name: string): string {
+  const { skipReplacedAfterSeconds: seconds } = rolloutOf(state).policy;
+  if (!seconds || state.controls.paused || memberNamed(state, name)?.stage !== 'soaking')
+    return `check whether the group’s new server has replaced ${name}`;
+  const sinceMs = state.departed.replaced[name];
+  const when =
+    sinceMs === undefined
+      ? `once its machine has been silent, and its successor healthy, for ${durationText(seconds * 1000)}`
+      : `at its first check after ${minuteText(sinceMs + seconds * 1000)}`;
+  return `wait, because skipReplacedAfterSeconds gives ${name} up ${when}`;
 }

@@ -5,18 +5,24 @@
 import { condition } from '@temporalio/workflow';
 
 import { whyNotDeparted, whyNotRejoined } from '../../core/raft/departure.ts';
+import type { GroupHealth } from '../../core/raft/quorum.ts';
 import { askAgents } from '../replica/second-agent.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { firstBack } from '../shared/agent-return.ts';
 import { isUntouched } from './blocked.ts';
-import type { GroupHealth } from '../../core/raft/quorum.ts';
 import { checkGroup, unpinned, type GroupCheck } from './check-group.ts';
+import { cleanupText, deletionText } from './departure-advice.ts';
+import { skipAsGone } from './member/progress.ts';
+import { giveUpAsGone } from './member/removal.ts';
 import { isSpent, isTroubled, type Member } from './members.ts';
+import { noteRefusals, noteUnsealed } from './parts/checks.ts';
+import { endDrop, endSearch, noteSearch } from './parts/departed.ts';
+import { endEarly } from './parts/early-end.ts';
+import { dropRefusal, refuseFinalize } from './parts/finalizing.ts';
+import { isOver, noteFinding, repeatPreflight } from './parts/stages.ts';
 import { replacementCheckMs, skipReplaced, type LineLog } from './replaced-members.ts';
 import { rules } from './rules.ts';
-import { isOver, noteFinding, repeatPreflight } from './stages.ts';
-import { membersAt, rolloutOf, type ClusterState, remainingMembers } from './state.ts';
-import { cleanupText, deletionText } from './status.ts';
+import { membersAt, remainingMembers, rolloutOf, type ClusterState } from './state.ts';
 import { soakingText } from './unsealing.ts';
 
 /** The pause between two checks is a quarter of the trouble's age, within these limits. */
@@ -30,18 +36,14 @@ const pingMs = 4_000;
 export async function watchDepartures(state: ClusterState, log?: LineLog): Promise<never> {
   const suspects = (): Member[] =>
     membersAt(state, 'moving', 'soaking', 'failed').filter(
-      (one) => !isOver(state) && (isTroubled(one) || state.finalizeRefusal !== undefined),
+      (one) => !isOver(state) && (isTroubled(one) || state.finalizing.refusal !== undefined),
     );
   const isCalm = (): boolean => suspects().length === 0 && !hasSeenDeletion(state);
   for (;;) {
-    if (isCalm()) delete state.departures;
-    if (isCalm()) delete state.replaced;
+    if (isCalm()) endSearch(state);
     await condition(() => !isCalm() && rules.knowsDepartures());
-    const {
-      sinceMs,
-      silent = [],
-      returned = [],
-    } = (state.departures ??= { sinceMs: Date.now(), members: [] });
+    const search = state.departed.search ?? noteSearch(state, { sinceMs: Date.now(), members: [] });
+    const { sinceMs, silent = [], returned = [] } = search;
     const pauseMs = Math.min(
       longestPauseMs,
       Math.max(
@@ -55,11 +57,7 @@ export async function watchDepartures(state: ClusterState, log?: LineLog): Promi
       const back = await firstBack(awaited, isCalm, Date.now() + pauseMs);
       // The pauses become short again, because its server may follow soon.
       if (back !== null)
-        state.departures = {
-          ...state.departures,
-          sinceMs: Date.now(),
-          returned: [...returned, back],
-        };
+        noteSearch(state, { ...search, sinceMs: Date.now(), returned: [...returned, back] });
       if (back !== null || isCalm()) continue;
     } else if (await condition(isCalm, pauseMs)) continue;
     const group = await askGroup(state);
@@ -75,7 +73,7 @@ export async function watchDepartures(state: ClusterState, log?: LineLog): Promi
         rebuilt.push(one.spec.member);
     }
     const away = suspects().flatMap((one) => (isAway(group, one) ? one.spec.host : []));
-    state.departures = {
+    noteSearch(state, {
       sinceMs,
       silent: away,
       returned: returned.filter((host) => away.includes(host)),
@@ -83,7 +81,7 @@ export async function watchDepartures(state: ClusterState, log?: LineLog): Promi
       deleted,
       rebuilt,
       hasNewServer: group.undeclared !== undefined,
-    };
+    });
     if (log && replacementCheckMs(state) < Infinity) await skipReplaced(state, log);
   }
 }
@@ -105,8 +103,8 @@ function hasRecord({ members }: GroupCheck, { spec, migrationId }: Member): bool
 
 /** Null if the member serves again, and its only agent has no record of the migration. */
 export async function whyNotRebuilt(state: ClusterState, member: Member): Promise<string | null> {
-  const { spec, stage, migrationId, isRecorded, wasReverted } = member;
-  if (migrationId === null || (isRecorded !== 'yes' && wasReverted !== true))
+  const { spec, stage, migrationId, record } = member;
+  if (migrationId === null || (record.namesMigration !== 'yes' && !record.wasReverted))
     return 'its migration has not begun';
   if (stage === 'moving' && !isTroubled(member)) return 'its migration is in progress';
   const calls = agentCalls(spec.host);
@@ -130,7 +128,7 @@ export async function whyNotRebuilt(state: ClusterState, member: Member): Promis
 /** Whether the loop's last check found a deleted member. An untouched rollout ends by ROLL-7. */
 function hasSeenDeletion(state: ClusterState): boolean {
   if (isOver(state) || isUntouched(state)) return false;
-  return remainingMembers(state).some((one) => isDeletedIn(state.group, one));
+  return remainingMembers(state).some((one) => isDeletedIn(state.checks.group, one));
 }
 
 function isDeletedIn(group: GroupHealth | null, { spec }: Member): boolean {
@@ -146,13 +144,13 @@ function deletedMembers(state: ClusterState, group: GroupCheck): Member[] {
 /** Gives up the members whose machines still confirm their deletion. */
 export async function giveUpDeleted(state: ClusterState, by: string): Promise<void> {
   const deleted = deletedMembers(state, await askGroup(state));
-  delete state.dropsDeletedFor;
+  endDrop(state);
   if (deleted.length === 0) return;
   const names = deleted.map(({ spec }) => spec.member);
   const reason = `${deletionText(state, names)}; ${cleanupText(state)}`;
-  for (const member of deleted) member.givenUp = { by, reason };
+  for (const member of deleted) giveUpAsGone(member, { by, reason });
   const isMigrated = state.members.some(({ stage }) => stage === 'finalized');
-  if (remainingMembers(state).length === 0 && !isMigrated) state.gaveUp = reason;
+  if (remainingMembers(state).length === 0 && !isMigrated) endEarly(state, reason);
 }
 
 /**
@@ -180,24 +178,24 @@ function isAway({ members }: GroupCheck, { spec }: Member): boolean {
 
 /** Skips a given-up member. */
 export function dropMember(state: ClusterState, member: Member): void {
-  const wereUnsealed = state.unsealed === soakingText(state);
-  const ended = { migrationId: null, report: null, foreign: null, back: null, final: null };
-  Object.assign(member, ended, { stage: 'skipped', reason: member.givenUp?.reason });
-  member.contact.state = 'heard';
-  if (wereUnsealed) state.unsealed = soakingText(state);
+  const wereUnsealed = state.checks.unsealed === soakingText(state);
+  skipAsGone(member);
+  if (wereUnsealed) noteUnsealed(state, soakingText(state));
   repeatPreflight(state);
   noteFinding(state, { away: [] });
-  state.refusals = state.refusals.filter((one) => one.member !== member.spec.member);
+  const others = state.checks.refusals.filter((one) => one.member !== member.spec.member);
+  noteRefusals(state, others);
   forgetRefusal(state, member);
 }
 
 /** Forgets a refused finalize after a member was skipped, so that the next one checks again. */
 export function forgetRefusal(state: ClusterState, member: Member): void {
-  const { finalizeRefusal: refusal, fleet } = state;
-  delete state.finalizeRefusal;
+  const { fleet } = state;
+  const { refusal } = state.finalizing;
+  dropRefusal(state);
   // A fleet repeats the finalize of a wave only while the cluster reports a refusal.
   if (refusal && fleet.coordinator !== null && rolloutOf(state).policy.finalize === 'per-wave') {
     const reason = `the last finalize was refused before ${member.spec.member} was given up`;
-    state.finalizeRefusal = { ...refusal, reason, remedy: 'wait for the fleet, or finalize' };
+    refuseFinalize(state, { ...refusal, reason, remedy: 'wait for the fleet, or finalize' });
   }
 }

@@ -12,10 +12,13 @@ import { waitFor } from '../shared/actions.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { failureOf, type Failure } from '../shared/failures.ts';
 import type { ClusterAction } from './action.ts';
+import { withdrawFinalize } from './member/ordered.ts';
 import { isOpen, isSoaking, type Member } from './members.ts';
+import { sendOrder } from './orders.ts';
+import { dropRefusal, refuseFinalize, spendAllowance } from './parts/finalizing.ts';
+import { rollbackOf } from './parts/stages.ts';
 import { rules } from './rules.ts';
-import { rollbackOf } from './stages.ts';
-import { membersAt, rolloutOf, sendOrder, siteTermsOf, type ClusterState } from './state.ts';
+import { membersAt, rolloutOf, siteTermsOf, type ClusterState } from './state.ts';
 
 /** A decision that nobody is there to repeat is tried again, at growing intervals. */
 const firstAgainMs = 15_000;
@@ -30,16 +33,16 @@ interface Obstacle extends Failure {
 /** @returns whether the members may be finalized now */
 export async function checkBeforeFinalize(state: ClusterState): Promise<boolean> {
   const due = dueMembers(state);
-  const [by] = due.map(({ final }) => final?.by);
+  const [by] = due.map(({ ordered }) => ordered.final?.by);
   if (by === undefined) return true;
-  const { mayBeUnhealthy = false, finalizeRefusal: before } = state;
+  const { mayBeUnhealthy, refusal: before } = state.finalizing;
   const rollback = rollbackOf(state);
-  delete state.mayBeUnhealthy;
+  spendAllowance(state);
   const failed = membersAt(state, 'failed').filter(
     (one) =>
-      isOpen(one) && (one.wasReverted === true || (one.report !== null && isSoaking(one.report))),
+      isOpen(one) && (one.record.wasReverted || (one.report !== null && isSoaking(one.report))),
   );
-  const isAutomatic = due.some(({ final }) => final?.isAutomatic);
+  const isAutomatic = due.some(({ ordered }) => ordered.final?.isAutomatic);
   const skipsHealthCheck = mayBeUnhealthy && !isAutomatic && by !== state.fleet.coordinator;
   const asked = [...due, ...failed].map((one) => obstacleOf(state, one, skipsHealthCheck));
   const obstacles = await promptly(asked);
@@ -48,15 +51,16 @@ export async function checkBeforeFinalize(state: ClusterState): Promise<boolean>
   // A member has failed, or an operator has decided otherwise, while the agents were asked.
   const isOutdated =
     rollbackOf(state) !== rollback ||
-    state.abandon !== null ||
+    state.controls.abandon !== null ||
     due.some(({ stage }) => stage === 'failed');
-  delete state.finalizeRefusal;
+  dropRefusal(state);
   if (first === undefined && !isOutdated) {
     for (const member of skipsHealthCheck ? due : [])
       sendOrder(state, member, { order: 'allow', by, allow: ['unhealthy-node'] });
     return dueMembers(state).every((one) => due.includes(one));
   }
-  for (const member of state.members) if (member.final?.sentMs === null) member.final = null;
+  for (const member of state.members)
+    if (member.ordered.final?.sentMs === null) withdrawFinalize(member);
   if (first === undefined) return false;
   // Such a member may have no probes by which to find that out itself. Its machine refuses this.
   for (const { member, code } of obstacles)
@@ -69,14 +73,14 @@ export async function checkBeforeFinalize(state: ClusterState): Promise<boolean>
     kind === 'agent-away' ? `the agent of ${member.spec.member} does not answer` : reason,
   );
   const { cluster } = rolloutOf(state);
-  state.finalizeRefusal = {
+  refuseFinalize(state, {
     reason: `no member was finalized: ${reasons.join('; ')}`,
     remedy: `${withNames(repairOf(first), { cluster, member: first.member.spec.member })} Or roll back with "quorumshift cluster rollback ${cluster}", or finalize one member with "quorumshift finalize ${cluster}/<member>".`,
     code: first.code ?? 'unexpected',
     sinceMs: before?.sinceMs ?? Date.now(),
     atMs: Date.now(),
     repeatsFor: isAutomatic ? by : null,
-  };
+  });
   return false;
 }
 
@@ -109,7 +113,7 @@ function repairOf({ kind, code }: Obstacle): string {
 }
 
 function dueMembers(state: ClusterState): Member[] {
-  return membersAt(state, 'soaking').filter(({ final }) => final?.sentMs === null);
+  return membersAt(state, 'soaking').filter(({ ordered }) => ordered.final?.sentMs === null);
 }
 
 async function obstacleOf(
@@ -117,7 +121,7 @@ async function obstacleOf(
   member: Member,
   skipsHealthCheck: boolean,
 ): Promise<Obstacle[]> {
-  const { spec, migrationId, lastSeen, step } = member;
+  const { spec, migrationId, record, step } = member;
   // A program upgrade gives no copy up.
   if (migrationId === null || step === 'binary') return [];
   try {
@@ -126,7 +130,7 @@ async function obstacleOf(
       agentId: spec.agentId,
       replica: { cluster: rolloutOf(state).cluster, member: spec.member },
       migrationId,
-      lastSeen,
+      lastSeen: record.lastSeen,
       site: addOverrideOnce({ site: siteTermsOf(state) }, 'unhealthy-node', skipsHealthCheck),
     });
     return [];
@@ -143,8 +147,8 @@ function isOfEarlierAgent(error: unknown): boolean {
 
 /** Waits or tries again after a refused finalize, for a rollout whose members all soak. Pure. */
 export function afterRefusedFinalize(state: ClusterState, nowMs: number): ClusterAction | null {
-  if (state.finalizeRefusal === undefined) return null;
-  const { reason, remedy, code, sinceMs, atMs, repeatsFor } = state.finalizeRefusal;
+  if (state.finalizing.refusal === undefined) return null;
+  const { reason, remedy, code, sinceMs, atMs, repeatsFor } = state.finalizing.refusal;
   const hasSoaked = membersAt(state, 'soaking').every(
     ({ report }) => report?.waiting?.kind === 'finalize',
   );

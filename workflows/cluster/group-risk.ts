@@ -2,14 +2,15 @@
  * Decides whether the group can lose a member now (ROLL-3, I14). This runs right before each step
  * that puts a member at risk, with a check of the group that is seconds old. Pure.
  */
-import { refusalsOf, successorOf, type Refusal } from '../../core/raft/quorum.ts';
+import { notDeclared, refusalsOf, successorOf, type Refusal } from '../../core/raft/quorum.ts';
 import { isSmall, refusalsText, stopVerdict } from '../../core/raft/stop-verdict.ts';
 import { waitFor, waitingSince } from '../shared/actions.ts';
 import type { ClusterAction } from './action.ts';
 import { candidateOf, isMoved, type Member } from './members.ts';
+import type { LastCheck } from './parts/checks.ts';
+import type { Reason } from './parts/stages.ts';
 import { rules } from './rules.ts';
-import type { Reason } from './stages.ts';
-import { progressOf, rolloutOf, type ClusterState, type LastCheck } from './state.ts';
+import { progressOf, rolloutOf, type ClusterState } from './state.ts';
 import {
   mayStopLeader,
   mostStepDowns,
@@ -79,12 +80,22 @@ export function atRisk(
   return nowMs >= untilMs ? { do: 'check-group' } : waitFor(waiting, untilMs);
 }
 
+/** A rollout keeps its members, so enrolling the new server does not end its wait. */
+function asPinned(state: ClusterState, refusal: Refusal): Refusal {
+  const name = state.checks.group?.undeclared?.find(
+    (one) => notDeclared(one).reason === refusal.reason,
+  );
+  if (name === undefined || !rules.advisesOnSuccessor(state)) return refusal;
+  const reason = `the group has a member ${name} that is not in the inventory with which this rollout began`;
+  return { ...refusal, reason };
+}
+
 export function untilHealthy(
   state: ClusterState,
   refusals: readonly Refusal[],
   nowMs: number,
 ): ClusterAction {
-  const reason = refusalsText(refusals);
+  const reason = refusalsText(refusals.map((one) => asPinned(state, one)));
   const hasChanged = refusals.some(({ kind, member }) => kind === 'not-as-declared' && !member);
   const { cluster, rolloutId } = rolloutOf(state);
   const remedy = hasChanged
@@ -100,7 +111,7 @@ export function untilHealthy(
  * from before that does not show whether it has caught up.
  */
 export function freshCheck(state: ClusterState, nowMs: number): LastCheck | null {
-  const { group } = state;
+  const { group } = state.checks;
   if (group === null || nowMs >= group.atMs + freshMs) return null;
   return !rules.expiresCheckOnReport(state) || group.progress === progressOf(state) ? group : null;
 }

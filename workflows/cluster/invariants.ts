@@ -1,20 +1,18 @@
-/** The possible combinations of a cluster rollout's stages (stages.ts) and members (members.ts). */
+/** The possible combinations of a cluster rollout's stages and members. */
 import type { Invariants } from '../shared/invariants.ts';
-import { areFound } from './stages.ts';
+import { areFound } from './parts/stages.ts';
 import { membersAt, type ClusterState } from './state.ts';
 
 export const clusterInvariants: Invariants<ClusterState> = {
-  'a rollout is unread exactly while it lacks its input': ({ lifecycle, rollout }) =>
-    (lifecycle.is === 'unread') === (rollout === null),
-  'an unread rollout has no members and no orders': ({ lifecycle, members, orders }) =>
-    lifecycle.is !== 'unread' || members.length + orders.length === 0,
+  'a rollout is unread exactly while it lacks its input': ({ stages, rollout }) =>
+    (stages.lifecycle.is === 'unread') === (rollout === null),
+  'an unread rollout has no members and no orders': ({ stages, members, orders }) =>
+    stages.lifecycle.is !== 'unread' || members.length + orders.length === 0,
   'a rollback reaches the members exactly when they are found': (state) =>
-    state.direction.is === 'forward' ||
-    (state.direction.is === 'back-once-found') !== areFound(state),
+    state.stages.direction.is === 'forward' ||
+    (state.stages.direction.is === 'back-once-found') !== areFound(state),
   'no preflight runs before the members are found': (state) =>
-    state.preflight.is === 'due' || areFound(state),
-  'only a staged rollout needs a second slot': ({ needsSlot, rollout }) =>
-    !needsSlot || rollout?.policy.shape === 'staged',
+    state.stages.preflight.is === 'due' || areFound(state),
   'a member that moves, soaks or has failed has a migration': (state) =>
     membersAt(state, 'moving', 'soaking', 'failed').every((one) => one.migrationId !== null),
   'a member’s report is of its present migration': ({ members }) =>
@@ -29,7 +27,9 @@ export const clusterInvariants: Invariants<ClusterState> = {
     return new Set(positions).size === positions.length;
   },
   'a pending member is neither finalized nor rolled back': (state) =>
-    membersAt(state, 'pending').every(({ final, back }) => final === null && back === null),
+    membersAt(state, 'pending').every(
+      ({ ordered, back }) => ordered.final === null && back === null,
+    ),
   'a member whose rollback was cancelled has no order to roll back': ({ members }) =>
-    members.every(({ turn, back }) => turn !== 'cancelled' || back === null),
+    members.every(({ turn, back }) => turn.is !== 'cancelled' || back === null),
 };

@@ -5,6 +5,7 @@
 import { condition } from '@temporalio/workflow';
 
 import { untilStored } from '../shared/audit-log.ts';
+import { addSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import { lacksMembership, membershipName, type ClusterState } from './state.ts';
 
@@ -15,6 +16,6 @@ export async function readMembership(state: ClusterState): Promise<void> {
   await condition(() => lacksMembership(state));
   const { snapshot, cluster } = rollout;
   const text = await untilStored(state, () => storeCalls().readMembership({ snapshot, cluster }));
-  state.signed = { ...state.signed, [membershipName]: text };
+  addSigned(state, { [membershipName]: text });
   state.news += 1;
 }

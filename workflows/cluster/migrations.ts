@@ -9,6 +9,7 @@ import {
 } from '@temporalio/workflow';
 
 import { groupLeaseWorkflowId, replicaWorkflowId } from '../../core/ids.ts';
+import { memberInput } from '../../core/migration/member-input.ts';
 import {
   coordinateSignal,
   holderLeftSignal,
@@ -19,16 +20,19 @@ import type { migrateReplica } from '../replica/workflow.ts';
 import { attributePairs } from '../shared/attributes.ts';
 import { Children } from '../shared/children.ts';
 import { signedFor, signedOf } from '../shared/signed-orders.ts';
-import { memberInput, memberInputDigest, memberMigrationId } from './member-input.ts';
+import { noteAsked, noteLost, noteStarted } from './member/contact.ts';
+import { forgetPermission } from './member/ordered.ts';
+import { forgetEndedRun, nameMigration } from './member/progress.ts';
 import { isBeginning, isOpen, type Member } from './members.ts';
-import { expectedDigest } from './own-migrations.ts';
+import { sendOrder } from './orders.ts';
+import { expectedDigest, memberInputDigest } from './own-migrations.ts';
+import { noteTouched } from './parts/early-end.ts';
+import { areFound } from './parts/stages.ts';
 import { rules } from './rules.ts';
-import { areFound } from './stages.ts';
 import {
   givenUpOf,
   memberNamed,
   rolloutOf,
-  sendOrder,
   siteTermsOf,
   type ClusterState,
   type Order,
@@ -38,14 +42,12 @@ export class MemberMigrations extends Children<Order, ClusterState> {
   /** Starts the member's migration, or requests a report from the running one. */
   async attach(member: Member): Promise<void> {
     const { rolloutId } = rolloutOf(this.state);
-    const { step, attempt, contact } = member;
-    this.state.isTouched = true;
-    member.migrationId ??= memberMigrationId({ rolloutId, step, attempt });
-    // Its run has ended, so the next run continues from the machine's record.
-    if (!isOpen(member)) member.report = null;
-    const { migrationId } = member;
+    const { contact } = member;
+    noteTouched(this.state);
+    const migrationId = nameMigration(member, rolloutId);
+    forgetEndedRun(member);
     if (await this.#start(member, migrationId)) {
-      Object.assign(contact, { state: 'started', sinceMs: Date.now(), tries: 0 });
+      noteStarted(contact);
       this.#catchUp(member);
     } else await this.ask(member, migrationId);
   }
@@ -60,8 +62,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     const inputDigest = expectedDigest(this.state, member, migrationId);
     const request = { coordinator, migrationId, inputDigest, asker: coordinator };
     const isThere = await this.outbox.send(this.#workflowIdOf(member), coordinateSignal, request);
-    const state = isThere ? 'asked' : isOpen(member) ? 'lost' : 'heard';
-    Object.assign(contact, { state, sinceMs: Date.now(), tries: contact.tries + 1 });
+    noteAsked(contact, isThere ? 'asked' : isOpen(member) ? 'lost' : 'heard');
   }
 
   /** Whether a workflow runs for a member that has not begun here. It only sends a report. */
@@ -82,12 +83,12 @@ export class MemberMigrations extends Children<Order, ClusterState> {
 
   /** Abandons the migration, and frees the lock that a lost machine would hold for ever. */
   async giveUp(member: Member): Promise<void> {
-    const { givenUp, spec, step, attempt } = member;
-    if (givenUp === undefined) return;
+    const { givenUpAsGone: decision } = member.removal;
+    if (decision === undefined) return;
     const { cluster, rolloutId } = rolloutOf(this.state);
     // A run that was started again could not read it from the lost machine.
-    member.migrationId ??= memberMigrationId({ rolloutId, step, attempt });
-    await this.send(spec.member, { order: 'abandon', ...givenUp });
+    nameMigration(member, rolloutId);
+    await this.send(member.spec.member, { order: 'abandon', ...decision });
     const holder = this.#workflowIdOf(member);
     await this.outbox.send(groupLeaseWorkflowId(cluster), holderLeftSignal, { holder });
   }
@@ -98,7 +99,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     const rollout = rolloutOf(state);
     const { spec, step } = member;
     const { searchAttributes = [] } = state.request;
-    const { atWindowEnd, windows } = rollout.policy;
+    const { atWindowEnd, windows, rescue = true } = rollout.policy;
     const input = memberInput({ rollout, spec, step, migrationId });
     const inputDigest = memberInputDigest(input);
     const coordinator = workflowInfo().workflowId;
@@ -114,8 +115,9 @@ export class MemberMigrations extends Children<Order, ClusterState> {
             roster: rosterOf(state),
             searchAttributes,
             notifies: true,
-            lastSeen: member.lastSeen,
+            lastSeen: member.record.lastSeen,
             holdsForWindow: atWindowEnd === 'hold' && windows.length > 0,
+            rescues: rescue && state.rescues.areDefault,
             site: siteTermsOf(state),
             ...signedOf(state),
           },
@@ -142,28 +144,28 @@ export class MemberMigrations extends Children<Order, ClusterState> {
    */
   #catchUp(member: Member): void {
     const { state } = this;
-    const { bytesPerSecond, paused } = state;
+    const { bytesPerSecond, paused } = state.controls;
     const { policy, requestedBy: by } = rolloutOf(state);
-    member.granted = null;
+    forgetPermission(member);
     if (bytesPerSecond !== policy.replica.bytesPerSecond) {
       sendOrder(state, member, { order: 'throttle', by, bytesPerSecond });
     }
     // A serving member rolls back in its turn, after a check of the group, and is not finalized.
     const awaitsTurn = member.stage === 'soaking' && member.back?.sentMs === null;
     if (awaitsTurn && rules.rollsBackInTurn(state)) return;
-    const isSettled = member.isFoundSettled === true && !areFound(state);
+    const isSettled = member.record.isFoundSettled === true && !areFound(state);
     if (member.back !== null) {
       sendOrder(state, member, {
         order: 'rollback',
         by: member.back.by,
         reason: member.back.reason,
       });
-      if (paused && member.isFoundSettled === false && !areFound(state))
+      if (paused && member.record.isFoundSettled === false && !areFound(state))
         sendOrder(state, member, { order: 'pause', by });
     } else if (paused && !isSettled && (member.stage === 'moving' || isBeginning(member))) {
       sendOrder(state, member, { order: 'pause', by });
     }
-    const { final } = member;
+    const { final } = member.ordered;
     if (final === null || (final.sentMs === null && rules.checksBeforeFinalize())) return;
     sendOrder(state, member, { order: 'complete', by: final.by });
   }
@@ -171,7 +173,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
   protected async send(to: string, order: Order): Promise<void> {
     const member = memberNamed(this.state, to);
     if (member === undefined || member.migrationId === null) return;
-    const { migrationId, cancelledMs = 0 } = member;
+    const { migrationId, turn } = member;
     const signed = signedFor(this.state, order);
     const roster = order.order === 'rollback' && { roster: rosterOf(this.state) };
     const sent = {
@@ -179,7 +181,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
       operationId: uuid4(),
       migrationId,
       inputDigest: expectedDigest(this.state, member, migrationId),
-      cancelledMs,
+      cancelledMs: turn.cancelledMs,
       site: siteTermsOf(this.state),
       ...signed,
       ...roster,
@@ -191,8 +193,8 @@ export class MemberMigrations extends Children<Order, ClusterState> {
   /** Notes that its workflow was terminated. It is started again, and continues from the record. */
   #lose(member: Member, migrationId: string): void {
     if (member.migrationId !== migrationId || !isOpen(member)) return;
-    member.contact.state = 'lost';
-    member.granted = null;
+    noteLost(member.contact);
+    forgetPermission(member);
     this.state.news += 1;
   }
 
@@ -212,7 +214,7 @@ function rosterOf(state: ClusterState): GroupRoster {
       raftId,
     })),
     policy: { maxLagEntries: policy.maxLagEntries, ...(policy.smallGroup && { smallGroup: true }) },
-    voters: state.voters,
+    voters: state.checks.voters,
     ...givenUpOf(state),
   };
 }

@@ -3,21 +3,47 @@
  * The workflow carries out the action and asks again, so each step that puts a member at risk is
  * based on a check of the group that is seconds old.
  *
- * A rollout finds out what an earlier run has left (`toFind`), has all members checked (`toCheck`),
- * migrates one after another (`toMove`), and waits until all have soaked (`toSoak`) and are
- * finalized (`toFinalize`). Earlier rules handle interruptions: migrations that do not respond
- * (`toReach`), and rollbacks (rollback-rules.ts). If a member has failed, nothing else begins
- * (`toStop`).
+ * rule                  applies when                     action                  stage
+ * --------------------  -------------------------------  ----------------------  ------------
+ * nextAction            abandoned, or the id is taken    end                     ended
+ *                       the configuration is unread      read-rollout            preflight
+ * toSettleInput         the store has answered           take-over               unchanged
+ *                       a member is gone, or has joined  drop, amend             unchanged
+ * toGiveUp              blocked before any member began  give-up                 preflight
+ * toReach               a migration is silent or lost    attach                  unchanged
+ * toFind                the members are not found yet    find-members            preflight
+ * toEnd                 all members have ended           end, begin-second-step  ended
+ * toBringBack           a stopped member can cut over    permit, roll-back       unchanged
+ * toRollBack            a rollback was decided           roll-back               rolling-back
+ * toFinalize            a finalize was decided           finalize                finalizing
+ * toCheck               pending members are unchecked    preflight               preflight
+ * toStop                a member failed or rolled back   handle-failure, wait    failed
+ * toMove                a member moves or is pending     begin, permit           moving
+ * untilUnsealed         a soaking server may be sealed   check-group             soaking
+ * afterRefusedFinalize  a member would refuse it         finalize-again, wait    soaking
+ * toSoak                otherwise                        end-soak, wait          soaking
+ *
+ * These are the main actions and the usual stages; `stageOf` (state.ts) derives the stage. Before a
+ * member is put at risk, group-risk.ts adds `check-group` and `transfer`.
+ *
+ * During a pause, no member begins or cuts over, no rule after `toMove` is reached, and a rollback
+ * that was decided before it waits. The failure policy still applies, and so do the rollbacks at a
+ * deadline or a window's end (`toCutOver`).
+ *
+ * Two things are decided outside this loop: departures.ts finds the members that are gone, and
+ * replaced-members.ts gives up those that were replaced. After a workflow was lost, a resume or the
+ * fleet starts a new one, which continues through `take-over` (stored-run.ts) and `find-members`.
  */
 import { isSpared } from '../../core/migration/compaction.ts';
 import type { RolloutPolicy } from '../../schemas/rollout-policy.ts';
 import { waitFor } from '../shared/actions.ts';
 import { windowWaiting } from '../shared/windows.ts';
-import { memberWait, paused, sendAgainMs, type ClusterAction } from './action.ts';
+import { memberWait, paused, sendAgainMs, withoutSlot, type ClusterAction } from './action.ts';
 import { giveUpMs, toGiveUp } from './blocked.ts';
 import { afterRefusedFinalize } from './finalize-check.ts';
 import { atRisk, freshCheck } from './group-risk.ts';
 import { lowSpaceText, untilRoom } from './low-space.ts';
+import { isGone } from './member/removal.ts';
 import {
   awaitsCutoverDown,
   candidateOf,
@@ -29,15 +55,16 @@ import {
   needsOperator,
   type Member,
 } from './members.ts';
+import type { Finding } from './parts/stages.ts';
 import { goBack, toRollBack } from './rollback-rules.ts';
 import { rules } from './rules.ts';
-import type { Finding } from './stages.ts';
 import {
   deadlineMsOf,
   goingBack,
   haveAllEnded,
   isChecked,
   lacksMembership,
+  lacksSlot,
   memberNamed,
   membersAt,
   rolloutOf,
@@ -69,9 +96,9 @@ export function alarmMs(state: ClusterState, nowMs: number): number {
 }
 
 export function nextAction(state: ClusterState, nowMs: number): ClusterAction {
-  if (state.abandon !== null || state.refusal !== undefined)
+  if (state.controls.abandon !== null || state.takeover.conflict !== undefined)
     return { do: 'end', outcome: 'abandoned' };
-  const { lifecycle } = state;
+  const { lifecycle } = state.stages;
   switch (lifecycle.is) {
     case 'unread':
       return { do: 'read-rollout' };
@@ -93,15 +120,18 @@ export function nextAction(state: ClusterState, nowMs: number): ClusterAction {
 
 /** Applies the store's answer and changes of the members, on which every other rule relies. */
 function toSettleInput(state: ClusterState): ClusterAction | null {
-  if (state.recalled !== undefined) return { do: 'take-over', recalled: state.recalled };
+  if (state.takeover.answer !== undefined)
+    return { do: 'take-over', recalled: state.takeover.answer };
   // Without the store, the rollout still finds its members, and rolls them back.
-  if (state.keeping?.stage === 'recalling' && state.log.problem === null)
+  if (state.storing?.stage === 'reading' && state.log.problem === null)
     return { do: 'await-store' };
-  if (state.dropsDeletedFor !== undefined)
-    return { do: 'give-up-deleted', by: state.dropsDeletedFor };
-  const left = state.members.find(({ givenUp, stage }) => givenUp && stage !== 'skipped');
+  if (state.departed.dropsDeletedFor !== undefined)
+    return { do: 'give-up-deleted', by: state.departed.dropsDeletedFor };
+  const left = state.members.find((one) => isGone(one) && one.stage !== 'skipped');
   if (left !== undefined) return { do: 'drop', member: left.spec.member };
-  return state.amendment === undefined ? null : { do: 'amend', members: state.amendment };
+  return state.controls.amendment === undefined
+    ? null
+    : { do: 'amend', members: state.controls.amendment };
 }
 
 function toMigrate(state: ClusterState, nowMs: number): ClusterAction {
@@ -199,7 +229,8 @@ function toEnd(state: ClusterState): ClusterAction | null {
 /** Cuts over or rolls back a member that is down, without waiting for the others (AVAIL-5). */
 function toBringBack(state: ClusterState, nowMs: number): ClusterAction | null {
   const member = membersAt(state, 'moving').find(awaitsCutoverDown);
-  if (member?.back !== null || state.paused || !rules.bringsStoppedMemberBack(state)) return null;
+  if (member?.back !== null || state.controls.paused || !rules.bringsStoppedMemberBack(state))
+    return null;
   const isStopped = membersAt(state, 'failed', 'rolled-back').length + goingBack(state).length > 0;
   if (!isStopped) return toCutOver(state, member, nowMs);
   return goBack(
@@ -210,12 +241,12 @@ function toBringBack(state: ClusterState, nowMs: number): ClusterAction | null {
 }
 
 function toFinalize(state: ClusterState, nowMs: number): ClusterAction | null {
-  const final = membersAt(state, 'soaking').filter((one) => one.final !== null);
+  const final = membersAt(state, 'soaking').filter((one) => one.ordered.final !== null);
   if (final.length === 0) return null;
-  const untilMs = Math.min(...final.map((one) => (one.final?.sentMs ?? 0) + silenceMs));
+  const untilMs = Math.min(...final.map((one) => (one.ordered.final?.sentMs ?? 0) + silenceMs));
   // The checks may take long, and a stopped member would wait for them (AVAIL-5).
   const isOneDown =
-    !state.paused &&
+    !state.controls.paused &&
     membersAt(state, 'moving').some(
       (one) => isDown(one) || (rules.expectsStop(state) && mayBeDown(one, nowMs)),
     );
@@ -230,7 +261,8 @@ function toFinalize(state: ClusterState, nowMs: number): ClusterAction | null {
 
 /** A member does not report each step, so it may be down from its permission to its soak. */
 function mayBeDown(member: Member, nowMs: number): boolean {
-  const { report, granted } = member;
+  const { report } = member;
+  const { granted } = member.ordered;
   const isPermitted = granted !== null && nowMs < granted.atMs + silenceMs;
   return !candidateOf(member).staysUp && (report?.phase != null || isPermitted);
 }
@@ -239,13 +271,11 @@ function mayBeDown(member: Member, nowMs: number): boolean {
 function toCheck(state: ClusterState, nowMs: number): ClusterAction | null {
   if (waitsForSlot(state, nowMs)) {
     const reason = 'its second step waits for a slot in its fleet';
-    const remedy =
-      'wait; if its fleet has ended or skipped it, run "quorumshift cluster resume <cluster>"';
-    return waitFor({ kind: 'slot', reason, remedy });
+    return rules.runsWithoutSlot(state) ? withoutSlot : waitFor({ ...withoutSlot.waiting, reason });
   }
   const isUnderWay = membersAt(state, 'moving').length > 0 || state.members.some(isBeginning);
   if (isChecked(state) || isUnderWay) return null;
-  const { preflight } = state;
+  const { preflight } = state.stages;
   if (preflight.is === 'failed') return waitFor(preflight.waiting);
   if (preflight.is === 'waiting' && nowMs < preflight.untilMs)
     return waitFor(preflight.waiting, preflight.untilMs);
@@ -256,7 +286,7 @@ function toCheck(state: ClusterState, nowMs: number): ClusterAction | null {
 function toStop(state: ClusterState, nowMs: number): ClusterAction | null {
   const undecided = membersAt(state, 'failed', 'rolled-back');
   if (undecided.length === 0) return null;
-  const failed = undecided.find(({ stage, isHandled }) => stage === 'failed' && !isHandled);
+  const failed = undecided.find(({ stage, failure }) => stage === 'failed' && !failure.isHandled);
   if (failed !== undefined) return { do: 'handle-failure', member: failed.spec.member };
   // A member that rolls back by itself needs the group's lock, which a member in progress holds.
   const [moving] = membersAt(state, 'moving');
@@ -274,13 +304,14 @@ function toMove(state: ClusterState, nowMs: number): ClusterAction | null {
   if (beginning !== undefined) return untilBegun(state, beginning, nowMs);
   const all = membersAt(state, 'moving');
   // A member that begins again may meet one in progress, and only one of them has the group's lock.
-  const isContested = all.some(({ wasReverted }) => wasReverted);
+  const isContested = all.some(({ record }) => record.wasReverted);
   const moving =
     all.find(({ report }) => isContested && report?.waiting?.kind !== 'lease') ?? all[0];
   if (moving !== undefined) return toCutOver(state, moving, nowMs);
-  if (state.paused) return paused;
+  if (state.controls.paused) return paused;
   if (membersAt(state, 'pending').length === 0) return null;
   if (nowMs >= deadlineMsOf(state)) return { do: 'leave-out', reason: 'its deadline has passed' };
+  if (lacksSlot(state, nowMs)) return withoutSlot;
   if (lacksMembership(state)) {
     const reason = 'it reads its part of the fleet’s signed order';
     return waitFor({ kind: 'member', reason, remedy: 'wait' });
@@ -288,9 +319,10 @@ function toMove(state: ClusterState, nowMs: number): ClusterAction | null {
   const closed = untilRoom(state) ?? untilOpen(state, nowMs);
   if (closed !== null) return closed;
   const checked = freshCheck(state, nowMs);
-  const next = memberNamed(state, state.order[0] ?? '');
+  const next = memberNamed(state, state.checks.order[0] ?? '');
   if (checked === null || next?.stage !== 'pending') return { do: 'check-group' };
-  if (isApprovedAtStop(state, next) && state.approvedBy === null) return untilApproved(state);
+  if (isApprovedAtStop(state, next) && state.controls.approvedBy === null)
+    return untilApproved(state);
   return atRisk(state, next, { nowMs }) ?? { do: 'begin', member: next.spec.member };
 }
 
@@ -304,7 +336,11 @@ function isApprovedAtStop(state: ClusterState, member: Member): boolean {
   );
 }
 
-/** Whether the end of a window rolls the member in progress back. */
+/**
+ * Whether the end of a window rolls the member in progress back, to begin again in the next one.
+ * `restart` does that to a stopped member that has not been cut over, so that it serves on its
+ * source meanwhile, and `detach` also to a live one. With `hold`, a stopped member stays down.
+ */
 function endsWithWindow({ atWindowEnd, windows }: RolloutPolicy, member: Member): boolean {
   if (windows.length === 0 || atWindowEnd === 'hold') return false;
   if (atWindowEnd === 'detach' || awaitsCutoverDown(member)) return true;
@@ -338,7 +374,8 @@ function toCutOver(state: ClusterState, member: Member, nowMs: number): ClusterA
     const reason = 'its maintenance window has ended';
     if (!window.isOpen) return goBack(member, { next: 'again', reason }, nowMs);
   }
-  const { report, granted } = member;
+  const { report } = member;
+  const { granted } = member.ordered;
   if (report?.waiting?.kind !== 'approval') {
     const { waiting = null } = report ?? {};
     const says = waiting ? `waits (${waiting.kind}): ${waiting.reason}` : 'is being migrated';
@@ -349,15 +386,32 @@ function toCutOver(state: ClusterState, member: Member, nowMs: number): ClusterA
   if (isGranted && nowMs < granted.atMs + sendAgainMs) {
     return memberWait(member, 'has been approved', granted.atMs + sendAgainMs);
   }
-  if (state.paused) return paused;
+  if (state.controls.paused) return paused;
+  if (lacksSlot(state, nowMs) && !awaitsCutoverDown(member)) return withoutSlot;
   const needsApproval = proof !== null || isApprovedAtStop(state, member);
-  // The member was stopped under an earlier workflow's approval, which covers its cutover.
-  const wasApproved = awaitsCutoverDown(member) && state.earlier?.approvedBy != null;
-  if (needsApproval && state.approvedBy === null && !wasApproved) return untilApproved(state);
+  // The member was stopped under an interrupted workflow's approval, which covers its cutover.
+  const wasApproved = awaitsCutoverDown(member) && state.takeover.decisions.approvedBy != null;
+  if (needsApproval && state.controls.approvedBy === null && !wasApproved)
+    return toRestartUnapproved(state, member, nowMs) ?? untilApproved(state);
   const permit = { do: 'permit', member: member.spec.member, proof } as const;
   // The cutover is a stopped member's way back into a group, which may need it (AVAIL-2).
   const isWayBack = awaitsCutoverDown(member) && rules.bringsStoppedMemberBack(state);
   return untilOpen(state, nowMs) ?? (isWayBack ? null : atRisk(state, member, { nowMs })) ?? permit;
+}
+
+/** A member that was found stopped waits for nobody, and proves no approval. */
+function toRestartUnapproved(
+  state: ClusterState,
+  member: Member,
+  nowMs: number,
+): ClusterAction | null {
+  const isFound = awaitsCutoverDown(member) && member.ordered.granted === null;
+  // An approval counts once its line is stored.
+  const isOnItsWay =
+    state.log.problem === null &&
+    state.log.lines.some(({ request }) => request?.name === 'approve');
+  if (!isFound || isOnItsWay || !rules.restartsUnapproved(state)) return null;
+  return goBack(member, { next: 'again', reason: 'no approval of its cutover is known' }, nowMs);
 }
 
 function toSoak(state: ClusterState): ClusterAction {
@@ -403,10 +457,10 @@ function untilOpen(state: ClusterState, nowMs: number): ClusterAction | null {
   return waitFor(windowWaiting(window), window.untilMs);
 }
 
-function untilApproved({ rollout, fleet, isAmended = false }: ClusterState): ClusterAction {
+function untilApproved({ rollout, fleet }: ClusterState): ClusterAction {
   const byWave = rollout?.policy.approval === 'per-wave' && fleet.coordinator !== null;
   const reason = 'the first cutover waits for approval';
-  return byWave && !isAmended
+  return byWave && !fleet.isAmended
     ? waitFor({ kind: 'wave-approval', reason, remedy: 'approve the wave, or this cluster' })
     : waitFor({ kind: 'approval', reason, remedy: 'approve' });
 }

@@ -1,9 +1,17 @@
 /** Tells a rollout's own migrations from others that have one of its ids (OPS-17). */
+import { memberAttemptOf, memberInput } from '../../core/migration/member-input.ts';
+import { migrationInputText } from '../../core/migration/migration-input-text.ts';
+import type { MigrationInput } from '../../schemas/migration.ts';
 import type { MemberReport } from '../messages.ts';
 import { rules } from '../shared/rules.ts';
-import { memberAttemptOf, memberInput, memberInputDigest } from './member-input.ts';
+import { sha256Text } from '../shared/sha256-text.ts';
 import type { Member } from './members.ts';
 import { memberNamed, rolloutOf, type ClusterState } from './state.ts';
+
+/** The same digest as in schemas/input-digest.ts. */
+export function memberInputDigest(input: MigrationInput): string {
+  return sha256Text(migrationInputText({ ...input }));
+}
 
 /** The digest of the input that the rollout gives the member's migration with this id. */
 export function expectedDigest(state: ClusterState, member: Member, migrationId: string): string {

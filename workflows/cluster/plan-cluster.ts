@@ -2,6 +2,7 @@
 import type { Finding, PreflightAnswer, PreflightScope } from '../../activities/contract.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { belowThreshold, isLeftAlone } from '../../core/migration/compaction.ts';
+import { memberInput, memberMigrationId } from '../../core/migration/member-input.ts';
 import { addOverrides } from '../../core/migration/overrides.ts';
 import { isWarning } from '../../core/migration/warnings.ts';
 import { orderOf, refusalsOf, type Refusal, type SeenMember } from '../../core/raft/quorum.ts';
@@ -11,7 +12,6 @@ import type { MemberSize } from '../messages.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { areOfHostAway, failureOf } from '../shared/failures.ts';
 import { checkGroup, type GroupCheck } from './check-group.ts';
-import { memberInput, memberMigrationId } from './member-input.ts';
 import { rules } from './rules.ts';
 
 export interface MemberPlan {
@@ -25,6 +25,8 @@ export interface MemberPlan {
   readonly problem: string | null;
   /** Why it is not worth a compaction. */
   readonly skipped?: string;
+  /** Its agent is older than 0.13.0. */
+  readonly lacksDefaultRescue?: true;
 }
 
 export interface ClusterPlan {
@@ -67,7 +69,12 @@ export async function planCluster(
   const left = members.filter((plan) => !isLeftAlone(plan));
   const pending = left.map(({ member }) => member);
   const order = orderOf(group, { pending, first: rollout.policy.order });
-  const warnings = [...warningsOf(group.members, members), ...heldDown(rollout, left)];
+  const warnings = [
+    ...warningsOf(group.members, members),
+    ...heldDown(rollout, left),
+    ...unrescued(rollout, left),
+    ...policyWarnings(rollout),
+  ];
   const surveyed = scope.survey && surveyOf(group);
   if (order.length === 0) return { order, refusals: [], members, warnings, ...surveyed };
   const [first = ''] = order;
@@ -104,6 +111,36 @@ export function heldDown(
   return plans
     .filter(({ size }) => size?.mode === 'stopped')
     .map(({ member }) => ({ member, reason }));
+}
+
+function unrescued(
+  { policy }: ClusterRollout,
+  plans: readonly MemberPlan[],
+): NonNullable<ClusterPlan['warnings']> {
+  if (policy.rescue === false || policy.replica.rescueAfterSeconds !== undefined) return [];
+  const reason =
+    'its agent is older than 0.13.0, so the node stays down if Temporal fails while it is stopped: upgrade the agent, or set "replica.rescueAfterSeconds"';
+  return plans.flatMap(({ member, lacksDefaultRescue }) =>
+    lacksDefaultRescue ? { member, reason } : [],
+  );
+}
+
+/** Settings that are valid, but probably not meant. They are given once, with the first member. */
+export function policyWarnings({
+  policy,
+  members,
+}: ClusterRollout): NonNullable<ClusterPlan['warnings']> {
+  const { minReclaimable: least, skipReplacedAfterSeconds, replica } = policy;
+  const reasons: string[] = [];
+  if (typeof least === 'number' && least > 0 && least <= 100)
+    reasons.push(
+      `the policy's "minReclaimable: ${least}" is a number of bytes: write "${least}%" if you mean a share of the files`,
+    );
+  if (skipReplacedAfterSeconds !== undefined && !replica.probeEverySeconds)
+    reasons.push(
+      `the policy's "skipReplacedAfterSeconds" needs probes to notice a replaced machine in the soak: set "replica.probeEverySeconds"`,
+    );
+  return reasons.map((reason) => ({ member: members[0]?.member ?? '', reason }));
 }
 
 /** The warnings about the members' adapters, then those of their preflights. */
@@ -163,6 +200,7 @@ export async function planMember(
       problem: null,
       isAway,
       ...(skipped !== null && { skipped }),
+      ...(mode !== 'live' && !answer.hasDefaultRescue && { lacksDefaultRescue: true as const }),
       ...(isSurveyed && { isSurveyed, usage }),
     };
     if (isAway || rollout.policy.shape !== 'staged' || step === 'binary') {

@@ -2,6 +2,7 @@
  * Before anything changes, contacts every member, reads its state and runs every check (ROLL-2).
  */
 import { isMovedAlready } from '../../core/migration/already-migrated.ts';
+import { memberAttemptOf } from '../../core/migration/member-input.ts';
 import { addOverrides } from '../../core/migration/overrides.ts';
 import { resumeOrphansCommand } from '../../core/view/waits.ts';
 import { signedOf } from '../shared/signed-orders.ts';
@@ -9,11 +10,13 @@ import { isUntouched } from './blocked.ts';
 import type { GroupCheck } from './check-group.ts';
 import { checkNext } from './check-members.ts';
 import { checkAgainMs } from './group-risk.ts';
-import { memberAttemptOf } from './member-input.ts';
+import { noteSize } from './member/checked.ts';
+import { becomeUnneeded } from './member/progress.ts';
 import type { Member } from './members.ts';
+import { forgetObstacle } from './parts/early-end.ts';
+import { endPreflight, requirePreflight, type Reason } from './parts/stages.ts';
 import { planMember } from './plan-cluster.ts';
 import { rules } from './rules.ts';
-import type { Reason } from './stages.ts';
 import { memberNamed, membersAt, rolloutOf, type ClusterState } from './state.ts';
 
 /** The checks read the whole log, so a refusal is not checked again any sooner. */
@@ -41,11 +44,11 @@ export async function preflight(
     membersAt(state, 'pending').map((member) => planOf(state, member)),
   );
   const problems = plans.flatMap((plan) => plan.problems);
-  state.preflight = { is: problems.length === 0 ? 'passed' : 'due' };
   if (problems.length === 0) {
-    delete state.blocked;
-    return;
+    forgetObstacle(state);
+    return endPreflight(state, { is: 'passed' });
   }
+  requirePreflight(state);
   const hasBegun = state.members.some(({ stage }) => stage !== 'pending');
   const what = hasBegun ? 'no other member starts' : 'nothing has started';
   const reason = `${what}: ${problems.join('; ')}`;
@@ -57,7 +60,7 @@ export async function preflight(
   if (state.news !== seen) return;
   if (rolloutOf(state).policy.skipBlockedAfterSeconds !== undefined && isUntouched(state)) {
     const remedy = 'fix the listed problems; otherwise this rollout skips the cluster';
-    state.preflight = {
+    endPreflight(state, {
       is: 'waiting',
       waiting: {
         kind: 'health',
@@ -66,11 +69,11 @@ export async function preflight(
         ...(rules.namesRefusedPreflight() && { code: 'preflight.failed' }),
       },
       untilMs: Date.now() + refusedMs,
-    };
+    });
     return;
   }
   const remedy = 'fix the listed problems, then resume to repeat the checks';
-  state.preflight = { is: 'failed', waiting: { kind: 'failed', reason, remedy } };
+  endPreflight(state, { is: 'failed', waiting: { kind: 'failed', reason, remedy } });
 }
 
 function ownedByOthers(
@@ -110,27 +113,31 @@ function awaitOthers(
     reason: `another migration must end first (${advice}): ${reason}`,
     remedy: 'once that migration is finalized or rolled back, this rollout continues',
   } as const;
-  state.preflight = {
+  endPreflight(state, {
     is: 'waiting',
     waiting,
     next,
     untilMs: checkAgainMs(state, waiting, Date.now()),
-  };
+  });
 }
 
 function checkLater(state: ClusterState, waiting: Reason): void {
-  state.preflight = { is: 'waiting', waiting, untilMs: checkAgainMs(state, waiting, Date.now()) };
+  endPreflight(state, {
+    is: 'waiting',
+    waiting,
+    untilMs: checkAgainMs(state, waiting, Date.now()),
+  });
 }
 
 async function planOf(state: ClusterState, member: Member) {
   const { spec, step, attempt } = member;
-  const scope = { ...signedOf(state), site: addOverrides(state) };
+  const scope = { ...signedOf(state), site: addOverrides(state.controls) };
   const plan = await planMember(rolloutOf(state), spec.member, { step, attempt, scope });
   const { findings, size, problem, isAway, skipped = null } = plan;
-  member.size = size;
+  noteSize(member, size);
   const isUnneeded = skipped !== null && member.migrationId === null;
   if (isUnneeded || (isMovedAlready(findings) && rules.skipsMigratedMember())) {
-    Object.assign(member, { stage: 'finalized', movedAs: 0, reason: skipped });
+    becomeUnneeded(member, skipped);
     return { problems: [], isAway: false };
   }
   const failed = findings.filter(({ ok }) => !ok);

@@ -14,8 +14,8 @@ import { isFollowed, needBehindWait, needOfWait } from './attention.ts';
 import { giveUpMs } from './blocked.ts';
 import { checkGroup } from './check-group.ts';
 import { isDown, isGoingBack, isOpen, needsOperator, type Member } from './members.ts';
+import { isOver, preflightCommand } from './parts/stages.ts';
 import { rules } from './rules.ts';
-import { isOver, preflightCommand } from './stages.ts';
 import {
   clusterNameOf,
   givenUpOf,
@@ -27,20 +27,21 @@ import {
 } from './state.ts';
 
 export function reportProblems(state: ClusterState): void {
-  void keepReporting((state.told ??= { members: [], remedy: '', atMs: 0 }), {
+  void keepReporting(state.notices.problem, {
     problem: () => problemOf(state),
     isUndecided: () =>
-      !['', 'failed', 'stopped'].includes(state.notified?.['run'] ?? '') ||
+      !['', 'failed', 'stopped'].includes(state.notices.events['run'] ?? '') ||
+      (rules.notifiesRollbackOnce(state) && state.members.some(rereadsRollback)) ||
       // The checks of the pending members hide a failure only while they run.
       (stageOf(state, Date.now()) === 'preflight' && membersAt(state, 'failed').length > 0),
     progress: () =>
       JSON.stringify([
         state.members.map((one) => [one.stage, stopOf(one)?.isDown, !one.report?.soakProblem]),
-        state.departures?.silent,
+        state.departed.search?.silent,
       ]),
     // A pause hides other waits, such as that of a member which an interrupted run left down.
     mayHaveStoppedServer: () =>
-      state.paused || state.members.some((one) => stopOf(one) !== undefined),
+      state.controls.paused || state.members.some((one) => stopOf(one) !== undefined),
     look: () => lookAtGroup(state),
     // Before 0.12.0, the fleet sent these itself.
     subject: (kind) =>
@@ -56,13 +57,16 @@ function problemOf(state: ClusterState): RunProblem | null {
   const failure = key === 'departed' ? null : failureOf(state);
   if (failure !== null) return failure;
   const cluster = clusterNameOf(state);
-  const isLasting = isDue(state.notified, 'run', key) && !['failed', 'stopped'].includes(key);
+  const isLasting = isDue(state.notices.events, 'run', key) && !['failed', 'stopped'].includes(key);
   if (need === null || !isLasting || isAboutToBeSkipped(state)) return overdueStop(state);
   return {
     kind,
     effect: `The rollout of ${cluster} waits`,
     reason: need.reason,
     ...adviceFor(withNames(need.remedy, { cluster }), need.next),
+    // The time at which a replaced server is given up asks nothing new of the operator.
+    ...(key === 'departed' &&
+      rules.advisesOnSuccessor(state) && { remedy: `${need.kind} ${need.next}` }),
     isRoutine: ['approval', 'wave-approval', 'finalize', 'paused'].includes(key),
     isAbsence: key === 'departed',
   };
@@ -70,13 +74,14 @@ function problemOf(state: ClusterState): RunProblem | null {
 
 /** The notification of its skip says the same, and that nothing waits any more. */
 function isAboutToBeSkipped(state: ClusterState): boolean {
-  const isTried = state.giveUpAfterMs !== undefined;
-  return !isTried && giveUpMs(state) <= (state.blocked?.sinceMs ?? 0) + lastingMs;
+  const isTried = state.earlyEnd.notBeforeMs !== undefined;
+  return !isTried && giveUpMs(state) <= (state.earlyEnd.obstacle?.sinceMs ?? 0) + lastingMs;
 }
 
 /** What a fleet counts as a failed cluster. */
 function failureOf(state: ClusterState): RunProblem | null {
-  const { waiting, preflight } = state;
+  const { waiting } = state;
+  const { preflight } = state.stages;
   const isRefused = waiting?.kind === 'failed';
   if (!isRefused && stageOf(state, Date.now()) !== 'failed') return null;
   const cluster = clusterNameOf(state);
@@ -91,27 +96,33 @@ function failureOf(state: ClusterState): RunProblem | null {
     const { reason = '', remedy = '' } = waiting ?? {};
     const advice = adviceFor(withNames(remedy, { cluster }), preflightCommand(state) ?? resume);
     const isOfMember =
-      member?.restartedSeq !== undefined && member.restartedSeq === member.report?.seq;
+      member?.details.restartedSeq !== undefined &&
+      member.details.restartedSeq === member.report?.seq;
     return {
       kind: 'failed',
       effect,
       reason,
-      ...(isOfMember ? resumeAdvice(resume, null) : advice),
+      ...(isOfMember ? resumeAdvice(resume) : advice),
     };
   }
   const replica = { cluster, member: member.spec.member };
   const name = `${cluster}/${replica.member}`;
   const own = needsRepair(member) ? member.report?.waiting : null;
-  const mayRepeat = stopOf(member) !== undefined && member.report?.rollingBack === true;
   return {
     kind: 'failed',
     effect,
     reason: `${replica.member}: ${member.reason ?? member.stage}`,
     ...(own && own.code !== 'hook.failed'
       ? adviceFor(withNames(own.remedy, replica), `quorumshift status ${name}`)
-      : resumeAdvice(resume, mayRepeat ? name : null)),
+      : resumeAdvice(resume)),
+    account: isOpen(member) && rules.givesAccount(state) ? member.details.account : undefined,
     isSettling: failed.some(isSettling),
   };
+}
+
+/** A migration that was started again reports no rollback until it has read its record. */
+function rereadsRollback(member: Member): boolean {
+  return isOpen(member) && member.turn.is === 'back' && member.report?.phase === null;
 }
 
 function needsRepair(member: Member): boolean {
@@ -121,12 +132,12 @@ function needsRepair(member: Member): boolean {
 /** Whether it is rolling back, or the failure policy may be about to order that. */
 function isSettling(member: Member): boolean {
   if (!isOpen(member)) return false;
-  if (!member.isHandled && member.back === null) return true;
-  return isGoingBack(member) ? !needsRepair(member) : member.isOrderedBack === true;
+  if (!member.failure.isHandled && member.back === null) return true;
+  return isGoingBack(member) ? !needsRepair(member) : member.ordered.isBack;
 }
 
 function overdueStop(state: ClusterState): RunProblem | null {
-  const member = state.members.find((one) => isOpen(one) && one.outage?.isOverdue === true);
+  const member = state.members.find((one) => isOpen(one) && one.details.outage?.isOverdue === true);
   if (member === undefined) return null;
   const { spec, report } = member;
   const cluster = clusterNameOf(state);
@@ -146,8 +157,9 @@ function fleetIdOf(state: ClusterState): string | null {
 }
 
 function stopOf(member: Member | undefined): SeenServer['stop'] {
-  if (member?.outage === undefined || member.report === null || !isOpen(member)) return undefined;
-  return { sinceMs: member.outage.sinceMs, isDown: isDown(member) };
+  if (member?.details.outage === undefined || member.report === null || !isOpen(member))
+    return undefined;
+  return { sinceMs: member.details.outage.sinceMs, isDown: isDown(member) };
 }
 
 async function lookAtGroup(state: ClusterState): Promise<Outage> {
@@ -160,7 +172,7 @@ async function lookAtGroup(state: ClusterState): Promise<Outage> {
     stop: stopOf(memberNamed(state, seen.member)),
   }));
   const outage = outageIn(rollout.cluster, servers);
-  const gone = (state.told?.members ?? []).filter(
+  const gone = state.notices.problem.members.filter(
     (name) => !servers.some((it) => it.member === name),
   );
   return { ...outage, left: [...outage.left, ...gone] };

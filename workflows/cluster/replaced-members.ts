@@ -1,12 +1,14 @@
 /** Gives up the soaking members that were replaced, if the policy allows that (ROLL-9). */
+import type { AuditEntry } from '../../activities/contract.ts';
 import { isWholeWithout, whyNotDeparted } from '../../core/raft/departure.ts';
 import { durationText } from '../../core/text/amount-text.ts';
-import type { AuditEntry } from '../../activities/contract.ts';
 import { clusterLine } from './audit-lines.ts';
 import { checkGroup } from './check-group.ts';
+import { giveUpAsGone, isGone } from './member/removal.ts';
 import type { Member } from './members.ts';
+import { noteReplaced } from './parts/departed.ts';
+import { isOver } from './parts/stages.ts';
 import { rules } from './rules.ts';
-import { isOver } from './stages.ts';
 import { membersAt, rolloutOf, type ClusterState } from './state.ts';
 
 export interface LineLog {
@@ -32,23 +34,23 @@ export async function skipReplaced(state: ClusterState, log: LineLog): Promise<v
   if (patienceMs === Infinity) return;
   const replaced = await findReplaced(state);
   const nowMs = Date.now();
-  const since = replaced.map(({ spec: { member } }) => [member, state.replaced?.[member] ?? nowMs]);
-  state.replaced = Object.fromEntries(since) as Record<string, number>;
-  if (state.paused || isOver(state)) return;
+  const names = replaced.map(({ spec }) => spec.member);
+  noteReplaced(state, names, nowMs);
+  if (state.controls.paused || isOver(state)) return;
   for (const member of replaced) {
     const name = member.spec.member;
-    if (member.stage !== 'soaking' || nowMs < (state.replaced[name] ?? nowMs) + patienceMs)
+    if (member.stage !== 'soaking' || nowMs < (state.departed.replaced[name] ?? nowMs) + patienceMs)
       continue;
     const why = `has been replaced and silent for ${durationText(patienceMs)}`;
     log.add(clusterLine(state, { action: 'skip', reason: `${name}, which ${why}` }));
     const reason = `${name} ${why}, and was given up; its copies were not deleted`;
-    member.givenUp ??= { by: 'quorumshift', reason };
+    if (!isGone(member)) giveUpAsGone(member, { by: 'quorumshift', reason });
     state.news += 1;
   }
 }
 
 async function findReplaced(state: ClusterState): Promise<Member[]> {
-  const { members: departed = [], silent = [] } = state.departures ?? {};
+  const { members: departed = [], silent = [] } = state.departed.search ?? {};
   const suspects = membersAt(state, 'soaking').filter(
     ({ spec }) => departed.includes(spec.member) && silent.includes(spec.host),
   );
@@ -57,14 +59,14 @@ async function findReplaced(state: ClusterState): Promise<Member[]> {
   // As in a small group, each member also rates its peers, because a successor is not asked.
   const roster = { ...rollout, policy: { ...rollout.policy, smallGroup: true } };
   const { members } = await checkGroup(roster, { isSigned: state.signed !== undefined });
-  const isGone = ({ spec: { member } }: Member): boolean =>
+  const hasLeft = ({ spec: { member } }: Member): boolean =>
     members.some((seen) => seen.member === member && seen.isAway) &&
     whyNotDeparted(members, member) === null;
   const gone = state.members.filter(
-    (one) => (one.givenUp || suspects.includes(one)) && isGone(one),
+    (one) => (isGone(one) || suspects.includes(one)) && hasLeft(one),
   );
   const learners = members.filter(({ raft }) => raft?.role === 'learner');
-  const voters = Math.max(state.firstVoters ?? 0, members.length - learners.length);
+  const voters = Math.max(state.checks.firstVoters, members.length - learners.length);
   const isWhole = isWholeWithout(members, { gone: gone.map(({ spec }) => spec.member), voters });
   return isWhole ? suspects.filter((one) => gone.includes(one)) : [];
 }

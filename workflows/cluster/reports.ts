@@ -1,11 +1,16 @@
 /** Reports a rollout's state to its fleet, whenever that matters to the fleet. */
+import type { Account } from '../../core/situation/answers.ts';
 import { clusterReportSignal, type RolloutWaiting, type SentClusterReport } from '../messages.ts';
+import { noteworthy } from '../shared/holds.ts';
 import type { Outbox } from '../shared/outbox.ts';
 import { keepSent } from '../shared/send-latest-value.ts';
+import { clusterAccounts } from './accounts.ts';
 import { attentionOf, hasPause } from './attention.ts';
 import { isBlocked } from './blocked.ts';
+import { departedOf, isGroupDeleted } from './departure-advice.ts';
+import { noteReported, noteUnfollowed } from './parts/fleet-link.ts';
+import { endReasonOf, isOver, outcomeOf } from './parts/stages.ts';
 import { rules } from './rules.ts';
-import { endReasonOf, isOver, outcomeOf } from './stages.ts';
 import {
   membersAt,
   movedCount,
@@ -14,7 +19,7 @@ import {
   waitsForSlot,
   type ClusterState,
 } from './state.ts';
-import { clusterEffect, departedOf, departureOf, isGroupDeleted, waitingOf } from './status.ts';
+import { clusterEffect, departureOf, waitingOf } from './status.ts';
 
 /**
  * Sends the fleet a report whenever something that matters to it has changed.
@@ -43,24 +48,14 @@ export function reportToFleet(state: ClusterState, outbox: Outbox): () => boolea
     value: () => (isHeard() && !isAboutToRetry(state) ? whatMatters() : null),
     send: async () => {
       if (fleet.coordinator === null) return;
-      fleet.reports += 1;
-      const report = clusterReport(state, fleet.reports, Date.now());
-      const hasFailed = report.stage === 'failed' || report.waiting?.kind === 'failed';
-      fleet.lostSlotMs = hasFailed ? report.slotMs : undefined;
+      const report = clusterReport(state, fleet.reports + 1, Date.now());
+      noteReported(state, report);
       const { asked } = fleet;
       const isThere = await outbox.send(fleet.coordinator, clusterReportSignal, report);
       // Unless the fleet has been started again meanwhile.
       if (!isThere && fleet.asked === asked) noteUnfollowed(state);
     },
   });
-}
-
-/**
- * Notes that the fleet no longer follows the cluster. The cluster stays in its fleet, whose slots
- * and waves an operator now has to stand in for.
- */
-export function noteUnfollowed({ fleet }: ClusterState): void {
-  if (rules.notesUnfollowed()) fleet.isUnfollowed = true;
 }
 
 /**
@@ -87,19 +82,28 @@ function whyOf(waiting: RolloutWaiting | null): readonly string[] | null {
 function needsOf(state: ClusterState): unknown[] {
   if (!rules.showsWaits(state)) return [];
   const { attention = null } = attentionOf(state);
-  return [hasPause(state), whyOf(attention), attention?.next];
+  return [
+    hasPause(state),
+    whyOf(attention),
+    attention?.next,
+    rules.givesAccount(state) ? accountsOf(state) : [],
+  ];
+}
+
+function accountsOf(state: ClusterState): Account[] {
+  return noteworthy(clusterAccounts(state).filter(({ holds }) => holds !== undefined));
 }
 
 /** Everything that a fleet knows about the rollout. @param seq raised with each report */
 function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClusterReport {
   const { cluster, rolloutId, members } = state.rollout ?? unreadRollout(state);
   const [undecided] = membersAt(state, 'failed', 'rolled-back');
-  const namesHosts = waitsForSlot(state, nowMs) || state.isAmended === true;
+  const namesHosts = waitsForSlot(state, nowMs) || state.fleet.isAmended;
   return {
     cluster,
     rolloutId,
     seq,
-    slotMs: state.fleet.slotMs ?? 0,
+    slotMs: state.fleet.slotMs,
     // Without members, it would seem to have migrated all of them.
     stage:
       state.rollout === null && outcomeOf(state) === null ? 'preflight' : stageOf(state, nowMs),
@@ -110,11 +114,12 @@ function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClu
     reason: endReasonOf(state) ?? departureOf(state)?.reason ?? undecided?.reason ?? null,
     ...(departedOf(state).length > 0 && { departed: departedOf(state) }),
     ...(hasPause(state) && { paused: true }),
+    accounts: accountsOf(state),
     ...attentionOf(state),
     ...(outcomeOf(state) !== null && clusterEffect(state)),
     ...(rules.notifiesOnce(state) && { notifiesItself: true }),
     ...(isBlocked(state) && { isBlocked: true }),
-    ...(state.gaveUp !== undefined && { hasGivenUp: true }),
+    ...(state.earlyEnd.reason !== undefined && { hasGivenUp: true }),
     ...(isGroupDeleted(state) && { isDeleted: true }),
     ...(namesHosts && { hosts: members.map(({ host }) => host) }),
   };

@@ -1,8 +1,8 @@
 /** The requests that operators and the rollout's fleet may send to it. */
-import { receiveAlarms } from './attention.ts';
 import { setHandler } from '@temporalio/workflow';
 
-import { addOverrides, isStanding } from '../../core/migration/overrides.ts';
+import { authored } from '../../core/migration/holds.ts';
+import { isStanding } from '../../core/migration/overrides.ts';
 import {
   clusterOrderSignal,
   clusterStatusQuery,
@@ -13,7 +13,7 @@ import {
   type ClusterOrder,
 } from '../messages.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
-import { untilKept } from '../shared/kept-run.ts';
+import { isSelective, requireNamed } from '../shared/holds.ts';
 import {
   isNew,
   refuse,
@@ -22,47 +22,63 @@ import {
   type RequestTable,
 } from '../shared/requests.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
+import { untilRequestStored } from '../shared/stored-run.ts';
+import { clusterAccounts } from './accounts.ts';
 import { unfinishedBesides } from './amendment.ts';
 import { requestLine } from './audit-lines.ts';
+import { deletedOf } from './departure-advice.ts';
 import { askGroup, forgetRefusal, whyKept, whyNotRebuilt } from './departures.ts';
-import { leaveOut } from './earlier-run.ts';
+import { decideFinalize, withdrawFinalize } from './member/ordered.ts';
+import { continueMember, skipForOperator } from './member/progress.ts';
+import { giveUpAsGone, noteRebuilt } from './member/removal.ts';
 import {
   canBeSkipped,
   canGoBack,
+  hasOwnHold,
   isAdopted,
   isBeginning,
   isOpen,
   isSpent,
   isWaitingPaused,
-  retry,
   type Member,
 } from './members.ts';
-import { asReported } from './own-migrations.ts';
-import { holdRepeatedStarts, receiveOutage, receiveRestart } from './repeated-starts.ts';
-import { noteUnfollowed } from './reports.ts';
+import { holdRepeatedStarts, sendToAll } from './orders.ts';
 import {
-  receiveCancel,
-  receiveMark,
-  receivePause,
-  receiveReport,
-  receiveRescue,
-} from './results.ts';
-import { chooseReportRules, chooseRules, rules } from './rules.ts';
-import { isOver, repeatPreflight } from './stages.ts';
+  addApproval,
+  addPause,
+  allowOverrides,
+  liftPause,
+  requestAbandon,
+  requestAmendment,
+  throttleTo,
+} from './parts/controls.ts';
+import { requestDrop } from './parts/departed.ts';
+import { noteSkippedInFleet } from './parts/early-end.ts';
+import { allowUnhealthy } from './parts/finalizing.ts';
+import {
+  grantSlot,
+  joinFleet,
+  noteUnfollowed,
+  oweReport,
+  requireSlot,
+} from './parts/fleet-link.ts';
+import { isOver, queueUntilRead, repeatPreflight, requirePreflight } from './parts/stages.ts';
+import { releaseLeader } from './parts/transfer.ts';
+import { receiveSent } from './results.ts';
+import { rollBack } from './rollbacks.ts';
+import { chooseRules, rules } from './rules.ts';
 import {
   clusterNameOf,
   goingBack,
   memberNamed,
   membersAt,
-  rollBack,
+  showWait,
   unreadRollout,
-  sendOrder,
   type ClusterRequests,
   type ClusterState,
-  type Order,
 } from './state.ts';
-import { clusterStatus, deletedOf, mayDecline } from './status.ts';
-import { endHold } from './step-downs.ts';
+import { clusterStatus, mayDecline } from './status.ts';
+import { mayStopLeader } from './step-downs.ts';
 
 export type ClusterLog = AuditLog<PendingRequest<ClusterRequests>>;
 
@@ -77,63 +93,70 @@ const atOnce: readonly (keyof ClusterRequests)[] = [
 
 export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
   pause: {
-    apply: (state, { by }) => {
-      if (!state.paused) sendToAll(state, isUnderWay, { order: 'pause', by });
-      state.paused = true;
-      state.pauses += 1;
+    apply: (state, { by, reason = '' }) => {
+      if (!state.controls.paused) sendToAll(state, isUnderWay, { order: 'pause', by });
+      addPause(state, { by, reason });
       holdRepeatedStarts(state, by);
       checkAgain(state);
     },
   },
   resume: {
-    apply: (state, { by, pauses = state.pauses, takesSlot = false }) => {
-      if (state.pauses !== pauses) return;
-      if (takesSlot) state.needsSlot = false;
-      state.paused = false;
-      delete state.heldBy;
-      endHold(state);
+    check: (state, given) => requireNamed(clusterAccounts(state)[0], given),
+    apply: (state, given) => {
+      const { by, takesSlot = false } = given;
+      if (!liftPause(state, given)) return;
+      const only = isSelective(given) && ({ liftsOnlyOwn: true } as const);
+      if (takesSlot) grantSlot(state);
+      releaseLeader(state, mayStopLeader(state));
       repeatPreflight(state);
-      if (state.waiting?.kind === 'failed' && rules.movesWhileRetrying(state)) state.waiting = null;
+      if (state.waiting?.kind === 'failed' && rules.movesWhileRetrying(state))
+        showWait(state, null);
       const stands = (one: Member) =>
         isUnderWay(one) ||
         one.stage === 'failed' ||
-        one.isPaused ||
-        one.mayBePaused === true ||
+        one.ordered.isPaused ||
+        one.ordered.mayBePaused ||
         isWaitingPaused(one);
-      sendToAll(state, stands, { order: 'resume', by });
+      sendToAll(state, stands, { order: 'resume', by, ...only });
       // During a rollback, members that have rolled back stay so.
       const back = goingBack(state);
       for (const member of membersAt(state, 'failed', 'rolled-back')) {
+        if (only && hasOwnHold(member)) continue;
         // Its machine may have refused to finalize, and would refuse the same order again.
-        if (state.signed !== undefined && member.report?.phase === 'soak') member.final = null;
+        if (state.signed !== undefined && member.report?.phase === 'soak') withdrawFinalize(member);
         // The storage that was adopted may be its target already.
-        if (isAdopted(member.report)) state.preflight = { is: 'due' };
-        const isLeftOpen = member.isRecorded === 'yes' && !isSpent(member.report);
+        if (isAdopted(member.report)) requirePreflight(state);
+        const isLeftOpen = member.record.namesMigration === 'yes' && !isSpent(member.report);
         const isInTheWay = isLeftOpen && !isOpen(member);
         if (back.length > 0 && !back.includes(member) && !isInTheWay) continue;
-        if (member.back?.next === 'out' && member.stage === 'failed') {
-          member.back = { ...member.back, sentMs: null };
-        } else retry(member);
+        continueMember(member);
       }
+    },
+  },
+  continuePart: {
+    apply: (state, { part }) => {
+      const member = memberNamed(state, part);
+      if (member?.stage !== 'failed' || isOpen(member) || isSpent(member.report)) return;
+      continueMember(member);
     },
   },
   approve: {
     apply: (state, { by }) => {
-      // A fleet's approval may have waited while the run recalled that its members had changed.
-      const isForOthers = state.isAmended === true && by === state.fleet.coordinator;
-      if (!isForOthers || state.keeping === undefined) state.approvedBy ??= by;
+      // A fleet's approval may have waited while the run read that its members had changed.
+      const isForOthers = state.fleet.isAmended && by === state.fleet.coordinator;
+      if (!isForOthers || state.storing === undefined) addApproval(state, by);
     },
   },
   allow: {
     apply: (state, { allow, by }) => {
       const once = allow.filter((name) => !isStanding(name));
-      if (once.includes('unhealthy-node')) state.mayBeUnhealthy = true;
+      if (once.includes('unhealthy-node')) allowUnhealthy(state);
       if (once.length > 0 && rules.checksBeforeFinalize()) {
-        const isAsking = ({ stage, final, wasReverted }: Member) =>
-          stage === 'failed' || final !== null || wasReverted === true;
+        const isAsking = ({ stage, ordered, record }: Member) =>
+          stage === 'failed' || ordered.final !== null || record.wasReverted;
         sendToAll(state, isAsking, { order: 'allow', by, allow: once });
       }
-      state.site = addOverrides(state, allow);
+      allowOverrides(state, allow);
       // A member that soaks gets no other order that would carry it.
       if (allow.includes('trim-source'))
         sendToAll(state, () => true, { order: 'allow', allow: ['trim-source'], by });
@@ -141,11 +164,10 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
   },
   throttle: {
     apply: (state, { by, bytesPerSecond }) => {
-      if (state.bytesPerSecond !== bytesPerSecond) {
+      if (state.controls.bytesPerSecond !== bytesPerSecond) {
         sendToAll(state, isUnderWay, { order: 'throttle', by, bytesPerSecond });
       }
-      state.bytesPerSecond = bytesPerSecond;
-      state.isThrottledAlone = by !== state.fleet.coordinator;
+      throttleTo(state, bytesPerSecond, by !== state.fleet.coordinator);
       checkAgain(state);
     },
   },
@@ -162,14 +184,14 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
     apply: (state, { member: name, departed, by }) => {
       const member = memberNamed(state, name);
       if (member && departed === true && rules.knowsDepartures()) {
-        const fate = member.isRebuilt === true ? 'was rebuilt' : 'has left the group';
+        const fate = member.removal.isRebuilt ? 'was rebuilt' : 'has left the group';
         const reason = `${name} ${fate} and was given up; its copies were not deleted`;
-        if (deletedOf(state).includes(name)) state.dropsDeletedFor = by;
-        else if (member.stage !== 'finalized') member.givenUp = { by, reason };
+        if (deletedOf(state).includes(name)) requestDrop(state, by);
+        else if (member.stage !== 'finalized') giveUpAsGone(member, { by, reason });
         return;
       }
       if (member === undefined || !canBeSkipped(member)) return;
-      leaveOut(member);
+      skipForOperator(member);
       repeatPreflight(state);
       if (rules.forgetsRefusalAtSkip(state)) forgetRefusal(state, member);
     },
@@ -192,7 +214,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       rollBack(state, member, { by, reason });
       repeatPreflight(state);
       // A fleet would take the earlier failure for one of the rollback, and give its slot away.
-      if (state.waiting?.kind === 'failed' && rules.endsFailureAtRollback()) state.waiting = null;
+      if (state.waiting?.kind === 'failed' && rules.endsFailureAtRollback()) showWait(state, null);
     },
   },
   amend: {
@@ -202,9 +224,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       const required = 'its migration must be finalized or rolled back';
       refuseIn(state, `remove ${open.spec.member} from`, required, `it is ${open.stage}`);
     },
-    apply: (state, { members }) => {
-      state.amendment = members;
-    },
+    apply: (state, { members }) => requestAmendment(state, members),
   },
   complete: {
     check: (state) => {
@@ -212,54 +232,21 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       refuseIn(state, 'finalize', 'a member must be soaking', 'none is');
     },
     apply: (state, { by }) => {
-      for (const member of membersAt(state, 'soaking')) member.final ??= { by, sentMs: null };
+      for (const member of membersAt(state, 'soaking')) decideFinalize(member, { by });
       checkAgain(state);
     },
   },
   abandon: {
-    apply: (state, { by, reason }) => {
-      state.abandon = { by, reason };
-    },
+    apply: (state, given) => requestAbandon(state, authored(given, Date.now())),
   },
 };
 
 /** @param isStored whether the control store has the present decisions */
 export function serveCluster(state: ClusterState, log: ClusterLog, isStored = () => true): void {
   setHandler(clusterStatusQuery, () => clusterStatus(state, Date.now()));
-  setHandler(
-    memberReportSignal,
-    ({
-      cancelledMs,
-      lastSeen,
-      isRescued,
-      isRestarted,
-      isPausedInStep,
-      alarms,
-      outage,
-      inputDigest,
-      ...sent
-    }) => {
-      // No member is known before the pinned configuration is read. Each is asked later.
-      if (state.rollout === null) return;
-      chooseReportRules(state);
-      const report = asReported(state, sent, inputDigest);
-      if (report.lowSpace !== undefined && !rules.waitsForRoom()) delete report.lowSpace;
-      if (cancelledMs !== undefined && rules.receivesCancel(state))
-        receiveCancel(state, report, cancelledMs);
-      if (isRescued === true) receiveRescue(state, report);
-      if (isRestarted === true) receiveRestart(state, report);
-      // An older run may have treated such a member as continuing, and keeps to that.
-      receiveReport(state, report, Date.now(), rules.awaitsRecalledMember);
-      receiveMark(state, report, { lastSeen });
-      receiveAlarms(state, report, alarms);
-      receiveOutage(state, report, outage);
-      if (isPausedInStep === true && rules.showsWaits(state)) receivePause(state, report);
-    },
-  );
+  setHandler(memberReportSignal, (sent) => receiveSent(state, sent));
   setHandler(coordinateClusterSignal, ({ coordinator }) => {
-    state.fleet.coordinator = coordinator;
-    delete state.fleet.isUnfollowed;
-    state.fleet.asked += 1;
+    joinFleet(state, coordinator);
     state.news += 1;
   });
   setHandler(unfollowedSignal, ({ rolloutId }) => {
@@ -284,10 +271,12 @@ export function serveCluster(state: ClusterState, log: ClusterLog, isStored = ()
     accept: (request) => {
       const { name, given } = request;
       // A resume that only ends a pause leaves the second step to the fleet.
-      const takesSlot = !state.paused;
+      const takesSlot = !state.controls.paused;
       accept(state, log, name === 'resume' ? { name, given: { ...given, takesSlot } } : request);
     },
-    settle: (name) => untilKept(state, name, isStored),
+    isPaused: () => state.controls.paused,
+    accounts: () => clusterAccounts(state),
+    settle: (name) => untilRequestStored(state, name, isStored),
   });
 }
 
@@ -295,17 +284,17 @@ async function requireDeparted(state: ClusterState, name: string): Promise<void>
   const unasked = deletedOf(state).includes(name) ? undefined : name;
   const kept = whyKept(await askGroup(state, unasked), knownMember(state, name));
   const member = knownMember(state, name);
-  member.isRebuilt = false;
+  noteRebuilt(member, false);
   if (kept === null) return;
   const doubt = rules.knowsRebuilt() ? await whyNotRebuilt(state, member) : 'it was not asked';
-  member.isRebuilt = doubt === null;
+  noteRebuilt(member, doubt === null);
   const required = 'it must have left the Raft configuration, or serve again after it was rebuilt';
   if (doubt !== null) refuseIn(state, `give up ${name} in`, required, `${kept}, and ${doubt}`);
 }
 
 /** Handles the cancellation of the workflow, whoever requested it. */
 export function cancelCluster(state: ClusterState, log: ClusterLog): void {
-  if (state.abandon !== null || isOver(state)) return;
+  if (state.controls.abandon !== null || isOver(state)) return;
   const operation = { by: 'cancel', operationId: 'cancel' };
   takeOrder(state, log, { ...operation, order: 'abandon', reason: 'workflow cancelled' });
 }
@@ -318,8 +307,7 @@ export function takeOrder(state: ClusterState, log: ClusterLog, order: ClusterOr
   if (state.rollout !== null) {
     if (order.order !== 'abandon' || order.ifUnread !== true) obey(state, log, order);
   } else if (order.order === 'abandon' && rules.abandonsUnread()) obey(state, log, order);
-  else if (state.lifecycle.is === 'unread')
-    state.lifecycle = { is: 'unread', early: [...state.lifecycle.early, order] };
+  else queueUntilRead(state, order);
 }
 
 function accept(
@@ -328,7 +316,7 @@ function accept(
   request: PendingRequest<ClusterRequests>,
 ): void {
   const { name, given } = request;
-  const { pauses } = state;
+  const { pauses } = state.controls;
   const isAtOnce = atOnce.includes(name);
   const noted = name === 'resume' ? { name, given: { ...given, pauses } } : request;
   log.accept(requestLine(state, request), noted, { isAtOnce });
@@ -342,24 +330,24 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   const { rolloutId } = state.rollout ?? unreadRollout(state);
   if (order.rolloutId !== undefined && order.rolloutId !== rolloutId) return;
   takeSigned(state, order);
-  state.site = addOverrides(state, order.site?.allow);
-  if (order.slotMs !== undefined) state.fleet.slotMs = order.slotMs;
-  state.fleet.asked += 1;
+  allowOverrides(state, order.site?.allow);
+  const isNewSlot = (order.slotMs ?? 0) > state.fleet.slotMs;
+  if (isNewSlot && rules.runsWithoutSlot(state)) takeSlot(state);
+  oweReport(state, order.slotMs);
   state.news += 1;
   if (isOver(state) || !isNew(state, order)) return;
   // A fleet repeats the approval of its wave, which was given for other members.
-  if (order.order === 'approve' && state.isAmended === true) return;
+  if (order.order === 'approve' && state.fleet.isAmended) return;
   // It was sent to end a pause, and has crossed the report of a failure. A retry names a new slot.
-  const lacksSlot = state.fleet.lostSlotMs === (state.fleet.slotMs ?? 0);
+  const lacksSlot = state.fleet.lostSlotMs === state.fleet.slotMs;
   if (order.order === 'resume' && lacksSlot && rules.retriesOnlyInSlot()) return;
+  if (order.order === 'resume' && order.needsSlot === true) requireSlot(state);
   if (order.order === 'next-step') {
     log.add(requestLine(state, { name: 'next-step', given: order }));
-    state.needsSlot = false;
-    // The report that answers must not name the wait any more.
-    if (state.waiting?.kind === 'slot') state.waiting = null;
+    takeSlot(state);
   } else if (order.order === 'give-up') {
-    state.isSkipped = true;
-    if (deletedOf(state).length > 0) state.dropsDeletedFor = order.by;
+    noteSkippedInFleet(state);
+    if (deletedOf(state).length > 0) requestDrop(state, order.by);
   } else if (order.order === 'rollback') {
     accept(state, log, { name: 'rollback', given: { ...order, member: null } });
   } else if (order.order === 'throttle') accept(state, log, { name: 'throttle', given: order });
@@ -367,23 +355,24 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   else accept(state, log, { name: order.order, given: order });
 }
 
+function takeSlot(state: ClusterState): void {
+  grantSlot(state);
+  // The report that answers must not name the wait any more.
+  if (state.waiting?.kind === 'slot') showWait(state, null);
+}
+
 /**
  * Repeats a preflight early. One that has failed waits for a resume, because it would otherwise
  * begin to stop members unasked, and without a slot in its fleet.
  */
 function checkAgain(state: ClusterState): void {
-  if (state.preflight.is !== 'failed' || !rules.keepsFailedPreflight()) repeatPreflight(state);
+  if (state.stages.preflight.is !== 'failed' || !rules.keepsFailedPreflight())
+    repeatPreflight(state);
 }
 
 /** Whether it has begun or is about to, unless another migration owns it. */
 function isUnderWay(member: Member): boolean {
   return member.stage === 'moving' || (isBeginning(member) && member.foreign === null);
-}
-
-function sendToAll(state: ClusterState, isMeant: (member: Member) => boolean, order: Order): void {
-  for (const member of state.members) {
-    if (isOpen(member) && isMeant(member)) sendOrder(state, member, order);
-  }
 }
 
 function knownMember(state: ClusterState, name: string): Member {

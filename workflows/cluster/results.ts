@@ -1,42 +1,99 @@
 /** Applies the news from a cluster's migrations to the rollout's state. */
-import type { Marked } from '../../activities/contract.ts';
-import type { MemberReport } from '../messages.ts';
-import { beforeAnyPause, continueDecisions } from './earlier-run.ts';
-import { memberAttemptOf } from './member-input.ts';
-import { beginAnew, Member, takeReport, withoutResumedFailure } from './members.ts';
-import { rules } from './rules.ts';
-import { areFound } from './stages.ts';
-import { memberNamed, membersAt, rollBack, rolloutOf, type ClusterState } from './state.ts';
-
-/** Each retry stops a server again (AVAIL-7). */
-const mostRescues = 2;
+import { memberAttemptOf } from '../../core/migration/member-input.ts';
+import type { MemberReport, SentMemberReport } from '../messages.ts';
+import { askAtOnce, awaitOnlyOutcome, endSilence } from './member/contact.ts';
+import { noteDetails, notePausedInStep, noteRestarted } from './member/details.ts';
+import { forgetPermission, withdrawFinalize } from './member/ordered.ts';
+import {
+  acceptRollback,
+  adoptMigration,
+  beginAnew,
+  beginUpgrade,
+  takeReport,
+  withoutResumedFailure,
+} from './member/progress.ts';
+import { noteLastSeen, noteRecorded } from './member/record.ts';
+import { isGone } from './member/removal.ts';
+import { noteCancel, noteTurn } from './member/turn.ts';
+import type { Member } from './members.ts';
+import { holdRepeatedStarts } from './orders.ts';
+import { asReported } from './own-migrations.ts';
+import { spendRetry } from './parts/rescues.ts';
+import { areFound, becomeMigrating } from './parts/stages.ts';
+import { rollBack, stopRollback } from './rollbacks.ts';
+import { chooseReportRules, rules } from './rules.ts';
+import { memberNamed, membersAt, rolloutOf, type ClusterState } from './state.ts';
+import { beforeAnyPause, continueDecisions } from './stored-run.ts';
 
 /**
  * Ends the search for earlier migrations. Called when all members' states from an earlier run are
  * known. Members that it rolled back are retried.
  */
 export function allFound(state: ClusterState): void {
-  state.lifecycle = { is: 'migrating' };
+  becomeMigrating(state);
   for (const member of state.members) {
     const wasBack = member.stage === 'rolled-back' || member.report?.outcome === 'rolled-back';
     if (wasBack) beginAnew(member);
   }
   if (state.members.some(({ step }) => step === 'binary')) beginSecondStep(state);
-  const { direction, pauses } = state;
+  const { direction } = state.stages;
+  const { pauses } = state.controls;
   continueDecisions(state);
   if (direction.is !== 'back-once-found') return;
   // A pause or an emergency stop that came after the request delays the rollback.
-  const isDelayed = state.paused && direction.pauses < pauses && rules.pausesEarlyRollback();
-  // A fleet that is resumed repeats its rollback, which the recalled pause had delayed.
+  const isDelayed =
+    state.controls.paused && direction.pauses < pauses && rules.pausesEarlyRollback();
+  // A fleet that is resumed repeats its rollback, which the stored pause had delayed.
   const isRepeated =
-    state.heldBy !== undefined && direction.decision.by === state.fleet.coordinator;
+    state.controls.heldBy !== undefined && direction.decision.by === state.fleet.coordinator;
   const own = isDelayed ? direction.pauses : pauses;
   rollBack(state, null, direction.decision, isRepeated ? beforeAnyPause : own);
 }
 
+/** Handles a member's signal: its report, and the details that come with it. */
+export function receiveSent(state: ClusterState, sent: SentMemberReport): void {
+  // No member is known before the pinned configuration is read. Each is asked later.
+  if (state.rollout === null) return;
+  chooseReportRules(state);
+  const { cancelledMs, isRescued, isRestarted, inputDigest, lastSeen: _seen, ...rest } = sent;
+  const {
+    isPausedInStep: _step,
+    alarms: _alarms,
+    outage: _outage,
+    accounts: _all,
+    ...plain
+  } = rest;
+  const report = asReported(state, plain, inputDigest);
+  if (report.lowSpace !== undefined && !rules.waitsForRoom()) delete report.lowSpace;
+  const member = memberNamed(state, report.member);
+  if (cancelledMs !== undefined && rules.receivesCancel(state))
+    receiveCancel(state, report, cancelledMs);
+  if (isRescued === true) receiveRescue(state, report);
+  if (isRestarted === true && member?.stage === 'failed' && rules.knowsRepeatedStarts(state))
+    noteRestarted(member, report.seq);
+  // An older run may have treated such a member as continuing, and keeps to that.
+  receiveReport(state, report, Date.now(), rules.awaitsEndedMember);
+  receiveDetails(state, { ...sent, ...report });
+}
+
+/** Runs after the report itself, and changes nothing if that was outdated. */
+export function receiveDetails(state: ClusterState, report: SentMemberReport): void {
+  const member = memberNamed(state, report.member);
+  if (member?.report?.seq !== report.seq) return;
+  if (report.isPausedInStep === true && rules.showsWaits(state))
+    notePausedInStep(member, report.seq);
+  if (member.migrationId !== report.migrationId) return;
+  const isReverted = report.waiting?.code === 'record.reverted';
+  noteLastSeen(member, report, isReverted);
+  // A finalize that was decided before must not cut its new soak short.
+  if (isReverted) withdrawFinalize(member);
+  noteDetails(member, report);
+  holdRepeatedStarts(state, rolloutOf(state).requestedBy);
+}
+
 /**
  * Applies a member's report.
- * @param awaitsEnd whether a member whose record has ended is waited for; see requests.ts
+ * @param awaitsEnd whether a member whose record has ended is waited for
  */
 export function receiveReport(
   state: ClusterState,
@@ -45,35 +102,35 @@ export function receiveReport(
   awaitsEnd: () => boolean = () => true,
 ): void {
   const member = memberNamed(state, report.member);
-  if (member === undefined || member.givenUp !== undefined) return;
+  if (member === undefined || isGone(member)) return;
   const { contact } = member;
-  contact.sinceMs = nowMs;
+  endSilence(contact, nowMs);
   // Started by an earlier run, and its record does not name it yet.
   const earlier = memberAttemptOf(report.migrationId, rolloutOf(state).rolloutId);
   const isUnknown = member.migrationId === null || (!areFound(state) && !member.report);
   const runs = report.outcome === null && !report.failed;
   // A migration that the binding record shows as ended runs again only to report its outcome.
-  const isEnding = () => contact.isRecalled && report.migrationId === member.migrationId;
+  const isEnding = () => contact.awaitsOutcome && report.migrationId === member.migrationId;
   // A start that has crossed the last report runs a spent id again, only to repeat its outcome.
-  const isSpent = state.keeping !== undefined && earlier !== null && isBefore(earlier, member);
+  const isSpent = state.storing !== undefined && earlier !== null && isBefore(earlier, member);
   const isAdopted =
     isUnknown && runs && earlier !== null && !isSpent && !(isEnding() && awaitsEnd());
   if (isAdopted) {
-    Object.assign(member, earlier, { migrationId: report.migrationId });
+    adoptMigration(member, { ...earlier, migrationId: report.migrationId });
     // Its record names the previous migration, which has ended.
-    member.contact.isRecalled = false;
+    awaitOnlyOutcome(member.contact, false);
   }
   // It was started again and has not read its record yet, so a permission that it got meanwhile is
   // lost.
   const isStartedAgain = report.phase === null && member.report?.phase != null;
-  if (isStartedAgain && rules.permitsRestartedMemberAgain(state)) member.granted = null;
+  if (isStartedAgain && rules.permitsRestartedMemberAgain(state)) forgetPermission(member);
   const moved = Math.max(0, ...state.members.map(({ movedAs }) => movedAs ?? 0));
   if (rules.tracksRecords(state)) {
     notePhase(state, member, report);
     takeReport(member, withoutResumedFailure(member, report), moved);
   } else takeReport(member, report, moved);
   // It is asked at once to report to this rollout from now on.
-  if (isAdopted) member.contact.sinceMs = 0;
+  if (isAdopted) askAtOnce(member.contact);
   state.news += 1;
 }
 
@@ -85,45 +142,28 @@ function isBefore(earlier: Pick<Member, 'step' | 'attempt'>, { step, attempt }: 
  * Notes that a member's rollback was cancelled. Runs before the report itself, which does not show
  * a rollback that was cancelled at once.
  */
-export function receiveCancel(
-  state: ClusterState,
-  report: MemberReport,
-  cancelledMs: number,
-): void {
+function receiveCancel(state: ClusterState, report: MemberReport, cancelledMs: number): void {
   const member = memberNamed(state, report.member);
   if (member?.migrationId !== report.migrationId) return;
-  if (cancelledMs <= (member.cancelledMs ?? 0)) return;
-  member.cancelledMs = cancelledMs;
+  if (!noteCancel(member, cancelledMs)) return;
   const goesOn = !report.rollingBack && report.outcome === null;
-  if (goesOn && member.isOrderedBack === true) stopRollback(state, member);
+  if (goesOn && member.ordered.isBack) stopRollback(state, member);
 }
 
-/**
- * Notes a rescue. Runs before the report of a migration that its agent has rolled back (AVAIL-6).
- */
-export function receiveRescue(state: ClusterState, report: MemberReport): void {
+/** Notes that a member's rollback is a rescue (AVAIL-6). Runs before the report itself. */
+function receiveRescue(state: ClusterState, report: MemberReport): void {
   const member = memberNamed(state, report.member);
-  const { rescues = 0 } = state;
-  if (member?.migrationId !== report.migrationId || member.back !== null) return;
-  if (member.stage !== 'moving' || rescues >= mostRescues) return;
-  state.rescues = rescues + 1;
-  member.back = { by: 'quorumshift', reason: report.reason ?? '', next: 'again', sentMs: null };
-}
-
-/** Notes that a member's newest report names a pause during a step. Runs after that report. */
-export function receivePause(state: ClusterState, { member: name, seq }: MemberReport): void {
-  const member = memberNamed(state, name);
-  if (member?.report?.seq === seq) member.pausedSeq = seq;
-}
-
-/** Keeps the last step that a member has reported. Runs after the report itself. */
-export function receiveMark(state: ClusterState, report: MemberReport, { lastSeen }: Marked): void {
-  const member = memberNamed(state, report.member);
-  if (member?.migrationId !== report.migrationId || member.report?.seq !== report.seq) return;
-  member.lastSeen = lastSeen;
-  // A finalize that was decided before must not cut its new soak short.
-  if (report.waiting?.code === 'record.reverted')
-    Object.assign(member, { wasReverted: true, final: null });
+  if (member?.back !== null) return;
+  const isRunning = report.outcome === null && !report.failed && rules.rescuesByDefault(state);
+  // The report may be the first that a new workflow hears of the migration.
+  const isOurs =
+    member.stage === 'pending' && member.attempt === 1 && isRunning && !areFound(state)
+      ? memberAttemptOf(report.migrationId, rolloutOf(state).rolloutId) !== null
+      : member.stage === 'moving' && member.migrationId === report.migrationId;
+  if (!isOurs || !spendRetry(state)) return;
+  // It needs no order, which would also lift its pause.
+  const sentMs = isRunning ? Date.now() : null;
+  acceptRollback(member, { by: 'quorumshift', reason: report.reason ?? '', next: 'again', sentMs });
 }
 
 function notePhase(state: ClusterState, member: Member, report: MemberReport): void {
@@ -131,27 +171,11 @@ function notePhase(state: ClusterState, member: Member, report: MemberReport): v
     report.migrationId === member.migrationId && report.seq > (member.report?.seq ?? 0);
   // A run that was started again has no phase before it has read its record.
   if (!isNewest || report.phase === null || report.outcome !== null) return;
-  member.isRecorded = 'yes';
-  if (report.rollingBack) member.turn = 'back';
-  if (report.rollingBack || member.turn !== 'back') return;
-  member.turn = undefined;
+  noteRecorded(member, 'yes');
+  if (report.rollingBack) noteTurn(member, 'back');
+  if (report.rollingBack || member.turn.is !== 'back') return;
+  noteTurn(member, 'forward');
   if (member.back !== null) stopRollback(state, member);
-}
-
-/**
- * Stops the rollout's rollback. An operator has cancelled the member's rollback, which the rollout
- * had ordered. No other member rolls back either, whatever the policy says of failures, until an
- * operator has decided.
- */
-function stopRollback(state: ClusterState, member: Member): void {
-  member.turn = 'cancelled';
-  member.isOrderedBack = false;
-  Object.assign(member, { stage: 'failed', isHandled: true, wantsRetry: false, back: null });
-  state.direction = { is: 'forward' };
-  for (const other of state.members) {
-    if (other.stage !== 'soaking' || other.back?.sentMs !== null) continue;
-    Object.assign(other, { back: null, reason: null });
-  }
 }
 
 /**
@@ -160,5 +184,5 @@ function stopRollback(state: ClusterState, member: Member): void {
  */
 export function beginSecondStep(state: ClusterState): void {
   const done = membersAt(state, 'finalized').filter(({ step }) => step === 'storage');
-  for (const member of done) Object.assign(member, new Member(member.spec, 'binary'));
+  for (const member of done) beginUpgrade(member);
 }

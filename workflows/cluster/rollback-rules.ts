@@ -3,7 +3,7 @@ import { isInTransition } from '../../core/phases.ts';
 import { refusalsOf } from '../../core/raft/quorum.ts';
 import { stopVerdict } from '../../core/raft/stop-verdict.ts';
 import { waitFor } from '../shared/actions.ts';
-import { memberWait, paused, sendAgainMs, type ClusterAction } from './action.ts';
+import { memberWait, paused, sendAgainMs, withoutSlot, type ClusterAction } from './action.ts';
 import { atRisk, checkAgainMs, freshCheck } from './group-risk.ts';
 import {
   candidateOf,
@@ -25,7 +25,7 @@ export function toRollBack(state: ClusterState, nowMs: number): ClusterAction | 
   const begun = queue.filter(({ back }) => back?.sentMs !== null);
   const first = queue.find((one) => one.stage !== 'soaking' || begun.includes(one)) ?? queue[0];
   const action = inTurn(state, first, nowMs);
-  if (action?.do !== 'wait' || action === paused) return action;
+  if (action?.do !== 'wait' || action === paused || action === withoutSlot) return action;
   // An order that crossed with a report is sent again, whoever's turn it is.
   const others = begun.filter((one) => one !== first).map((one) => inTurn(state, one, nowMs));
   // The holder of the lock may need an operator, and then that is what the rollout waits for.
@@ -68,7 +68,11 @@ function outOfTurn(
 }
 
 function isPaused(state: ClusterState, { back }: Member): boolean {
-  return state.paused && state.pauses > (back?.pauses ?? 0) && rules.pausesRollback(state);
+  return (
+    state.controls.paused &&
+    state.controls.pauses > (back?.pauses ?? 0) &&
+    rules.pausesRollback(state)
+  );
 }
 
 function inTurn(
@@ -83,6 +87,7 @@ function inTurn(
     return goBack(other, { next: 'again', reason: 'another member is rolling back' }, nowMs);
   }
   if (member.stage === 'soaking' && member.back.sentMs === null) {
+    if (state.fleet.needsSlot && member.back.by === state.fleet.coordinator) return withoutSlot;
     const risk = atRisk(state, member, { nowMs, isRollback: true });
     if (risk !== null) return (risk.do === 'wait' && untilRepaired(state, member)) || risk;
   }
@@ -95,9 +100,9 @@ function inTurn(
 
 /** A member that has failed in transition keeps the group unhealthy until an operator acts. */
 function untilRepaired(state: ClusterState, { spec }: Member): ClusterAction | null {
-  const failed = membersAt(state, 'failed').find(({ report, isRecorded }) => {
+  const failed = membersAt(state, 'failed').find(({ report, record }) => {
     const { phase = null, waiting, failed: hasRunFailed, outcome } = report ?? {};
-    if (phase === null) return hasRunFailed === true && isRecorded === 'yes';
+    if (phase === null) return hasRunFailed === true && record.namesMigration === 'yes';
     return (
       isInTransition(phase) && (outcome !== null || needsOperator.includes(waiting?.kind ?? ''))
     );

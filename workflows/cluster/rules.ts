@@ -6,109 +6,120 @@ import { patched } from '@temporalio/workflow';
 
 import type { GroupHealth, SeenMember } from '../../core/raft/quorum.ts';
 
-/**
- * Each field is true while a history from before its rules is replayed. A numbered field names the
- * newest set that such a history can have, so `hasFourthRules` means that the fifth set is off.
- * The fields are stored with the state, and cannot be renamed.
- */
-export class ReplayedRules {
-  /** The second set, of 0.2.0, is off. */
-  hasOldRules = false;
-  /** The third set, of 0.3.0, is off. */
-  hasSecondRules = false;
-  /** The fourth set, of 0.4.0, is off. */
-  hasThirdRules = false;
-  /** The fifth set, of 0.6.0, is off. */
-  hasFourthRules = false;
-  restartsFailedMember = false;
-  awaitsFailedMember = false;
-  staysBlocked = false;
-  soaksAfterLastMember = false;
-  hidesWaits = false;
-  /** The rules of 0.12.0 for a fleet that nobody watches are on. Absent in earlier state. */
-  isUnattended = false;
-}
+const releases = [
+  '0.2.0',
+  '0.3.0',
+  '0.4.0',
+  '0.6.0',
+  '0.6.0 b',
+  '0.6.0 c',
+  '0.8.0',
+  '0.9.0',
+  '0.10.0',
+  '0.12.0',
+  '0.13.0',
+] as const;
 
-const second = (state: ReplayedRules): boolean => !state.hasOldRules;
-const third = (state: ReplayedRules): boolean => !state.hasSecondRules;
-const fourth = (state: ReplayedRules): boolean => !state.hasThirdRules;
-const fifth = (state: ReplayedRules): boolean => !state.hasFourthRules;
+/** Whether the rules of each release hold. */
+export type RuleSets = Readonly<Partial<Record<(typeof releases)[number], boolean>>>;
+
+export const allRuleSets: RuleSets = Object.fromEntries(releases.map((name) => [name, true]));
+
+type Whole = { ruleSets: RuleSets };
+
+function since(release: keyof RuleSets): (state: Whole) => boolean {
+  return ({ ruleSets }) => ruleSets[release] === true;
+}
 
 export const rules = {
   /** Before 0.2.0, a member was resumed first, and could take another step forward. */
-  resumesAfterRollbackOrder: second,
+  resumesAfterRollbackOrder: since('0.2.0'),
   /** Before 0.2.0, a new leader waited as if it had been asked to transfer already. */
-  tracksWhoTransfers: second,
+  tracksWhoTransfers: since('0.2.0'),
   /** Before 0.2.0, a check of the group stayed valid after a member had reported. */
-  expiresCheckOnReport: second,
+  expiresCheckOnReport: since('0.2.0'),
   /** Before 0.2.0, a restarted soaking member got its rollback order at once. */
-  rollsBackInTurn: second,
+  rollsBackInTurn: since('0.2.0'),
   /** Before 0.2.0, a member whose last report came early was still awaited. */
-  acceptsEarlyLastReport: second,
+  acceptsEarlyLastReport: since('0.2.0'),
   /** Before 0.2.0, a permission that a restarted member had lost still counted. */
-  permitsRestartedMemberAgain: second,
+  permitsRestartedMemberAgain: since('0.2.0'),
   /** Before 0.2.0, a failure from before a rollback counted as that rollback's. */
-  ignoresEarlierFailure: second,
+  ignoresEarlierFailure: since('0.2.0'),
   /** Before 0.2.0, a rollout showed another stage just before it ended rolled back. */
-  endsAsRollingBack: second,
+  endsAsRollingBack: since('0.2.0'),
   /** Before 0.2.0, a resumed rollout still reported its failure. */
-  movesWhileRetrying: second,
+  movesWhileRetrying: since('0.2.0'),
 
   /** Before 0.3.0, a rollout did not note whose records name its migrations. */
-  tracksRecords: third,
+  tracksRecords: since('0.3.0'),
   /** Before 0.3.0, a paused member appeared to soak or finalize. */
-  reportsPausedMembers: third,
+  reportsPausedMembers: since('0.3.0'),
   /** Before 0.3.0, a pause did not delay a rollback. */
-  pausesRollback: third,
+  pausesRollback: since('0.3.0'),
   /** Before 0.3.0, a rollback did not name the failed member that it waited for. */
-  namesFailedObstacle: third,
+  namesFailedObstacle: since('0.3.0'),
   /** Before 0.3.0, the stage was `finalizing` as soon as one member was. */
-  keepsSlotWhileMoving: third,
+  keepsSlotWhileMoving: since('0.3.0'),
   /** Before 0.3.0, a restarted rollout counted as failed while it found its members. */
-  movesWhileFinding: third,
+  movesWhileFinding: since('0.3.0'),
   /** Before 0.3.0, a late report of a resumed failure counted as a new failure. */
-  ignoresResumedFailure: third,
+  ignoresResumedFailure: since('0.3.0'),
 
   /** Before 0.4.0, the second step began despite a rollback of all members. */
-  rollsBackSecondStep: fourth,
+  rollsBackSecondStep: since('0.4.0'),
   /** Before 0.4.0, an earlier resume restarted a member after its rollback. */
-  dropsRetryAtRollback: fourth,
+  dropsRetryAtRollback: since('0.4.0'),
   /** Before 0.4.0, a member's report of a cancelled rollback was ignored. */
-  receivesCancel: fourth,
+  receivesCancel: since('0.4.0'),
 
   /** Before 0.6.0, a stopped member stayed down until its cutover was approved. */
-  approvesBeforeStop: fifth,
+  approvesBeforeStop: since('0.6.0'),
   /** Before 0.6.0, a stopped member's cutover waited for the rest of the group. */
-  bringsStoppedMemberBack: fifth,
+  bringsStoppedMemberBack: since('0.6.0'),
   /** Before 0.6.0, a rollback had the health rules of a migration, and a fixed order. */
-  rollsBackUnhealthyGroup: fifth,
+  rollsBackUnhealthyGroup: since('0.6.0'),
   /** Before 0.6.0, a member's own rollback was attributed to a later requester. */
-  keepsOwnRollback: fifth,
+  keepsOwnRollback: since('0.6.0'),
 
   /** Before 0.6.0 (0764423), a failed member was started again without a slot. */
-  leavesFailedMember: (state: ReplayedRules): boolean => !state.restartsFailedMember,
+  leavesFailedMember: since('0.6.0 b'),
   /** Before 0.6.0 (0764423), a restarted rollout kept waiting for a failed member. */
-  takesFailureAsFound: (state: ReplayedRules): boolean => !state.awaitsFailedMember,
+  takesFailureAsFound: since('0.6.0 c'),
   /** Before 0.8.0, a rollout that could not begin waited for ever. */
-  endsIfBlocked: (state: ReplayedRules): boolean => !state.staysBlocked,
+  endsIfBlocked: since('0.8.0'),
   /** Before 0.8.0, a finalize could run while another member was down. */
-  finalizesAfterCutover: (state: ReplayedRules): boolean => !state.staysBlocked,
+  finalizesAfterCutover: since('0.8.0'),
   /** Before 0.9.0, a rollout briefly reported a soak after its last member was finalized. */
-  endsAsFinalizing: (state: ReplayedRules): boolean => !state.soaksAfterLastMember,
+  endsAsFinalizing: since('0.9.0'),
   /** Before 0.10.0, a pause and a member's trouble were neither notified nor sent to the fleet. */
-  showsWaits: (state: ReplayedRules): boolean => !state.hidesWaits,
+  showsWaits: since('0.10.0'),
   /** Before 0.10.0, another migration's open record kept a rollout waiting past its deadline. */
-  isBlockedByOthers: (state: ReplayedRules): boolean => !state.hidesWaits,
+  isBlockedByOthers: since('0.10.0'),
   /** Before 0.10.0, a finalize overlooked a stop that its member had not reported yet. */
-  expectsStop: (state: ReplayedRules): boolean => !state.hidesWaits,
+  expectsStop: since('0.10.0'),
   /** Before 0.10.0, a refused finalize was still shown after its member was skipped. */
-  forgetsRefusalAtSkip: (state: ReplayedRules): boolean => !state.hidesWaits,
+  forgetsRefusalAtSkip: since('0.10.0'),
   /** Before 0.12.0, a cluster, its members and its fleet each notified of the same problem. */
-  notifiesOnce: (state: ReplayedRules): boolean => state.isUnattended,
+  notifiesOnce: since('0.12.0'),
   /** Before 0.12.0, no member repeated a failed start. */
-  knowsRepeatedStarts: (state: ReplayedRules): boolean => state.isUnattended,
+  knowsRepeatedStarts: since('0.12.0'),
   /** Before 0.12.0, only an operator gave up a member that was replaced. */
-  givesUpReplaced: (state: ReplayedRules): boolean => state.isUnattended,
+  givesUpReplaced: since('0.12.0'),
+  /** Before 0.13.0, a pause had no author, and the advice was a plain resume. */
+  givesAccount: since('0.13.0'),
+  /** Before 0.13.0, the advice for a replaced server was to start it, and to enroll again. */
+  advisesOnSuccessor: since('0.13.0'),
+  /** Before 0.13.0, only a second step waited for a slot. */
+  runsWithoutSlot: since('0.13.0'),
+  /** Before 0.13.0, a member that was found stopped stayed down until an approval. */
+  restartsUnapproved: since('0.13.0'),
+  /** Before 0.13.0, the record of a member that had reported early was overlooked. */
+  notesEveryRecord: since('0.13.0'),
+  /** Before 0.13.0, only `rescueAfterSeconds` led to a rescue, and only its end was reported. */
+  rescuesByDefault: since('0.13.0'),
+  /** Before 0.13.0, a rollback was notified twice if its migration was started again at its end. */
+  notifiesRollbackOnce: since('0.13.0'),
 
   /** Before 0.12.0, a silent machine's member was not named as a voter that Vault keeps. */
   namesDeadVoter: (): boolean => patched('unattended'),
@@ -127,9 +138,9 @@ export const rules = {
   /** Before 0.2.0, a member that was already at its target failed the preflight. */
   skipsMigratedMember: (): boolean => patched('moved-already'),
   /** Before 0.2.0, a member whose record had ended was treated as continuing. */
-  awaitsRecalledMember: (): boolean => patched('recalled-member-ends'),
+  awaitsEndedMember: (): boolean => patched('recalled-member-ends'),
   /** Before 0.6.0 (0764423), a retry began an ended migration anew. */
-  recallsAgain: (): boolean => patched('recall-is-retried'),
+  rereadsOutcome: (): boolean => patched('recall-is-retried'),
   /** Before 0.5.0, `abandon` waited for the pinned configuration. */
   abandonsUnread: (): boolean => patched('abandon-unread'),
   /** Before 0.5.0, a cluster did not notice that its fleet had ended or skipped it. */
@@ -166,30 +177,31 @@ export const rules = {
   knowsRebuilt: (): boolean => patched('visible-waits'),
 };
 
-/** Sets the stored fields. Call it before each decision, because a replay may have ended. */
-export function chooseRules(state: ReplayedRules): void {
-  state.hasOldRules = !patched('cluster-rules-2');
-  chooseReportRules(state);
-  state.hasFourthRules = !patched('cluster-rules-5');
-  state.restartsFailedMember = !patched('failed-member-waits');
-  state.awaitsFailedMember = !patched('failed-member-is-found');
-  state.staysBlocked = !patched('blocked-rollout-ends');
-  state.soaksAfterLastMember = !patched('ends-as-finalizing');
-  state.hidesWaits = !patched('visible-waits');
-  state.isUnattended = patched('unattended');
+/** Call it before each decision, because a replay may have ended. */
+export function chooseRules(state: Whole): void {
+  state.ruleSets = {
+    '0.2.0': patched('cluster-rules-2'),
+    '0.3.0': patched('cluster-rules-3'),
+    '0.4.0': patched('cluster-rules-4'),
+    '0.6.0': patched('cluster-rules-5'),
+    '0.6.0 b': patched('failed-member-waits'),
+    '0.6.0 c': patched('failed-member-is-found'),
+    '0.8.0': patched('blocked-rollout-ends'),
+    '0.9.0': patched('ends-as-finalizing'),
+    '0.10.0': patched('visible-waits'),
+    '0.12.0': patched('unattended'),
+    '0.13.0': patched('nodes-come-back'),
+  };
 }
 
-/**
- * Sets the stored fields of the rules that apply to a member's report, as {@link chooseRules} does
- * before a decision.
- */
-export function chooseReportRules(state: ReplayedRules): void {
-  state.hasSecondRules = !patched('cluster-rules-3');
-  state.hasThirdRules = !patched('cluster-rules-4');
+/** The same for the rules that apply to a report. */
+export function chooseReportRules(state: Whole): void {
+  state.ruleSets = {
+    ...state.ruleSets,
+    '0.3.0': patched('cluster-rules-3'),
+    '0.4.0': patched('cluster-rules-4'),
+  };
 }
-
-/** The name in earlier releases. @public */
-export const chooseThirdRules: typeof chooseReportRules = (state) => chooseReportRules(state);
 
 /**
  * Marks a check of the group that an earlier release has decided on, while its history is replayed.
@@ -220,3 +232,6 @@ function withoutProgram(seen: SeenMember): SeenMember {
     raft: { ...raft, members: members.map(({ healthy: _healthy, ...peer }) => peer) },
   };
 }
+
+/** The name in earlier releases. @public */
+export const chooseThirdRules: typeof chooseReportRules = (state) => chooseReportRules(state);

@@ -2,12 +2,21 @@
 import { totalEffect, type WithEffect } from '../../core/migration/compaction.ts';
 import type { ClusterStanding, ClusterStatus, RolloutWaiting } from '../messages.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
+import { clusterAccounts } from './accounts.ts';
 import { attentionOf } from './attention.ts';
 import { departedOf, departureAdvice } from './departure-advice.ts';
-import { canBeSkipped, canGoBack, isRetrying, isWaitingPaused, memberStatus } from './members.ts';
-import { isOver, outcomeOf, rollsBackAll } from './stages.ts';
+import {
+  canBeSkipped,
+  canGoBack,
+  isRetrying,
+  isWaitingPaused,
+  memberEffect,
+  memberStatus,
+} from './members.ts';
+import { isOver, outcomeOf, rollsBackAll } from './parts/stages.ts';
 import { goingBack, isChecked, membersAt, rolloutOf, stageOf, type ClusterState } from './state.ts';
 
+/** @public */
 export {
   cleanupText,
   deletedOf,
@@ -17,18 +26,20 @@ export {
 } from './departure-advice.ts';
 
 export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus {
-  const { members, order, refusals, paused, bytesPerSecond } = state;
+  const { order, refusals } = state.checks;
+  const { paused, bytesPerSecond } = state.controls;
   const { missing } = state.log;
   if (state.rollout === null && missing) throw new Error(`${missing.reason}. ${missing.remedy}`);
   return {
     rollout: rolloutOf(state),
     stage: stageOf(state, nowMs),
-    members: members.map(memberStatus),
+    members: state.members.map(memberStatus),
     order: [...order],
     waiting: shownWait(state),
     refusals: [...refusals],
     paused,
-    ...(state.heldBy && { heldBy: state.heldBy }),
+    ...(state.controls.heldBy && { heldBy: state.controls.heldBy }),
+    accounts: clusterAccounts(state),
     bytesPerSecond,
     actions: actionsOf(state),
     outcome: outcomeOf(state),
@@ -62,9 +73,9 @@ export function stoppedRemedy(state: ClusterState): string {
 }
 
 function refusalOf(state: ClusterState): Pick<ClusterStatus, 'finalizeRefusal'> {
-  const { finalizeRefusal } = state;
-  if (finalizeRefusal === undefined || isOver(state)) return {};
-  const { reason, remedy, code, atMs } = finalizeRefusal;
+  const { refusal } = state.finalizing;
+  if (refusal === undefined || isOver(state)) return {};
+  const { reason, remedy, code, atMs } = refusal;
   return { finalizeRefusal: { reason, remedy, code, atMs } };
 }
 
@@ -77,8 +88,10 @@ export function clusterStanding(state: ClusterState, isIdle: boolean): ClusterSt
   return {
     waitsFor: kind === 'failed' && holdsLeader(state) ? 'step-downs' : kind,
     isRollingBack: rollsBackAll(state),
-    mayFinalize: membersAt(state, 'soaking').some(({ final }) => final === null),
-    ...(state.finalizeRefusal?.repeatsFor === null && { refusedMs: state.finalizeRefusal.atMs }),
+    mayFinalize: membersAt(state, 'soaking').some(({ ordered }) => ordered.final === null),
+    ...(state.finalizing.refusal?.repeatsFor === null && {
+      refusedMs: state.finalizing.refusal.atMs,
+    }),
     undecided: membersAt(state, 'failed', 'rolled-back').map(({ spec, migrationId }) => ({
       member: spec.member,
       migrationId,
@@ -93,7 +106,7 @@ export function holdsLeader(state: ClusterState): boolean {
 }
 
 export function clusterEffect({ members }: ClusterState): WithEffect {
-  return totalEffect(members.map(({ report }) => report));
+  return totalEffect(members.map(memberEffect));
 }
 
 /**
@@ -115,19 +128,20 @@ export function waitingOf(state: ClusterState): RolloutWaiting | null {
 
 /** Whether a rollback can answer "no" to an approval that comes before the first stop. */
 export function mayDecline(state: ClusterState): boolean {
-  return state.approvedBy === null && membersAt(state, 'pending').length > 0;
+  return state.controls.approvedBy === null && membersAt(state, 'pending').length > 0;
 }
 
 function actionsOf(state: ClusterState): string[] {
-  if (isOver(state) || state.abandon !== null) return [];
-  const { members, paused } = state;
+  if (isOver(state) || state.controls.abandon !== null) return [];
+  const { members } = state;
+  const { paused } = state.controls;
   const isUndecided = membersAt(state, 'failed', 'rolled-back').length > 0;
-  const stands = paused || isUndecided || state.needsSlot || members.some(isWaitingPaused);
+  const stands = paused || isUndecided || state.fleet.needsSlot || members.some(isWaitingPaused);
   const isChecking = !isChecked(state) && membersAt(state, 'moving').length === 0;
   return [
     ...(paused ? [] : ['pause']),
     ...(stands || isChecking || state.waiting?.kind === 'failed' ? ['resume'] : []),
-    ...(state.approvedBy === null ? ['approve'] : []),
+    ...(state.controls.approvedBy === null ? ['approve'] : []),
     ...(members.some(canBeSkipped) || departedOf(state).length > 0 ? ['skip'] : []),
     ...(members.some(canGoBack) || mayDecline(state) ? ['rollback'] : []),
     ...(membersAt(state, 'soaking').length > 0 ? ['complete'] : []),

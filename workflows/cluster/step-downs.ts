@@ -6,7 +6,8 @@ import { overrideText } from '../../core/migration/overrides.ts';
 import { hasTrait } from '../../core/raft/programs.ts';
 import { waitFor } from '../shared/actions.ts';
 import type { ClusterAction } from './action.ts';
-import { siteTermsOf, type ClusterState, type TransferRound } from './state.ts';
+import type { TransferRound } from './parts/transfer.ts';
+import { siteTermsOf, type ClusterState } from './state.ts';
 
 export const mostStepDowns = 2;
 
@@ -29,7 +30,8 @@ function roundOf({ transfer }: ClusterState, { from, isRollback }: Leader): Tran
 export function stepDownsOf(state: ClusterState, leader: Leader): number {
   const round = roundOf(state, leader);
   if (round === null) return 0;
-  const raft = state.group?.members.find(({ member }) => member === leader.from)?.raft ?? null;
+  const raft =
+    state.checks.group?.members.find(({ member }) => member === leader.from)?.raft ?? null;
   const tookEffect = hasTrait(raft, 'hidesTerm')
     ? state.transfer.problem === null
     : raft?.term !== round.term;
@@ -61,13 +63,4 @@ export function whileHeld(state: ClusterState, leader: Leader): ClusterAction | 
     ? `${repair}; to roll back the leader as it is, with no writes until it is back, resume with "--allow stop-leader"`
     : `${repair}; stopping the leader would fail all writes meanwhile, so roll back, ${overrideText('stop-leader')}`;
   return waitFor({ kind: 'failed', reason, remedy });
-}
-
-/** A resume allows two more, unless the leader may now be stopped instead. */
-export function endHold(state: ClusterState): void {
-  const { round, ...transfer } = state.transfer;
-  if (round?.isHeld !== true) return;
-  state.transfer = mayStopLeader(state)
-    ? { ...transfer, round: { ...round, isHeld: false } }
-    : transfer;
 }

@@ -12,7 +12,8 @@ import { membersAt, type ClusterState } from './state.ts';
 
 /** Null once a check has found all soaking members in the group. */
 export function untilUnsealed(state: ClusterState, nowMs: number): ClusterAction | null {
-  if (state.unsealed === undefined || state.unsealed === soakingText(state)) return null;
+  if (state.checks.unsealed === undefined || state.checks.unsealed === soakingText(state))
+    return null;
   const group = freshCheck(state, nowMs);
   const refusals = group === null ? [] : refusalsOfSoaking(state, group);
   return refusals.length === 0 ? { do: 'check-group' } : untilHealthy(state, refusals, nowMs);

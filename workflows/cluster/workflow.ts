@@ -23,46 +23,67 @@ import {
 import { carryOut, waitingSince } from '../shared/actions.ts';
 import { keepShown } from '../shared/attributes.ts';
 import { AuditLog } from '../shared/audit-log.ts';
-import { areAnswered, beginKeeping, beginRecall, isKept, keepStored } from '../shared/kept-run.ts';
 import { keepNotifying, waitEvent, type NoticeEvent } from '../shared/notices.ts';
 import { Outbox } from '../shared/outbox.ts';
 import { applyRequest, refuse } from '../shared/requests.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
+import {
+  areAnswered,
+  beginReading,
+  beginStoring,
+  keepStored,
+  wasStored,
+} from '../shared/stored-run.ts';
 import type { ClusterAction } from './action.ts';
 import { clusterActions } from './actions.ts';
 import { attentionOf, isFollowed, needBehindWait, ownWaits } from './attention.ts';
 import { clusterLine, startLine } from './audit-lines.ts';
-import { noteWait } from './blocked.ts';
 import { watchDepartures } from './departures.ts';
-import { keptCluster, recall } from './earlier-run.ts';
-import { presentClusterState, type FirstClusterState } from './earlier-state.ts';
-import { isDown, isOpen } from './members.ts';
+import { presentClusterState, type HandedOver } from './earlier-state.ts';
+import { askAtOnce } from './member/contact.ts';
+import { isGone } from './member/removal.ts';
+import { isDown, isOpen, memberStatus } from './members.ts';
 import { readMembership } from './membership.ts';
 import { MemberMigrations } from './migrations.ts';
 import { nextAction } from './next-action.ts';
+import { takeOverCheck } from './parts/checks.ts';
+import { noteWait } from './parts/early-end.ts';
+import { requireSlot } from './parts/fleet-link.ts';
+import { rescueByDefault } from './parts/rescues.ts';
+import {
+  becomeEnded,
+  becomeRecording,
+  endReasonOf,
+  isOver,
+  outcomeOf,
+  rollbackOf,
+} from './parts/stages.ts';
 import { reportProblems } from './problems.ts';
 import { reportToFleet } from './reports.ts';
 import { cancelCluster, clusterRequests, serveCluster, type ClusterLog } from './requests.ts';
-import { chooseRules, rules, withRules } from './rules.ts';
-import { areFound, endReasonOf, isOver, outcomeOf, rollbackOf } from './stages.ts';
-import { ClusterState, rolloutOf, stageOf, unreadRollout } from './state.ts';
+import { chooseRules, rules } from './rules.ts';
+import { ClusterState, rolloutOf, showWait, stageOf, unreadRollout } from './state.ts';
 import { clusterEffect, clusterStanding, departureOf, holdsLeader, waitingOf } from './status.ts';
+import { readStored, storedCluster } from './stored-run.ts';
 
 export async function migrateCluster(
-  request: MigrateClusterRequest | { readonly state: ClusterState | FirstClusterState },
+  request: MigrateClusterRequest | { readonly state: HandedOver },
 ): Promise<MigrateClusterResult> {
   const state =
     'state' in request ? presentClusterState(request.state) : new ClusterState(request, Date.now());
   chooseRules(state);
-  if ('rollout' in request) takeSigned(state, request);
-  state.group &&= withRules(state.group);
-  if ('rollout' in request) beginRecall(state);
+  if ('rollout' in request) {
+    takeSigned(state, request);
+    if (request.needsSlot === true && rules.runsWithoutSlot(state)) requireSlot(state);
+    if (request.rescues !== false && rules.rescuesByDefault(state)) rescueByDefault(state);
+    beginReading(state);
+  } else takeOverCheck(state);
   const log: ClusterLog = new AuditLog(
     state,
     (asked) => applyRequest(state, clusterRequests, asked),
-    () => isKept(state) || isOver(state),
+    () => wasStored(state) || isOver(state),
   );
-  const isStored = keepStored(state, () => keptCluster(state));
+  const isStored = keepStored(state, () => storedCluster(state));
   // Requests may have arrived with the start, but the start's line comes first.
   const { firstExecutionRunId: runId } = workflowInfo();
   if (state.rollout !== null) log.add(startLine(state, runId));
@@ -82,12 +103,12 @@ async function migrate(
   const isReported = reportToFleet(state, outbox);
   const isShown = showCluster(state);
   const isTold = notifyAbout(state);
-  void recall(state);
+  void readStored(state);
   void readMembership(state);
   void watchDepartures(state, log);
   const { firstExecutionRunId: runId } = workflowInfo();
   // An earlier run would have been told that a migration was terminated.
-  for (const member of state.members.filter(isOpen)) member.contact.sinceMs = 0;
+  for (const member of state.members.filter(isOpen)) askAtOnce(member.contact);
 
   let isWaiting = false;
   setHandler(clusterStandingQuery, () =>
@@ -96,7 +117,7 @@ async function migrate(
   let outcome: RolloutOutcome | null = null;
   while (outcome === null) {
     chooseRules(state);
-    beginKeeping(state);
+    beginStoring(state);
     const action = nextAction(state, Date.now());
     show(state, action, Date.now());
     isWaiting = 'waiting' in action;
@@ -108,11 +129,11 @@ async function migrate(
   }
 
   // It ends once that is recorded, even if that takes days. It accepts no more requests meanwhile.
-  const closing = { reason: whyEnded(state), wereFound: areFound(state) };
-  state.lifecycle = { is: 'recording', ...closing };
-  state.waiting = null;
-  if (state.refusal !== undefined) {
-    const actual = `it was started with another input: ${state.refusal.difference}`;
+  const reason = whyEnded(state);
+  becomeRecording(state, reason);
+  showWait(state, null);
+  if (state.takeover.conflict !== undefined) {
+    const actual = `it was started with another input: ${state.takeover.conflict.difference}`;
     // Its requests have taken no effect, and must not count for the run that has the id.
     log.add(clusterLine(state, { action: 'refuse-start', reason: actual, key: runId }));
     await condition(() => log.isWritten && isStored() && migrations.areDelivered);
@@ -121,21 +142,25 @@ async function migrate(
   if (outcome === 'abandoned') {
     for (const member of state.members.filter(isOpen)) await migrations.release(member);
   }
-  const why = closing.reason === null ? '' : `: ${closing.reason}`;
+  const why = reason === null ? '' : `: ${reason}`;
   const end = `${(state.rollout ?? unreadRollout(state)).rolloutId}: ${outcome}${why}`;
   log.add(clusterLine(state, { action: 'end', reason: end, key: runId }));
   await condition(() => log.isWritten && isStored());
-  state.lifecycle = { is: 'ended', outcome, ...closing };
+  becomeEnded(state, outcome);
   await condition(() => migrations.areDelivered && isReported() && isShown() && isTold());
   if (!areAnswered(state)) await condition(() => areAnswered(state));
   const members = state.members.map(({ spec, stage }) => [spec.member, stage] as const);
-  return { outcome, reason: closing.reason, members: Object.fromEntries(members) };
+  return { outcome, reason, members: Object.fromEntries(members) };
 }
 
 function whyEnded(state: ClusterState): string | null {
-  if (state.refusal !== undefined) return null;
-  const { givenUp } = state.members.find((one) => one.givenUp) ?? {};
-  return (state.abandon ?? rollbackOf(state) ?? givenUp)?.reason ?? state.gaveUp ?? null;
+  if (state.takeover.conflict !== undefined) return null;
+  const givenUp = state.members.find((one) => isGone(one))?.removal.givenUpAsGone;
+  return (
+    (state.controls.abandon ?? rollbackOf(state) ?? givenUp)?.reason ??
+    state.earlyEnd.reason ??
+    null
+  );
 }
 
 /** Sets the status that is shown while `action` is carried out. */
@@ -148,7 +173,7 @@ function show(state: ClusterState, action: ClusterAction, nowMs: number): void {
   const hidesFailure =
     state.waiting?.kind === 'failed' && ['paused', 'window'].includes(waiting.kind);
   if (hidesFailure && holdsLeader(state) && rules.keepsShowingHold()) return;
-  state.waiting = { ...waiting, sinceMs: waitingSince(state.waiting, waiting, nowMs) };
+  showWait(state, { ...waiting, sinceMs: waitingSince(state.waiting, waiting, nowMs) });
 }
 
 /** @returns whether the present event has been notified */
@@ -182,13 +207,13 @@ function notifyAbout(state: ClusterState): () => boolean {
   const subject = workflowInfo().workflowId;
   const defers = (): boolean => rules.notifiesOnce(state) && state.rollout !== null;
   reportProblems(state);
-  return keepNotifying((state.notified ??= {}), { topic: 'run', subject, event, defers });
+  return keepNotifying(state.notices.events, { topic: 'run', subject, event, defers });
 }
 
 function effectLines(state: ClusterState): string[] {
-  const ofMembers = state.members.flatMap(({ spec, report, stage, reason }) => {
+  const ofMembers = state.members.map(memberStatus).flatMap(({ member, report, stage, reason }) => {
     const text = stage === 'finalized' && report === null ? reason : effectText(report?.effect);
-    return text === null ? [] : `${spec.member}: ${text}`;
+    return text === null ? [] : `${member}: ${text}`;
   });
   return [totalEffectText(clusterEffect(state).effect) ?? [], ofMembers].flat();
 }
@@ -198,7 +223,7 @@ function showCluster(state: ClusterState): () => boolean {
     if (departureOf(state) !== null) return { QuorumshiftState: 'waiting-failed' };
     const waiting = waitingOf(state);
     const stage = stageOf(state, Date.now());
-    const isPaused = state.paused && waiting?.kind === 'member' && rules.listsPause();
+    const isPaused = state.controls.paused && waiting?.kind === 'member' && rules.listsPause();
     const { attention } =
       rules.showsWaits(state) && state.log.problem === null ? attentionOf(state) : {};
     const kind = isPaused ? 'paused' : (attention ?? waiting)?.kind;

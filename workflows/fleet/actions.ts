@@ -8,7 +8,7 @@ import { untilNews } from '../shared/wait-for-event.ts';
 import { readWindow } from '../shared/windows.ts';
 import { fleetLine } from './audit-lines.ts';
 import { FleetCluster } from './clusters.ts';
-import { recall } from './earlier-run.ts';
+import { readStored } from './stored-run.ts';
 import type { FleetActions } from './next-action.ts';
 import type { FleetLog } from './requests.ts';
 import { countEnded, endCluster, skipBlocked, startAgain } from './results.ts';
@@ -23,6 +23,7 @@ import {
   noteEnded,
   passPosition,
   sendOrder,
+  wavesOf,
   type Candidate,
   type FleetState,
 } from './state.ts';
@@ -48,9 +49,9 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
     const { fresh, startedMs } = await untilStored(state, () =>
       storeCalls().openRollout({ fleet, rolloutId, snapshot, dueMs }),
     );
-    if (state.keeping !== undefined) await recall(state);
+    if (state.storing !== undefined) await readStored(state);
     // A start line after the end would say that the abandon was undone.
-    if (state.keeping !== undefined && state.abandon !== undefined) return;
+    if (state.storing !== undefined && state.abandon !== undefined) return;
     state.opening = fresh ? { is: 'fresh' } : { is: 'adopting', from: 0 };
     state.startedMs = startedMs;
     log.add(fleetLine(state, { by: resume?.by ?? requestedBy, action: 'start', reason: '' }));
@@ -82,10 +83,11 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
       if (state.skip.includes(one.cluster)) continue;
       const member = add(state, one);
       startAgain(state, member);
-      if (state.keeping === undefined) continue;
+      if (state.storing === undefined) continue;
       member.reason = 'its workflow is gone, and starts again when the fleet continues';
-      // Its member may be out of service, so it gets the first slot.
-      if (moving.includes(clusterWorkflowId(one.cluster))) member.lost = 1;
+      if (!moving.includes(clusterWorkflowId(one.cluster))) continue;
+      // An operator has answered this loss with a resume, so the next one is a first loss again.
+      Object.assign(member, { lost: rules.putsDownNodesFirst(state) ? 0 : 1, mayBeDown: true });
     }
     if (state.opening.is === 'adopted') state.opening = { ...state.opening, lostFrom: next };
   },
@@ -165,11 +167,29 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
     await Promise.all(named(state, clusters).map(retryOne));
   },
 
+  async restart({ state, rollouts }, { clusters }) {
+    const restartOne = async (member: FleetCluster): Promise<void> => {
+      Object.assign(member, {
+        retry: false,
+        rollingBack: false,
+        slotMs: null,
+        standing: 'under-way',
+      });
+      if (member.absent) return rollouts.start(member, { needsSlot: true });
+      // Only so that it is told from the reports of the failure.
+      nameSlot(member);
+      sendOrder(state, member, { order: 'resume', needsSlot: true });
+    };
+    await Promise.all(named(state, clusters).map(restartOne));
+  },
+
   async 'begin-second-step'({ state }, { clusters }) {
     for (const member of named(state, clusters)) {
       Object.assign(member, { standing: 'under-way', slotMs: Date.now() });
       nameSlot(member);
       sendOrder(state, member, { order: 'next-step' });
+      if (member.isUnapproved) sendOrder(state, member, { order: 'approve' });
+      member.isUnapproved = undefined;
     }
   },
 
@@ -256,20 +276,24 @@ async function readPage(
 
 /** The clusters that have one of these runs, if it is of this rollout. */
 function begunAmong(
-  { request }: FleetState,
+  state: FleetState,
   clusters: readonly Candidate[],
   runs: readonly RunAnswer[],
 ): Candidate[] {
-  const ours = runs.filter(({ rolloutId }) => rolloutId === request.rolloutId);
+  const ours = runs.filter(({ rolloutId }) => rolloutId === state.request.rolloutId);
   const ids = new Set(ours.map(({ workflowId }) => workflowId));
-  return clusters.filter(({ cluster }) => ids.has(clusterWorkflowId(cluster)));
+  // The fleet begins no cluster beyond its last wave, so somebody else has.
+  const end = wavesOf(state).at(-1)?.to ?? 0;
+  return clusters
+    .filter(({ cluster }) => ids.has(clusterWorkflowId(cluster)))
+    .filter(({ position }) => position < end || !rules.approvesOnlyByWave());
 }
 
 function add(state: FleetState, { cluster, hosts, position }: Candidate): FleetCluster {
   passPosition(state, position);
   state.begun += 1;
   // A cluster that was rolling back continues before any other, as if it had begun last.
-  const begun = state.begun + (state.earlier?.rollingBack.includes(cluster) ? state.total : 0);
+  const begun = state.begun + (state.stored?.rollingBack.includes(cluster) ? state.total : 0);
   const member = new FleetCluster({ cluster, hosts, position, begun }, Date.now());
   state.clusters = [...state.clusters, member];
   return member;

@@ -7,6 +7,7 @@ import { commandName } from '../../core/view/run-view.ts';
 import { lastingMs, waitRuleOf } from '../../core/view/waits.ts';
 import type { Attention, RolloutWaiting } from '../messages.ts';
 import { adviceFor } from '../shared/problems.ts';
+import { holdAdvice } from './accounts.ts';
 import { isPaused, isUnread, type FleetCluster, type Stall } from './clusters.ts';
 import { rules } from './rules.ts';
 import { clustersAt, deadlineMsOf, isHeld, isResumed, notify, type FleetState } from './state.ts';
@@ -48,9 +49,8 @@ function stallOf(state: FleetState, member: FleetCluster): Attention | null {
     return { kind: 'health', reason, remedy, next, sinceMs };
   }
   if (standing === 'failed' || standing === 'ended' || !isPaused(member)) return null;
-  const next = `quorumshift fleet resume ${fleet}`;
-  const remedy = `end the pause with "${next}"`;
-  return { kind: 'paused', reason: 'an operator paused it', remedy, next, sinceMs };
+  const advice = holdAdvice(state, [member]);
+  return { kind: 'paused', ...advice, remedy: `end the pause with "${advice.next}"`, sinceMs };
 }
 
 /** A wait that only follows from failed clusters has been notified with them (OPS-18). */
@@ -61,7 +61,8 @@ export function notifyOfWait(state: FleetState, { kind, reason, remedy }: Rollou
     kind === 'budget' ? allowsNoFailure(request.policy) : kind === 'failed' && !isOfStore;
   if (isKnown && rules.notifiesOnce(state)) return;
   const { answer = 'status' } = waitRuleOf(kind);
-  const { advice } = adviceFor(remedy, `quorumshift fleet ${commandName(answer)} ${request.fleet}`);
+  const plain = `quorumshift fleet ${commandName(answer)} ${request.fleet}`;
+  const { advice } = adviceFor(remedy, kind === 'stopped' ? holdAdvice(state).next : plain);
   const effect = kind === 'budget' ? 'begins no further cluster' : 'waits';
   notify(state, 'waiting', `The fleet ${request.fleet} ${effect}: ${reason}${advice}`);
 }
@@ -75,8 +76,8 @@ export function noteStalls(state: FleetState, nowMs: number): void {
     subject.stall = { ...subject.stall, isNotified: true };
     notify(state, 'waiting', `The fleet ${state.request.fleet} waits: ${text}`);
   };
-  const pause = `an operator paused it (run "quorumshift fleet resume ${state.request.fleet}")`;
-  note(state, state.paused && state.stopped === null ? pause : null);
+  const pause = state.paused && state.stopped === null ? holdAdvice(state) : null;
+  note(state, pause && `${pause.reason} (run "${pause.next}")`);
   for (const member of state.clusters) {
     // Its skip is notified instead.
     if (member.standing === 'foreign' && nowMs >= skipMs(state, member) && !isHeld(state)) continue;

@@ -2,13 +2,14 @@
  * The last report of each cluster of a fleet that has begun and not ended. A run that continues as
  * new hands them over in compact form, since thousands may be in their soak.
  */
+import type { Account } from '../../core/situation/answers.ts';
 import type { ClusterOrder, ClusterReport, ClusterStage, SentClusterReport } from '../messages.ts';
 import type { Unsigned } from '../shared/children.ts';
 
 export type Standing =
   /** Takes its machines' slots and one of the fleet's. */
   | 'under-way'
-  /** Its storage is migrated for good; its second step waits for a slot. */
+  /** Waits for a slot: for its second step, after a restart, or with its wave's approval. */
   | 'between-steps'
   | 'soaking'
   /** Has soaked as long as the policy says. */
@@ -44,6 +45,10 @@ export class FleetCluster {
   retry = false;
   /** Its workflow is not running, so it needs a start rather than a signal. */
   absent = false;
+  /** Its workflow is gone, and may have left a member stopped. */
+  mayBeDown?: true | undefined;
+  /** It was found before its wave was approved, and has not been sent the approval. */
+  isUnapproved?: true | undefined;
   /** Rolled back by the fleet. */
   rollingBack = false;
   /** Ordered to finalize, with its wave. */
@@ -62,6 +67,8 @@ export class FleetCluster {
   /** How often its workflow was gone without a report. */
   lost = 0;
   report: ClusterReport | null = null;
+  /** As in its last report. */
+  accounts?: readonly Account[] | undefined;
   heardMs: number;
   /** The reason for its state, if its own report gives none. */
   reason: string | null = null;
@@ -107,8 +114,13 @@ export function pack(member: FleetCluster, letters: number, isNeedy = false): Pa
       attention && { attention: { ...attention, reason: cut(attention.reason, 1_000) } };
     return { ...kept, report: { ...shortened(plain, letters), ...need } };
   }
-  const isIdle = standing === 'soaking' || standing === 'soaked';
-  return isIdle && !rollingBack && !finalizes && !counts && !member.hasRefused
+  const isIdle = (standing === 'soaking' || standing === 'soaked') && !member.isUnapproved;
+  return isIdle &&
+    !rollingBack &&
+    !finalizes &&
+    !counts &&
+    !member.hasRefused &&
+    !member.accounts?.length
     ? [position, cluster, begun, standing]
     : kept;
 }
@@ -158,12 +170,9 @@ const crossingMs = 15_000;
 /**
  * Whether it says that the cluster is halted, and was sent before the cluster learned of its slot.
  */
-function hasCrossed(
-  { standing, slotMs, namedSlotMs }: FleetCluster,
-  report: SentClusterReport,
-  nowMs: number,
-): boolean {
-  const said = standingOf(report);
+function hasCrossed(member: FleetCluster, report: SentClusterReport, nowMs: number): boolean {
+  const { standing, slotMs, namedSlotMs } = member;
+  const said = standingOf(member, report);
   if (report.slotMs === undefined || namedSlotMs === undefined) {
     return said === 'between-steps' && nowMs - (slotMs ?? -Infinity) < crossingMs;
   }
@@ -173,10 +182,12 @@ function hasCrossed(
   return isOlder && standing === 'under-way' && (said === 'between-steps' || said === 'failed');
 }
 
-function standingOf({ stage, waiting }: ClusterReport): Standing {
+function standingOf({ isUnapproved }: FleetCluster, { stage, waiting }: ClusterReport): Standing {
   // Refused before it began, or not to be rolled back: it waits for an operator, too.
   if (waiting?.kind === 'failed') return 'failed';
   if (waiting?.kind === 'slot') return 'between-steps';
+  // It must not keep a slot from the waves before its own.
+  if (waiting?.kind === 'wave-approval' && isUnapproved) return 'between-steps';
   const hasSoaked = stage === 'soaking' && waiting?.kind === 'finalize';
   return hasSoaked ? 'soaked' : standings[stage];
 }
@@ -191,17 +202,20 @@ export function takeReport(member: FleetCluster, sent: SentClusterReport, nowMs:
     slotMs: _,
     isBlocked,
     isDeleted,
+    accounts,
     hasGivenUp: _given,
     notifiesItself: _notifies,
     ...report
   } = sent;
   const { seq } = report;
   if (member.standing === 'ended' || (seq <= (member.report?.seq ?? 0) && seq !== 1)) return false;
-  const standing = hasCrossed(member, sent, nowMs) ? 'under-way' : standingOf(report);
+  const standing = hasCrossed(member, sent, nowMs) ? 'under-way' : standingOf(member, report);
   if (standing === 'failed' && member.standing !== 'failed') member.retry = false;
   Object.assign(member, { report, hosts, standing, heardMs: nowMs, absent: false, reason: null });
+  member.mayBeDown = undefined;
   member.isBlocked = isBlocked;
   member.isDeleted = isDeleted;
+  member.accounts = accounts;
   member.hasRefused =
     (report.stage === 'soaking' && report.waiting?.code !== undefined) || undefined;
   // Its second step needs a separate order to finalize.

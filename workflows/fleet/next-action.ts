@@ -3,9 +3,26 @@
  * rule that matches decides. Pure. The workflow carries out the action and asks again. status.ts
  * derives the reason for a wait from the same state.
  *
- * First it finds the clusters that an earlier run has begun (`toBegin`). Then clusters take their
- * steps as slots, windows, approvals and the failure budget allow (`toGoOn`), wave after wave,
- * until all have ended (`toEnd`).
+ * rule              applies when                         action               stage
+ * ----------------  -----------------------------------  -------------------  ------------
+ * nextAction        it is abandoned                      end                  ended
+ * toBegin           it starts, or a cluster has ended    open, adopt, record  unchanged
+ * toAdoptLost       it was interrupted                   adopt-lost           unchanged
+ * toEnd             no cluster is open or will begin     end                  ended
+ * toAsk             a cluster is silent                  ask                  unchanged
+ * isHeld            it is paused                         wait                 unchanged
+ *                   it is stopped                        wait                 stopped
+ * toRollBack        a rollback was requested             roll-back            rolling-back
+ * toRestart         a lost cluster may have a node down  restart              unchanged
+ * toGoOn            another rollout keeps a cluster      give-up              unchanged
+ * toFinalize        a wave has soaked (`per-wave`)       finalize             unchanged
+ * toRetry           a failed cluster was resumed         retry                unchanged
+ * toResumeDown      it has a node down, and no slot      restart              unchanged
+ * toGoOn            too many clusters have failed        wait                 budget-spent
+ *                   no window is open, or time is up     wait                 unchanged
+ * toTakeSecondStep  a begun cluster waits for a slot     begin-second-step    running
+ * toTakeFirstStep   an approved wave has a free slot     begin-wave, begin    running
+ * nextAction        all have begun, and none moves       wait                 finalizing
  */
 import { Slots, whoBegins, type PlannedWave } from '../../core/migration/fleet-plan.ts';
 import type { RolloutOutcome } from '../messages.ts';
@@ -19,6 +36,7 @@ import {
   deadlineMsOf,
   hasSpentBudget,
   isHeld,
+  isWaveApproved,
   lacksCanary,
   waveNumber,
   wavesOf,
@@ -48,6 +66,9 @@ export interface FleetActions {
   'give-up': { readonly clusters: readonly string[] };
   /** Started again, or resumed. */
   retry: { readonly clusters: readonly string[] };
+  /** Started again or resumed without a slot, to bring a stopped member back. */
+  restart: { readonly clusters: readonly string[] };
+  /** Gives a slot to clusters that wait for one. */
   'begin-second-step': { readonly clusters: readonly string[] };
   'begin-wave': { readonly wave: PlannedWave; readonly number: number };
   begin: { readonly clusters: readonly Candidate[] };
@@ -101,7 +122,7 @@ function toAdoptLost(state: FleetState, nowMs: number): FleetAction | null {
   const { opening, rollback } = state;
   const from = opening.is === 'adopted' ? opening.lostFrom : null;
   if (from === null || !rules.adoptsLostClusters(state)) return null;
-  const isDue = state.keeping !== undefined || rollback !== null || nowMs >= deadlineMsOf(state);
+  const isDue = state.storing !== undefined || rollback !== null || nowMs >= deadlineMsOf(state);
   return isDue ? { do: 'adopt-lost', from } : null;
 }
 
@@ -131,7 +152,9 @@ function silentUntilMs({ standing, heardMs, absent }: FleetCluster): number {
 }
 
 function toGoOn(state: FleetState, nowMs: number): FleetAction | null {
-  if (state.rollback !== null) return toRollBack(state);
+  if (state.rollback !== null) return toRollBack(state) ?? toRestart(state) ?? toResumeDown(state);
+  const restart = toRestart(state);
+  if (restart !== null) return restart;
   const blocked = clustersAt(state, 'foreign').filter((one) => nowMs >= skipMs(state, one));
   if (blocked.length > 0) return { do: 'give-up', clusters: namesOf(blocked) };
   const finalize = toFinalize(state, nowMs);
@@ -142,11 +165,31 @@ function toGoOn(state: FleetState, nowMs: number): FleetAction | null {
   const { window, request } = state;
   if (request.policy.windows.length > 0) {
     if (window === null || nowMs >= window.untilMs) return { do: 'read-window' };
-    if (!window.isOpen) return null;
+    // A cluster checks the window itself before it stops a member.
+    if (!window.isOpen) return rules.putsDownNodesFirst(state) ? toRetry(state) : null;
   }
   const retry = toRetry(state);
   if (retry !== null || hasSpentBudget(state)) return retry;
   return toTakeSecondStep(state) ?? toTakeFirstStep(state);
+}
+
+/**
+ * No limit delays a stopped member's way back (AVAIL-5). Its cluster counts as in progress until
+ * the member serves, and then waits for a slot.
+ */
+function toRestart(state: FleetState): FleetAction | null {
+  const lost = clustersAt(state, 'failed').filter(({ retry, mayBeDown }) => retry && mayBeDown);
+  if (lost.length === 0 || !rules.putsDownNodesFirst(state)) return null;
+  return toReadMachines(state, lost) ?? { do: 'restart', clusters: namesOf(lost) };
+}
+
+/** The same for a cluster that still runs, if its failure has left a node down. */
+function toResumeDown(state: FleetState): FleetAction | null {
+  const down = clustersAt(state, 'failed').filter(
+    ({ retry, absent, accounts = [] }) => retry && !absent && accounts.some(({ isDown }) => isDown),
+  );
+  if (down.length === 0 || !rules.putsDownNodesFirst(state)) return null;
+  return { do: 'restart', clusters: namesOf(down) };
 }
 
 function toRetry(state: FleetState): FleetAction | null {
@@ -154,7 +197,7 @@ function toRetry(state: FleetState): FleetAction | null {
   // The member of a cluster whose workflow is gone still moves, so that cluster keeps its slots.
   const lostFirst = failed.toSorted((a, b) => b.lost - a.lost);
   const again = whoBegins(rules.retriesLostFirst(state) ? lostFirst : failed, slotsOf(state));
-  if (again.length === 0) return null;
+  if (again.length === 0) return toResumeDown(state);
   return toReadMachines(state, again) ?? { do: 'retry', clusters: namesOf(again) };
 }
 
@@ -168,7 +211,7 @@ function toReadMachines(state: FleetState, chosen: readonly FleetCluster[]): Fle
   return { do: 'read-machines', position: unknown.position };
 }
 
-/** In reverse order of their start. Clusters in progress are paused until their turn. */
+/** Clusters that may have a node down go first, and the others in reverse order of their start. */
 function toRollBack(state: FleetState): FleetAction | null {
   const foreign = clustersAt(state, 'foreign');
   const open = clustersAt(state, 'under-way', 'between-steps', 'failed', 'soaking', 'soaked');
@@ -177,9 +220,13 @@ function toRollBack(state: FleetState): FleetAction | null {
   // A member continues its rollback without its cluster's workflow, and needs the slots for it.
   const keepsSlots = ({ rollingBack, absent }: FleetCluster): number =>
     Number(rollingBack && absent && rules.continuesLostRollback(state));
+  const isUrgent = ({ standing, mayBeDown }: FleetCluster): number =>
+    Number(rules.putsDownNodesFirst(state) && (standing === 'under-way' || mayBeDown === true));
   const next = open
     .filter(({ rollingBack, retry }) => !rollingBack || retry)
-    .toSorted((a, b) => keepsSlots(b) - keepsSlots(a) || b.begun - a.begun);
+    .toSorted(
+      (a, b) => keepsSlots(b) - keepsSlots(a) || isUrgent(b) - isUrgent(a) || b.begun - a.begun,
+    );
   // Without a bound, every run would read the machines of all clusters while the slots are taken.
   const near = next.filter(({ hosts }, n) => n < lookahead || hosts.length > 0);
   const slots = new Slots(limits, { underWay: going, soaking: 0 });
@@ -219,7 +266,13 @@ function toTakeSecondStep(state: FleetState): FleetAction | null {
   // It has soaked once: its wave is finalized only when all of it has done so again.
   const limits = { ...state.request.policy.concurrency, soaking: null };
   const slots = new Slots(limits, { underWay: clustersAt(state, 'under-way'), soaking: 0 });
-  const chosen = whoBegins(clustersAt(state, 'between-steps'), slots);
+  const number = waveNumber(state);
+  const wave = wavesOf(state)[number];
+  const isDue = (one: FleetCluster): boolean =>
+    !one.isUnapproved || (isWaveApproved(state, one) && one.position < (wave?.to ?? 0));
+  const chosen = whoBegins(clustersAt(state, 'between-steps').filter(isDue), slots);
+  if (wave && number >= state.announcedWaves && chosen.some(({ isUnapproved }) => isUnapproved))
+    return { do: 'begin-wave', wave, number };
   return chosen.length === 0 ? null : { do: 'begin-second-step', clusters: namesOf(chosen) };
 }
 
@@ -232,7 +285,9 @@ function toTakeFirstStep(state: FleetState): FleetAction | null {
     return { do: 'read-clusters', from: nextPage };
   }
   const inWave = candidates.filter(({ position }) => position < wave.to);
-  const unsoaked = clustersAt(state, 'under-way', 'between-steps', 'soaking').length;
+  const unsoaked = clustersAt(state, 'under-way', 'between-steps', 'soaking').filter(
+    ({ isUnapproved }) => !isUnapproved,
+  ).length;
   const most = lacksCanary(state) ? Math.max(0, 1 - unsoaked) : Infinity;
   const chosen = whoBegins(inWave, slotsOf(state)).slice(0, most);
   if (chosen.length === 0) return null;

@@ -2,10 +2,12 @@
 import { setHandler } from '@temporalio/workflow';
 
 import type { FleetPage } from '../../activities/messages/store.ts';
+import { authored, type Hold } from '../../core/migration/holds.ts';
 import { addOverrides, isStanding } from '../../core/migration/overrides.ts';
 import { clusterReportSignal, fleetStatusQuery } from '../messages.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
-import { untilKept } from '../shared/kept-run.ts';
+import { addHold, isSelective, liftHolds, requireNamed } from '../shared/holds.ts';
+import { untilRequestStored } from '../shared/stored-run.ts';
 import {
   refuse,
   serveUpdates,
@@ -13,6 +15,7 @@ import {
   type RequestTable,
 } from '../shared/requests.ts';
 import { storeCalls } from '../shared/store-calls.ts';
+import { fleetAccounts, ownAccount } from './accounts.ts';
 import { fleetLine } from './audit-lines.ts';
 import { isPaused, isUnread, type FleetCluster } from './clusters.ts';
 import { endCluster, isUnfollowed, receiveReport } from './results.ts';
@@ -37,13 +40,23 @@ export type FleetLog = AuditLog<PendingRequest<FleetRequests>>;
 const atOnce: readonly (keyof FleetRequests)[] = ['pause', 'stop', 'allow', 'throttle', 'abandon'];
 
 export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
-  pause: { apply: (state) => hold(state, () => (state.paused = true)) },
-  stop: {
-    apply: (state, { by, reason }) => hold(state, () => (state.stopped = { by, reason })),
-  },
+  pause: { apply: (state, { by, reason = '' }) => hold(state, { kind: 'paused', by, reason }) },
+  stop: { apply: (state, { by, reason }) => hold(state, { kind: 'stopped', by, reason }) },
   resume: {
-    apply: (state, { pauses = state.pauses, isThorough = false }) => {
-      if (state.pauses === pauses) resume(state, isThorough);
+    check: (state, given) => requireNamed(ownAccount(state), given),
+    apply: (state, given) => {
+      const { pauses = state.pauses, isThorough = false } = given;
+      if (state.pauses !== pauses || !liftHolds(state, given)) return;
+      state.liftsAll = !isSelective(given);
+      state.resumedMs = Date.now();
+      resume(state, isThorough);
+    },
+  },
+  continuePart: {
+    apply: (state, { part }) => {
+      const member = clusterNamed(state, part);
+      if (member?.standing !== 'failed' || !member.absent) return;
+      member.retry ||= state.rollback === null || member.rollingBack;
     },
   },
   approve: {
@@ -122,6 +135,8 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
     apply: (state, { by, reason }) => {
       if (state.rollback !== null && state.signed !== undefined) return;
       state.rollback = { by, reason };
+      state.liftsAll = true;
+      delete state.resumedMs;
       if (isHeld(state)) return;
       // Clusters in progress are paused until their turn.
       for (const member of clustersAt(state, 'under-way'))
@@ -142,7 +157,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
   abandon: {
     check: (state) => require(state, state.outcome === null, 'abandon', 'it must not have ended'),
     apply: (state, { by, reason }) => {
-      state.abandon ??= { by, reason };
+      state.abandon ??= authored({ by, reason }, Date.now());
       // A cluster that still waits for the pinned configuration has done nothing.
       for (const member of clustersAt(state, 'under-way')) {
         if (member.report !== null && !isUnread(member)) continue;
@@ -174,10 +189,17 @@ export function serveFleet(state: FleetState, log: FleetLog, isStored = () => tr
     accept: (request) => {
       const { name, given } = request;
       const reason = reasonOf(request);
-      const line = fleetLine(state, { by: given.by, action: name, reason, key: given.operationId });
+      const line = fleetLine(state, {
+        by: given.by,
+        action: name === 'continuePart' ? 'continue-part' : name,
+        reason,
+        key: given.operationId,
+      });
       log.accept(line, noted(state, request), { isAtOnce: atOnce.includes(name) });
     },
-    settle: (name) => untilKept(state, name, isStored),
+    isPaused: () => state.paused,
+    accounts: () => fleetAccounts(state),
+    settle: (name) => untilRequestStored(state, name, isStored),
   });
 }
 
@@ -215,8 +237,8 @@ function lacksApproval(state: FleetState, wave: number): boolean {
 /** Treats a cancellation as an emergency stop. Nothing is undone, and an operator decides. */
 export function cancelFleet(state: FleetState, log?: FleetLog): void {
   const stopped = { by: 'cancel', reason: 'the workflow was cancelled' };
-  hold(state, () => (state.stopped = stopped));
-  if (state.keeping !== undefined) log?.add(fleetLine(state, { ...stopped, action: 'stop' }));
+  hold(state, { kind: 'stopped', ...stopped });
+  if (state.storing !== undefined) log?.add(fleetLine(state, { ...stopped, action: 'stop' }));
   state.news += 1;
 }
 
@@ -224,12 +246,15 @@ function reasonOf({ name, given }: PendingRequest<FleetRequests>): string {
   if (name === 'throttle') return `${given.bytesPerSecond ?? 'no limit'}`;
   if (name === 'allow') return given.allow.join(', ');
   if (name === 'skip') return given.cluster;
+  if (name === 'continuePart') return given.part;
   return ['pause', 'stop', 'rollback', 'abandon'].includes(name) ? (given.reason ?? '') : '';
 }
 
-function hold(state: FleetState, set: () => void): void {
+function hold(state: FleetState, { kind, ...decision }: Hold): void {
   const wasHeld = isHeld(state);
-  set();
+  addHold(state, { kind, ...decision });
+  if (kind === 'stopped') state.stopped = decision;
+  else state.paused = true;
   state.pauses += 1;
   if (wasHeld) return;
   // Clusters in progress first, because each needs a signal, and all are sent at once.
@@ -249,7 +274,7 @@ function resume(state: FleetState, isThorough: boolean): void {
     const isLeft = isThorough ? isPaused(member) : member.report?.waiting?.kind === 'paused';
     const stands = wasHeld || isLeft;
     member.lost = 0;
-    if (member.standing === 'failed') member.retry = goes;
+    if (member.standing === 'failed') member.retry ||= goes;
     else if (stands && goes) sendOrder(state, member, { order: 'resume' });
   }
 }

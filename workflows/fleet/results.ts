@@ -68,6 +68,7 @@ export function loseCluster(state: FleetState, member: FleetCluster, reason: str
   if (member.standing === 'ended' || member.absent) return;
   const mayContinue = !member.rollingBack || rules.continuesLostRollback(state);
   const isFirst = member.lost === 0 && member.standing !== 'failed' && mayContinue;
+  if (member.standing === 'under-way' || member.standing === 'failed') member.mayBeDown = true;
   Object.assign(member, { lost: member.lost + 1, absent: true });
   if (isFirst) startAgain(state, member);
   else failCluster(state, member, reason);
@@ -115,7 +116,10 @@ function receiveEnd(
   }
   const isBack =
     member.rollingBack && (outcome !== 'abandoned' || !rules.failsAbandonedRollback(state));
-  const isDone = isBack || outcome === 'finalized' || outcome === 'partly';
+  // A cluster that was restarted without a slot may finish its rollback before its turn.
+  const isEarly =
+    state.rollback !== null && outcome === 'rolled-back' && rules.putsDownNodesFirst(state);
+  const isDone = isBack || isEarly || outcome === 'finalized' || outcome === 'partly';
   // At the deadline a cluster that has not been cut over rolls back.
   const isLate = outcome === 'rolled-back' && nowMs >= deadlineMsOf(state);
   if (isDone || isLate) {
@@ -125,5 +129,6 @@ function receiveEnd(
     return;
   }
   member.absent = true;
+  if (outcome === 'abandoned') member.mayBeDown = true;
   failCluster(state, member, `it ended ${outcome}: ${reason ?? 'by an operator'}`);
 }

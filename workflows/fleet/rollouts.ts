@@ -25,6 +25,7 @@ import {
   clusterNamed,
   deadlineMsOf,
   isHeld,
+  isWaveApproved,
   sendOrder,
   wavesOf,
   type FleetState,
@@ -38,7 +39,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
   readonly #starts = new WeakMap<FleetCluster, number>();
 
   /** Starts the cluster's rollout, or finds the one that runs. */
-  async start(member: FleetCluster): Promise<void> {
+  async start(member: FleetCluster, { needsSlot = false } = {}): Promise<void> {
     const { state } = this;
     const { request, bytesPerSecond } = state;
     const { fleet, rolloutId, snapshot, searchAttributes = [] } = request;
@@ -47,7 +48,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     const deadlineMs = deadlineMsOf(state);
     const wave = wavesOf(state).find(({ to }) => position < to)?.name ?? '';
     const anew = { absent: false, reason: null, heardMs: Date.now(), namedSlotMs: undefined };
-    Object.assign(member, anew);
+    Object.assign(member, anew, { mayBeDown: undefined });
     this.#starts.set(member, (this.#starts.get(member) ?? 0) + 1);
     const workflowId = clusterWorkflowId(cluster);
     const start = () =>
@@ -60,6 +61,8 @@ export class ClusterRollouts extends Children<Order, FleetState> {
             paused,
             bytesPerSecond,
             deadlineAtMs: deadlineMs === Infinity ? null : deadlineMs,
+            needsSlot,
+            rescues: state.rescues === true,
             searchAttributes,
             site: addOverrides(state),
             ...signedOf(state),
@@ -107,10 +110,10 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     }
   }
 
-  /** Coordinates an earlier workflow's clusters, which may still have a pause that was lifted. */
+  /** Coordinates an interrupted workflow's clusters, which may still have a lifted pause. */
   adopt(members: readonly FleetCluster[]): Promise<void> {
     const { state } = this;
-    const isLifted = state.keeping?.wasHeld === true && !isHeld(state) && state.rollback === null;
+    const isLifted = state.storing?.wasHeld === true && !isHeld(state) && state.rollback === null;
     return this.coordinate(members, isLifted);
   }
 
@@ -214,14 +217,15 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     loseCluster(this.state, member, 'its workflow is gone');
   }
 
-  /**
-   * Sends the requests made since it was started. Its wave is approved, or it would not have begun.
-   */
+  /** Sends its wave's approval, and the requests made since it was started. */
   #catchUp(member: FleetCluster, sent: { paused: boolean; bytesPerSecond: number | null }): void {
     const { state } = this;
     const { bytesPerSecond, request } = state;
     const paused = isHeld(state);
-    if (request.policy.approval === 'per-wave') sendOrder(state, member, { order: 'approve' });
+    if (request.policy.approval === 'per-wave') {
+      if (!isWaveApproved(state, member) && rules.approvesOnlyByWave()) member.isUnapproved = true;
+      if (!member.isUnapproved) sendOrder(state, member, { order: 'approve' });
+    }
     if (sent.paused !== paused) sendOrder(state, member, { order: paused ? 'pause' : 'resume' });
     const isRemoved = state.isLimitRemoved === true && rules.removesThrottle();
     if (sent.bytesPerSecond !== bytesPerSecond || isRemoved) {

@@ -4,60 +4,75 @@
  */
 import { patched } from '@temporalio/workflow';
 
-/**
- * Each field is true while a history from before its rules is replayed. A numbered field names the
- * newest set that such a history can have, so `hasSecondRules` means that the third set is off.
- * The fields are stored with the state, and cannot be renamed.
- */
-export class ReplayedRules {
-  /** The second set, of 0.3.0, is off. */
-  hasOldRules = false;
-  /** The third set, of 0.4.0, is off. */
-  hasSecondRules = false;
-  overlooksLostClusters = false;
-  finalizesOverBudget = false;
-  countsLaterSkips = false;
-  hidesWaits = false;
-  failsLostRollback = false;
-  /** The rules of 0.12.0 for a fleet that nobody watches are on. Absent in earlier state. */
-  isUnattended = false;
-}
+const releases = [
+  '0.3.0',
+  '0.4.0',
+  '0.6.0',
+  '0.8.0',
+  '0.9.0',
+  '0.10.0',
+  '0.10.0 b',
+  '0.12.0',
+  '0.13.0',
+] as const;
 
-const second = (state: ReplayedRules): boolean => !state.hasOldRules;
-const third = (state: ReplayedRules): boolean => !state.hasSecondRules;
+/** Whether the rules of each release hold. */
+export type RuleSets = Readonly<Partial<Record<(typeof releases)[number], boolean>>>;
+
+const allRuleSets: RuleSets = Object.fromEntries(releases.map((name) => [name, true]));
+
+/**
+ * A fleet handles the signals that came with its start before `chooseRules`. They see these sets,
+ * or those that the previous run has handed over. Every later release must be off here too.
+ */
+export const firstRuleSets: RuleSets = { ...allRuleSets, '0.12.0': false, '0.13.0': false };
+
+type Whole = { ruleSets: RuleSets };
+
+function since(release: keyof RuleSets): (state: Whole) => boolean {
+  return ({ ruleSets }) => ruleSets[release] === true;
+}
 
 export const rules = {
   /** Before 0.3.0, a retried cluster did not get the rollback order again. */
-  repeatsRollback: second,
+  repeatsRollback: since('0.3.0'),
   /** Before 0.3.0, no failed cluster was retried after the deadline. */
-  retriesAfterDeadline: second,
+  retriesAfterDeadline: since('0.3.0'),
   /** Before 0.3.0, a wave that the deadline had cut short was not finalized. */
-  endsWaveAtDeadline: second,
+  endsWaveAtDeadline: since('0.3.0'),
   /** Before 0.3.0, a recovered cluster between its steps counted against the budget. */
-  forgivesRecovered: second,
+  forgivesRecovered: since('0.3.0'),
 
   /** Before 0.4.0, a cluster whose workflow was lost had no precedence for slots. */
-  retriesLostFirst: third,
+  retriesLostFirst: since('0.4.0'),
   /** Before 0.4.0, a cluster that was packed without its machines fitted any slot. */
-  readsMachinesWhenChosen: third,
+  readsMachinesWhenChosen: since('0.4.0'),
   /** Before 0.4.0, the status did not name clusters that failed to roll back. */
-  reportsStuckRollback: third,
+  reportsStuckRollback: since('0.4.0'),
   /** Before 0.4.0, a cluster that was abandoned in its rollback counted as done. */
-  failsAbandonedRollback: third,
+  failsAbandonedRollback: since('0.4.0'),
 
   /** Before 0.6.0 (0764423), a rollback or deadline missed clusters without workflows. */
-  adoptsLostClusters: (state: ReplayedRules): boolean => !state.overlooksLostClusters,
+  adoptsLostClusters: since('0.6.0'),
   /** Before 0.8.0, a wave was finalized although the failure budget was spent. */
-  holdsWaveOverBudget: (state: ReplayedRules): boolean => !state.finalizesOverBudget,
+  holdsWaveOverBudget: since('0.8.0'),
   /** Before 0.9.0, skipped clusters of later waves counted as begun in this one. */
-  ignoresLaterSkips: (state: ReplayedRules): boolean => !state.countsLaterSkips,
+  ignoresLaterSkips: since('0.9.0'),
   /** Before 0.10.0, pauses, other rollouts and a full soak kept a fleet waiting in silence. */
-  showsWaits: (state: ReplayedRules): boolean => !state.hidesWaits,
+  showsWaits: since('0.10.0'),
   /** Before 0.10.0, a cluster whose workflow was lost in a rollback gave up its slots. */
-  continuesLostRollback: (state: ReplayedRules): boolean => !state.failsLostRollback,
+  continuesLostRollback: since('0.10.0 b'),
   /** Before 0.12.0, a cluster's failure was notified again with each wait that it caused. */
-  notifiesOnce: (state: ReplayedRules): boolean => state.isUnattended,
+  notifiesOnce: since('0.12.0'),
+  /** Before 0.13.0, a pause had no author, and the advice was a plain resume. */
+  givesAccount: since('0.13.0'),
+  /** Before 0.13.0, a cluster with a node down waited for a window and its turn like any other. */
+  putsDownNodesFirst: since('0.13.0'),
 
+  /** Before 0.13.0, every cluster that had begun counted as approved. */
+  approvesOnlyByWave: (): boolean => patched('nodes-come-back'),
+  /** Before 0.13.0, only `rescueAfterSeconds` led to a rescue. */
+  rescuesByDefault: (): boolean => patched('nodes-come-back'),
   /** Before 0.2.0, a run that continued as new asked for all reports again. */
   handsReportsOver: (): boolean => patched('reports-handed-over'),
   /** Before 0.5.0, the listed wave went back while earlier clusters were retried. */
@@ -90,22 +105,22 @@ export const rules = {
   approvesAskedWave: (): boolean => patched('asked-wave-is-approved'),
 };
 
-/** Sets the stored fields. Call it before each decision, because a replay may have ended. */
-export function chooseRules(state: ReplayedRules): void {
-  state.hasOldRules = !patched('fleet-rules-2');
-  chooseReportRules(state);
-  state.overlooksLostClusters = !patched('lost-clusters-are-adopted');
-  state.finalizesOverBudget = !patched('spent-budget-holds-wave');
-  state.countsLaterSkips = !patched('later-skips-are-ignored');
-  state.hidesWaits = !patched('visible-waits');
-  state.failsLostRollback = !patched('lost-rollback-continues');
-  state.isUnattended = patched('unattended');
+/** Call it before each decision, because a replay may have ended. */
+export function chooseRules(state: Whole): void {
+  state.ruleSets = {
+    '0.3.0': patched('fleet-rules-2'),
+    '0.4.0': patched('fleet-rules-3'),
+    '0.6.0': patched('lost-clusters-are-adopted'),
+    '0.8.0': patched('spent-budget-holds-wave'),
+    '0.9.0': patched('later-skips-are-ignored'),
+    '0.10.0': patched('visible-waits'),
+    '0.10.0 b': patched('lost-rollback-continues'),
+    '0.12.0': patched('unattended'),
+    '0.13.0': patched('nodes-come-back'),
+  };
 }
 
-/**
- * Sets the stored field of the rules that apply to a cluster's report, as {@link chooseRules} does
- * before a decision.
- */
-export function chooseReportRules(state: ReplayedRules): void {
-  state.hasSecondRules = !patched('fleet-rules-3');
+/** The same for the rules that apply to a report. */
+export function chooseReportRules(state: Whole): void {
+  state.ruleSets = { ...state.ruleSets, '0.4.0': patched('fleet-rules-3') };
 }

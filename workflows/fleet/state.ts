@@ -14,13 +14,14 @@ import type {
   Decision,
   FleetCounts,
   FleetStatus,
+  Lifting,
   MigrateFleetRequest,
   RolloutOutcome,
   RolloutWaiting,
 } from '../messages.ts';
 import type { LogState } from '../shared/audit-log.ts';
-import type { Keeping } from '../shared/kept-run.ts';
 import type { PendingRequest } from '../shared/requests.ts';
+import type { Storing } from '../shared/stored-run.ts';
 import type { WindowState } from '../shared/windows.ts';
 import {
   cut,
@@ -32,18 +33,20 @@ import {
   type Stall,
   type Standing,
 } from './clusters.ts';
-import { ReplayedRules, rules } from './rules.ts';
+import { firstRuleSets, rules, type RuleSets } from './rules.ts';
 
 /** The payload of each update apart from its requester, by update name. */
 export interface FleetRequests {
   pause: object;
   /** Ends a pause or stop, and retries what failed. */
-  resume: {
+  resume: Lifting & {
     /** The pause count at the time of the request. A later pause takes precedence. */
     readonly pauses?: number;
     /** Absent in requests of earlier releases: clusters with a paused member stay as they are. */
     readonly isThorough?: boolean;
   };
+  /** Starts the workflow of this cluster again, if it has none. It lifts no pause. */
+  continuePart: { readonly part: string };
   /** Lets the next wave begin. */
   approve: {
     /** No wave was waiting when it was requested. */
@@ -85,14 +88,17 @@ export type Opening =
       readonly lostFrom: number | null;
     };
 
-export class FleetState extends ReplayedRules {
+export class FleetState {
   /** Raised by any change that needs a conversion (earlier-state.ts). */
-  readonly version = 2;
+  readonly version = 3;
+  readonly ruleSets: RuleSets = firstRuleSets;
   readonly request: MigrateFleetRequest;
   startedMs: number;
-  /** Its exchange with the control store, and what it has taken from there (earlier-run.ts). */
-  keeping?: Keeping;
-  earlier?: Pick<KeptFleet, 'begunWaves' | 'rollingBack'>;
+  /** Its members are rescued by default. Absent in a run that an earlier release began. */
+  rescues?: true;
+  /** Its exchange with the control store, and what it has taken from there (stored-run.ts). */
+  storing?: Storing;
+  stored?: Pick<KeptFleet, 'begunWaves' | 'rollingBack'>;
   opening: Opening = { is: 'unopened' };
   /** The number of clusters in the pinned configuration; 0 until it is read. */
   total = 0;
@@ -136,8 +142,13 @@ export class FleetState extends ReplayedRules {
   approvedWaves: number;
   announcedWaves = 0;
   paused = false;
-  /** The pause that an earlier workflow has left, until it is lifted. */
+  /** The pause that an interrupted workflow has left, until it is lifted. */
   heldBy?: Hold;
+  holds?: readonly Hold[];
+  /** The last resume or rollback also lifts the pauses that operators have given to its parts. */
+  liftsAll?: boolean;
+  /** When that resume took effect. A cluster may wait for hours until it is sent on. */
+  resumedMs?: number;
   /** Raised by each pause and stop. */
   pauses = 0;
   stall?: Stall | undefined;
@@ -163,7 +174,6 @@ export class FleetState extends ReplayedRules {
   readonly log: LogState<PendingRequest<FleetRequests>> = { lines: [], problem: null };
 
   constructor(request: MigrateFleetRequest, nowMs: number) {
-    super();
     this.site = addOverrides(request);
     const { approval, waves } = request.policy;
     this.request = request;
@@ -252,6 +262,11 @@ export function shownWave(state: FleetState): number {
  */
 export function waveToApprove(state: FleetState): number {
   return Math.max(state.askedWave ?? 0, waveNumber(state));
+}
+
+/** Whether the cluster's wave is approved. Anybody may have started a running cluster. */
+export function isWaveApproved(state: FleetState, { position }: FleetCluster): boolean {
+  return wavesOf(state).some(({ to }, number) => position < to && number < state.approvedWaves);
 }
 
 const endings = {
@@ -351,8 +366,18 @@ export function passPosition(state: FleetState, position: number): void {
 export function sendOrder(state: FleetState, member: FleetCluster, order: Order): void {
   const { cluster: to, standing, namedSlotMs: slotMs } = member;
   if (standing === 'foreign') return;
-  const named = slotMs === undefined ? order : { ...order, slotMs };
+  const liftsAll = state.liftsAll === true && !wasPausedSince(member, state.resumedMs);
+  const isSelective = order.order === 'resume' && !liftsAll && rules.givesAccount(state);
+  const named = {
+    ...order,
+    ...(slotMs !== undefined && { slotMs }),
+    ...(isSelective && { liftsOnlyOwn: true as const }),
+  };
   state.orders = [...state.orders, { to, order: named }];
+}
+
+function wasPausedSince({ accounts = [] }: FleetCluster, sinceMs = Infinity): boolean {
+  return accounts.some(({ holds = [] }) => holds.some(({ atMs = 0 }) => atMs > sinceMs));
 }
 
 /** Ends the clusters that an operator has skipped before they began. */

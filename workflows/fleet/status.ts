@@ -1,10 +1,12 @@
 /** Builds a fleet rollout's status: its state, and why it waits. Pure. */
 import type { PlannedWave } from '../../core/migration/fleet-plan.ts';
+import { listText } from '../../core/situation/sentences.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import type { Tally } from '../../core/view/wave-view.ts';
 import type { ClusterReport, FleetStatus, RolloutWaiting, WaveStatus } from '../messages.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
 import { windowWaiting } from '../shared/windows.ts';
+import { fleetAccounts, holdAdvice } from './accounts.ts';
 import { attentionOf } from './attention.ts';
 import { isPaused, isUnread, reportOf, type FleetCluster, type Standing } from './clusters.ts';
 import { rules } from './rules.ts';
@@ -40,6 +42,7 @@ export function fleetStatus(state: FleetState, nowMs: number): FleetStatus {
     wave: shownWave(state),
     paused,
     ...(state.heldBy && { heldBy: state.heldBy }),
+    accounts: fleetAccounts(state),
     bytesPerSecond,
     ...(state.isLimitRemoved === true && { isLimitRemoved: true }),
     outcome,
@@ -146,14 +149,14 @@ function reasonOf(state: FleetState, nowMs: number): Reason | null {
     if (failed.length === 0) return null;
     const { failureBudget } = state.request.policy;
     const spent = `${failuresOf(state)} of ${state.total} clusters failed`;
-    const reason = `${spent}, more than ${failureBudget}: ${firstOf(failed)}`;
+    const reason = `${spent}, more than ${failureBudget}: ${listText(failed)}`;
     return { kind: 'budget', reason, remedy };
   }
   const next = ofNextWave(state, nowMs);
   if (next !== undefined) return next;
   const { moving } = countsOf(state);
   if (moving > 0) return null;
-  if (failed.length > 0) return { kind: 'failed', reason: `failed: ${firstOf(failed)}`, remedy };
+  if (failed.length > 0) return { kind: 'failed', reason: `failed: ${listText(failed)}`, remedy };
   return ofSoak(state);
 }
 
@@ -165,7 +168,7 @@ function ofRollback(state: FleetState): Reason | null {
     (one) => one.standing === 'failed' && one.rollingBack && !one.retry,
   );
   if (stuck.length === 0 || stuck.length < clusters.length) return null;
-  const reason = `failed to roll back: ${firstOf(stuck.map(({ cluster }) => cluster))}`;
+  const reason = `failed to roll back: ${listText(stuck.map(({ cluster }) => cluster))}`;
   return { kind: 'failed', reason, remedy: 'fix the cause, then resume; or skip the cluster' };
 }
 
@@ -176,7 +179,9 @@ function ofNextWave(state: FleetState, nowMs: number): Reason | null | undefined
   const number = waveNumber(state);
   const wave = wavesOf(state)[number];
   const closed = window !== null && !window.isOpen ? windowWaiting(window) : undefined;
-  if (begun < total && wave !== undefined && nowMs < deadlineMsOf(state)) {
+  const isAnyLeft =
+    begun < total || clustersAt(state, 'between-steps').some((one) => one.isUnapproved);
+  if (isAnyLeft && wave !== undefined && nowMs < deadlineMsOf(state)) {
     if (state.approvedWaves <= number) {
       const size = countText(wave.to - wave.from, 'cluster');
       const reason = `${wave.name} (${size}) needs approval`;
@@ -219,7 +224,7 @@ function ofSoak(state: FleetState): Reason | null {
   const isDue = state.request.policy.finalize === 'manual' && soaked === soaking;
   const deleted = state.clusters.filter(({ isDeleted }) => isDeleted).map(({ cluster }) => cluster);
   if (deleted.length > 0) {
-    const reason = `${firstOf(deleted)} ${deleted.length === 1 ? 'was' : 'were'} deleted`;
+    const reason = `${listText(deleted)} ${deleted.length === 1 ? 'was' : 'were'} deleted`;
     const remedy = `run "quorumshift fleet skip ${state.request.fleet} ${deleted[0]}"`;
     return { kind: isDue ? 'finalize' : 'soak', reason, remedy };
   }
@@ -227,7 +232,7 @@ function ofSoak(state: FleetState): Reason | null {
     .filter(({ hasRefused }) => hasRefused)
     .map(({ cluster }) => cluster);
   if (refused.length > 0) {
-    const reason = `finalize was refused for ${firstOf(refused)}`;
+    const reason = `finalize was refused for ${listText(refused)}`;
     const remedy = `follow "quorumshift cluster status ${refused[0]}"`;
     return { kind: isDue ? 'finalize' : 'soak', reason, remedy };
   }
@@ -241,15 +246,9 @@ function ofSoak(state: FleetState): Reason | null {
 
 /** Advises a resume if a soaking cluster is paused, because its soak would never end. */
 function resumeRemedy(state: FleetState): string | null {
-  const paused = clustersAt(state, 'soaking').filter(isPaused);
-  if (paused.length === 0) return null;
-  const names = firstOf(paused.map(({ cluster }) => cluster));
-  return `end the pause of ${names} with "quorumshift fleet resume ${state.request.fleet}"`;
-}
-
-function firstOf(names: readonly string[]): string {
-  const shown = names.slice(0, 5).join(', ');
-  return names.length > 5 ? `${shown} and ${names.length - 5} more` : shown;
+  const paused = clustersAt(state, 'soaking').find(isPaused);
+  if (paused === undefined) return null;
+  return `end the pause of ${paused.cluster} with "${holdAdvice(state, [paused]).next}"`;
 }
 
 function actionsOf(state: FleetState): string[] {

@@ -25,35 +25,40 @@ import {
 import { carryOut } from '../shared/actions.ts';
 import { keepShown } from '../shared/attributes.ts';
 import { AuditLog, unlessAbandoned, untilStored } from '../shared/audit-log.ts';
-import { areAnswered, beginKeeping, beginRecall, isKept, keepStored } from '../shared/kept-run.ts';
 import { noticeIds } from '../shared/notices.ts';
 import { Outbox } from '../shared/outbox.ts';
 import { applyRequest } from '../shared/requests.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
+import {
+  areAnswered,
+  beginReading,
+  beginStoring,
+  keepStored,
+  wasStored,
+} from '../shared/stored-run.ts';
 import { fleetActions, type FleetRun } from './actions.ts';
 import { noteStalls, notifyOfWait } from './attention.ts';
 import { fleetLine } from './audit-lines.ts';
-import { keptFleet } from './earlier-run.ts';
-import { presentFleetState, type FirstPackedFleet } from './earlier-state.ts';
+import { presentFleetState, type HandedOver } from './earlier-state.ts';
 import { nextAction } from './next-action.ts';
-import { fleetRequests, cancelFleet, serveFleet, type FleetLog } from './requests.ts';
+import { cancelFleet, fleetRequests, serveFleet, type FleetLog } from './requests.ts';
 import { ClusterRollouts } from './rollouts.ts';
 import { chooseReportRules, chooseRules, rules } from './rules.ts';
 import { signalInBatches } from './signal-batches.ts';
 import {
-  FleetState,
   clustersAt,
   countsOf,
+  FleetState,
   notify,
   packFleet,
   shownWave,
   unpackFleet,
   waveNumber,
   wavesOf,
-  type PackedFleet,
 } from './state.ts';
 import { stageOf, waitingOf } from './status.ts';
+import { storedFleet } from './stored-run.ts';
 
 /**
  * A signal that crosses with the end of a run makes the worker replay all of it, within the time of
@@ -62,7 +67,7 @@ import { stageOf, waitingOf } from './status.ts';
 const longestRunEvents = 1_500;
 
 export async function migrateFleet(
-  request: MigrateFleetRequest | { readonly state: PackedFleet | FirstPackedFleet },
+  request: MigrateFleetRequest | { readonly state: HandedOver },
 ): Promise<MigrateFleetResult> {
   const nowMs = Date.now();
   const state =
@@ -70,13 +75,14 @@ export async function migrateFleet(
       ? unpackFleet(presentFleetState(request.state), nowMs, rules.handsReportsOver())
       : new FleetState(request, nowMs);
   if ('fleet' in request) takeSigned(state, request);
-  if ('fleet' in request) beginRecall(state);
+  if ('fleet' in request) beginReading(state);
+  if ('fleet' in request && rules.rescuesByDefault()) state.rescues = true;
   const log: FleetLog = new AuditLog(
     state,
     (asked) => applyRequest(state, fleetRequests, asked),
-    () => isKept(state) || state.outcome !== null,
+    () => wasStored(state) || state.outcome !== null,
   );
-  const isStored = keepStored(state, () => keptFleet(state));
+  const isStored = keepStored(state, () => storedFleet(state));
   // Reports may have come with the start.
   chooseReportRules(state);
   serveFleet(state, log, isStored);
@@ -120,7 +126,7 @@ async function untilEnd(run: FleetRun): Promise<RolloutOutcome> {
   const { state, rollouts, log } = run;
   for (;;) {
     chooseRules(state);
-    beginKeeping(state);
+    beginStoring(state);
     noteStalls(state, Date.now());
     const action = nextAction(state, Date.now());
     show(state, log, Date.now());

@@ -1,6 +1,13 @@
 /**
  * Who holds the lock of a Raft group, and what the lock does next. At most one voter of a group is
  * at risk at a time (I14). Pure. The workflow carries out the action and asks again.
+ *
+ * rule     applies when                        action         operators see
+ * -------  ----------------------------------  -------------  -----------------------
+ * grant    a request may have the lock         grant          its migration continues
+ * idle     nobody waits or rejoins             wait, end      nothing
+ * check    the last check is old               check-holders  the wait `lease`
+ * explain  a request lacks the present reason  answer         the reason of that wait
  */
 import type { GroupLeaseRequest, LeaseRequest, LeaseStatus } from '../messages.ts';
 

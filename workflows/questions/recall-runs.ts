@@ -4,12 +4,14 @@ import { proxyActivities } from '@temporalio/workflow';
 import type {
   BindingAnswer,
   ControlActivities,
+  MemberAnswer,
   OpenRollouts,
   PlacedReplica,
   Recalled,
   RecallRequest,
 } from '../../activities/contract.ts';
-import { hostControlTaskQueue } from '../../core/ids.ts';
+import { contractVersion, hostControlTaskQueue } from '../../core/ids.ts';
+import { isNodeStopped } from '../../core/phases.ts';
 import { askAgent } from '../shared/agent-calls.ts';
 import { readRecord } from '../shared/read-record.ts';
 import { storeCalls } from '../shared/store-calls.ts';
@@ -22,14 +24,17 @@ export function recallRuns(request: RecallRequest | null): Promise<Recalled | Op
 export interface PlacedRecord extends PlacedReplica {
   /** Null if the machine has no record, and absent if its agent has not answered. */
   readonly record?: BindingAnswer | null;
+  /** Of a node that its migration has stopped; absent unless its agent can tell. */
+  readonly hasProcess?: boolean;
 }
 
 export function readRecords(given: {
   readonly replicas: readonly PlacedReplica[];
   readonly withInput: boolean;
+  readonly withNodes?: boolean;
   readonly waitMs: number;
 }): Promise<PlacedRecord[]> {
-  const { replicas, withInput, waitMs } = given;
+  const { replicas, withInput, withNodes = false, waitMs } = given;
   const read = async (placed: PlacedReplica): Promise<PlacedRecord> => {
     const agent = proxyActivities<ControlActivities>({
       ...askAgent,
@@ -38,7 +43,14 @@ export function readRecords(given: {
       taskQueue: hostControlTaskQueue(placed.host),
     });
     const record = await readRecord(agent, placed.replica, withInput);
-    return record === undefined ? placed : { ...placed, record };
+    if (record === undefined) return placed;
+    if (!withNodes || !isNodeStopped(record?.mode ?? 'stopped', record?.phase ?? null))
+      return { ...placed, record };
+    const { raft = null, absence } = await agent
+      .readMember({ contractVersion, agentId: null, replica: placed.replica, withPeers: true })
+      .catch((): Partial<MemberAnswer> => ({}));
+    const isKnown = raft !== null || absence !== undefined;
+    return { ...placed, record, ...(isKnown && { hasProcess: absence !== 'no-process' }) };
   };
   return Promise.all(replicas.map(read));
 }

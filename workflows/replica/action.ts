@@ -25,6 +25,8 @@ export interface ReplicaActions {
   'repeat-start': object;
   /** Drops a request to roll back that the record does not have. */
   'withdraw-rollback': object;
+  /** Decides on a rollback, because the stopped node has waited too long for its rollout. */
+  rescue: object;
   'request-lock': { readonly group: string; readonly isForAbsent?: true };
   'release-locks': object;
   /** Takes the replica: its record names this migration from then on. */

@@ -3,6 +3,7 @@ import { CancellationScope, condition, isCancellation, workflowInfo } from '@tem
 
 import { replicaText } from '../../core/ids.ts';
 import { addOverrides, addOverrideOnce, hasOverride } from '../../core/migration/overrides.ts';
+import { waitingMember } from '../../core/migration/rescue.ts';
 import { phases, type StepPhase } from '../../core/phases.ts';
 import { carryOut, type ActionTable } from '../shared/actions.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
@@ -203,6 +204,13 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     cancelRollback(state);
     state.soak.startedMs = startedMs;
   },
+  rescue({ state }) {
+    state.rollback = {
+      by: waitingMember,
+      reason: 'its rollout did not permit the cutover in time',
+    };
+    state.isRescued = true;
+  },
   'repeat-start': repeatStart,
   'watch-space': watchSpace,
   'find-groups': findGroups,
@@ -225,9 +233,17 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
         ? { site: addOverrideOnce({}, 'reverted-machine', true) }
         : { lastSeen: state.lastSeen }),
       ...(state.node.roster && machine.mode === 'stopped' && { isApproved: true }),
+      ...(state.rescues && { rescues: true }),
       ...signedOf(state),
     });
+    if (answer.journaled !== undefined) {
+      const { startedMs, ...downtime } = answer.journaled;
+      state.startedMs = Math.min(startedMs, state.startedMs ?? startedMs);
+      state.journaled = { ...downtime, atMs: Date.now() };
+    }
     if (answer.kind === 'owned') {
+      if (answer.declinesRescue) delete state.rescues;
+      if (answer.isRescued && state.rescues) state.isRescued = true;
       afterOwn(state, answer, Date.now());
       return expectAlarms(state);
     }
@@ -346,6 +362,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
 
 function cancelRollback(state: ReplicaState): void {
   afterRollbackCancelled(state);
+  delete state.isRescued;
   const isMember = state.rollout.coordinator !== null;
   if (isMember && rules.reportsCancel()) state.rollout.cancelledMs = Date.now();
 }

@@ -111,7 +111,7 @@ export class MigrationLog {
     const subject = replicaWorkflowId(input.replica);
     const digests = [inputDigest, ...more];
     const said = sha256Text(canonicalJson([by, action, reason, digests, key])).slice(0, 32);
-    const id = `${subject}/${input.migrationId}/${said}`;
+    const id = `${subject}/${input.migrationId}/${said}${action === 'start' ? `/${input.host}` : ''}`;
     this.#log.add({ id, by, action, subject, reason, digests });
   }
 }

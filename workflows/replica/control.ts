@@ -4,6 +4,7 @@ import { condition } from '@temporalio/workflow';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
 import { failureOf } from '../shared/failures.ts';
+import { holdsOf } from '../shared/holds.ts';
 import { keepSent } from '../shared/send-latest-value.ts';
 import { afterOtherComputer } from './second-agent.ts';
 import type { ReplicaState } from './state.ts';
@@ -34,6 +35,7 @@ async function send(state: ReplicaState): Promise<void> {
         lastSeen: state.lastSeen,
         order,
         paused,
+        heldBy: holdsOf(state, state.rollout.coordinator),
         bytesPerSecond,
       });
       return;

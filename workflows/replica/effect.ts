@@ -1,6 +1,6 @@
 /** The space that a migration has freed and the downtime that it has cost. Pure. */
 import { totalEffect, type Effect, type WithEffect } from '../../core/migration/compaction.ts';
-import { downtimeOf } from '../../core/migration/downtime.ts';
+import { downtimeOf, type Downtime } from '../../core/migration/downtime.ts';
 import { factsOf } from '../../core/migration/step-facts.ts';
 import { modeOf, type ReplicaState } from './state.ts';
 
@@ -8,8 +8,14 @@ export function effectOf(state: ReplicaState): WithEffect {
   return totalEffect([{ effect: timeOf(state) }, { effect: spaceOf(state) }]);
 }
 
+/** Includes the steps of earlier workflows, and of a recovery without one. */
+export function wholeDowntime({ timeline = [], journaled }: ReplicaState): Downtime {
+  const later = timeline.filter(({ startedMs }) => startedMs >= (journaled?.atMs ?? 0));
+  return downtimeOf(later, journaled);
+}
+
 function timeOf(state: ReplicaState): Effect {
-  const { endedMs } = downtimeOf(state.timeline ?? []);
+  const { endedMs } = wholeDowntime(state);
   return endedMs === null || modeOf(state) === 'live' ? {} : { downtimeMs: endedMs };
 }
 

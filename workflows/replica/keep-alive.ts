@@ -4,6 +4,7 @@
  */
 import { condition } from '@temporalio/workflow';
 
+import { defaultRescueSeconds } from '../../core/migration/rescue.ts';
 import { isInTransition } from '../../core/phases.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
@@ -16,8 +17,8 @@ const callsPerPeriod = 4;
 /** Runs until the workflow ends, which does not wait for it. */
 export async function keepAlive(state: ReplicaState): Promise<void> {
   const { host, policy } = state.input;
-  if (policy.rescueAfterSeconds === undefined) return;
-  const everyMs = (policy.rescueAfterSeconds * 1000) / callsPerPeriod;
+  if (!hasRescue(state)) return;
+  const everyMs = ((policy.rescueAfterSeconds ?? defaultRescueSeconds) * 1000) / callsPerPeriod;
   for (;;) {
     await condition(() => mayBeRescued(state));
     const holds = isMeantToWait(state);
@@ -27,9 +28,13 @@ export async function keepAlive(state: ReplicaState): Promise<void> {
   }
 }
 
+function hasRescue({ input, rescues }: ReplicaState): boolean {
+  return rescues === true || input.policy.rescueAfterSeconds !== undefined;
+}
+
 /** A machine that went back in time may be in any phase. */
 export function mayBeRescued(state: ReplicaState): boolean {
-  if (state.input.policy.rescueAfterSeconds === undefined || modeOf(state) === 'live') return false;
+  if (!hasRescue(state) || modeOf(state) === 'live') return false;
   return isInTransition(phaseOf(state)) || state.reversion !== undefined;
 }
 
@@ -44,7 +49,8 @@ function isMeantToWait(state: ReplicaState): boolean {
 /** @returns whether the agent has answered */
 export async function tellAgent(state: ReplicaState): Promise<boolean> {
   const { host, migrationId } = state.input;
-  const request = { ...addresseeOf(state), migrationId, holds: isMeantToWait(state) };
+  const terms = { holds: isMeantToWait(state), ...(state.rescues && { rescues: true }) };
+  const request = { ...addresseeOf(state), migrationId, ...terms };
   return agentCalls(host)
     .ask.keepAlive(request)
     .then(

@@ -1,17 +1,27 @@
 /**
  * Decides what a migration does next, and why it waits. The first rule that matches decides. Pure.
- * The workflow carries out the action and asks again. From `start` to `finalize`:
+ * The workflow carries out the action and asks again.
  *
- * 1. `toOwn`: nothing changes yet. The workflow reads the machine's record, runs the preflight, and
- *    locks the Raft groups that lose a voter meanwhile. Then the record names this migration.
- * 2. `toMove`: the machine takes one step after another, as `core/phases.ts` orders them.
- * 3. `toSoak`: the replica runs on the target. It is probed until it is finalized, or rolled back.
+ * rule           applies when                          action              operators see
+ * -------------  ------------------------------------  ------------------  ----------------
+ * whileReverted  the machine went back in time         wait                a failure
+ * nextAction     it has ended, or is abandoned         end                 the outcome
+ * untilRepaired  a step has failed                     wait, repeat-start  a failure
+ * whileAway      the agent or storage host is silent   wait-for-agent      host-unreachable
+ * whileInDoubt   another agent has answered            roll-call           that wait
+ * toOwn          the record does not name it yet       preflight, own      no phase yet
+ * toTurn         a rollback is requested or cancelled  change-direction    the phase
+ * toMove         core/phases.ts has a next step        step                the phase
+ * toSoak         the replica runs on its target        probe, step         soak, finalize
+ *
+ * Nothing changes before `own`, which needs the locks of the Raft groups that lose a voter.
  *
  * It may wait for its machine, for its group (stop-rules.ts), for its rollout, for the end of the
  * soak, and for an operator: to approve, to resume, to finalize, or to repair what has failed.
  */
 import type { BindingView } from '../../activities/contract.ts';
 import { alarmName } from '../../core/migration/host-alarms.ts';
+import { defaultRescueSeconds } from '../../core/migration/rescue.ts';
 import { decisionIn } from '../../core/migration/step-facts.ts';
 import { durationText } from '../../core/text/amount-text.ts';
 import {
@@ -250,11 +260,21 @@ function untilApproved(state: ReplicaState, nowMs: number): ReplicaAction | null
   const isAsked = input.policy.approval === 'manual' && view?.direction === 'forward';
   if (!isAsked || isApproved(state, nowMs)) return null;
   const late = expired === null ? '' : `; the last approval came too late: ${expired}`;
-  return waitFor({
+  const waiting = {
     kind: 'approval',
     reason: `the cutover needs approval of proof ${view.proof?.digest ?? ''}${late}`,
     remedy: 'approve that proof: "approve --proof <digest>"',
-  });
+  } as const;
+  const rescueMs = waitingSince(state.waiting, waiting, nowMs) + patienceMs(state);
+  return nowMs >= rescueMs ? { do: 'rescue' } : waitFor(waiting, rescueMs);
+}
+
+/** How long a member waits for its rollout to permit the cutover (AVAIL-6). */
+function patienceMs(state: ReplicaState): number {
+  const { rescues, rollout, holdsForWindow, input } = state;
+  const isHeld = rollout.coordinator === null || holdsForWindow === true;
+  if (!rescues || isHeld || modeOf(state) === 'live') return Infinity;
+  return Math.max(defaultRescueSeconds, input.policy.rescueAfterSeconds ?? 0) * 1000;
 }
 
 /**

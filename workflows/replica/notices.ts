@@ -11,8 +11,10 @@ import { outageIn, type Outage } from '../../core/view/outage-view.ts';
 import { commandName, waitOf, whileDown } from '../../core/view/run-view.ts';
 import { waitRuleOf } from '../../core/view/waits.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
+import { pauseAdvice } from '../shared/holds.ts';
 import { isDue, keepNotifying, waitEvent, type NoticeEvent } from '../shared/notices.ts';
 import { adviceFor, keepReporting, resumeAdvice, type RunProblem } from '../shared/problems.ts';
+import { replicaAccount } from './account.ts';
 import { effectOf } from './effect.ts';
 import { alarmEvent } from './host-alarms.ts';
 import { isOverdue, outageOf } from './outage.ts';
@@ -62,7 +64,7 @@ function runEvent(state: ReplicaState): NoticeEvent | null {
 }
 
 function problemOf(state: ReplicaState): RunProblem | null {
-  const { stage, rollout, input, notified, restart } = state;
+  const { stage, rollout, input, notified } = state;
   const isFollowed = rollout.coordinator !== null && !rollout.isGone;
   if (!rules.notifiesOnce(state) || isFollowed || stage === 'ended') return null;
   const name = replicaText(input.replica);
@@ -73,13 +75,19 @@ function problemOf(state: ReplicaState): RunProblem | null {
     const isResumable = state.problem?.code === 'hook.failed' && state.view?.rollingBack;
     // An approval needs the proof, and a failure may offer other choices.
     const command = isFailure || answer === 'approve' ? 'status' : commandName(answer);
+    const account = rules.givesAccount(state) ? replicaAccount(state) : undefined;
+    const pause = account && waiting.kind === 'paused' ? pauseAdvice([account]) : undefined;
     return {
+      account,
       kind: event.kind,
       effect: `The migration of ${name} ${isFailure ? 'has stopped' : 'waits'}`,
-      reason: waiting.reason,
+      reason: pause?.reason ?? waiting.reason,
       ...(isResumable
-        ? resumeAdvice(`quorumshift resume ${name}`, restart ? name : null)
-        : adviceFor(withNames(waiting.remedy, input.replica), `quorumshift ${command} ${name}`)),
+        ? resumeAdvice(`quorumshift resume ${name}`)
+        : adviceFor(
+            withNames(waiting.remedy, input.replica),
+            pause?.next ?? `quorumshift ${command} ${name}`,
+          )),
       isRoutine: !isFailure && answer !== 'status',
     };
   }

@@ -1,8 +1,8 @@
 /** What a migration knows of its node's downtime, for its notifications and its rollout. Pure. */
-import { downtimeOf } from '../../core/migration/downtime.ts';
 import { isNodeStopped } from '../../core/phases.ts';
 import type { SentMemberReport } from '../messages.ts';
 import { isDue } from '../shared/notices.ts';
+import { wholeDowntime } from './effect.ts';
 import { rules } from './rules.ts';
 import { modeOf, phaseOf, type ReplicaState } from './state.ts';
 
@@ -13,7 +13,7 @@ export function isOverdue(state: ReplicaState): boolean {
 export function outageOf(state: ReplicaState): Pick<SentMemberReport, 'outage'> {
   if (!isNodeStopped(modeOf(state), phaseOf(state))) return {};
   const outage = {
-    sinceMs: downtimeOf(state.timeline ?? []).sinceMs,
+    sinceMs: wholeDowntime(state).sinceMs,
     isOverdue: isOverdue(state),
     repeatsStart: state.restart !== undefined,
   };

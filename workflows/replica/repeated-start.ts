@@ -1,6 +1,7 @@
 /**
  * Repeats the start of a node that is down because its rollback could not start it (AVAIL-3). The
- * failure stays shown meanwhile, so that the rollout keeps waiting for an operator.
+ * failure stays shown meanwhile, so that the rollout keeps waiting for an operator. Once somebody
+ * has touched the node, it is no longer started, but it is still probed when it answers.
  */
 import { isStartPhase } from '../../core/phases.ts';
 import { addOverrides } from '../../core/migration/overrides.ts';
@@ -21,8 +22,6 @@ const longestPauseMs = 5 * 60_000;
 export function noteFailedStart(state: ReplicaState, error: unknown): void {
   const files = filesAfterStart(error);
   if (files === null || state.problem === null || !rules.repeatsStart(state)) return;
-  const remedy = `${state.problem.remedy} The start is repeated automatically, so pause the migration before you repair the node itself.`;
-  state.problem = { ...state.problem, remedy };
   state.restart = { files, pauseMs: firstPauseMs, atMs: Date.now() + firstPauseMs };
 }
 
@@ -30,16 +29,21 @@ export async function repeatStart(run: LockRun): Promise<void> {
   const { state } = run;
   const { restart } = state;
   if (restart === undefined) return;
+  let isUp = false;
   try {
-    const { absence } = await readNode(run, { withPeers: true });
-    if (absence === 'no-process' && !state.paused) await startAndProbe(run, restart);
+    const { absence, raft } = await readNode(run, { withPeers: true });
+    isUp = (raft !== null || absence === 'sealed') && rules.probesStartedNode(state);
+    const isDue = isUp || (absence === 'no-process' && !restart.isGivenUp);
+    if (isDue && !state.paused) await startAndProbe(run, restart, isUp);
   } catch (error) {
     const files = filesAfterStart(error);
-    if (files !== null) restart.files = files;
+    // The failure of the start stays the reason for the wait.
+    const isTouched = hasFailedWith(error, ['start.not-repeated']);
+    if (files !== null) restart.files = isUp ? restart.files : files;
+    else if (isTouched && rules.probesStartedNode(state)) restart.isGivenUp = true;
     else if (failureOf(error).kind !== 'agent-away') {
       delete state.restart;
-      // The failure of the start stays the reason for the wait.
-      if (!hasFailedWith(error, ['start.not-repeated'])) throw error;
+      if (!isTouched) throw error;
     }
   } finally {
     restart.pauseMs = Math.min(longestPauseMs, restart.pauseMs * 2);
@@ -48,7 +52,11 @@ export async function repeatStart(run: LockRun): Promise<void> {
 }
 
 /** A request that ends the wait takes over after the present step. */
-async function startAndProbe({ state, calls }: LockRun, restart: Restart): Promise<void> {
+async function startAndProbe(
+  { state, calls }: LockRun,
+  restart: Restart,
+  isUp: boolean,
+): Promise<void> {
   const { problem } = state;
   for (let isFirst = true; state.restart === restart; isFirst = false) {
     const phase = phaseOf(state);
@@ -62,7 +70,7 @@ async function startAndProbe({ state, calls }: LockRun, restart: Restart): Promi
     noteBeginning(state, phase, Date.now());
     try {
       // A second attempt would find the files that the first has changed.
-      const answer = await (isFirst
+      const answer = await (isFirst && !isUp
         ? calls.once[phase]({ ...request, startsAgain: true, onlyIfFiles: restart.files })
         : calls.step(phase)(request));
       afterStep(state, answer, Date.now());

@@ -3,6 +3,7 @@ import { alarmName } from '../../core/migration/host-alarms.ts';
 import { memberReportSignal, type SentMemberReport } from '../messages.ts';
 import type { Outbox } from '../shared/outbox.ts';
 import { keepSent } from '../shared/send-latest-value.ts';
+import { replicaAccount } from './account.ts';
 import { effectOf } from './effect.ts';
 import { isOverdue, outageOf } from './outage.ts';
 import { rules } from './rules.ts';
@@ -63,6 +64,7 @@ function whatMatters(state: ReplicaState): readonly unknown[] {
     isPausedInStep(state),
     state.alarms?.map(alarmName) ?? [],
     [state.restart !== undefined, isOverdue(state)],
+    rules.givesAccount(state) && [state.holds ?? [], state.restart?.isGivenUp],
   ];
 }
 
@@ -101,8 +103,9 @@ function nextReport(state: ReplicaState): SentMemberReport {
     lastSeen: state.lastSeen,
     ...(isPausedInStep(state) && { isPausedInStep: true }),
     ...(alarms.length > 0 && { alarms: alarms.map(alarmName) }),
-    ...(state.isRescued && { isRescued: true }),
+    ...(state.isRescued && (view?.rollingBack === true || outcome !== null) && { isRescued: true }),
     ...(state.isRestarted && { isRestarted: true }),
+    accounts: [replicaAccount(state)],
     ...outageOf(state),
     ...effectOf(state),
     ...(rollout.cancelledMs !== undefined && { cancelledMs: rollout.cancelledMs }),

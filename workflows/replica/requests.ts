@@ -2,7 +2,8 @@
 import { setHandler } from '@temporalio/workflow';
 
 import type { ProofName } from '../../activities/contract.ts';
-import { replicaText } from '../../core/ids.ts';
+import { clusterWorkflowId, replicaText } from '../../core/ids.ts';
+import { authored } from '../../core/migration/holds.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import { addOverrides } from '../../core/migration/overrides.ts';
 import { isBeforeCutover } from '../../core/phases.ts';
@@ -15,9 +16,11 @@ import {
   type CoordinateRequest,
   type Decision,
   type LeaseAnswer,
+  type Lifting,
   type MemberOrder,
   type Operation,
 } from '../messages.ts';
+import { addHold, isSelective, liftHolds, requireNamed } from '../shared/holds.ts';
 import {
   applyRequest,
   isNew,
@@ -27,6 +30,7 @@ import {
 } from '../shared/requests.ts';
 import { rules as sharedRules } from '../shared/rules.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
+import { replicaAccount } from './account.ts';
 import type { MigrationLog } from './audit-lines.ts';
 import { continueReverted, isReverted } from './reversion.ts';
 import { rules } from './rules.ts';
@@ -54,7 +58,7 @@ interface Because {
 /** The payload of each update apart from its requester, by update name. */
 interface ReplicaRequests {
   pause: object;
-  resume: object;
+  resume: Lifting;
   allow: Allowance;
   throttle: { readonly bytesPerSecond: number | null };
   approveCutover: ProofName;
@@ -71,16 +75,18 @@ interface ReplicaRequests {
 
 export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
   pause: {
-    apply: (state) => {
+    apply: (state, given) => {
+      addHold(state, { ...given, kind: 'paused' }, state.rollout.coordinator);
       pause(state, true);
       // The pause only holds the repeated start, whose failure still needs a resume.
       if (state.restart === undefined) goOn(state);
     },
   },
   resume: {
-    apply: (state) => {
+    check: (state, given) => requireNamed(replicaAccount(state), given),
+    apply: (state, given) => {
       const isAsked = state.waiting?.kind === 'approval';
-      pause(state, false);
+      if (!lift(state, given)) return;
       state.resumes += 1;
       if (state.problem !== null) state.resumedIn = phaseOf(state);
       askAgentsAgain(state);
@@ -172,7 +178,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
   },
   abandon: {
     apply: (state, given) => {
-      state.abandon = decisionOf(given);
+      state.abandon = authored(given, Date.now());
     },
   },
 };
@@ -180,6 +186,8 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
 export function serveReplica(state: ReplicaState, log?: MigrationLog): void {
   setHandler(statusQuery, () => replicaStatus(state));
   serveUpdates(state, replicaRequests, {
+    isPaused: () => state.paused,
+    accounts: () => [replicaAccount(state)],
     accept: (request) => {
       log?.requested(request.name, request.given);
       applyRequest(state, replicaRequests, request);
@@ -269,8 +277,20 @@ function obey(state: ReplicaState, order: MemberOrder): void {
     const isOutdated = isRollbackHeld(state) && rules.withdrawsRollback(state);
     if ((isOpen || isSoaking(state)) && !isOutdated) replicaRequests.complete.apply(state, order);
   } else if (order.order === 'resume' && keepsFailure(state, order.keepsFailuresFromMs)) {
-    pause(state, false);
-  } else replicaRequests[order.order].apply(state, order);
+    lift(state, order);
+  } else if (order.order === 'resume') replicaRequests.resume.apply(state, order);
+  else
+    replicaRequests.pause.apply(state, {
+      ...order,
+      by: clusterWorkflowId(state.input.replica.cluster),
+    });
+}
+
+/** @returns whether no hold is left */
+function lift(state: ReplicaState, given: Lifting): boolean {
+  if (!isSelective(given) || (given.lift?.length ?? 0) > 0) state.hasLifted = true;
+  pause(state, !liftHolds(state, given, state.rollout.coordinator));
+  return !state.paused;
 }
 
 /**

@@ -7,10 +7,12 @@ import type {
 } from '../../activities/contract.ts';
 import { errorRegistry } from '../../core/error-registry.ts';
 import { replicaText } from '../../core/ids.ts';
+import { isInherited } from '../../core/migration/holds.ts';
 import { commonFactsOf, factsOf } from '../../core/migration/step-facts.ts';
 import { mayServe, type Phase } from '../../core/phases.ts';
 import type { MigrationOutcome } from '../messages.ts';
 import type { Failure } from '../shared/failures.ts';
+import { restoreHolds } from '../shared/holds.ts';
 import { foundRecord } from './ownership.ts';
 import { rules } from './rules.ts';
 import {
@@ -86,7 +88,12 @@ export function afterOwn(
   // It was requested before it was known whether the replica soaks.
   if (isFirst && (!isSoaking(state) || wasReverted)) state.complete = null;
   if (control === null) return;
-  if (!isRequested.pause) state.paused = control.paused;
+  // A rollout's orders replace its own pause, but not an operator's.
+  const holds = (control.holds ?? []).filter((one) => !isRequested.pause || !isInherited(one));
+  if (isFirst && holds.length > 0 && !state.hasLifted && rules.givesAccount(state)) {
+    restoreHolds(state, holds, state.rollout.coordinator);
+    state.paused = true;
+  } else if (!isRequested.pause) state.paused = control.paused;
   if (!isRequested.limit) state.bytesPerSecond = control.bytesPerSecond;
   state.isRequested = { pause: true, limit: true };
 }

@@ -4,38 +4,47 @@
  */
 import { patched } from '@temporalio/workflow';
 
-/** Part of the stored state. True in a history from before the rules of availability. */
-export class ReplayedRules {
-  /** The second set, of 0.6.0, is off. */
-  hasOldRules = false;
-  /** The rules of 0.12.0 for a fleet that nobody watches are on. Absent in earlier state. */
-  isUnattended = false;
-}
+const releases = ['0.6.0', '0.12.0', '0.13.0'] as const;
 
-const second = (state: ReplayedRules): boolean => !state.hasOldRules;
+/** Whether the rules of each release hold. */
+export type RuleSets = Readonly<Partial<Record<(typeof releases)[number], boolean>>>;
+
+export const allRuleSets: RuleSets = Object.fromEntries(releases.map((name) => [name, true]));
+
+type Whole = { ruleSets: RuleSets };
+
+function since(release: keyof RuleSets): (state: Whole) => boolean {
+  return ({ ruleSets }) => ruleSets[release] === true;
+}
 
 export const rules = {
   /** Before 0.6.0, a migration did not check its group itself before a stop. */
-  checksBeforeStop: second,
+  checksBeforeStop: since('0.6.0'),
   /** Before 0.6.0, a preflight stayed valid however long the stop waited. */
-  repeatsPreflight: second,
+  repeatsPreflight: since('0.6.0'),
   /** Before 0.6.0, the lock was released before the node had rejoined. */
-  awaitsRejoining: second,
+  awaitsRejoining: since('0.6.0'),
   /** Before 0.6.0, only a refused fence led to a restart of the node. */
-  restartsAfterRefusal: second,
+  restartsAfterRefusal: since('0.6.0'),
   /** Before 0.6.0, a rollback that had not begun could not be withdrawn. */
-  withdrawsRollback: second,
+  withdrawsRollback: since('0.6.0'),
   /** Before 0.6.0, a repair by hand counted as a failed probe or step. */
-  yieldsToRepair: second,
+  yieldsToRepair: since('0.6.0'),
   /** Before 0.6.0, a decision was logged before the machine had taken it. */
-  auditsOutcome: second,
+  auditsOutcome: since('0.6.0'),
   /** Before 0.6.0, a wait for the lock or an unsealing was not notified. */
-  notifiesOfGroupWait: second,
+  notifiesOfGroupWait: since('0.6.0'),
   /** Before 0.12.0, a node stayed down after its rollback had failed to start it. */
-  repeatsStart: (state: ReplayedRules): boolean => state.isUnattended,
+  repeatsStart: since('0.12.0'),
   /** Before 0.12.0, each wait and each overdue stop had a notification of its own. */
-  notifiesOnce: (state: ReplayedRules): boolean => state.isUnattended,
+  notifiesOnce: since('0.12.0'),
+  /** Before 0.13.0, a pause had no author, and the advice was a plain resume. */
+  givesAccount: since('0.13.0'),
+  /** Before 0.13.0, a node that somebody had started after a failed start was not probed. */
+  probesStartedNode: since('0.13.0'),
 
+  /** Before 0.13.0, only `rescueAfterSeconds` led to a rescue. */
+  rescuesByDefault: (): boolean => patched('nodes-come-back'),
   /** Before 0.6.0, a plan did not check the group. */
   plansGroup: (): boolean => patched('plan-checks-group'),
   /** Before 0.5.0, a request that the machine had refused stayed pending. */
@@ -78,8 +87,11 @@ export const rules = {
   keepsSoakReports: ({ alarms }: { readonly alarms?: unknown }): boolean => alarms !== undefined,
 };
 
-/** Sets the stored fields. Call it before each decision, because a replay may have ended. */
-export function chooseRules(state: ReplayedRules): void {
-  state.hasOldRules = !patched('availability');
-  state.isUnattended = patched('unattended');
+/** Call it before each decision, because a replay may have ended. */
+export function chooseRules(state: Whole): void {
+  state.ruleSets = {
+    '0.6.0': patched('availability'),
+    '0.12.0': patched('unattended'),
+    '0.13.0': patched('nodes-come-back'),
+  };
 }

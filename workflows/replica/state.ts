@@ -4,6 +4,7 @@
  * values.
  */
 import type { BindingView, Finding, Marked, ProofName } from '../../activities/contract.ts';
+import type { Downtime } from '../../core/migration/downtime.ts';
 import type { Hold } from '../../core/migration/holds.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import { addOverrides, type SiteTerms } from '../../core/migration/overrides.ts';
@@ -33,14 +34,15 @@ import type { LogState } from '../shared/audit-log.ts';
 import type { Notified } from '../shared/notices.ts';
 import type { Told } from '../shared/problems.ts';
 import { foundRecord, type Ownership } from './ownership.ts';
-import { ReplayedRules } from './rules.ts';
+import { allRuleSets, type RuleSets } from './rules.ts';
 
 /** A time that never comes. Unlike Infinity, it survives JSON. */
 export const never = Number.MAX_SAFE_INTEGER;
 
-export class ReplicaState extends ReplayedRules {
+export class ReplicaState {
   /** Raised by any change that needs a conversion (earlier-state.ts). */
   readonly version = 2;
+  readonly ruleSets: RuleSets = allRuleSets;
   readonly input: MigrationInput;
   readonly inputDigest: string;
   /** Search attributes that the namespace has; others must not be set. */
@@ -49,7 +51,9 @@ export class ReplicaState extends ReplayedRules {
   outcome: MigrationOutcome | null = null;
   /** The reason for the migration's outcome, or why its run failed. */
   reason: string | null = null;
-  /** Whether the agent has rolled the migration back by itself (AVAIL-6). */
+  /** The node is rescued even without a setting, unless its agent has declined that (AVAIL-6). */
+  rescues?: true;
+  /** Its rollback is a rescue. */
   isRescued?: true;
   /** See {@link MigrateReplicaRequest}. */
   readonly holdsForWindow?: boolean | undefined;
@@ -100,6 +104,13 @@ export class ReplicaState extends ReplayedRules {
   paused = false;
   /** The pause that an earlier workflow has left, until it is lifted. */
   heldBy?: Hold;
+  holds?: readonly Hold[];
+  /** An operator has lifted a pause, which the machine may still have. */
+  hasLifted?: true;
+  /** When the migration first began. Absent before 0.13.0. */
+  startedMs?: number;
+  /** The downtime in the machine's journal when this workflow last took the replica over. */
+  journaled?: Downtime & { readonly atMs: number };
   bytesPerSecond: number | null;
   /** Counts the pauses and throttles, so that the machine is sent the newest. */
   controlVersion = 0;
@@ -139,10 +150,10 @@ export class ReplicaState extends ReplayedRules {
    *   lower
    */
   constructor(request: MigrateReplicaRequest, nowMs: number) {
-    super();
     this.site = addOverrides(request);
     const { input, inputDigest, coordinator = null, rollback = null } = request;
     this.input = input;
+    this.startedMs = nowMs;
     this.inputDigest = inputDigest;
     this.searchAttributes = request.searchAttributes ?? [];
     this.machine.agentId = input.agentId;
@@ -214,6 +225,8 @@ export type Problem = Pick<Waiting, 'kind' | 'reason' | 'remedy' | 'code'>;
 export interface Restart {
   /** The fingerprint of the node's files at the end of the last attempt. */
   files: string;
+  /** Somebody has touched the node, so it is only watched from now on. */
+  isGivenUp?: true;
   pauseMs: number;
   atMs: number;
 }

@@ -4,6 +4,7 @@ import { commonFactsOf, factsOf } from '../../core/migration/step-facts.ts';
 import { rollbackPlan } from '../../core/phases.ts';
 import type { StepResult } from '../../schemas/binding-record.ts';
 import type { MigrationStatus, Waiting } from '../messages.ts';
+import { replicaAccount } from './account.ts';
 import { effectOf } from './effect.ts';
 import { alarmFindings } from './host-alarms.ts';
 import { isReverted } from './reversion.ts';
@@ -39,6 +40,7 @@ export function replicaStatus(state: ReplicaState): MigrationStatus {
     waiting,
     paused,
     ...(state.heldBy && { heldBy: state.heldBy }),
+    accounts: [replicaAccount(state)],
     bytesPerSecond,
     approved: approval && { digest: approval.digest, generation: approval.generation },
     findings: [

@@ -43,6 +43,8 @@ export async function migrateReplica(
     Object.assign(state, { paused: true, heldBy: request.heldBy });
     state.isRequested.pause = true;
   }
+  if ('input' in request && request.rescues === true && rules.rescuesByDefault())
+    state.rescues = true;
   const isSingle = 'input' in request && request.coordinator === undefined;
   const isAudited = isSingle && request.notifies === true && rules.writesAuditLog();
   if (isAudited) state.log = { lines: [], problem: null };

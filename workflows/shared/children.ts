@@ -22,6 +22,10 @@ export interface Ordering<Order> {
   orders: readonly { readonly to: string; readonly order: Order }[];
 }
 
+export function queueOrder<Order>(state: Ordering<Order>, to: string, order: Order): void {
+  state.orders = [...state.orders, { to, order }];
+}
+
 export abstract class Children<Order, State extends Ordering<Order>> {
   protected readonly state: State;
   protected readonly outbox: Outbox;

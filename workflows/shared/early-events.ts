@@ -7,7 +7,7 @@
  * records commands that a replay, which sees the events at the later time, does not issue.
  *
  * This interceptor fails such a query, which makes the SDK drop the cached run. The client asks
- * again (core/temporal/early-query.ts). It never fails a workflow task or a replay: two real tasks
+ * again (client/temporal/run-query.ts). It never fails a workflow task or a replay: two real tasks
  * have the same time too if the server's clock was set back, and that run must stay readable.
  */
 import type { WorkflowInterceptors } from '@temporalio/workflow';

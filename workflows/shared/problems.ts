@@ -6,6 +6,8 @@
 import { condition } from '@temporalio/workflow';
 
 import type { Notice } from '../../activities/contract.ts';
+import type { Account } from '../../core/situation/answers.ts';
+import { automaticText } from '../../core/situation/sentences.ts';
 import { withoutOutput } from '../../core/text/without-output.ts';
 import { noOutage, type Outage } from '../../core/view/outage-view.ts';
 import { noticeIds } from './notices.ts';
@@ -26,6 +28,8 @@ export interface RunProblem {
   readonly isRoutine?: boolean;
   /** The problem is a server's absence, whose end the run notices only at its next check. */
   readonly isAbsence?: boolean;
+  /** Says whether the failed start of a server is repeated (AVAIL-3). */
+  readonly account?: Account | undefined;
 }
 
 /** The last notification. It is part of a workflow's state. */
@@ -38,6 +42,8 @@ export interface Told {
   isRoutine?: boolean;
   /** The remedy of the overdue stop that was notified, for as long as that stop lasts. */
   overdue?: string;
+  /** It has said that a start is repeated, so the end of that is news. */
+  hasPromised?: boolean;
   /** The notification until the store confirms it. The next run sends it again, with its id. */
   unconfirmed?: Notice;
 }
@@ -69,24 +75,19 @@ export function adviceFor(remedy: string, next: string): Pick<RunProblem, 'advic
   return { advice: ` (${remedy})${run}`, remedy: `${next} ${remedy}` };
 }
 
-/** The advice for a failure. @param repeating a replica whose start may be repeated (AVAIL-3) */
-export function resumeAdvice(
-  resume: string,
-  repeating: string | null,
-): Pick<RunProblem, 'advice' | 'remedy'> {
-  const pause = `A failed start is repeated automatically, so run "quorumshift pause ${repeating}" before you repair that server. `;
-  const advice = `. ${repeating === null ? '' : pause}Fix the cause, then run "${resume}".`;
-  return { advice, remedy: resume };
+/** The advice for a failure. */
+export function resumeAdvice(resume: string): Pick<RunProblem, 'advice' | 'remedy'> {
+  return { advice: `. Fix the cause, then run "${resume}".`, remedy: resume };
 }
 
 /** Runs alongside a workflow until it ends. */
 export async function keepReporting(told: Told, source: ProblemSource): Promise<never> {
   const { problem, progress, look, subject } = source;
   const sight = (): string => {
-    const { remedy = '', isSettling = false } = problem() ?? {};
+    const { remedy = '', isSettling = false, account } = problem() ?? {};
     return remedy === '' && told.members.length === 0
       ? ''
-      : JSON.stringify([remedy, isSettling, progress()]);
+      : JSON.stringify([remedy, isSettling, progress(), account?.start === 'given-up']);
   };
   void forgetEnded(told, source);
   if (told.unconfirmed !== undefined) await send(told, told.unconfirmed);
@@ -120,6 +121,7 @@ export async function keepReporting(told: Told, source: ProblemSource): Promise<
     if (news === null) continue;
     const { members, remedy } = news;
     told.remedy = remedy;
+    told.hasPromised = news.hasPromised === true;
     if (present?.kind === 'overdue') told.overdue = present.remedy;
     Object.assign(told, { members, atMs: Date.now(), isRoutine: present?.isRoutine === true });
     const id = nextId(news.kind);
@@ -161,22 +163,31 @@ function newsOf(
   const lost = outage.members.filter((member) => !told.members.includes(member));
   // The daily check notifies of a further server that fails by itself.
   const hasChanged = back.length > 0 || lost.some((member) => outage.stopped.includes(member));
+  const { subject = '', start } = (outage.stopped.length > 0 && problem?.account) || {};
   const isNews =
     problem === null
       ? back.length > 0
       : hasChanged ||
+        (told.hasPromised === true && start === 'given-up') ||
         (problem.kind === 'overdue' ? problem.remedy !== told.overdue : remedy !== told.remedy);
   if (!isNews) return null;
   const fateOf = (member: string): string =>
     outage.left.includes(member) ? 'is no longer part of the run' : 'serves again';
   const clauses = [...outage.texts, ...back.map((member) => `${member} ${fateOf(member)}`)];
   const voters = clauses.length === 0 ? [] : (outage.voters ?? []);
+  const promise = start ? `; ${automaticText({ subject, action: `start-${start}` })}` : '';
   const sentences = [
     [clauses, voters].flat().join('; '),
-    problem && `${problem.effect}: ${withoutOutput(problem.reason)}${problem.advice}`,
+    problem && `${problem.effect}: ${withoutOutput(problem.reason)}${promise}${problem.advice}`,
   ];
   // The run itself stops the next server, which is no problem.
   const members = problem ? outage.members : outage.members.filter((one) => !lost.includes(one));
   const kind = problem?.kind ?? 'ended';
-  return { kind, text: sentences.filter(Boolean).join('. '), members, remedy };
+  return {
+    kind,
+    text: sentences.filter(Boolean).join('. '),
+    members,
+    remedy,
+    hasPromised: start === 'repeated',
+  };
 }

@@ -14,6 +14,7 @@ export async function readRecord(
       contractVersion,
       agentId,
       replica,
+      withHolds: true,
       ...(withInput && { withInput }),
     });
   } catch {

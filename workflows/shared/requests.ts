@@ -7,6 +7,7 @@ import { ApplicationFailure, defineUpdate, setHandler } from '@temporalio/workfl
 
 import { fail, type ErrorCode, type ErrorDetails } from '../../core/errors.ts';
 import type { Signed } from '../../core/signed-orders.ts';
+import type { Account } from '../../core/situation/answers.ts';
 import type { Accepted, Operation } from '../messages.ts';
 import { takeSigned, type Carrying } from './signed-orders.ts';
 
@@ -19,7 +20,6 @@ export interface Requestable extends Carrying {
   operationIds: readonly string[];
   /** Raised by anything that may change the next action. */
   news: number;
-  paused: boolean;
 }
 
 export interface RequestRow<State, Given> {
@@ -44,12 +44,15 @@ export type PendingRequest<Requests> = {
 }[keyof Requests];
 
 export interface Serving<Requests> {
+  readonly isPaused: () => boolean;
   /** Refuses every request, as when the workflow is about to end. */
   readonly check?: (name: string) => void;
   /** A check that has to call an activity; null if the request needs none. */
   readonly verify?: (request: PendingRequest<Requests>) => Promise<void> | null;
   /** Handles a new request. By default, it takes effect at once. */
   readonly accept?: (request: PendingRequest<Requests>) => void;
+  /** The answer to a resume has them as they were before it. */
+  readonly accounts?: () => readonly Account[];
   /** Delays the answer to a request that has been accepted; null to answer at once. */
   readonly settle?: (name: string) => Promise<unknown> | null;
 }
@@ -59,11 +62,13 @@ export function serveUpdates<State extends Requestable, Requests>(
   state: State,
   table: RequestTable<State, Requests>,
   {
+    isPaused,
     check,
     verify,
     settle,
+    accounts,
     accept = (request) => applyRequest(state, table, request),
-  }: Serving<Requests> = {},
+  }: Serving<Requests>,
 ): void {
   type Given = Requests[keyof Requests & string] & Operation;
   const serve = (name: keyof Requests & string) => {
@@ -71,8 +76,9 @@ export function serveUpdates<State extends Requestable, Requests>(
     const take = (given: Given): Accepted | Promise<Accepted> => {
       if (!isNew(state, given)) return { fresh: false };
       takeSigned(state, given);
+      const before = name === 'resume' && accounts && { accounts: accounts() };
       accept({ name, given });
-      const accepted = { fresh: true, paused: state.paused && name !== 'resume' };
+      const accepted = { fresh: true, paused: isPaused() && name !== 'resume', ...before };
       return settle?.(name)?.then(() => accepted) ?? accepted;
     };
     const handler = (given: Given) =>

@@ -4,8 +4,9 @@
  * the only file that calls `patched`. From the end of such a history on, every rule holds.
  *
  * A rule without an argument writes a marker into the history when it is first asked, so its id and
- * the place of the call must stay. A rule that takes the state is pure: it reads a stored field,
- * which the workflow's loop sets before each decision.
+ * the place of the call must stay. A rule that takes the state is pure: it reads `ruleSets`,
+ * which the workflow's loop sets before each decision. Each set is named by its release, with a
+ * letter if that has several ids. Only a fleet reads the sets that a previous run has handed over.
  *
  * Each rule's comment gives its release, and what happens without it. Two releases report 0.6.0,
  * and the later one is named with its commit.
@@ -21,4 +22,6 @@ export const rules = {
   namesSilentAgent: (): boolean => patched('silent-agent'),
   /** Before 0.12.0, a workflow forgot its decisions, and adopted whatever had its id. */
   remembersRuns: (): boolean => patched('remembered-runs'),
+  /** Before 0.13.0, every resume lifted every hold. */
+  liftsSelectively: (): boolean => patched('nodes-come-back'),
 };

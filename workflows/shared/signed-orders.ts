@@ -9,8 +9,16 @@ export interface Carrying {
 
 export function takeSigned(state: Carrying, { signed }: Signed): void {
   // A worker of an earlier release may have received them, and ignored them.
-  if (signed === undefined || !rules.carriesSignedOrders()) return;
+  if (signed !== undefined && rules.carriesSignedOrders()) addSigned(state, signed);
+}
+
+export function addSigned(state: Carrying, signed: SignedOrders): void {
   state.signed = { ...state.signed, ...signed };
+}
+
+/** An unsigned start stays unsigned, because a signed rollout counts only signed answers. */
+export function restoreSigned(state: Carrying, stored: SignedOrders | undefined): void {
+  if (state.signed !== undefined) state.signed = { ...stored, ...state.signed };
 }
 
 /** The field for a message. */

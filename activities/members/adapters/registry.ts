@@ -18,6 +18,7 @@ export const serverPrograms: Readonly<Record<ProgramName, ServerProgram>> = {
   consul: consulNomadProgram('consul'),
   nomad: consulNomadProgram('nomad'),
   vault: vaultProgram,
+  openbao: vaultProgram,
 };
 
 export function configuredAdapters(agent: AgentConfig): MemberAdapters {

@@ -10,7 +10,7 @@ import { readFile } from 'node:fs/promises';
 import type { z } from 'zod';
 
 import { messageOf } from '../../../core/errors.ts';
-import { programs } from '../../../core/raft/programs.ts';
+import { programs, type ProgramName } from '../../../core/raft/programs.ts';
 import type { ServerAccess } from '../../../schemas/agent-config.ts';
 import { credentialIn, type CredentialKind } from '../../../schemas/parsing/credential-text.ts';
 import { isErrno } from '../../../storage/files/durable-files.ts';
@@ -24,6 +24,10 @@ export class ServerApi {
   constructor(access: ServerAccess) {
     this.#access = access;
     this.#signal = AbortSignal.timeout(Math.ceil(access.timeoutSeconds * 1000));
+  }
+
+  get program(): ProgramName {
+    return this.#access.kind;
   }
 
   /**

@@ -1,6 +1,7 @@
 /** Asks a server when the adapter's token expires, and renews Vault's periodic tokens. */
 import { z } from 'zod';
 
+import { hasVaultApi } from '../../../core/raft/programs.ts';
 import type { ServerAccess } from '../../../schemas/agent-config.ts';
 import { StatusError } from './http-call.ts';
 import { ServerApi } from './server-api.ts';
@@ -75,7 +76,7 @@ function hasNoAcls({ kind }: ServerAccess, error: unknown): boolean {
 
 async function askExpiryMs(access: ServerAccess): Promise<number> {
   const api = new ServerApi(access);
-  if (access.kind !== 'vault')
+  if (!hasVaultApi(access.kind))
     return Date.parse((await api.get('acl/token/self', aclSchema)).ExpirationTime ?? '');
   const { data } = await api.get('auth/token/lookup-self', vaultSchema);
   const isPeriodic =
@@ -89,7 +90,7 @@ async function askExpiryMs(access: ServerAccess): Promise<number> {
 
 /** Whether Vault revokes the token together with the one that created it. False if unknown. */
 export async function hasParentToken(access: ServerAccess): Promise<boolean> {
-  if (access.kind !== 'vault' || access.tokenFile === undefined) return false;
+  if (!hasVaultApi(access.kind) || access.tokenFile === undefined) return false;
   const asked = new ServerApi(access).get('auth/token/lookup-self', vaultSchema);
   return (await asked.catch(() => null))?.data.orphan === false;
 }

@@ -1,14 +1,14 @@
 /**
- * Queries a Vault server with integrated storage.
+ * Queries a Vault or OpenBao server with integrated storage.
  *
  * Vault reports no term, and a standby reports neither its id nor its Raft state. It names the
  * active server from its own copy of the HA lock, even when it is cut off. Two things replace the
- * comparison of terms: a standby must get the Raft configuration from the active server, to which
- * it forwards the request, and the active server's autopilot must rate every server as healthy.
+ * comparison of terms: a standby must get an answer from the active server, to which it forwards a
+ * request, and the active server's autopilot must rate every server as healthy.
  */
 import { z } from 'zod';
 
-import type { Release } from '../../../core/raft/programs.ts';
+import { programs, type Release } from '../../../core/raft/programs.ts';
 import type { RaftView } from '../../../core/raft/raft-view.ts';
 import type { ServerAccess } from '../../../schemas/agent-config.ts';
 import { Obstacle, type Warning } from '../../preflight/findings.ts';
@@ -42,7 +42,7 @@ const healthSchema = z.object({
 
 /** `int` refuses an index above 2^53, which has lost digits. */
 const leaderSchema = z.object({
-  // OpenBao omits it on a standby.
+  // OpenBao 2.6 omits it on a standby.
   is_self: z.boolean().default(false),
   leader_cluster_address: z.string().default(''),
   raft_committed_index: z.int(),
@@ -82,6 +82,8 @@ const cleanupSchema = z.object({
 
 const capabilitiesSchema = z.object({ capabilities: z.array(z.string()) });
 
+const autopilotPath = 'sys/storage/raft/autopilot/state';
+
 const drSecondaryStatus = 472;
 
 export const vaultProgram: ServerProgram = {
@@ -100,10 +102,13 @@ export function vaultAdapter(access: ServerAccess): MemberAdapter {
     transferLeadership: async () => {
       const api = new ServerApi(access);
       // A standby would forward the request, and the new leader would step down.
-      const { is_self: isActive } = await api.get('sys/leader', leaderSchema);
-      if (isActive) await api.send('PUT', 'sys/step-down');
+      if (await isActive(api)) await api.send('PUT', 'sys/step-down');
     },
   };
+}
+
+export async function isActive(api: ServerApi): Promise<boolean> {
+  return (await api.get('sys/leader', leaderSchema.pick({ is_self: true }))).is_self;
 }
 
 /** @throws Error if the server runs no Raft, which says why */
@@ -111,8 +116,12 @@ export async function askVault(api: ServerApi) {
   const health = await healthOf(api);
   if (health.removed_from_cluster === true) throw new Error('it was removed from its cluster');
   if (!health.initialized) throw new Error('it is not initialized');
-  if (health.sealed) throw new Sealed('it is sealed: unseal it with "vault operator unseal"');
+  const program = programOf(health);
+  if (health.sealed)
+    throw new Sealed(`it is sealed: unseal it with "${programs[program].command} operator unseal"`);
   const leader = await api.get('sys/leader', leaderSchema);
+  // A standby of OpenBao answers the next request itself, even when it is cut off.
+  if (program === 'openbao' && !leader.is_self) await api.get(autopilotPath, autopilotSchema);
   const { data } = await api.get('sys/storage/raft/configuration', configurationSchema);
   const identity = health.cluster_id || null;
   return { version: health.version, identity, leader, servers: data.config.servers };
@@ -131,10 +140,10 @@ async function viewOf(api: ServerApi, { withPeers = false } = {}): Promise<RaftV
   const leaderId = leading?.node_id ?? null;
   const rated =
     leader.is_self || withPeers
-      ? (await api.get('sys/storage/raft/autopilot/state', autopilotSchema)).data.servers
+      ? (await api.get(autopilotPath, autopilotSchema)).data.servers
       : null;
   const view = checkView({
-    program: 'vault',
+    program: api.program,
     ...(leader.is_self && leaderId !== null && { raftId: leaderId }),
     role: leader.is_self ? 'leader' : 'follower',
     term: '0',
@@ -188,11 +197,19 @@ async function healthOf(api: ServerApi): Promise<z.infer<typeof healthSchema>> {
 }
 
 /** OpenBao's versions begin at 2. It was forked before Vault began to report `enterprise`. */
+function programOf({ version, enterprise }: z.infer<typeof healthSchema>): 'vault' | 'openbao' {
+  return /^v?(?![01]\.)\d/.test(version) && enterprise === undefined ? 'openbao' : 'vault';
+}
+
 async function releaseOf(api: ServerApi): Promise<Release> {
   const health = await healthOf(api);
-  const version = versionOf(health.version || (await oldestVersion(api)));
-  const isFork = version[0] >= 2 && health.enterprise === undefined;
-  return { version, ...(isFork && { fork: 'OpenBao' }) };
+  const text = health.version || (await oldestVersion(api));
+  const version = versionOf(text);
+  if (programOf({ ...health, version: text }) === 'openbao')
+    return { version, fork: programs.openbao.title };
+  if (api.program === 'openbao')
+    throw new Obstacle('the server runs Vault, and not OpenBao', 'name the program "vault"');
+  return { version };
 }
 
 /** A standby cannot tell which of these nodes it is. */
@@ -214,8 +231,7 @@ async function rejoins(api: ServerApi, manner?: StopManner): Promise<string | Wa
   if (!data.cleanup_dead_servers) return 'autopilot removes no server';
   return {
     warning: `with cleanup_dead_servers, autopilot can remove a server for good that is stopped or sealed for ${data.dead_server_last_contact_threshold}`,
-    remedy:
-      'unless each server is unsealed well within that time, run "vault operator raft autopilot set-config -cleanup-dead-servers=false" first',
+    remedy: `unless each server is unsealed well within that time, run "${programs[api.program].command} operator raft autopilot set-config -cleanup-dead-servers=false" first`,
   };
 }
 

@@ -1,6 +1,7 @@
 /** Asks a Vault server about its seal. It answers that without a token, and while it is sealed. */
 import { z } from 'zod';
 
+import { hasVaultApi } from '../../../core/raft/programs.ts';
 import type { ServerAccess } from '../../../schemas/agent-config.ts';
 import { ServerApi } from './server-api.ts';
 
@@ -26,7 +27,7 @@ export interface UnsealKeys {
 
 /** Null for a server that unseals itself, that has no seal, or that does not tell. */
 export async function unsealKeys(access: ServerAccess | null): Promise<UnsealKeys | null> {
-  if (access?.kind !== 'vault') return null;
+  if (!hasVaultApi(access?.kind)) return null;
   const seal = await new ServerApi(access).get('sys/seal-status', sealSchema).catch(() => null);
   // With an automatic seal, the numbers are those of the recovery keys.
   if (seal?.type !== 'shamir' || seal.recovery_seal) return null;

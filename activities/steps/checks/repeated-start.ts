@@ -3,15 +3,14 @@
  * start of a rollback reports a fingerprint of the node's files, and the next one must find it.
  */
 import { createHash } from 'node:crypto';
-import { join } from 'node:path';
 
 import { fail, hasCode, QuorumshiftError } from '../../../core/errors.ts';
 import { replicaText } from '../../../core/ids.ts';
 import { isStartPhase } from '../../../core/phases.ts';
 import { ownPaths } from '../../../storage/binding/fences/parking.ts';
-import type { FileLayer } from '../../../storage/files/file-layer.ts';
 import { readMember } from '../../members/read-member.ts';
 import type { Step, StepBody } from '../../step-runner/step.ts';
+import { statsBelow } from './file-fingerprint.ts';
 
 /** @throws `start.not-repeated` */
 export function repeatable(body: StepBody): StepBody {
@@ -41,15 +40,10 @@ async function fingerprintOf({ context, guard: { record } }: Step): Promise<stri
   const { files, families, config } = context;
   const vaultDb = config.replicas[replicaText(record.replica)]?.vaultDb;
   const hash = createHash('sha256');
-  for (const path of [...ownPaths(families, record.primary.uris), ...(vaultDb ? [vaultDb] : [])])
-    for await (const line of describe(files, await files.realPath(path).catch(() => path)))
-      hash.update(`${line}\n`);
+  const roots = [...ownPaths(families, record.primary.uris), ...(vaultDb ? [vaultDb] : [])];
+  for await (const [path, found] of statsBelow(files, roots))
+    hash.update(
+      `${[path, found?.kind, found?.inode, found?.bytes, found?.modifiedNs].join(' ')}\n`,
+    );
   return hash.digest('hex');
-}
-
-async function* describe(files: FileLayer, path: string): AsyncGenerator<string> {
-  const found = await files.stat(path);
-  yield [path, found?.kind, found?.inode, found?.bytes, found?.modifiedNs].join(' ');
-  if (found?.kind !== 'directory') return;
-  for (const name of (await files.list(path)).toSorted()) yield* describe(files, join(path, name));
 }

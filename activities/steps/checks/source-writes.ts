@@ -7,8 +7,8 @@ import { hasCode } from '../../../core/errors.ts';
 import {
   copiedOutline,
   recordedOutline,
-  resultsOf,
   wasAdmitted,
+  wasCutOver,
 } from '../../../storage/binding/migration/migration-history.ts';
 import { isAhead } from '../../../storage/binding/migration/state-outline.ts';
 import { readJournal } from '../../../storage/binding/record/journal.ts';
@@ -24,7 +24,7 @@ export function noteSourceWrites({ guard }: Step, reason: string): Promise<void>
 
 /** False once a node could start on another copy, because that one then has its latest state. */
 export async function hasSourceWrites({ guard: { migration }, store }: Step): Promise<boolean> {
-  if (wasAdmitted(migration) || resultsOf(migration, 'swap').length === 0) return false;
+  if (wasAdmitted(migration) || !wasCutOver(migration)) return false;
   const [copied, recorded] = [copiedOutline(migration), recordedOutline(migration, 'source')];
   if (copied !== null && recorded !== null && isAhead(recorded, copied)) return true;
   const lines = await readJournal(store.files, store.directory.journal).catch((error: unknown) => {

@@ -3,7 +3,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 
 import { fail, hasCode, messageOf } from '../../../core/errors.ts';
 import type { Log } from '../../../core/log.ts';
-import type { ProgramName } from '../../../core/raft/programs.ts';
+import { hasVaultApi, type ProgramName } from '../../../core/raft/programs.ts';
 import { bytesText } from '../../../core/text/amount-text.ts';
 import { oneLine } from '../../../core/text/one-line.ts';
 import type { Job } from '../../../remote/contract.ts';
@@ -80,7 +80,7 @@ export async function despiteFullDisks<Found extends object>(
   } catch (cause) {
     await trimOrThrow(command, cause);
   }
-  const unseal = command.program === 'vault' ? '; unseal those that need it' : '';
+  const unseal = hasVaultApi(command.program) ? '; unseal those that need it' : '';
   command.say(`waiting for the servers to elect a leader${unseal}`);
   for (const untilMs = Date.now() + recoveryMs; ; await delay(retryMs)) {
     try {

@@ -119,8 +119,8 @@ function waitsOf(progress: Progress): string[] {
   const sealed = reachedOf(progress)
     .filter(({ condition }) => condition.kind === 'sealed' && condition.forMs >= passingMs.sealed)
     .map(
-      ({ member, condition: { keys } }) =>
-        `${member} is sealed: run "vault operator unseal" on ${machineOf(progress.job, member)}${keys ? ` (${keys.entered} of ${keys.needed} keys entered)` : ''}`,
+      ({ member, condition: { keys, command = 'vault' } }) =>
+        `${member} is sealed: run "${command} operator unseal" on ${machineOf(progress.job, member)}${keys ? ` (${keys.entered} of ${keys.needed} keys entered)` : ''}`,
     );
   return [...sealed, ...(progress.report === null ? [] : waitLines(progress.report))];
 }

@@ -1,13 +1,14 @@
 /** The result of `migrate`, for programs and for people. */
-import { home, type Job } from '../../../remote/contract.ts';
+import { home, type DiskUse, type Job } from '../../../remote/contract.ts';
 import type { Servers } from '../../../remote/server-watch.ts';
+import { deletionLines } from '../../text/kept-text.ts';
 import { bytesText, oneLine } from '../../text/output.ts';
 import { textTable } from '../../text/text-table.ts';
 import { machineOf, secondsText } from './progress-text.ts';
 
 export type Outcome = 'finalized' | 'rolled-back' | 'partly' | 'soaked' | 'stuck';
 
-export interface MemberResult {
+export interface MemberResult extends Partial<DiskUse> {
   readonly member: string;
   readonly machine: string;
   readonly state: string;
@@ -32,7 +33,11 @@ export interface Result {
   readonly directory: string;
 }
 
-export function memberResults(job: Job, { records, unreachable }: Servers): MemberResult[] {
+export function memberResults(
+  job: Job,
+  { records, unreachable }: Servers,
+  uses: readonly DiskUse[] = [],
+): MemberResult[] {
   return records.map((record) => {
     const { member, state, storage, downtimeMs, sealedMs, downMs, proof, kept } = record;
     const server = unreachable.includes(member) ? 'unreachable' : record.condition.kind;
@@ -51,6 +56,7 @@ export function memberResults(job: Job, { records, unreachable }: Servers): Memb
       ...sizes,
       proof,
       kept,
+      ...uses.find((use) => use.member === member),
     };
   });
 }
@@ -58,11 +64,13 @@ export function memberResults(job: Job, { records, unreachable }: Servers): Memb
 export function resultText(result: Result, job: Job): string {
   const { members } = result;
   const hasOutages = members.some(({ sealedMs, downMs }) => sealedMs + downMs > 0);
+  const hasKept = members.some(({ keptCopies = [] }) => keptCopies.length > 0);
   const rows = members.map((one) => {
     const times = [one.downtimeMs, ...(hasOutages ? [one.sealedMs, one.downMs] : [])].map(
       secondsText,
     );
     const sizes = [one.bytesBefore, one.bytesAfter].map(bytesText);
+    if (hasKept) sizes.push(one.bytesOnDisk === undefined ? '-' : bytesText(one.bytesOnDisk));
     return [one.member, one.storage, ...times, ...sizes, one.proof?.slice(0, 16) ?? '-'].map(
       oneLine,
     );
@@ -74,12 +82,24 @@ export function resultText(result: Result, job: Job): string {
     ...(hasOutages ? ['sealed', 'down in soak'] : []),
     'before',
     'after',
+    ...(hasKept ? ['with kept copies'] : []),
     'proof',
   ];
   const unwell = members
     .filter(({ server }) => ['down', 'sealed', 'unreachable'].includes(server))
     .map(({ member, machine, server }) => oneLine(`${member} on ${machine} is ${server}.`));
   return ['', textTable([head, ...rows]), '', ...unwell, ...endingLines(result, job)].join('\n');
+}
+
+function keptLines({ member, machine, kept, keptCopies = [] }: MemberResult): string[] {
+  const others = kept.filter((path) => !keptCopies.some((copy) => copy.path === path));
+  const sizes = keptCopies.map(({ path, bytes }) =>
+    oneLine(`${bytesText(bytes)} in ${path} on ${machine}`),
+  );
+  return [
+    `  ${oneLine(`${member}: ${others.join(', ')}`)}`,
+    ...[...sizes, ...deletionLines(keptCopies)].map((line) => `    ${line}`),
+  ];
 }
 
 function endingLines(
@@ -90,7 +110,7 @@ function endingLines(
   const stays = `Until then, ${isLocal ? 'the agent stays' : 'the agents stay'} in ${home}, and the keys in ${directory}.`;
   const removed = [
     `The ${isLocal ? 'agent, its token' : 'agents, tokens'} and the keys are removed. These records and files stay:`,
-    ...members.map(({ member, kept }) => `  ${oneLine(`${member}: ${kept.join(', ')}`)}`),
+    ...members.flatMap(keptLines),
     `  here: ${directory} (audit log)`,
   ];
   const scope = isLocal ? ' on this server. No other server was changed.' : '.';

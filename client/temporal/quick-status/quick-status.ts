@@ -7,10 +7,13 @@ import type { SecureClientSessionOptions } from 'node:http2';
 
 import type { StepProgress } from '../../../activities/contract.ts';
 import { replicaWorkflowId, type ReplicaName } from '../../../core/ids.ts';
+import { ownSituation } from '../../../core/situation/situation.ts';
 import { isStoreCall } from '../../../core/temporal/store-call.ts';
 import { currentProgress } from '../../../core/temporal/stalled-progress.ts';
 import { failureMessage } from '../../../core/temporal/failure-size.ts';
 import { runStateByNumber } from '../../../core/temporal/run-state.ts';
+import { mayBeInterrupted } from '../../../core/view/interruption.ts';
+import { sinceFirstStart } from '../../../core/view/situation-view.ts';
 import { bytesField, textField } from '../../../storage/braft-payloads/protobuf.ts';
 import { connectConfig } from '../../../worker/temporal/connect-config.ts';
 import { requireListening } from '../../../worker/temporal/require-listening.ts';
@@ -68,10 +71,21 @@ export async function quickStatus(
       ask('DescribeWorkflowExecution'),
       ask('QueryWorkflow', bytesField(3, textField(1, 'status'))),
     ]);
-    return run && status && reportOf(replica, run, status);
+    const report = run && status && reportOf(replica, run, status);
+    return report && withSituation(report);
   } finally {
     session.close();
   }
+}
+
+/** Returns null if the situation depends on the store, a parent or the machine. */
+function withSituation(report: MigrationReport): MigrationReport | null {
+  const accounts = report.status?.accounts ?? [];
+  const isWhole = accounts.every(({ holds, ask }) => holds?.length === 0 && ask === undefined);
+  if (!isWhole || mayBeInterrupted(report)) return null;
+  const isKnown = report.run === 'running' && accounts.length > 0;
+  const situation = isKnown && { situation: ownSituation(accounts) };
+  return sinceFirstStart({ ...report, ...situation }, accounts[0]?.startedMs);
 }
 
 /** Returns null if a server is listening but this client cannot talk to it. */

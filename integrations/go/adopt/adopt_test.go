@@ -75,10 +75,23 @@ func (s *service) hold() { s.holdFile(s.file()) }
 
 func (s *service) holdFile(path string) {
 	file, err := os.OpenFile(path, os.O_RDWR, 0)
+	if errors.Is(err, unix.EISDIR) {
+		file, err = os.Open(path)
+	}
 	s.must(err)
 	defer file.Close()
 	holder := exec.Command("cat")
 	holder.ExtraFiles = []*os.File{file}
+	s.start(holder)
+}
+
+func (s *service) workIn(directory string) {
+	holder := exec.Command("cat")
+	holder.Dir = directory
+	s.start(holder)
+}
+
+func (s *service) start(holder *exec.Cmd) {
 	holder.SysProcAttr = &syscall.SysProcAttr{Credential: s.user}
 	input, err := holder.StdinPipe()
 	s.must(errors.Join(err, holder.Start()))
@@ -182,6 +195,26 @@ var situations = map[string]func(s *service){
 		s.at("Copied", 1, s.hold)
 		s.refuses(s.join(), "back at their paths")
 		s.onlyOriginalStarts(2)
+	},
+	"an idle node that has only a directory open is refused": func(s *service) {
+		s.holdFile(s.find("snapshots")[0])
+		s.refuses(s.join(), "snapshots open (stop the node first)")
+		s.onlyOriginalStarts(2)
+	},
+	"a node that enters a store during the copy gets its stores back": func(s *service) {
+		s.at("Copied", 1, func() { s.workIn(s.find("snapshots")[0]) })
+		s.refuses(s.join(), "is the working directory of process")
+		s.onlyOriginalStarts(2)
+	},
+	"a node that knows a store by another name is refused": func(s *service) {
+		s.must(os.Link(s.file(), s.file()+"-alias"))
+		s.holdFile(s.file() + "-alias")
+		s.refuses(s.join(), "because process")
+	},
+	"the directory around the stores leads to the fences, so it may be in use": func(s *service) {
+		s.holdFile(s.node.Directory)
+		s.workIn(s.node.Directory)
+		s.must(errors.Join(s.join(), s.node.Check(s.replica)))
 	},
 	"root in a container finds a node that it may not inspect": func(s *service) {
 		s.asRootWithout(unix.CAP_SYS_PTRACE, unix.CAP_LEASE)

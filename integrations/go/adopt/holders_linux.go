@@ -18,24 +18,30 @@ import (
 type storeFiles struct {
 	paths map[string]string
 	names map[string]bool
+	// regular lists the paths that are not directories, on which a lease can be taken.
+	regular map[string]bool
 }
 
-// fileID has the notation of /proc/<pid>/maps.
+// idFormat is the notation of /proc/<pid>/maps.
+const idFormat = "%02x:%02x %d"
+
 func fileID(info fs.FileInfo) string {
 	stat := info.Sys().(*syscall.Stat_t)
-	return fmt.Sprintf("%02x:%02x %d", unix.Major(uint64(stat.Dev)), unix.Minor(uint64(stat.Dev)), stat.Ino)
+	return fmt.Sprintf(idFormat, unix.Major(uint64(stat.Dev)), unix.Minor(uint64(stat.Dev)), stat.Ino)
 }
 
 // requireUnused returns errInUse if another process has a file of the stores open or mapped, and
-// errCannotTell if neither /proc nor a lease rules that out.
+// errCannotTell if neither /proc nor a lease rules that out. An open directory or a working
+// directory counts too, because it moves with the store, and so leads past the fence.
 func (n Node) requireUnused(directory string) error {
-	files := storeFiles{map[string]string{}, map[string]bool{}}
+	files := storeFiles{map[string]string{}, map[string]bool{}, map[string]bool{}}
 	for _, name := range n.Names {
 		if err := filepath.Walk(filepath.Join(directory, name), files.add); err != nil {
 			return err
 		}
 	}
 	self, _ := os.Readlink("/proc/self")
+	parents := parentsOf(self)
 	processes, err := os.ReadDir("/proc")
 	seesAll := err == nil && listsEveryProcess()
 	for _, process := range processes {
@@ -47,12 +53,28 @@ func (n Node) requireUnused(directory string) error {
 		if len(held) > 0 {
 			return fmt.Errorf("%w, because process %s has %s open", errInUse, pid, held[0])
 		}
+		if path := files.behind(filepath.Join("/proc", pid, "cwd")); path != "" && !parents[pid] {
+			return fmt.Errorf("%w, because %s is the working directory of process %s", errInUse, path, pid)
+		}
 		seesAll = seesAll && isInspected
 	}
 	if err := files.requireLeases(); !seesAll || errors.Is(err, errInUse) {
 		return err
 	}
 	return nil
+}
+
+// parentsOf returns the ancestors of a process, such as the operator's shell and sudo.
+func parentsOf(pid string) map[string]bool {
+	parents := map[string]bool{}
+	for {
+		status, _ := os.ReadFile(filepath.Join("/proc", pid, "status"))
+		_, rest, found := strings.Cut(string(status), "\nPPid:\t")
+		if pid, _, _ = strings.Cut(rest, "\n"); !found || parents[pid] {
+			return parents
+		}
+		parents[pid] = true
+	}
 }
 
 // listsEveryProcess is false in a container, and where /proc hides the processes of other users.
@@ -65,7 +87,7 @@ func listsEveryProcess() bool {
 // requireLeases finds a holder that /proc does not show.
 func (f storeFiles) requireLeases() (doubt error) {
 	own, _ := f.heldBy("/proc/self")
-	for _, path := range f.paths {
+	for path := range f.regular {
 		isOwn := slices.Contains(own, path)
 		kind := unix.F_WRLCK
 		if isOwn {
@@ -89,6 +111,9 @@ func (f storeFiles) requireLeases() (doubt error) {
 
 func (f storeFiles) add(path string, info fs.FileInfo, err error) error {
 	if err == nil && info.Mode().IsRegular() {
+		f.regular[path] = true
+	}
+	if err == nil && (info.Mode().IsRegular() || info.IsDir()) {
 		f.paths[fileID(info)], f.names[info.Name()] = path, true
 	}
 	// A running node deletes files.
@@ -98,17 +123,28 @@ func (f storeFiles) add(path string, info fs.FileInfo, err error) error {
 	return err
 }
 
+// behind returns the path in the stores to which a link in /proc leads, or "".
+func (f storeFiles) behind(link string) string {
+	if target, _ := os.Readlink(link); f.names[filepath.Base(target)] {
+		if info, err := os.Stat(link); err == nil {
+			return f.paths[fileID(info)]
+		}
+	}
+	// A container may mount a store under another name. But an unrelated file may be on a server that
+	// hangs, so this asks only for cached attributes (statx(2)).
+	var stat unix.Statx_t
+	if unix.Statx(unix.AT_FDCWD, link, unix.AT_STATX_DONT_SYNC, unix.STATX_INO, &stat) != nil {
+		return ""
+	}
+	return f.paths[fmt.Sprintf(idFormat, stat.Dev_major, stat.Dev_minor, stat.Ino)]
+}
+
 // heldBy lists the files that a process has open or mapped. A process that has ended has none.
 func (f storeFiles) heldBy(process string) (held []string, isInspected bool) {
 	descriptors, listErr := os.ReadDir(process + "/fd")
 	for _, entry := range descriptors {
-		descriptor := filepath.Join(process, "fd", entry.Name())
-		// An unrelated file may be on a disk that hangs.
-		if target, _ := os.Readlink(descriptor); !f.names[filepath.Base(target)] {
-			continue
-		}
-		if info, err := os.Stat(descriptor); err == nil && f.paths[fileID(info)] != "" {
-			held = append(held, f.paths[fileID(info)])
+		if path := f.behind(filepath.Join(process, "fd", entry.Name())); path != "" {
+			held = append(held, path)
 		}
 	}
 	// This needs the same permission as the links above (proc(5)).

@@ -33,8 +33,9 @@ func config(member string) *raft.Config {
 	config := raft.DefaultConfig()
 	config.LocalID = raft.ServerID(member)
 	config.Logger = hclog.NewNullLogger()
-	config.HeartbeatTimeout, config.ElectionTimeout = 300*time.Millisecond, 300*time.Millisecond
-	config.LeaderLeaseTimeout = 200 * time.Millisecond
+	// On a busy machine, a shorter lease ends during every restore of a snapshot.
+	config.HeartbeatTimeout, config.ElectionTimeout = time.Second, time.Second
+	config.LeaderLeaseTimeout = time.Second
 	config.TrailingLogs, config.SnapshotThreshold = 20, 1<<40
 	return config
 }

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 
 import { serverAccessOf } from '../../../activities/members/adapters/registry.ts';
 import { parseReplica } from '../../../core/ids.ts';
+import { hasVaultApi } from '../../../core/raft/programs.ts';
 import { secretNames, type Discovered, type Question } from '../../contract.ts';
 import { discover } from '../discover.ts';
 import { secretFiles } from '../secrets.ts';
@@ -15,7 +16,11 @@ export async function discoverAgain(given: Question): Promise<Discovered> {
     .find(({ cluster }) => cluster === given.enrolledAs);
   const access =
     config && serverAccessOf(config, replica ?? { cluster: given.enrolledAs ?? '', member: '' });
-  if (access != null && access.kind !== given.program)
+  if (
+    access != null &&
+    access.kind !== given.program &&
+    ![access.kind, given.program].every(hasVaultApi)
+  )
     throw new Error(
       `its cluster ${given.enrolledAs} is one of ${access.kind}; choose another name with --cluster`,
     );

@@ -68,6 +68,11 @@ export function versionsOfCopies(migration: Migration): DigestVersion[] {
     .map(({ info }) => (info.digestVersion === undefined ? 1 : digestVersion));
 }
 
+/** Whether a cutover has taken effect. One that finds a difference has a result too. */
+export function wasCutOver(migration: Migration): boolean {
+  return resultsOf(migration, 'swap').some(({ outcome }) => outcome === 'done');
+}
+
 /**
  * Whether a node could have started on the target, which includes the case that a rollback came
  * during `admit`.

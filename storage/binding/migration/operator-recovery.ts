@@ -7,6 +7,7 @@
 import { randomUUID } from 'node:crypto';
 
 import { replicaText } from '../../../core/ids.ts';
+import { waitingMember } from '../../../core/migration/rescue.ts';
 import type { BindingRecord } from '../../../schemas/binding-record.ts';
 import type { PathLock } from '../../files/file-layer.ts';
 import { readJournal } from '../record/journal.ts';
@@ -60,11 +61,11 @@ export async function recoveryOf(
   return { by, isRunning: false };
 }
 
-/** Whether the agent itself has decided this migration's rollback. */
+/** Whether this migration's rollback was decided only to bring its node back. */
 export async function wasRescued({ files, directory }: RecordStore, id: string): Promise<boolean> {
   const lines = await readJournal(files, directory.journal);
   const decided = lines.findLast(
     ({ event, migration }) => event === 'decide-rollback' && migration === id,
   );
-  return decided?.['by'] === rescuer;
+  return decided?.['by'] === rescuer || decided?.['by'] === waitingMember;
 }

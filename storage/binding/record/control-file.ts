@@ -3,10 +3,15 @@
  * writes the file. Running work reads it several times a second, in whichever process it runs.
  *
  * Requests have an order, so a late one from an abandoned attempt changes nothing.
+ *
+ * The authors of a pause are in `holds.json`, because earlier releases refuse unknown fields. It is
+ * written first, and counts only if it is not older than the pause.
  */
 import { z } from 'zod';
 
 import { fail } from '../../../core/errors.ts';
+import type { Hold } from '../../../core/migration/holds.ts';
+import { holdSchema } from '../../../schemas/situation.ts';
 import { readWhole, writeDurably } from '../../files/durable-files.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
 import type { RateLimit } from '../../image/rate-limit.ts';
@@ -24,7 +29,10 @@ const controlSchema = z.strictObject({
 
 export type BulkControl = z.infer<typeof controlSchema>;
 
+const holdsSchema = z.object({ order: orderSchema, holds: z.array(holdSchema).min(1) });
+
 const maxControlBytes = 4096;
+const maxHoldsBytes = 65_536;
 
 /** How soon a request takes effect. */
 const pollMs = 250;
@@ -59,14 +67,32 @@ export async function readControl(
 }
 
 /** Stores the request durably, unless a later one is there. */
-export async function writeControl(store: RecordStore, request: BulkControl): Promise<void> {
+export async function writeControl(
+  store: RecordStore,
+  request: BulkControl,
+  holds: readonly Hold[] = [],
+): Promise<void> {
   const { files, directory } = store;
   await store.locked(async () => {
     // An unreadable file holds no request that could be obeyed.
     const present = await readControl(files, directory).catch(() => noRequest);
     if (isBefore(request.order, present.order)) return;
+    const named = Buffer.from(`${JSON.stringify({ order: request.order, holds })}\n`);
+    if (holds.length > 0 && named.length <= maxHoldsBytes)
+      await writeDurably(files, directory.holds, named);
     await writeDurably(files, directory.control, Buffer.from(`${JSON.stringify(request)}\n`));
   });
+}
+
+/** The authors of the pause with this order; null if they are unknown. */
+export async function readHolds(
+  { files, directory }: RecordStore,
+  order: BulkControl['order'],
+): Promise<Hold[] | null> {
+  const found = await readWhole(files, directory.holds, maxHoldsBytes)
+    .then((bytes) => holdsSchema.parse(JSON.parse(String(bytes))))
+    .catch(() => null);
+  return found === null || isBefore(found.order, order) ? null : found.holds;
 }
 
 function isBefore(a: BulkControl['order'], b: BulkControl['order']): boolean {

@@ -110,7 +110,7 @@ export async function writeStamp(
 interface StampOptions {
   readonly files: FileLayer;
   readonly families: FamilyRegistry;
-  readonly record: BindingRecord;
+  readonly record: Pick<BindingRecord, 'replica' | 'generation' | 'primary' | 'mirror'>;
   readonly made?: InstanceRef;
 }
 

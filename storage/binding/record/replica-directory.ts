@@ -29,6 +29,8 @@ export interface ReplicaDirectory {
   readonly recoveryLock: string;
   /** Pause and rate limit for bulk work; advisory, polled by running work. */
   readonly control: string;
+  /** Who has asked for that pause. */
+  readonly holds: string;
   /** The workflow's last sign of life, if its policy asks for a rescue. */
   readonly contact: string;
   /** Process groups of hooks. */
@@ -55,6 +57,7 @@ export function replicaDirectory(stateDir: string, replica: ReplicaName): Replic
     recordLock: join(root, 'record.lock'),
     recoveryLock: join(root, 'recovery.lock'),
     control: join(root, 'control.json'),
+    holds: join(root, 'holds.json'),
     contact: join(root, 'contact.json'),
     hooks: join(root, 'hooks.json'),
     proofs: join(root, 'proofs'),

@@ -5,7 +5,7 @@
  */
 import { join } from 'node:path';
 
-import type { Family, InstanceUris, OpenContext } from '../../contracts.ts';
+import type { DroppedSnapshot, Family, InstanceUris, OpenContext } from '../../contracts.ts';
 import { allocatedBytes } from '../../files/disk-usage.ts';
 import { occupiedDirectory } from '../../files/instance-directory.ts';
 import { boltDatabase } from './bbolt/bolt-database.ts';
@@ -18,6 +18,7 @@ import { RaftDirectory } from './raft-directory.ts';
 import type { StoreFormat } from './raft-store.ts';
 import { parseRaftUri } from './raft-uri.ts';
 import { filesBesideStore, recoveryName, snapshotsName } from './side-files.ts';
+import { droppedSnapshots } from './snapshots/dropped-snapshots.ts';
 import { straysAmongSnapshots } from './snapshots/stray-files.ts';
 import { storedServers } from './stored-servers.ts';
 import { describeUsage } from './trim/space-usage.ts';
@@ -114,14 +115,31 @@ export function raftFamily(format: StoreFormat): Family {
       }),
     unusedBytes: (uris, context) =>
       peeking(uris, context, async (directory) => {
+        const dropped = await droppedIn(directory, uris, context);
+        const paths = dropped.flatMap(({ kind, path }) => (kind === 'abandoned' ? path : []));
+        const abandoned = await allocatedBytes(context.files, paths);
         // A WAL deletes its own segments, and its locked file is small.
-        if (format.ownName !== format.lockedFile) return 0;
+        if (format.ownName !== format.lockedFile) return abandoned;
         const stored = await allocatedBytes(context.files, [lockedFile(uris)]);
-        return Math.max(0, stored - (await logBytes(directory, format)));
+        return abandoned + Math.max(0, stored - (await logBytes(directory, format)));
       }),
+    droppedSnapshots: (uris, context) =>
+      peeking(uris, context, (directory) => droppedIn(directory, uris, context)),
     refilledBytes: async (uris, { files }) =>
       (await withBoltFile(files, lockedFile(uris), measureBolt)).refilledBytes,
   };
+}
+
+function droppedIn(
+  { snapshots }: RaftDirectory,
+  uris: InstanceUris,
+  { files }: OpenContext,
+): Promise<DroppedSnapshot[]> {
+  return droppedSnapshots(
+    files,
+    join(parseRaftUri(uris).directory, snapshotsName),
+    snapshots.complete,
+  );
 }
 
 /** For the meta pages, the stable keys, and the pages that an import's commits replace. */

@@ -144,7 +144,7 @@ test.for([
   [
     'vault',
     { ...vault(), 'sys/health': { ...health, version: '2.0.0' } },
-    'Vault 1.19 to 2.0, and not with OpenBao 2.0',
+    'OpenBao 2.7, and not with OpenBao 2.0',
   ],
 ] as const)(
   'a plan for %s warns of a version outside the tested range (%#)',

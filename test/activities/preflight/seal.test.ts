@@ -6,6 +6,7 @@ import { gatherFindings } from '../../../activities/preflight/findings.ts';
 import { judge } from '../../../activities/preflight/site-checks.ts';
 import { sealCheck } from '../../../activities/server/seal-check.ts';
 import { strictTerms, warningTerms, type SiteTerms } from '../../../core/migration/overrides.ts';
+import { isWarning } from '../../../core/migration/warnings.ts';
 import { freePorts } from '../../setup/free-ports.ts';
 import { standIn, type Answers } from '../members/stand-in-server.ts';
 
@@ -21,11 +22,15 @@ const transit = (address: string, more = ''): string =>
 const kms = 'seal "awskms" { kms_key_id = "k" }';
 
 async function check(
-  text: string,
+  text: string | null,
   answers: Answers,
   terms: SiteTerms = strictTerms,
 ): Promise<Finding | undefined> {
-  const { url } = await standIn({ 'sys/seal-status': sealStatus, ...answers });
+  const { url } = await standIn({
+    'sys/seal-status': sealStatus,
+    'sys/leader': { is_self: true },
+    ...answers,
+  });
   const access = { kind: 'vault', url, timeoutSeconds: 60 } as const;
   const config = { files: [{ path: 'vault.hcl', text }] };
   const gathered = gatherFindings();
@@ -37,7 +42,7 @@ const closed = async (): Promise<string> => `http://127.0.0.1:${await freePorts(
 
 test.for<[string, Answers | null, Answers, string]>([
   ['answers', { 'sys/seal-status': { sealed: false } }, backends(true), 'passed'],
-  ['answers an older server', { 'sys/seal-status': { sealed: false } }, {}, 'passed'],
+  ['answers an older server', { 'sys/seal-status': { sealed: false } }, {}, 'unchecked'],
   [
     'refuses its server’s token',
     { 'sys/seal-status': { sealed: false } },
@@ -64,11 +69,42 @@ test.for<[string, Answers, string]>([
 
 test('a lost seal that the server can do without does not refuse [SITE-10]', async () => {
   const [address, well] = [await closed(), backends(true)];
-  expect(await check(transit(address, 'disabled = "true"') + kms, well)).toMatchObject({
-    status: 'passed',
-  });
   expect(await check(transit(address) + kms, well)).toMatchObject({ status: 'unchecked' });
 });
+
+const shamir = { 'sys/seal-status': { ...sealStatus, type: 'shamir', recovery_seal: false } };
+
+test.for<[string, Answers]>([
+  [kms, backends(true)],
+  ['', shamir],
+])('a disabled seal beside %j is needed for a start too [SITE-10]', async ([other, answers]) => {
+  const remedy: unknown = expect.stringContaining('remove the disabled seal');
+  const { url } = await standIn({ 'sys/seal-status': { sealed: false } });
+  for (const [address, status] of [
+    [await closed(), 'failed'],
+    [url, 'unchecked'],
+  ] as const) {
+    const json = JSON.stringify({ seal: [{ transit: [{ address, disabled: true }] }] });
+    for (const text of [transit(address, 'disabled = "true"'), json])
+      expect(await check(text + other, answers)).toMatchObject({ status, remedy });
+  }
+});
+
+const standby = { 'sys/leader': { is_self: false } };
+
+test.for<[string, string | null, Answers, boolean]>([
+  ['a standby with an old success', kms, { ...standby, ...backends(true) }, false],
+  ['a standby with an old failure', kms, { ...standby, ...backends(false) }, false],
+  ['a version without a report', kms, {}, false],
+  ['an unreadable configuration', null, shamir, false],
+  ['a server that fails to answer', kms, { 'sys/seal-backend-status': [500, ''] }, true],
+])(
+  '%s is not checked, and warns only if that can change [SITE-10] [ROLL-2]',
+  async ([, text, answers, warns]) => {
+    const found = await check(text, answers);
+    expect([found?.status, found && isWarning(found)]).toEqual(['unchecked', warns]);
+  },
+);
 
 test('the refusal has an override, and only warns where other checks do [SITE-1]', async () => {
   const text = transit(await closed());

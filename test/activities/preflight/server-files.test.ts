@@ -11,6 +11,7 @@ import { configOf } from '../../../activities/server/server-config.ts';
 import { faultyLine } from '../../../activities/server/server-settings.ts';
 import {
   pathToEdit,
+  examineSetting,
   requireAccepted,
   requireLasting,
   settingProblem,
@@ -48,6 +49,7 @@ test.for([
   ['ConditionPathExists=/no/such\nConditionPathExists=', '', 0],
   ['ConditionPathExists=|/no/such\nConditionPathExists=|/', '', 0],
   ['ConditionPathExists=/no/%i\n# AssertPathExists=/no/such', '', 0],
+  ['ConditionNeedsUpdate=/no/such', '', 0],
   ['LoadCredential=key:/no/such', '', 1],
   ['', 'EnvironmentFiles=/no/a (ignore_errors=no)\nEnvironmentFiles=/no/b (ignore_errors=yes)', 1],
   ['', 'ReadWritePaths=-/no/a /no/b\nWorkingDirectory=!/no/c', 1],
@@ -144,6 +146,21 @@ test.for([
   },
 );
 
+test('a check does not pass what it cannot see [ROLL-2]', async () => {
+  const unseen = { status: 'unchecked', remedy: '' };
+  const server = await serverWith('vault', '-config=d', { 'd/a.hcl': 'storage "raft" {}' });
+  const given = { ...server, executable: null, outputFile: join(server.running.cwd, 'output') };
+  const unchanged = { ...given, running: { ...server.running, startedMs: Infinity } };
+  const unread = { paths: ['d'], files: [{ path: 'd/a.hcl', text: null }] };
+  expect(await requireValid(unchanged)).toContain('has started with it');
+  expect(await requireValid(given)).toMatchObject(unseen);
+  expect(await requireValid({ ...unchanged, config: unread })).toMatchObject(unseen);
+  expect(await requireAccepted(server, unread)).toMatchObject(unseen);
+  expect(await requireAccepted({ ...server, edited: null }, server.config)).toMatchObject(unseen);
+  expect(await requireLasting(server, server.config)).toMatchObject(unseen);
+  expect(await examineSetting({ ...server, running: null, edited: null }, 'wal')).toBeUndefined();
+});
+
 test.skipIf(missing('consul') || missing('nomad')).for([
   ['consul', '-config-dir=d', 'bootstrap_expect = 3'],
   ['nomad', '-config d', 'server { bootstrap_expect = 3 }'],
@@ -174,3 +191,12 @@ test.skipIf(missing('consul') || missing('nomad')).for([
     expect(await validate('log_levl = "INFO"', Infinity)).toHaveProperty('warning');
   },
 );
+
+test('a hook’s setting in a runtime directory is a warning', async () => {
+  const server = await serverWith('consul', '-config-dir=/run/no-such-consul', {});
+  const found = await requireLasting(
+    { ...server, edited: null, unit: new Unit('Id=u') },
+    server.config,
+  );
+  expect(JSON.stringify(found)).toContain('is in a runtime directory');
+});

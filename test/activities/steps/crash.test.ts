@@ -25,7 +25,7 @@ if (isExhaustive) vi.setConfig({ testTimeout: timeLimits.journey });
 const lossesPerPlace = 1;
 
 /** Steps begin and end with the same operations, so each step samples different ones. */
-const oneIn = 7;
+const oneIn = 13;
 const next = (k: number, turn: number) => nextSampled(k, { oneIn, turn });
 
 interface Survivor {

@@ -8,6 +8,7 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { FleetEnvironment } from '../../e2e/fleet/fleet-environment.ts';
 import { statusOf } from '../../e2e/support/eventually.ts';
+import { proxyEnvironment } from '../../setup/process-environment.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 
@@ -40,7 +41,7 @@ describe.skipIf(missing('temporal') || missing('openapi-generator-cli'))(
       cwd = fleet.path(),
     ): Promise<string> {
       const env = {
-        ...process.env,
+        ...proxyEnvironment(),
         QUORUMSHIFT_API: fleet.apiUrl,
         QUORUMSHIFT_API_TOKEN: token,
         PYTHONPATH: cwd,

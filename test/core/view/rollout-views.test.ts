@@ -5,14 +5,15 @@ import { fleetView } from '../../../core/view/fleet-view.ts';
 import { tallyText } from '../../../core/view/wave-view.ts';
 import { rolloutPolicySchema } from '../../../schemas/rollout-policy.ts';
 import { nextAction } from '../../../workflows/cluster/next-action.ts';
-import { rollBack, type ClusterState } from '../../../workflows/cluster/state.ts';
+import { rollBack } from '../../../workflows/cluster/rollbacks.ts';
+import type { ClusterState } from '../../../workflows/cluster/state.ts';
 import { clusterStatus } from '../../../workflows/cluster/status.ts';
 import { FleetCluster, type Standing } from '../../../workflows/fleet/clusters.ts';
 import { countEnded, endCluster } from '../../../workflows/fleet/results.ts';
 import { FleetState, leaveOut, passPosition, shownWave } from '../../../workflows/fleet/state.ts';
 import { fleetStatus } from '../../../workflows/fleet/status.ts';
 import { asked, asksToCutOver, reports, soaks, waiting } from '../../workflows/cluster-rows.ts';
-import { cluster, names, nowMs, uris } from '../../workflows/situations.ts';
+import { cluster, edit, names, nowMs, uris } from '../../workflows/situations.ts';
 
 describe('the view of a cluster', () => {
   const allSoak = (state: ClusterState) => names.map((name) => reports(state, name, soaks));
@@ -26,26 +27,28 @@ describe('the view of a cluster', () => {
       ],
       [
         'waiting-paused',
-        (state) => Object.assign(state, { paused: true }, reports(state, 'n2') && {}),
+        (state) => Object.assign(state.controls, { paused: true }, reports(state, 'n2') && {}),
         'resume approve skip rollback throttle abandon',
         'resume',
       ],
       [
         'waiting-approval',
-        (state) => reports(state, 'n2', asksToCutOver),
+        (state) => (edit(reports(state, 'n2', asksToCutOver).checked).mode = 'live'),
         'pause approve skip rollback throttle abandon',
         'approve',
       ],
       [
         'waiting-stopped',
-        (state) => (reports(state, 'n2', { waiting: waiting('failed') }).isHandled = true),
+        (state) =>
+          (edit(reports(state, 'n2', { waiting: waiting('failed') }).failure).isHandled = true),
         'pause resume approve skip rollback throttle abandon',
         'resume',
       ],
       ['waiting-finalize', allSoak, 'pause rollback complete abandon', 'finalize'],
       [
         'finalizing',
-        (state) => allSoak(state).map((one) => (one.final = { by: 'test', sentMs: nowMs })),
+        (state) =>
+          allSoak(state).map((one) => (edit(one.ordered).final = { by: 'test', sentMs: nowMs })),
         'abandon',
         null,
       ],
@@ -57,7 +60,7 @@ describe('the view of a cluster', () => {
       ],
       [
         'partly',
-        (state) => Object.assign(state, { lifecycle: { is: 'ended', outcome: 'partly' } }),
+        (state) => Object.assign(state.stages, { lifecycle: { is: 'ended', outcome: 'partly' } }),
         '',
         null,
       ],
@@ -65,8 +68,8 @@ describe('the view of a cluster', () => {
 
   test.each(rows)('that is %s', (headline, prepare, actions, next) => {
     const state = cluster({ approval: 'per-cluster' }, prepare);
-    const action = state.lifecycle.is === 'ended' ? null : nextAction(state, nowMs);
-    if (action && 'waiting' in action) state.waiting = { ...action.waiting, sinceMs: nowMs };
+    const action = state.stages.lifecycle.is === 'ended' ? null : nextAction(state, nowMs);
+    if (action && 'waiting' in action) edit(state).waiting = { ...action.waiting, sinceMs: nowMs };
     const view = clusterView({
       run: 'running',
       status: clusterStatus(state, nowMs),

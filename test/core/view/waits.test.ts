@@ -11,7 +11,7 @@ const rules: Readonly<Record<RolloutWaiting['kind'], WaitRule>> = waitRules;
 const words = {
   'at-once': 'At once',
   'if-it-lasts': 'After 5 minutes',
-  'without-fleet': 'Without its fleet',
+  'without-fleet': 'If its fleet has ended or skipped it',
   never: 'No',
   ends: 'Ends',
   'skips-untouched': 'Ends if untouched',

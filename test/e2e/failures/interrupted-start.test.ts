@@ -7,6 +7,7 @@ import { fileURLToPath } from 'node:url';
 
 import { describe, expect, onTestFinished, test } from 'vitest';
 
+import { freePort } from '../../setup/free-ports.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { makeDevPlace, pidsNaming, startDev } from '../support/dev-process.ts';
 import { eventually } from '../support/migration-environment.ts';
@@ -31,9 +32,10 @@ describe.skipIf(missing('temporal'))('Ctrl-C leaves no process behind', () => {
   test('of the quickstart, which does not say that it has gone well', async () => {
     const directory = await mkdtemp(join(tmpdir(), 'quorumshift-interrupted-'));
     onTestFinished(() => rm(directory, { recursive: true, force: true, maxRetries: 5 }));
-    const { TEMPORAL_ADDRESS: _shared, ...env } = process.env;
+    // Nothing listens there, so the migration begins only if the shell's server is ignored.
+    const address = `127.0.0.1:${await freePort()}`;
     const child = spawn(process.execPath, [quickstart], {
-      env: { ...env, TMPDIR: directory },
+      env: { ...process.env, TEMPORAL_ADDRESS: address, TMPDIR: directory },
       stdio: ['ignore', 'pipe', 'inherit'],
     });
     const ended = once(child, 'close');

@@ -139,7 +139,9 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
       await waits('a', 'approval');
       expect((await as('view', 'cluster', 'pause', 'a')).stderr).toContain('error [auth.role]');
       const paused = await as('operate', 'cluster', 'pause', 'a');
-      expect(paused.text).toBe('accepted; it is paused: "cluster resume a"\n');
+      expect(paused.text).toBe(
+        'accepted; it is paused: "quorumshift cluster status a" says why, and how to continue\n',
+      );
       expect((await statusOf('a')).status?.paused).toBe(true);
       expect(await json('operate', 'cluster', 'throttle', 'a', '500MiB')).toMatchObject({
         t: 'accepted',

@@ -118,8 +118,8 @@ export class FleetEnvironment extends ProductEnvironment {
 
   /**
    * Terminates an approved rollout of a cluster with programs, so that its first member waits at
-   * the cutover. A rollout that runs would not leave it there (AVAIL-5). The store then loses the
-   * approval, as in a restore, so that the member still waits when the rollout continues.
+   * the cutover. A rollout that runs would not leave it there (AVAIL-5). The store then gets a
+   * pause that has reached nobody, so that the member still waits when the rollout continues.
    */
   async leaveAtCutover(cluster: string, rolloutId?: string) {
     const hold = await this.holdStop(cluster);
@@ -133,17 +133,15 @@ export class FleetEnvironment extends ProductEnvironment {
     const { view } = await this.untilReplica(replica, 'the cutover', ({ phase, waiting }) => {
       return phase === 'swap' && waiting?.kind === 'approval';
     });
-    await this.#forgetApproval(cluster, rolloutIdOf(view?.migrationId ?? '') ?? '');
+    await this.#storePause(cluster, rolloutIdOf(view?.migrationId ?? '') ?? '');
     return { replica, proof: view?.proof ?? { digest: '', generation: 0 } };
   }
 
-  async #forgetApproval(cluster: string, id: string): Promise<void> {
+  async #storePause(cluster: string, rolloutId: string): Promise<void> {
     const store = await openControlStore({ controlDir: this.controlDir });
-    const kept = await store.runs.get({ subject: clusterWorkflowId(cluster), id });
-    if (kept?.run?.kind === 'cluster') {
-      const run = { ...kept.run, approvedBy: null };
-      await store.runs.put({ ...kept, version: Math.max(kept.version + 1, Date.now()), run });
-    }
+    const subject = clusterWorkflowId(cluster);
+    const id = `${subject}/${rolloutId}/pause/unsent`;
+    await store.audit.append({ id, subject, action: 'pause', by: 'test', reason: '', digests: [] });
     await store.close();
   }
 

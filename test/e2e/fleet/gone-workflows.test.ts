@@ -41,8 +41,8 @@ describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come aga
     const seen = await until(
       cluster,
       'one waits for its cutover',
-      ({ members, waiting }: ClusterStatus) =>
-        waiting?.kind === 'approval' && members.some(({ report }) => report?.proof != null),
+      ({ members, paused }: ClusterStatus) =>
+        paused && members.some(({ report }) => report?.proof != null),
     );
     return seen.members.find(({ report }) => report?.proof != null)?.member ?? '';
   };
@@ -65,6 +65,7 @@ describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come aga
     const member = await untilOneWaits('a');
     await memberOf('a', member).terminate('test');
     await environment.clusters.approve('a');
+    await environment.clusters.resume('a');
     await untilAllSoak('a');
     await memberOf('a', member).terminate('test');
     await rollBack('a');
@@ -78,6 +79,7 @@ describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come aga
     await start('d', { approval: 'per-cluster' }, 'lost');
     await untilOneWaits('d');
     await environment.clusters.approve('d');
+    await environment.clusters.resume('d');
     await untilAllSoak('d');
   });
 
@@ -125,6 +127,7 @@ describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come aga
       await start('c', { approval: 'per-cluster' });
       await untilOneWaits('c');
       await clusters.approve('c');
+      await clusters.resume('c');
       await until('c', 'another is refused', ({ waiting }) => waiting?.kind === 'failed');
       await clusters.rollback('c', { member, reason: 'test' });
       await until('c', 'it has gone back', ({ members }) =>

@@ -1,9 +1,11 @@
 /** Real Vault servers lose their transit seal just before a compaction that nobody watches. */
-import { readFile, writeFile } from 'node:fs/promises';
+import { readFile, rm, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
 
 import { expect, test } from 'vitest';
 
 import { runCli } from '../../cli/run-cli.ts';
+import { freePorts } from '../../setup/free-ports.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually } from '../support/eventually.ts';
@@ -18,7 +20,6 @@ test.skipIf(missing('temporal') || missing('openssl') || missing('vault'))(
     const environment = await ServerEnvironment.start('vault', seal.stanza);
     const { servers, files } = environment;
     const policy = await readFile('examples/rollout/compaction.yaml', 'utf8');
-    await writeFile(files[3] ?? '', policy.replace(/^minReclaimable.*/m, ''));
     const plan = async (): Promise<string> => {
       const args = ['cluster', 'plan', 'vault', ...files];
       return (await runCli(args, { env: environment.env })).stdout.toString();
@@ -36,6 +37,24 @@ test.skipIf(missing('temporal') || missing('openssl') || missing('vault'))(
         },
         { limitMs: timeLimits.journey },
       );
+
+    await writeFile(files[3] ?? '', policy.replace(/^minReclaimable.*/m, 'minReclaimable: 30'));
+    expect(await plan()).toContain('write "30%"');
+    await writeFile(files[3] ?? '', policy.replace(/^minReclaimable.*/m, ''));
+    expect(
+      (await plan()).match(/^ +not checked: .*a standby does not test its seal$/gm),
+    ).toHaveLength(2);
+    const former = join(servers.dir, 'n1/config/former.hcl');
+    const gone = `http://127.0.0.1:${await freePorts(1)}`;
+    await writeFile(
+      former,
+      seal.stanza.replace(seal.address, gone).replace('{', '{ disabled = "true"'),
+    );
+    expect(await plan()).toMatch(
+      /refused seal available.*disabled transit.*\n.*remove the disabled/,
+    );
+    await rm(former);
+    expect(await plan()).not.toMatch(/refused|warning/);
 
     await seal.kill();
     expect(await plan()).toMatch(

@@ -18,7 +18,7 @@ import { begin, ProductEnvironment, type Beginnings } from '../support/product-e
 import { members, ServerCluster } from './server-cluster.ts';
 
 /** Enough for the log to be cut, and for BoltDB to have free pages then. */
-const keysAtFirst = { consul: 3000, nomad: 2000, vault: 800 };
+const keysAtFirst = { consul: 3000, nomad: 2000, vault: 800, openbao: 800 };
 
 const installed = /installed remote snapshot/gi;
 
@@ -64,7 +64,11 @@ export class ServerEnvironment extends ProductEnvironment {
     this.#installsAtFirst = await this.#installs();
     servers.startWriting();
     const { text } = await this.#run(['cluster', 'plan', servers.program, ...this.files]);
-    expect(text.match(/: (\d+) of \1 checks passed;/g), text).toHaveLength(members.length);
+    expect(text.match(/ checks passed/g), text).toHaveLength(members.length);
+    // These servers have no systemd unit.
+    expect(text).not.toMatch(
+      /refused|not checked: (?!.*(no systemd unit|a standby does not test))/,
+    );
   }
 
   override get env(): Readonly<Record<string, string>> {

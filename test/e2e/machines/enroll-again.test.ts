@@ -10,6 +10,7 @@ import { promisify } from 'node:util';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
+import { proxyEnvironment } from '../../setup/process-environment.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing, toolchains } from '../../setup/toolchain.ts';
 import {
@@ -72,6 +73,7 @@ describe.skipIf(isMissing)('enroll', { timeout: timeLimits.longJourney }, () => 
     built = await mkdtemp(join(tmpdir(), 'quorumshift-kv-'));
     await promisify(execFile)('go', ['build', '-o', join(built, 'kv')], {
       cwd: 'examples/hashicorp-raft',
+      env: proxyEnvironment(),
     });
     const programs = {
       '/usr/bin/nomad': process.env[toolchains.nomad] ?? '',

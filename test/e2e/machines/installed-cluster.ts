@@ -4,13 +4,22 @@ import { randomUUID } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 
 import { clientSettings } from '../../../core/raft/client-settings.ts';
-import type { ProgramName } from '../../../core/raft/programs.ts';
+import { hasVaultApi, programs, type ProgramName } from '../../../core/raft/programs.ts';
 import { findCondaProgram, installCondaProgram } from '../../setup/conda-programs.ts';
+import { proxyEnvironment } from '../../setup/process-environment.ts';
 import { toolchains } from '../../setup/toolchain.ts';
 import { eventually } from '../support/eventually.ts';
 import type { Machine, MachineSpec } from './machine.ts';
 import { Network } from './network.ts';
-import { certificatesScript, ports, settings, transit, unitOf } from './server-files.ts';
+import {
+  certificatesScript,
+  configDirectory,
+  ports,
+  settings,
+  staticKeyFile,
+  transit,
+  unitOf,
+} from './server-files.ts';
 
 export interface ClusterOptions {
   /** Further machines, without a server. */
@@ -23,7 +32,18 @@ export interface ClusterOptions {
   readonly isPlain?: boolean;
 }
 
-const listPaths = { vault: 'kv/?list=true', consul: 'kv/?keys&stale', nomad: 'vars?stale' };
+const listPaths = {
+  vault: 'kv/?list=true',
+  openbao: 'kv/?list=true',
+  consul: 'kv/?keys&stale',
+  nomad: 'vars?stale',
+};
+
+async function executableOf(program: ProgramName, version?: string): Promise<string> {
+  if (program === 'openbao') return process.env[toolchains.openbao] ?? '';
+  if (version !== undefined) await installCondaProgram(program, proxyEnvironment(), version);
+  return findCondaProgram(program, process.env, version) ?? '';
+}
 
 export class InstalledCluster {
   readonly program: ProgramName;
@@ -43,9 +63,8 @@ export class InstalledCluster {
   ): Promise<InstalledCluster> {
     const { others = [], shared = {}, size = 3, isPlain = false, version } = options;
     const names = Array.from({ length: size }, (_, i) => `${program}-${i + 1}`);
-    if (version !== undefined) await installCondaProgram(program, process.env, version);
     const binary = {
-      [`/usr/bin/${program}`]: findCondaProgram(program, process.env, version) ?? '',
+      [`/usr/bin/${programs[program].command}`]: await executableOf(program, version),
     };
     const network = await Network.start([...names, ...others], { ...binary, ...shared });
     await network.operator.run(certificatesScript([...names, ...others, 'operator']));
@@ -93,6 +112,7 @@ export class InstalledCluster {
     const tls = `${this.network.operator.directory}/tls`;
     return {
       vault: { VAULT_TOKEN: this.token, VAULT_CACERT: `${tls}/ca.pem` },
+      openbao: { BAO_TOKEN: this.token, BAO_CACERT: `${tls}/ca.pem` },
       consul: { CONSUL_HTTP_TOKEN: this.token, CONSUL_CACERT: `${tls}/ca.pem` },
       nomad: {
         NOMAD_TOKEN: this.token,
@@ -111,7 +131,8 @@ export class InstalledCluster {
     const tls = '--cacert tls/ca.pem --cert tls/operator.pem --key tls/operator.key';
     // A standby that cannot forward a request redirects it. Without -L, curl calls that a success.
     const script = `curl -sfL --max-redirs 0 --noproxy '*' -m 30 ${tls} -H @- ${body} '${url}'`;
-    const header = path === 'acl/bootstrap' ? '' : `X-${program}-Token: ${this.#rootToken}`;
+    const header =
+      path === 'acl/bootstrap' ? '' : `${programs[program].tokenHeader}: ${this.#rootToken}`;
     const { code, text } = await this.network.operator.attempt(script, header);
     return code === 0 ? text : null;
   }
@@ -154,8 +175,9 @@ export class InstalledCluster {
 
   /** Autopilot may have removed a stopped server, and calls the others healthy. */
   async untilHealthy(): Promise<void> {
-    const path =
-      this.program === 'vault' ? 'sys/storage/raft/autopilot/state' : 'operator/autopilot/health';
+    const path = hasVaultApi(this.program)
+      ? 'sys/storage/raft/autopilot/state'
+      : 'operator/autopilot/health';
     await eventually('healthy voters', async () => {
       await this.unseal();
       const text = (await this.call(this.servers[0]?.name ?? '', path)) ?? '';
@@ -172,7 +194,7 @@ export class InstalledCluster {
         consul: ['acl/token', { Policies: [{ Name: 'migrate' }], ExpirationTTL: ttl }],
         nomad: ['acl/token', { Type: 'management', ExpirationTTL: ttl }],
       } as const
-    )[this.program];
+    )[hasVaultApi(this.program) ? 'vault' : this.program];
     const made = await this.put<{ SecretID: string; auth?: { client_token: string } }>(path, body);
     this.token = made.auth?.client_token ?? made.SecretID;
     await this.network.operator.write('token', this.token);
@@ -199,13 +221,20 @@ export class InstalledCluster {
         await readFile(`${this.network.operator.directory}/tls/${from}`, 'utf8'),
       );
     await machine.write(`/usr/lib/systemd/system/${program}.service`, unitOf(program));
-    await machine.write(`/etc/${program}.d/${program}.hcl`, settings[program](spec));
+    await machine.write(`${configDirectory(program)}/${program}.hcl`, settings[program](spec));
     if (program === 'vault')
       await machine.write('/etc/vault.d/vault.env', `VAULT_TOKEN=${transit.token}\n`);
+    if (program === 'openbao') {
+      await machine.write(staticKeyFile, 'k'.repeat(32));
+      await machine.write(
+        '/etc/openbao/openbao.env',
+        `BAO_RAFT_NODE_ID=${name}\nVAULT_RAFT_NODE_ID=ignored\n`,
+      );
+    }
     await machine.run(`
       useradd --system --user-group --shell /bin/false ${program}
-      mkdir -p /opt/${program === 'vault' ? 'vault/data' : program}
-      chown -R ${program}: /opt/${program} /etc/${program}.d /etc/tls
+      mkdir -p /opt/${hasVaultApi(program) ? `${program}/data` : program}
+      chown -R ${program}: /opt/${program} ${configDirectory(program)} /etc/tls
       systemctl enable --now ${program}`);
   }
 

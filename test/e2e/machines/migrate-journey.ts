@@ -8,6 +8,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { expect, onTestFinished } from 'vitest';
 
 import type { Result } from '../../../cli/migrate/text/result-text.ts';
+import { hasVaultApi } from '../../../core/raft/programs.ts';
 import { quoted } from '../../../core/text/shell-word.ts';
 import { productCache } from '../../../worker/dev/product-cache.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
@@ -178,8 +179,9 @@ export function untilRescued(server: Machine): Promise<void> {
  */
 export function underWrites(cluster: InstalledCluster) {
   // A standby still votes while it has no connection to an active server.
-  const path =
-    cluster.program === 'vault' ? 'sys/health?standbyok=true&haunhealthycode=200' : 'status/leader';
+  const path = hasVaultApi(cluster.program)
+    ? 'sys/health?standbyok=true&haunhealthycode=200'
+    : 'status/leader';
   const ending = new AbortController();
   const serving: number[] = [];
   const silences: string[] = [];

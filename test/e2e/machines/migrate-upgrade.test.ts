@@ -42,6 +42,8 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault')).for(
   [1, '3cb28c4', 'rollback', 'rolled-back'],
   [3, '30e71aa', 'finalize', 'finalized'],
   [1, '30e71aa', 'rollback', 'rolled-back'],
+  [3, 'ed9a809', 'finalize', 'finalized'],
+  [1, 'ed9a809', 'rollback', 'rolled-back'],
 ] as const)(
   '%i servers continue after %s, and %s',
   { timeout: timeLimits.longJourney },

@@ -13,6 +13,7 @@ export interface ServerSpec {
 
 export const ports: Readonly<Record<ProgramName, number>> = {
   vault: 8200,
+  openbao: 8200,
   consul: 8501,
   nomad: 4646,
 };
@@ -20,16 +21,22 @@ export const ports: Readonly<Record<ProgramName, number>> = {
 /** The Vault on the operator's computer that unseals the others. */
 export const transit = { port: 8100, token: 'transit-token' } as const;
 
-const services = {
-  vault: `Type=notify
+export const configDirectory = (program: ProgramName): string =>
+  program === 'openbao' ? '/etc/openbao' : `/etc/${program}.d`;
+
+const vaultService = (command: string): string => `Type=notify
 ProtectSystem=full
 ProtectHome=read-only
 PrivateTmp=yes
 NoNewPrivileges=yes
-ExecStart=/usr/bin/vault server -config=/etc/vault.d/vault.hcl
+ExecStart=/usr/bin/${command}
 KillSignal=SIGINT
 RestartSec=5
-TimeoutStopSec=30`,
+TimeoutStopSec=30`;
+
+const services = {
+  vault: vaultService('vault server -config=/etc/vault.d/vault.hcl'),
+  openbao: vaultService('bao server -config=/etc/openbao/openbao.hcl'),
   consul: `ExecStart=/usr/bin/consul agent -config-dir=/etc/consul.d/
 KillSignal=SIGTERM`,
   nomad: `ExecStart=/usr/bin/nomad agent -config /etc/nomad.d
@@ -38,14 +45,14 @@ KillSignal=SIGINT`,
 
 export const unitOf = (program: ProgramName): string => `[Unit]
 Description=${program}
-ConditionFileNotEmpty=/etc/${program}.d/${program}.hcl
+ConditionFileNotEmpty=${configDirectory(program)}/${program}.hcl
 StartLimitIntervalSec=60
 StartLimitBurst=3
 
 [Service]
 User=${program}
 Group=${program}
-EnvironmentFile=-/etc/${program}.d/${program}.env
+EnvironmentFile=-${configDirectory(program)}/${program}.env
 KillMode=process
 Restart=on-failure
 ${services[program]}
@@ -66,6 +73,15 @@ seal "transit" {
   mount_path = "transit/"
   key_name = "unseal"
   disable_renewal = "true"
+}
+`;
+
+export const staticKeyFile = '/etc/openbao/unseal.key';
+
+const staticSeal = `
+seal "static" {
+  current_key_id = "1"
+  current_key = "file://${staticKeyFile}"
 }
 `;
 
@@ -100,6 +116,11 @@ ${isPlain ? '' : transitSeal}`;
 
 export const settings: Readonly<Record<ProgramName, (spec: ServerSpec) => string>> = {
   vault: vaultSettings,
+  openbao: (spec) =>
+    vaultSettings(spec)
+      .replaceAll(/^ *(disable_mlock|redact_).*\n/gm, '')
+      .replace('/opt/vault', '/opt/openbao')
+      .replace(transitSeal, staticSeal),
   consul: ({ address, names, rootToken }) => `server = true
 bootstrap_expect = ${names.length}
 data_dir = "/opt/consul"

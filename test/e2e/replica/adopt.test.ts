@@ -92,7 +92,7 @@ describe.skipIf(missing('temporal'))(
       const { replica, running } = await terminatedWhilePaused('left-paused');
       const adopted = await runCli(environment, ['resume', replica.name, '--from-record']);
       expect(adopted).toMatchObject({ code: 0, stderr: '' });
-      expect(adopted.stdout).toContain(`it is paused: "quorumshift resume ${replica.name}"`);
+      expect(adopted.stdout).toContain(`it is paused: "quorumshift status ${replica.name}"`);
       const status = await eventually('the adopted run waits', async () => {
         const now = (await environment.client.status(replica.replica)).status;
         return now?.waiting?.kind === 'paused' && now;
@@ -132,7 +132,7 @@ describe.skipIf(missing('temporal'))(
       await environment.client.pause(replica.replica);
       const answer = await runCli(environment, ['rollback', replica.name]);
       expect(answer).toMatchObject({ code: 0, stderr: '' });
-      expect(answer.stdout).toContain(`"quorumshift resume ${replica.name}" continues it`);
+      expect(answer.stdout).toContain(`"quorumshift status ${replica.name}" says why`);
       await environment.client.resume(replica.replica);
       await replica.end(running, 'rolled-back');
     });

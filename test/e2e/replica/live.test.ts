@@ -140,20 +140,23 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
     }
   });
 
-  test('of a process that opens its storage itself: it gives it to the host when the migration begins [CUT-7]', async () => {
-    const { replica, stateDir } = environment;
-    const uri = environment.uri('local', 'a');
-    const raft = new OwnStorageProcess({ client: host.client, replica, stateDir, uri });
-    expect(await raft.start()).toBeNull();
-    await raft.append(9n);
-    await environment.client.start(input('sqlite'));
-    await raft.nextAsked();
-    await raft.close();
-    await raft.take();
-    expect(await environment.outcome()).toMatchObject({ outcome: 'finalized' });
-    await expectAll(9n);
-    await raft.end();
-  });
+  test.runIf(isExhaustive)(
+    'of a process that opens its storage itself: it gives it to the host when the migration begins [CUT-7]',
+    async () => {
+      const { replica, stateDir } = environment;
+      const uri = environment.uri('local', 'a');
+      const raft = new OwnStorageProcess({ client: host.client, replica, stateDir, uri });
+      expect(await raft.start()).toBeNull();
+      await raft.append(9n);
+      await environment.client.start(input('sqlite'));
+      await raft.nextAsked();
+      await raft.close();
+      await raft.take();
+      expect(await environment.outcome()).toMatchObject({ outcome: 'finalized' });
+      await expectAll(9n);
+      await raft.end();
+    },
+  );
 
   test.runIf(isLong)(
     'begun while its storage host is away: it waits for it by name, and goes on [OPS-1] [ROLL-2]',
@@ -258,75 +261,84 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
     });
   });
 
-  test('it soaks: both are compared now and then; a lost way back is said, and complete ends it [EQ-2] [DUAL-8]', async () => {
-    const { client, replica } = environment;
-    const writer = write();
-    const policy = { finalize: 'manual', validateEverySeconds: 1 } as const;
-    await client.start(input('rocksdb', { policy }));
-    const compared = (outcome: string) =>
-      eventually(`a comparison in the soak: ${outcome}`, async () => {
-        const { status } = await client.status(replica);
-        return status?.results.some(
-          (result) => result.did === 'soak-validate' && result.outcome === outcome,
-        );
+  test.runIf(isExhaustive)(
+    'it soaks: both are compared now and then; a lost way back is said, and complete ends it [EQ-2] [DUAL-8]',
+    async () => {
+      const { client, replica } = environment;
+      const writer = write();
+      const policy = { finalize: 'manual', validateEverySeconds: 1 } as const;
+      await client.start(input('rocksdb', { policy }));
+      const compared = (outcome: string) =>
+        eventually(`a comparison in the soak: ${outcome}`, async () => {
+          const { status } = await client.status(replica);
+          return status?.results.some(
+            (result) => result.did === 'soak-validate' && result.outcome === outcome,
+          );
+        });
+      await compared('done');
+      const last = await writer.stop();
+      await host.end('SIGKILL');
+      await rm(join(environment.data, 'a'), { recursive: true });
+      host = await environment.startHost();
+      await compared('lost');
+      await client.complete(replica);
+      await acceptLostSource();
+      expect(await environment.outcome()).toMatchObject({ outcome: 'finalized' });
+      await expectAll(last);
+    },
+  );
+
+  test.runIf(isExhaustive)(
+    'rolled back before the cutover, another migration takes its place; its proof gets too old, and is made anew [EQ-2]',
+    async () => {
+      const { client, replica } = environment;
+      await client.start(input('rocksdb', { id: 'first', policy: { approval: 'manual' } }));
+      await waiting('approval');
+      await client.rollback(replica, 'test');
+      expect(await environment.outcome()).toMatchObject({ outcome: 'rolled-back' });
+
+      const policy = { approval: 'manual', proofMaxAgeSeconds: 4 } as const;
+      await client.start(input('rocksdb', { policy }));
+      const { view } = await waiting('approval');
+      const madeBy = Date.now();
+      await eventually('its proof is too old', async () => Date.now() > madeBy + 4_000);
+      // Nobody writes: the proof that is made anew has the digest that was approved.
+      await client.approve(replica, view?.proof ?? { digest: '', generation: 0 });
+      expect(await environment.outcome()).toMatchObject({ outcome: 'finalized' });
+      const status = await statusOf(client, replica);
+      const swaps = status.results.filter(({ did }) => did === 'swap').map((swap) => swap.outcome);
+      expect([swaps?.[0], swaps?.at(-1)]).toEqual(['stale', 'done']);
+    },
+  );
+
+  test.runIf(isExhaustive)(
+    'appends are slower than the policy allows in the soak, or the probe fails: it rolls back by itself [OPS-2] [CUT-5]',
+    async () => {
+      const { client, store } = environment;
+      const writer = write();
+      const strict = { probeEverySeconds: 1, probeFailures: 1, appendP99Ms: 0.001 } as const;
+      const target = environment.uri('rocksdb', 'slow');
+      await client.start(
+        input('rocksdb', { id: 'slow', target, policy: { ...strict, finalize: 'manual' } }),
+      );
+      expect(await environment.outcome()).toMatchObject({
+        outcome: 'rolled-back',
+        reason: expect.stringContaining('append p99'),
       });
-    await compared('done');
-    const last = await writer.stop();
-    await host.end('SIGKILL');
-    await rm(join(environment.data, 'a'), { recursive: true });
-    host = await environment.startHost();
-    await compared('lost');
-    await client.complete(replica);
-    await acceptLostSource();
-    expect(await environment.outcome()).toMatchObject({ outcome: 'finalized' });
-    await expectAll(last);
-  });
 
-  test('rolled back before the cutover, another migration takes its place; its proof gets too old, and is made anew [EQ-2]', async () => {
-    const { client, replica } = environment;
-    await client.start(input('rocksdb', { id: 'first', policy: { approval: 'manual' } }));
-    await waiting('approval');
-    await client.rollback(replica, 'test');
-    expect(await environment.outcome()).toMatchObject({ outcome: 'rolled-back' });
-
-    const policy = { approval: 'manual', proofMaxAgeSeconds: 4 } as const;
-    await client.start(input('rocksdb', { policy }));
-    const { view } = await waiting('approval');
-    const madeBy = Date.now();
-    await eventually('its proof is too old', async () => Date.now() > madeBy + 4_000);
-    // Nobody writes: the proof that is made anew has the digest that was approved.
-    await client.approve(replica, view?.proof ?? { digest: '', generation: 0 });
-    expect(await environment.outcome()).toMatchObject({ outcome: 'finalized' });
-    const status = await statusOf(client, replica);
-    const swaps = status.results.filter(({ did }) => did === 'swap').map((swap) => swap.outcome);
-    expect([swaps?.[0], swaps?.at(-1)]).toEqual(['stale', 'done']);
-  });
-
-  test('appends are slower than the policy allows in the soak, or the probe fails: it rolls back by itself [OPS-2] [CUT-5]', async () => {
-    const { client, store } = environment;
-    const writer = write();
-    const strict = { probeEverySeconds: 1, probeFailures: 1, appendP99Ms: 0.001 } as const;
-    const target = environment.uri('rocksdb', 'slow');
-    await client.start(
-      input('rocksdb', { id: 'slow', target, policy: { ...strict, finalize: 'manual' } }),
-    );
-    expect(await environment.outcome()).toMatchObject({
-      outcome: 'rolled-back',
-      reason: expect.stringContaining('append p99'),
-    });
-
-    const policy = { finalize: 'manual', probeEverySeconds: 1, probeFailures: 2 } as const;
-    await client.start(input('sqlite', { policy }));
-    await waiting('finalize');
-    await writeFile(join(environment.root, 'sick'), '');
-    const { outcome, reason } = await environment.outcome();
-    expect([outcome, reason]).toEqual([
-      'rolled-back',
-      expect.stringContaining('the probe failed 2 times in the soak'),
-    ]);
-    await expectAll(await writer.stop());
-    expect((await store.read())?.primary.uris.log).toBe(environment.uri('local', 'a/log'));
-  });
+      const policy = { finalize: 'manual', probeEverySeconds: 1, probeFailures: 2 } as const;
+      await client.start(input('sqlite', { policy }));
+      await waiting('finalize');
+      await writeFile(join(environment.root, 'sick'), '');
+      const { outcome, reason } = await environment.outcome();
+      expect([outcome, reason]).toEqual([
+        'rolled-back',
+        expect.stringContaining('the probe failed 2 times in the soak'),
+      ]);
+      await expectAll(await writer.stop());
+      expect((await store.read())?.primary.uris.log).toBe(environment.uri('local', 'a/log'));
+    },
+  );
 
   // e2e/failures/kill has the control worker in every phase.
   test.each(['agent', 'storage host', ...(isExhaustive ? ['control' as const] : [])] as const)(

@@ -132,7 +132,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     });
     const brief = (await cli(here)).stdout.toString();
     expect(brief).toMatch(/^\S+ {2}the node is down: paused {2}migration throttled/);
-    expect(brief).toContain(`next     quorumshift resume ${replicaText(replica)}\n`);
+    expect(brief).toContain(`next     quorumshift resume ${replicaText(replica)} --lift `);
     expect(brief).not.toMatch(/token|revision|rollback would/);
     const text = (await cli([...here, '--verbose'])).stdout.toString();
     expect(text).toMatch(/^primary +local:\/\/.*big \(parked under throttled-source\)$/m);

@@ -97,7 +97,9 @@ describe.skipIf(missing('temporal'))(
         /^cluster orders +own +lost/m,
         /^fleet f +r +lost/m,
         /^idle\/n2 .*--resume$/m,
-        /^orders\/n2 .*quorumshift cluster resume orders$/m,
+        /^idle\/n2: idle\/n2 is down.*paused it: later/m,
+        /^fleet f: .*stopped it: errors/m,
+        /^orders\/n2 .*quorumshift cluster resume orders --if-interrupted$/m,
       ])
         expect(orphans, orphans).toMatch(line);
 
@@ -126,13 +128,24 @@ describe.skipIf(missing('temporal'))(
       expect(await said(undefined, 'cluster resume billing')).toMatch(
         /^0 continued fleet f.*still stopped/s,
       );
-      expect(await said(operator, 'orphans --resume')).toMatch(/^0 .*idle\/n2 .*resumed/s);
+      expect(await said(operator, 'fleet resume f --if-interrupted')).toMatch(
+        /^0 changed nothing.*still stopped/s,
+      );
+      // The stopped fleet has not started its cluster again.
+      expect(await said(operator, 'orphans --resume')).toMatch(
+        /^8 .*cluster billing .*--lift .*idle\/n2 .*resumed/s,
+      );
       await fleet.untilReplica(single, 'its pause', ({ heldBy }) => heldBy?.reason === 'later');
 
       expect(await said(team, 'cluster resume orders')).toMatch(/^0 accepted/);
       await waits('orders', 'soak');
       await fleet.until('f', 'it is stopped', ({ stage }) => stage === 'stopped');
-      await post(operator, 'fleets/f/resume');
+      expect(await post(operator, 'fleets/f/resume', { lift: [] })).toMatch(
+        /^409 .*stopped it: errors/,
+      );
+      const [lift = ''] =
+        /fleet resume f --lift \w+/.exec(await said(operator, 'fleet status f')) ?? [];
+      expect(await said(operator, lift)).toMatch(/^0 accepted\nlifted: .* stopped fleet f: errors/);
       await waits('billing', 'approval');
       // The machine takes the replica only with the order that was stored.
       await post(approver, 'clusters/billing/approve');
@@ -193,6 +206,13 @@ describe.skipIf(missing('temporal'))(
       await page.getByRole('link', { name: 'cluster orders', exact: true }).first().click();
       await page.getByText('its workflow was terminated').waitFor();
       await page.getByRole('button', { name: 'Resume' }).click();
+      // A colleague is faster, and then pauses it.
+      await post(operator, 'clusters/orders/resume');
+      await post(operator, 'clusters/orders/pause', { reason: 'a disk' });
+      await page.locator('dialog').getByRole('button', { name: 'Resume' }).click();
+      await page.getByText('paused it: a disk').waitFor();
+      await page.getByRole('button', { name: 'Resume' }).click();
+      await page.locator('dialog').getByText('lifts only this').waitFor();
       await page.locator('dialog').getByRole('button', { name: 'Resume' }).click();
       await page.getByRole('button', { name: 'Pause' }).waitFor();
       await eventually(

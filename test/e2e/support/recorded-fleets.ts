@@ -121,10 +121,11 @@ async function recordGone(environment: FleetEnvironment): Promise<void> {
   await environment.leaveAtCutover('a', 'gone');
   await environment.startCluster('a', { approval: 'per-cluster' }, 'gone');
   await environment.untilCluster('a', 'one waits', ({ members, waiting }) => {
-    return waiting?.kind === 'approval' && members.some(({ report }) => report?.proof != null);
+    return waiting?.kind === 'paused' && members.some(({ report }) => report?.proof != null);
   });
   await member?.terminate('recorded');
   await clusters.approve('a');
+  await clusters.resume('a');
   await environment.untilCluster('a', 'all members have soaked', ({ waiting }) => {
     return waiting?.kind === 'finalize';
   });

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 
 import { afterEach, describe, expect, test } from 'vitest';
 
+import { sample } from '../../setup/sampling.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { FaultyHost } from './faulty-host.ts';
 
@@ -52,7 +53,7 @@ async function fill(directory: string): Promise<() => Promise<void>> {
 }
 
 describe.skipIf(missing('cc') || !mayMount())('a disk without any room', () => {
-  test.each(['local', 'rocksdb', 'sqlite'])(
+  test.each(sample(['local', 'rocksdb', 'sqlite'], { oneIn: 3, turn: 1 }))(
     'under a mirror on %s, then under it as primary: the mirror is left; the primary is refused until there is room [DUAL-8] [LOG-8] [I1] [I15]',
     async (family) => {
       host = await FaultyHost.start('local');

@@ -70,10 +70,35 @@ const isAcknowledged = (write: Promise<void>) =>
     () => false,
   );
 
+const mirrorStamp = /mirrors\/b.*quorumshift-generation\.json$/;
+
+/** A joining mirror is stamped before the record is written too. This matches only afterwards. */
+function secondStamp(): RegExp {
+  const awaited = [mirrorStamp, /binding\.json/];
+  const matches = (path: string): boolean => {
+    if (awaited[0]?.test(path) === true) awaited.shift();
+    return awaited.length === 0 && mirrorStamp.test(path);
+  };
+  return Object.assign(new RegExp(mirrorStamp), { test: matches });
+}
+
+test('a mirror that cannot be stamped does not join, and the node keeps writing', async () => {
+  const { failing, served, session } = await started();
+  failing.refused = mirrorStamp;
+  await expect(served.mirror.bootstrap()).rejects.toThrow('EIO');
+  expect(served.mirror.sides.mirror).toBeNull();
+  await session.append();
+  failing.refused = null;
+  await served.mirror.bootstrap();
+  await served.mirror.prove();
+  expect(served.mirror.sides.mirror).not.toBeNull();
+  await served.close();
+});
+
 describe('a step whose record is written and whose stamps cannot be', () => {
   test.each([
-    ['bootstrap', [], /mirrors\/b.*quorumshift-generation\.json$/],
-    ['cutOver', ['bootstrap', 'prove'], /mirrors\/b.*quorumshift-generation\.json$/],
+    ['bootstrap', [], secondStamp()],
+    ['cutOver', ['bootstrap', 'prove'], mirrorStamp],
     ['drop', ['bootstrap'], /data\/a.*quorumshift-generation\.json$/],
   ] as const)(
     '%s: nothing more is acknowledged before the store is opened by what the record says [CUT-2] [I1] [I8] [LOG-8]',

@@ -5,6 +5,8 @@
 set -e
 directory=$1 example=$2 flags=$3
 [ -e "$directory/built" ] && exit
+# An interrupted build may be from another checkout, and CMake refuses to continue such a build.
+rm -rf "$directory/library" "$directory/installed" "$directory/programs"
 built() {
   cmake -S "$1" -B "$directory/$2" -DCMAKE_BUILD_TYPE=None -DCMAKE_CXX_FLAGS="$flags" \
     -DCMAKE_CXX_STANDARD=14 -DCMAKE_INSTALL_PREFIX="$directory/installed" \

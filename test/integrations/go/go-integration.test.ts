@@ -10,7 +10,7 @@ import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { go } from './go-module.ts';
 
-/** The first build with the race detector compiles gRPC: minutes, beside other test files. */
+/** The first build compiles gRPC: minutes, beside other test files. */
 const firstBuildMs = timeLimits.journey;
 
 const packages = 'quorumshift.dev/integrations/go/...';
@@ -31,12 +31,14 @@ describe.skipIf(missing('go'))('the Go modules', () => {
   );
 
   test(
-    'integrations/go: its tests pass under the race detector',
+    'integrations/go: its tests pass, with --all under the race detector',
     async () => {
       // The example requires the newest libraries, and the module itself the oldest.
       const { code, output } = await go('examples/hashicorp-raft', [
         'test',
-        '-race',
+        ...(isExhaustive ? ['-race'] : []),
+        // Go's own limit of ten minutes is too short beside other files.
+        `-timeout=${firstBuildMs}ms`,
         '-vet=off',
         packages,
       ]);

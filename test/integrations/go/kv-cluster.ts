@@ -8,6 +8,7 @@ import { join, resolve } from 'node:path';
 import { createInterface } from 'node:readline';
 
 import { freePorts } from '../../setup/free-ports.ts';
+import { proxyEnvironment } from '../../setup/process-environment.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 
 const threeFamilies = ['local', 'rocksdb', 'sqlite'];
@@ -76,6 +77,7 @@ export class KvCluster {
     args.push('--election-timeout', electionTimeout);
     const launcher = spawn(process.execPath, [program, ...args], {
       stdio: ['ignore', 'pipe', 'pipe'],
+      env: proxyEnvironment(),
     });
     return new KvCluster(launcher, { port, data, voters: families.length });
   }

@@ -20,7 +20,8 @@ const slots = await takeSlots(
   weightOf(sourceOf(expect.getState().testPath ?? '')),
 );
 
-const start = performance.now();
+// The simulator replaces `performance.now`, and a file would be given its simulated time.
+const start = process.uptime();
 const earlierSeconds = usageOfTree().cpuSeconds;
 const most = { cpuSeconds: 0, peakMiB: 0 };
 const { file } = TestRunner.getCurrentSuite();
@@ -40,5 +41,5 @@ fileResources.release = () => {
 };
 afterAll(() => {
   sample();
-  file.meta.cost = { seconds: Math.round((performance.now() - start) / 100) / 10, ...most };
+  file.meta.cost = { seconds: Math.round((process.uptime() - start) * 10) / 10, ...most };
 });

@@ -28,7 +28,7 @@ export const resolve: ResolveHook = (specifier, context, next) => {
 };
 
 /** Modules that load another one on demand while a simulation runs. */
-const loadsLate = /\/storage\/.*\/(record-store|snapshot-tree)\.js$/;
+const loadsLate = /\/(storage|worker)\/.*\/(record-store|snapshot-tree|rescue-watch)\.js$/;
 
 /** Each `import()` waits for this loader's thread, in real time. So these become static imports. */
 export const load: LoadHook = async (url, context, next) => {

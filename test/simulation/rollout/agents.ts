@@ -11,13 +11,14 @@ import {
 } from '../../../activities/create-activities.ts';
 import type { HookRun } from '../../../activities/hooks/hook-runner.ts';
 import { hostControlTaskQueue, hostTaskQueue, type ReplicaName } from '../../../core/ids.ts';
-import { quiet } from '../../../core/log.ts';
+import { isInTransition } from '../../../core/phases.ts';
 import { agentConfigSchema } from '../../../schemas/agent-config.ts';
 import type { BindingRecord } from '../../../schemas/binding-record.ts';
 import { batchOf, EntryType } from '../../../storage/entry-batch.ts';
 import { memoryFamily } from '../../../storage/families/memory/family.ts';
 import { FamilyRegistry } from '../../../storage/family-registry.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
+import { RescueWatch } from '../../../worker/recovery/rescue-watch.ts';
 import { shells } from '../boundaries/hooks.ts';
 import { allowingMemory } from '../machine/memory-instance.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
@@ -35,7 +36,14 @@ export interface AgentObserver {
   /** @param answer null: the attempt has failed */
   afterTask(node: RaftNode, task: ActivityTask, answer: unknown): void;
   beforeStop(node: RaftNode): void;
+  /** A pause, a throttle, the end of one, or a keep-alive reaches the machine. */
+  beforeControl?(node: RaftNode, task: ActivityTask): void;
+  /** The agent has tried to bring the node back. */
+  afterRescue?(node: RaftNode, isOpen: boolean): void;
 }
+
+/** Less often than a real agent, because a pause may last for days. */
+const lookEveryMs = 30_000;
 
 const hook = { exec: ['hook'] };
 const hooks = { stop: hook, repoint: hook, replace: hook, start: hook, probe: hook };
@@ -51,6 +59,10 @@ export class Agents {
   readonly #observer: AgentObserver;
   readonly #contexts = new Map<string, AgentContext>();
   readonly #lastHooks = new Map<string, Promise<unknown>>();
+  readonly #watches = new Map<string, RescueWatch>();
+  readonly #watched = new Set<RaftNode>();
+  /** A hook has failed since the node was last started. */
+  readonly #withFailedHook = new Set<RaftNode>();
 
   constructor(server: Server, groups: ReadonlyMap<string, RaftGroup>, observer: AgentObserver) {
     this.#server = server;
@@ -95,6 +107,38 @@ export class Agents {
     return node;
   }
 
+  /** Whether a fault keeps the node's agent from bringing it back. */
+  isHindered(node: RaftNode): boolean {
+    return this.#withFailedHook.has(node) || this.#isOutOfOrder(node.host);
+  }
+
+  #isOutOfOrder(host: string): boolean {
+    const hasBadDisk = (one: RaftNode): boolean =>
+      one.host === host && this.#isBroken(`disk ${one.name}`);
+    return this.#isBroken(`agent ${host}`) || [...this.#watched].some(hasBadDisk);
+  }
+
+  /** Lets the agent look for silent workflows, but only while this node is in transition. */
+  async #watch(node: RaftNode): Promise<void> {
+    if (this.#watched.has(node)) return;
+    this.#watched.add(node);
+    for (;;) {
+      await this.#world.sleep(lookEveryMs);
+      if (!isInTransition((await this.recordOf(node))?.migration?.phase ?? null)) break;
+      if (!this.#isOutOfOrder(node.host))
+        await this.#watches.get(node.host)?.look(this.#world.elapsedMs);
+    }
+    this.#watched.delete(node);
+  }
+
+  async #logged(line: string): Promise<void> {
+    const [, name = ''] = /^(\S+) (?:is running again|could not be brought back)/.exec(line) ?? [];
+    const node = this.#world.nodes.get(name);
+    if (node === undefined) return;
+    this.#world.note('agent', line);
+    this.#observer.afterRescue?.(node, (await this.recordOf(node))?.migration != null);
+  }
+
   #startAgent(host: string, computer = 'first boot', agentId = this.#server.newId()): void {
     const context: AgentContext = {
       config: agentConfigSchema.parse({ host, stateDir: '/state', roots: ['/data'], hooks }),
@@ -105,16 +149,27 @@ export class Agents {
       findHolders: async () => [],
       now: () => new Date(this.#world.nowMs),
       memberAdapter: (name) => this.#groups.get(name.cluster)?.adapter(this.nodeOf(name)) ?? null,
-      log: quiet,
+      log: (line) => void this.#logged(line),
     };
     this.#contexts.set(host, context);
+    this.#watches.set(host, new RescueWatch(context));
     shells.set(context.files, (run) => this.#queueHook(run));
     const steps: Activities = { ...allowingMemory(createHostActivities(context)) };
     const controls: Activities = { ...createControlActivities(context) };
     const { pollers } = this.#server.activities;
     const isDown = () => this.#isBroken(`agent ${host}`);
     pollers.set(hostTaskQueue(host), (task) => (isDown() ? null : this.#work(steps, task)));
-    pollers.set(hostControlTaskQueue(host), (task) => (isDown() ? null : runTask(controls, task)));
+    pollers.set(hostControlTaskQueue(host), (task) =>
+      isDown() ? null : this.#ask(controls, task),
+    );
+  }
+
+  #ask(activities: Activities, task: ActivityTask): Promise<unknown> {
+    if (task.name === 'setControl' || task.name === 'keepAlive') {
+      const { replica } = task.request as { replica: ReplicaName };
+      this.#observer.beforeControl?.(this.nodeOf(replica), task);
+    }
+    return runTask(activities, task);
   }
 
   async #work(activities: Activities, task: ActivityTask): Promise<unknown> {
@@ -122,6 +177,7 @@ export class Agents {
     const node = this.nodeOf(request.input?.replica ?? request.replica);
     let answer: unknown = null;
     this.#observer.beforeTask(node, task);
+    if (task.name !== 'checkSoak') void this.#watch(node);
     try {
       if (this.#isBroken(`disk ${node.name}`)) {
         throw ApplicationFailure.nonRetryable('the disk fails', 'io.failed');
@@ -145,7 +201,11 @@ export class Agents {
     const [cluster = '', member = ''] = replica.split('/');
     const node = this.nodeOf({ cluster, member });
     await world.sleep(this.hookMs ?? world.between(1, world.oneIn(3) ? 4_000 : 100));
-    if (this.#isBroken(`${name} ${replica}`)) return 'exit code 1';
+    if (this.#isBroken(`${name} ${replica}`)) {
+      this.#withFailedHook.add(node);
+      return 'exit code 1';
+    }
+    if (name === 'start') this.#withFailedHook.delete(node);
     if (name === 'stop' && !node.isStopped) this.#observer.beforeStop(node);
     if (name === 'stop' && !node.isStopped) node.stoppedMs = world.nowMs;
     if (name === 'stop') node.isStopped = true;
@@ -168,7 +228,9 @@ export function runTask(activities: Activities, task: ActivityTask): Promise<unk
 }
 
 /** The `memory` family keeps its instances for the whole process, so the last run's are removed. */
-async function createReplica({ cluster, member }: RaftNode): Promise<void> {
+async function createReplica(node: RaftNode): Promise<void> {
+  const { cluster, member } = node;
+  node.hasFiles = false;
   const context = { files: new CrashFileLayer() };
   const source = families.expand(`memory://${cluster}-${member}`);
   await memoryFamily.withdraw?.(source, context);

@@ -158,6 +158,7 @@ function storeOf(rollouts: readonly ClusterRollout[], control: ControlPlane): Co
         if (given.version > (kept.get(key)?.version ?? 0)) kept.set(key, given);
       },
       get: async ({ subject, id }: RunName) => kept.get(`${subject} ${id}`) ?? null,
+      subjects: async () => [...kept.values()].map(({ subject }) => subject),
       withId: async (id: string) => [...kept.values()].filter((one) => one.id === id),
     },
     inventories: { current: async () => null },

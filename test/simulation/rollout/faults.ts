@@ -16,6 +16,7 @@ export interface Targets {
   readonly groups: ReadonlyMap<string, RaftGroup>;
   readonly model: Model;
   readonly operator: Operator;
+  readonly afterFault: () => void;
 }
 
 interface Strike extends Targets {
@@ -56,6 +57,10 @@ const strikes: Readonly<Record<FaultKind, (strike: Strike) => unknown>> = {
   'lock is terminated': (strike) => terminate(strike, `group/${strike.node.cluster}`),
   'cluster is terminated': (strike) => terminate(strike, `cluster/${strike.node.cluster}`),
   'fleet is terminated': (strike) => terminate(strike, strike.rootId),
+  'fleet and cluster are terminated': (strike) => {
+    terminate(strike, strike.rootId);
+    terminate(strike, `cluster/${strike.node.cluster}`);
+  },
   'Temporal is lost': loseTemporal,
   'operator pauses, and Temporal is lost': async (strike) => {
     await hold(strike);
@@ -100,6 +105,8 @@ function terminate({ server, model }: Targets, workflowId: string): void {
 export class Faults {
   /** Until then the operator leaves an emergency stop in force. */
   holdUntilMs = 0;
+  /** When a workflow was first terminated or lost. */
+  interruptedMs: number | null = null;
   readonly #targets: Targets;
   readonly #faults: readonly Fault[];
   readonly #moments = new Map<Fault['at'], number>();
@@ -125,9 +132,11 @@ export class Faults {
     const lasts = kind.endsWith('while') ? `, ${forMs / 1000} s` : '';
     world.note('fault', `${kind} (${node.name}${lasts})`);
     world.reached.add(`fault ${kind}`);
+    if (/terminated|Temporal/.test(kind)) this.interruptedMs ??= world.nowMs;
     if (kind.includes('fails')) this.#targets.model.broken();
     if (kind === 'operator stops the fleet') this.holdUntilMs = untilMs + 60_000;
     if (kind.startsWith('operator pauses')) this.holdUntilMs = untilMs + 400_000;
+    this.#targets.afterFault();
     return strikes[kind]({ ...this.#targets, node, choice, untilMs });
   }
 }

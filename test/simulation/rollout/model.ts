@@ -7,6 +7,7 @@ import type { RolloutPolicy } from '../../../schemas/rollout-policy.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
 import type { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
+import { Downtimes } from './downtimes.ts';
 import type { RaftGroup, RaftNode } from './raft-group.ts';
 import { StoredHolds } from './stored-holds.ts';
 
@@ -52,6 +53,7 @@ function isOvertaken({ scheduledMs }: ActivityTask, { task }: Seen): boolean {
 
 export class Model {
   readonly holds: StoredHolds;
+  readonly downtimes: Downtimes;
   /** The store answers, so that a new workflow can recall. */
   isStoreUp = (): boolean => true;
   readonly #server: Server;
@@ -65,6 +67,10 @@ export class Model {
   readonly #bypassed = new Set<string>();
   readonly #leftOut = new Set<string>();
   readonly #begun = new Set<string>();
+  /** Clusters that have stopped no member since their workflows were replaced. */
+  readonly #restarted = new Set<string>();
+  /** Clusters that have stopped no member since a failed one that was down was retried. */
+  readonly #broughtBack = new Set<string>();
   /** Of the emergency stop in force; `arrivedMs` once every message that it caused has arrived. */
   #stop: { arrivedMs: number } | null = null;
   /** Something has happened after which a step that has failed may be taken again. */
@@ -77,6 +83,7 @@ export class Model {
 
   constructor(server: Server, policy: RolloutPolicy, groups: ReadonlyMap<string, RaftGroup>) {
     this.holds = new StoredHolds(server, () => this.isStoreUp());
+    this.downtimes = new Downtimes(server.world, policy);
     this.#server = server;
     this.#world = server.world;
     this.#policy = policy;
@@ -87,6 +94,7 @@ export class Model {
   requested(workflowId: string, action: string): void {
     const [kind, cluster = ''] = workflowId.split('/');
     this.holds.requested(workflowId, action);
+    this.downtimes.requested(workflowId, action);
     if (action === 'complete') this.#mayFinalize = true;
     if (kind === 'replica') this.#bypassed.add(cluster);
     if (kind !== 'cluster' || action !== 'rollback') this.#mayRetry = true;
@@ -100,6 +108,12 @@ export class Model {
   /** A step that waits for an agent is asked for anew. */
   agentIsDown(): void {
     this.#mayRetry = true;
+  }
+
+  /** The node's agent has taken over from a silent workflow. */
+  rescued(node: RaftNode, isOpen: boolean): void {
+    Object.assign(this.#seenOf(node), { moves: null, isOpen });
+    if (!node.isStopped) this.#seenOf(node).failedMs = null;
   }
 
   /** A hook or a disk begins to fail. */
@@ -144,6 +158,7 @@ export class Model {
 
   /** The next run of a rollout knows only what the store has. */
   terminated(workflowId: string): void {
+    this.downtimes.startedOrLost(workflowId, false);
     // It takes a member that goes back at the end of a window for one that has failed.
     this.#mayStop ||= this.#policy.windows.length > 0 || this.#policy.deadlineSeconds !== null;
     this.#mayRetry = true;
@@ -165,7 +180,7 @@ export class Model {
   /** The fleet starts the workflow of a cluster. */
   clusterBegins(cluster: string): void {
     const world = this.#world;
-    if (this.#begun.has(cluster)) return;
+    if (this.#begun.has(cluster)) return void this.#restarted.add(cluster);
     this.#begun.add(cluster);
     if (world.nowMs > (this.#stop?.arrivedMs ?? Infinity)) {
       world.violate('something begins after an emergency stop', cluster);
@@ -191,6 +206,9 @@ export class Model {
     if (isRetry && moves === 'forward' && seen.task?.name === name && !this.#mayRetry) {
       this.#world.violate('a failed member goes forward unasked', `${node.name}: ${name}`);
     }
+    // A node that fails its probe on the source is still on its way back (AVAIL-3).
+    const isOut = node.isStopped || seen.task?.name === 'probe-back';
+    if (seen.failedMs !== null && isOut) this.#broughtBack.add(node.cluster);
     Object.assign(seen, { task, failedMs: null, moves: isOrdered ? moves : null });
     const isBypassed = this.#bypassed.has(node.cluster);
     if (name === 'stop' && !isBypassed && !this.#isInWindow(task.scheduledMs)) {
@@ -207,7 +225,10 @@ export class Model {
     )
       this.#world.violate('a node is stopped during a stored pause or stop', node.name);
     if (!isOrdered || this.#steered.has(node.cluster)) return;
-    this.#checkLimits(moves);
+    const isStop = (name === 'stop' || name === 'rollback-stop') && !node.isStopped;
+    if (isStop) for (const set of [this.#restarted, this.#broughtBack]) set.delete(node.cluster);
+    // No limit delays a stopped member's way back, but that member counts against further stops.
+    this.#checkLimits(moves, isStop ? new Set() : this.#restarted);
     // A member that is on its way back returns to service.
     if (moves === 'forward') this.#checkStop(node, task);
   }
@@ -216,6 +237,7 @@ export class Model {
   afterTask(node: RaftNode, task: ActivityTask, answer: unknown): void {
     const seen = this.#seenOf(node);
     if (answer === null && isOvertaken(task, seen)) return;
+    this.downtimes.answered(node, answer === null);
     const { name } = task;
     const { view } = (answer ?? {}) as Partial<StepAnswer>;
     if (view !== undefined) seen.isOpen = view.migrationId !== null && view.phase !== 'ended';
@@ -244,6 +266,7 @@ export class Model {
   /** A hook is about to stop a node that runs. */
   beforeStop(node: RaftNode): void {
     const world = this.#world;
+    void this.downtimes.watch(node);
     const group = this.#groups.get(node.cluster);
     const others = group?.nodes.filter((other) => other !== node) ?? [];
     const stopped = others.find(({ isStopped }) => isStopped);
@@ -294,9 +317,11 @@ export class Model {
     this.#world.violate('something begins after an emergency stop', `${node.name}: ${name}`);
   }
 
-  #checkLimits(direction: Seen['moves']): void {
+  #checkLimits(direction: Seen['moves'], exempt: ReadonlySet<string>): void {
     const { clusters, perMachine } = this.#policy.concurrency;
-    const moving = this.#clustersWhere(({ moves }) => moves === direction);
+    const moving = this.#clustersWhere(({ moves }) => moves === direction).filter(
+      (name) => !exempt.has(name) && !this.#broughtBack.has(name),
+    );
     const hosts = moving.flatMap((name) => this.#groups.get(name)?.nodes.map(({ host }) => host));
     const isCrowded = hosts.some((host) => hosts.filter((one) => one === host).length > perMachine);
     if (moving.length > clusters || isCrowded) {

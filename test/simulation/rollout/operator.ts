@@ -8,6 +8,7 @@ import { checkNextSteps } from '../next-steps.ts';
 import type { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
 import type { Model } from './model.ts';
+import type { Resuming } from './resuming.ts';
 
 type Judge = Pick<Model, 'requested' | 'leftOut' | 'stands'>;
 
@@ -37,6 +38,9 @@ const remedies: Readonly<Record<string, string>> = {
 };
 
 export class Operator {
+  /** With it, the operator resumes as the status prints it. */
+  client: Resuming | null = null;
+  onRequest: (workflowId: string, action: string, isSelective?: boolean) => void = () => {};
   readonly #server: Server;
   readonly #world: World;
   readonly #model: Judge;
@@ -80,6 +84,7 @@ export class Operator {
     if (this.#world.trace.at(-1)?.endsWith(text) !== true) this.#world.note('operator', text);
     this.#world.reached.add(`${kindOf(workflowId)} request: ${action}`);
     this.#model.requested(workflowId, action);
+    this.onRequest(workflowId, action);
     try {
       await this.#server.update(workflowId, { name, given });
       if (action === 'skip' && 'waves' in status) this.#model.leftOut(subject.cluster ?? '');
@@ -117,6 +122,7 @@ export class Operator {
   async followRemedy(workflowId: string): Promise<void> {
     const status = this.status(workflowId);
     if (status === undefined) return;
+    if (this.client !== null && (await this.#runPrinted(this.client, workflowId))) return;
     const remedy = remedyOf(status);
     // A cluster answers each order with a report, which then crosses the next order.
     if (remedy === 'resume' && 'waves' in status && this.#world.oneIn(2)) {
@@ -131,6 +137,29 @@ export class Operator {
         if (own !== undefined && waitOf(own)?.kind === 'paused') await this.request(id, 'resume');
       }
     }
+  }
+
+  /** Runs the resume of a held or interrupted run, sometimes twice. False without one. */
+  async #runPrinted(client: Resuming, workflowId: string): Promise<boolean> {
+    const world = this.#world;
+    const { next = null } = (await client.situation(workflowId)) ?? {};
+    if (next === null) return false;
+    const { subject, command, lift } = next;
+    world.note('operator', command);
+    this.#model.requested(subject, lift === undefined ? 'approve' : 'resume');
+    if (lift?.length) this.onRequest(subject, 'resume', true);
+    // Another hold or an interruption may have overtaken it.
+    const send = () =>
+      client
+        .send(subject, next)
+        .catch((error: unknown) => world.note('operator', messageOf(error)));
+    await send();
+    // The models do not learn of the second one, so it must lift nothing.
+    if (lift?.length && world.oneIn(2)) {
+      world.reached.add('a printed command is run twice');
+      world.after(world.pick([0, 5_000, 100_000]), () => void send());
+    }
+    return true;
   }
 
   async #followClusters(

@@ -20,6 +20,7 @@ const weights = {
   'lock is terminated': [2, 1],
   'cluster is terminated': [3, 2],
   'fleet is terminated': [0, 2],
+  'fleet and cluster are terminated': [0, 0],
   'Temporal is lost': [3, 3],
   'operator pauses, and Temporal is lost': [2, 2],
   'operator pauses, and the run is terminated': [2, 2],
@@ -57,8 +58,12 @@ export interface Plan {
   readonly futileStepDowns?: number;
   /** The operator has no files, and continues an interrupted run by `resume` alone. */
   readonly resumes?: boolean;
+  /** The status is judged after each fault, and an operator who resumes types what it prints. */
+  readonly readsStatus?: boolean;
   /** Somebody first starts an interrupted cluster again with another policy. */
   readonly changesPolicy?: boolean;
+  /** The operator does not look for this long after the first interruption. */
+  readonly awayMs?: number;
   readonly policy: z.input<typeof rolloutPolicySchema>;
   readonly faults: readonly Fault[];
 }
@@ -68,6 +73,20 @@ const windows = [
   { from: '00:00', to: '00:01' },
   { from: '00:06', to: '00:08' },
   { from: '00:15', to: '23:00' },
+];
+
+/** An interrupted rollout misses the first, and an operator who is away misses the second too. */
+const nightWindows = [
+  { from: '00:00', to: '00:02' },
+  { from: '00:30', to: '01:30' },
+  { from: '02:15', to: '23:00' },
+];
+
+const interruptions: readonly FaultKind[] = [
+  'Temporal is lost',
+  'Temporal is lost',
+  'cluster is terminated',
+  'fleet and cluster are terminated',
 ];
 
 const waits = {
@@ -90,7 +109,7 @@ export function reachableIn(scope: Scope): string[] {
     'continue-as-new',
     'resumed by name',
     'comes back held',
-    ...(scope === 'cluster' ? ['another policy is refused'] : []),
+    ...(scope === 'cluster' ? ['another policy is refused'] : ['rescued by its agent']),
   ];
 }
 
@@ -115,8 +134,8 @@ export function planOf(seed: number, scope: Scope): Plan {
   const slowOneIn = world.pick([2, 5, 50]);
   const futileStepDowns = world.pick([0, 0, 0, 1, 3, 5]);
   const [resumes, changesPolicy] = [world.oneIn(2), scope === 'cluster' && world.oneIn(3)];
-  const operator = { resumes, changesPolicy };
-  return {
+  const operator = { resumes, changesPolicy, readsStatus: true };
+  const plan = {
     seed,
     scope,
     clusters,
@@ -127,6 +146,23 @@ export function planOf(seed: number, scope: Scope): Plan {
     policy,
     faults,
   };
+  return scope === 'fleet' && world.oneIn(3) ? atNight(world, plan) : plan;
+}
+
+/** Adds an early interruption, with windows or a deadline, and often with nobody there. */
+function atNight(world: World, plan: Plan): Plan {
+  const [kind, skip] = [world.pick(interruptions), world.random.below(16)];
+  const policy = {
+    ...plan.policy,
+    shape: world.pick(['storage', 'storage', 'binary'] as const),
+    windows: world.oneIn(3) ? [] : nightWindows,
+    atWindowEnd: world.pick(['restart', 'restart', 'detach'] as const),
+    deadlineSeconds: world.pick([null, null, 120, 3_600]),
+    // Hours of probes would take most of the run's time.
+    replica: { probeEverySeconds: null },
+  };
+  const faults = [...plan.faults, { kind, at: 'step', skip, delayMs: 0, choice: 0 } as const];
+  return { ...plan, policy, faults, awayMs: world.pick([3, 120, 120, 180]) * 60_000 };
 }
 
 /** Most races need a failure or a rollback, so later faults tend to wait for those. */

@@ -14,6 +14,7 @@ import { Operator } from './operator.ts';
 import type { Plan } from './plan.ts';
 import { memberNames, RaftGroup, RaftNode } from './raft-group.ts';
 import { Resuming } from './resuming.ts';
+import { SituationModel } from './situation-model.ts';
 
 /** Far longer than all faults of a plan take, and than a rollout waits for a silent child. */
 const limitMs = 4 * 60 * 60_000;
@@ -52,6 +53,7 @@ class RolloutSimulation implements AgentObserver {
     this.#control = control;
     this.#resuming = new Resuming(server, control);
     model.isStoreUp = () => world.nowMs >= control.storeDownUntilMs;
+    model.downtimes.isBroken = (node) => agents.isHindered(node);
     this.#world = world;
     this.#server = server;
     this.#root = startOf(plan, rollouts);
@@ -59,7 +61,11 @@ class RolloutSimulation implements AgentObserver {
     this.#model = model;
     this.#operator = operator;
     const rootId = this.#root.workflowId;
-    const targets = { rootId, server, agents, control, groups, model, operator };
+    const situations = new SituationModel(server, { control, resuming: this.#resuming, rootId });
+    const afterFault = (): void => (plan.readsStatus ? situations.afterFault() : undefined);
+    if (plan.readsStatus) operator.onRequest = (...request) => situations.requested(...request);
+    if (plan.readsStatus && plan.resumes) operator.client = this.#resuming;
+    const targets = { afterFault, rootId, server, agents, control, groups, model, operator };
     this.#faults = new Faults(targets, plan.faults);
     const allowStepDowns = (workflowId: string) => {
       const group = groups.get(workflowId.replace('cluster/', ''));
@@ -67,7 +73,7 @@ class RolloutSimulation implements AgentObserver {
     };
     control.onAudit = (entry) => {
       model.holds.audited(entry);
-      if (entry.action === 'resume') allowStepDowns(entry.subject);
+      if (['resume', 'lift-fleet-pause'].includes(entry.action)) allowStepDowns(entry.subject);
     };
     server.onSignal = (workflowId, { name, given }) => {
       if (name !== 'memberOrder' || (given as { order: string }).order !== 'rollback') return;
@@ -76,6 +82,7 @@ class RolloutSimulation implements AgentObserver {
     };
     server.onStart = ({ workflowId }) => {
       allowStepDowns(workflowId);
+      model.downtimes.startedOrLost(workflowId, true);
       const [kind, cluster = '', member = ''] = workflowId.split('/');
       if (kind !== 'group') world.note('server', `${workflowId} starts`);
       if (kind === 'cluster') model.clusterBegins(cluster);
@@ -85,17 +92,19 @@ class RolloutSimulation implements AgentObserver {
 
   async run(): Promise<void> {
     const world = this.#world;
+    const { awayMs = 0 } = this.#plan;
     world.after(0, async () => {
       await this.#agents.start();
       void this.#server.start(this.#root);
       // Some operators are impatient. All look less often as time passes.
       const everyMs = world.pick([4_000, 20_000, 150_000]);
       for (;;) {
-        await world.sleep(world.between(1, Math.max(everyMs, Math.ceil(world.elapsedMs / 10))));
-        await this.#look();
+        const tiredMs = Math.min(Math.ceil(world.elapsedMs / 10), awayMs > 0 ? 300_000 : Infinity);
+        await world.sleep(world.between(1, Math.max(everyMs, tiredMs)));
+        if (world.nowMs >= (this.#faults.interruptedMs ?? 0) + awayMs) await this.#look();
       }
     });
-    world.after(limitMs, () => {
+    world.after(limitMs + awayMs, () => {
       const { waiting } = this.#operator.status(this.#root.workflowId) ?? {};
       world.violate('the rollout does not end', waiting?.reason ?? 'it shows no wait');
     });
@@ -120,6 +129,15 @@ class RolloutSimulation implements AgentObserver {
 
   beforeStop(node: RaftNode): void {
     this.#model.beforeStop(node);
+  }
+
+  beforeControl(node: RaftNode, task: ActivityTask): void {
+    this.#model.downtimes.controlled(node, task);
+  }
+
+  afterRescue(node: RaftNode, isOpen: boolean): void {
+    this.#world.reached.add('rescued by its agent');
+    this.#model.rescued(node, isOpen);
   }
 
   async #look(): Promise<void> {
@@ -165,6 +183,12 @@ class RolloutSimulation implements AgentObserver {
     if (said?.hold != null) world.reached.add('comes back held');
     const part = world.pick(['cluster/c1', 'replica/c1/n1', 'replica/c1/n2']);
     const name = (await this.#resuming.resume(part)) ?? (await this.#resuming.resume(workflowId));
+    // A colleague runs the same command, which must lift nothing.
+    if (this.#plan.readsStatus && name !== null)
+      world.after(
+        world.pick([0, 20_000]),
+        () => void this.#resuming.send(name, { ifInterrupted: true }).catch(() => {}),
+      );
     world.note('operator', `resume continues ${name ?? 'nothing'}`);
     if (name !== null) world.reached.add('resumed by name');
   }

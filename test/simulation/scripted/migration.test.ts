@@ -97,7 +97,7 @@ test('a pause holds the next step, and the stopped node is notified once [OPS-18
   expect(fleet.status(run)?.actions).toEqual(['resume', 'rollback', 'throttle', 'abandon']);
   expect(fleet.control.notifications.map(({ text }) => text)).toEqual([
     expect.stringMatching(
-      /^c1\/n1 is down since 00:00 UTC\. .*paused.*"quorumshift resume c1\/n1"/,
+      /^c1\/n1 is down since 00:00 UTC\. .*paused.*"quorumshift resume c1\/n1 --lift \w{8}"/,
     ),
   ]);
   await fleet.request(run, 'resume');

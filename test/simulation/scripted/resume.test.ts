@@ -48,7 +48,7 @@ describe('an interrupted cluster [OPS-16]', () => {
     await fleet.pass(minuteMs);
     await interruptions[cause](fleet, run);
     const hold = { kind: 'paused', by: 'ann', reason: 'an incident' };
-    const next = 'quorumshift cluster resume c1';
+    const next = 'quorumshift cluster resume c1 --if-interrupted';
     expect(await fleet.interruption(run)).toEqual({ cause, down: [], unchecked: [], hold, next });
     const stopped = fleet.did('stop');
     if (way === 'start') fleet.rollOut('cluster');

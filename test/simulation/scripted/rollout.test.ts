@@ -168,6 +168,19 @@ describe('a cluster', () => {
     expect(await fleet.ends(run)).toBe('finalized');
   });
 
+  test('finalizes an unhealthy member only if an operator allows that', async () => {
+    const fleet = await openFleet();
+    const run = fleet.rollOut('cluster');
+    await fleet.waits(run, 'finalize');
+    fleet.break('probe c1/n3');
+    await fleet.request(run, 'complete');
+    await fleet.pass(10 * minuteMs);
+    expect(fleet.did('finalize')).toEqual([]);
+    await fleet.request(run, 'allow', { allow: ['unhealthy-node'] });
+    await fleet.request(run, 'complete');
+    expect(await fleet.ends(run)).toBe('finalized');
+  });
+
   test('shows and notifies a pause of one member, and resumes it', async () => {
     const fleet = await openFleet({ shape: 'binary', finalize: 'per-cluster' });
     const run = fleet.rollOut('cluster');

@@ -1,6 +1,7 @@
 /** What a fleet does while nobody watches, and what it notifies. */
 import { describe, expect, test } from 'vitest';
 
+import { ownSituation } from '../../../core/situation/situation.ts';
 import type { Plan } from '../availability/plan.ts';
 import { minuteMs, openFleet } from './open-fleet.ts';
 
@@ -41,14 +42,19 @@ describe('a server that its rollback could not start', () => {
       expect(n1.isActive).toBe(true);
       await fleet.pass(60 * minuteMs);
       expect(servers.texts.slice(1)).toEqual([
-        expect.stringMatching(/^n1 serves again; c1 has 3 of 3 voters\. .*fleet resume prod/),
+        expect.stringMatching(
+          /^n1 serves again; c1 has 3 of 3 voters\. (?!.*pause).*fleet resume prod/,
+        ),
       ]);
       expect(await fleet.ends('replica/c1/n1')).toBe('rolled-back');
       expect(fleet.status(run)?.waiting?.kind).toBe('budget');
       expect(servers.hooks.has('n2 stop')).toBe(false);
       await fleet.request(run, 'resume');
       if ('onFailure' in policy) expect(await fleet.ends('cluster/c1')).toBe('rolled-back');
-      else await fleet.waits(run, 'finalize');
+      else {
+        await fleet.waits(run, 'finalize');
+        expect(fleet.status('cluster/c1')?.effect?.downtimeMs).toBeGreaterThan(40 * minuteMs);
+      }
     },
   );
 
@@ -68,27 +74,41 @@ describe('a server that its rollback could not start', () => {
   );
 
   test('is not started once its files have changed [AVAIL-3] [AVAIL-4]', async () => {
-    const { fleet, run, n1, starts } = await withServerDown();
+    const { fleet, servers, run, n1, starts } = await withServerDown();
     await fleet.during(n1.directory.put('notes', 10));
     const { length } = starts();
     n1.lacksSealUntilMs = 0;
     await fleet.pass(30 * minuteMs);
     expect([starts().length, n1.hasProcess]).toEqual([length, false]);
+    expect(servers.texts.slice(1)).toEqual([
+      expect.stringMatching(/^n1 is down.*no longer repeated.*"quorumshift fleet resume prod"/),
+    ]);
+    for (const name of [run, 'cluster/c1', 'replica/c1/n1'])
+      expect(ownSituation(fleet.status(name)?.accounts ?? [])).toMatchObject({
+        down: ['c1/n1'],
+        automatic: [{ action: 'start-given-up' }],
+      });
     await fleet.during(n1.directory.remove(`${raftPath}/notes`));
     await fleet.request(run, 'resume');
     await fleet.until(() => n1.isActive);
   });
 
-  test('is left alone once an operator has started it [AVAIL-3]', async () => {
-    const { fleet, servers, n1, starts } = await withServerDown();
-    const { length } = starts();
-    n1.lacksSealUntilMs = 0;
-    await fleet.during(n1.start());
-    await fleet.pass(30 * minuteMs);
-    expect(starts()).toHaveLength(length);
-    expect(fleet.status('replica/c1/n1')?.waiting?.kind).toBe('failed');
-    expect(servers.texts.at(-1)).toMatch(/^n1 serves again/);
-  });
+  test.for([0, 10])(
+    'ends its rollback if an operator starts it after a repair of %i minutes [AVAIL-3]',
+    async (minutes) => {
+      const { fleet, servers, n1, starts } = await withServerDown();
+      await fleet.during(n1.directory.put('notes', 10));
+      await fleet.pass(minutes * minuteMs);
+      const { length } = starts();
+      n1.lacksSealUntilMs = 0;
+      await fleet.during(n1.start());
+      await fleet.pass(30 * minuteMs);
+      expect(starts()).toHaveLength(length);
+      expect(fleet.status('replica/c1/n1')?.outcome).toBe('rolled-back');
+      expect(servers.texts.at(-1)).toMatch(/^n1 serves again(?!.*pause)/);
+      expect(servers.hooks.has('n2 stop')).toBe(false);
+    },
+  );
 });
 
 test('a start that fails before any rollback is left to the operator [AVAIL-3]', async () => {
@@ -138,6 +158,12 @@ describe('a soaking server that is out of its group', () => {
 
   test('is given up after the policy’s time if it has a successor [ROLL-9]', async () => {
     const { fleet, run } = await afterLoss(replaced);
+    expect(fleet.status('cluster/c1')?.waiting?.remedy).toMatch(
+      /gives n2 up .* after .* 00:3\d UTC/,
+    );
+    expect(fleet.control.notifications.map(({ text }) => text)).toEqual([
+      expect.stringContaining('skipReplacedAfterSeconds gives n2 up'),
+    ]);
     await fleet.pass(15 * minuteMs);
     expect(fleet.server.isRunning(run)).toBe(false);
     expect(await fleet.ends(run)).toBe('partly');

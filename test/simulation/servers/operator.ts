@@ -3,7 +3,7 @@ import type { Notice } from '../../../activities/contract.ts';
 import { lastSeenIn } from '../../../client/temporal/last-seen.ts';
 import { messageOf } from '../../../core/errors.ts';
 import type { RunView } from '../../../core/view/run-view.ts';
-import { memberInputDigest } from '../../../workflows/cluster/member-input.ts';
+import { memberInputDigest } from '../../../workflows/cluster/own-migrations.ts';
 import { parseCommand } from '../../cli/command-parser.ts';
 import { printed, updatesOf } from '../next-steps.ts';
 import type { Agents } from '../rollout/agents.ts';

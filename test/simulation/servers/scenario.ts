@@ -8,6 +8,6 @@ export const servers: Scenario<Plan> = {
   smallerPlans: (plan) => (plan.hasLongHistories ? [{ ...plan, hasLongHistories: false }] : []),
   reachable: [
     ...fates.map((fate) => `a server ${fate}`),
-    ...['cluster skip', 'orphans', 'fleet resume'].map((name) => `command ${name}`),
+    ...['cluster skip', 'orphans', 'cluster resume', 'resume'].map((name) => `command ${name}`),
   ],
 };

@@ -19,7 +19,8 @@ import {
 
 type Workflow = (...args: unknown[]) => Promise<unknown>;
 
-const answering = /^(resume|rollback|cancelRollback|skip|complete|approve|amend|accept|allow)/;
+const answering =
+  /^(resume|continuePart|rollback|cancelRollback|skip|complete|approve|amend|accept|allow)/;
 
 export class Server implements ServerOfRun {
   readonly world: World;
@@ -34,6 +35,8 @@ export class Server implements ServerOfRun {
   starts = 0;
   /** The times of the requests with which an operator answers a wait. */
   readonly answeredMs: number[] = [];
+  /** When a run last began, or was paused, stopped or resumed. */
+  heldMs = 0;
   /** Signals and starts that are on their way. */
   inFlight = 0;
   readonly #memos = new Map<string, StartOptions['memo']>();
@@ -90,6 +93,7 @@ export class Server implements ServerOfRun {
     if (isRefused) throw new WorkflowExecutionAlreadyStartedError('it exists', workflowId, type);
     this.#memos.set(workflowId, options.memo);
     if (type.startsWith('migrate')) this.starts += 1;
+    if (type.startsWith('migrate')) this.heldMs = this.world.nowMs;
     this.onStart(options);
     return new Promise((onEnd) => this.#begin(options, { firstRunId: null, onEnd }));
   }
@@ -127,6 +131,7 @@ export class Server implements ServerOfRun {
         if (run?.closing !== null) return reject(new Error(`${workflowId} is not running`));
         // A parent passes a request on as an order, which may arrive much later.
         const { order = message.name } = (message.given ?? {}) as { order?: unknown };
+        if (/^(pause|stop|resume)$/.test(String(order))) this.heldMs = this.world.nowMs;
         if (answering.test(String(order))) this.answeredMs.push(this.world.nowMs);
         return run.activateNow(() => {
           try {

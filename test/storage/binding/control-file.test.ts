@@ -1,4 +1,4 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, readFile, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
@@ -6,6 +6,7 @@ import { afterEach, beforeEach, expect, test } from 'vitest';
 
 import {
   readControl,
+  readHolds,
   writeControl,
   type BulkControl,
 } from '../../../storage/binding/record/control-file.ts';
@@ -67,4 +68,16 @@ test('a file that cannot be read is refused by name, and replaced by the next wi
   await expect(present()).rejects.toMatchObject({ code: 'config.invalid' });
   await writeControl(store, wish(1, 0, false));
   expect(await present()).toEqual(wish(1, 0, false));
+});
+
+test('the authors of a pause are stored as released, and count for no later pause [OPS-16]', async () => {
+  const holds = [
+    { kind: 'paused', by: 'ann', reason: 'repairing the disk', atMs: 1_798_761_600_000 } as const,
+  ];
+  await writeControl(store, wish(1, 2, true), holds);
+  expect(await readFile(store.directory.holds)).toEqual(await readFile('test/golden/holds-1.json'));
+  expect(await readHolds(store, (await present()).order)).toEqual(holds);
+  // As an earlier release pauses it.
+  await writeControl(store, wish(1, 3, true));
+  expect(await readHolds(store, (await present()).order)).toBeNull();
 });

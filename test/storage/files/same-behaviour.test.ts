@@ -188,7 +188,9 @@ describe.each([
     expect(await files.stat(at('file/below'))).toBeNull();
     expect(await files.stat(at('absent/below'))).toBeNull();
     await files.rename(at('file'), at('full/moved'));
-    expect(await files.stat(at('full/moved'))).toEqual(before);
+    const after = await files.stat(at('full/moved'));
+    // A rename may change the inode's ctime.
+    expect(after).toEqual({ ...before, changedNs: after?.changedNs });
   });
 
   it.each<[string, (at: (name: string) => string) => Promise<unknown>, string | null]>([

@@ -2,22 +2,19 @@
 import { provenMembership, type Membership } from '../../../control/signing/membership.ts';
 import { signerOf } from '../../../control/signing/signatures.ts';
 import {
-  dueMsOf,
   clusterWorkflowId,
   contractVersion,
+  dueMsOf,
   fleetWorkflowId,
   replicaWorkflowId,
   type ReplicaName,
 } from '../../../core/ids.ts';
 import { planWaves } from '../../../core/migration/fleet-plan.ts';
+import { memberAttemptOf, memberInput } from '../../../core/migration/member-input.ts';
 import { canonicalJson } from '../../../core/text/canonical-json.ts';
 import type { RolloutMember } from '../../../schemas/cluster-rollout.ts';
+import { inputDigest as digestOf } from '../../../schemas/input-digest.ts';
 import { orderSchema, type DecisionOrder, type Order } from '../../../schemas/order.ts';
-import {
-  memberAttemptOf,
-  memberInput,
-  memberInputDigest,
-} from '../../../workflows/cluster/member-input.ts';
 import { jsonOf } from './accepted-orders.ts';
 
 /** How far the clocks of signers and machines may differ. `doctor` reports a difference of 2 s. */
@@ -98,7 +95,7 @@ export function migrationGrants(
     const { cluster, members, policy, spec } = rollout;
     const whole = { contractVersion, rolloutId, cluster, members: [...members], policy };
     const input = memberInput({ rollout: { ...whole, requestedBy: by }, spec, step, migrationId });
-    return stepsOf(rollout).includes(step) && memberInputDigest(input) === inputDigest;
+    return stepsOf(rollout).includes(step) && digestOf(input) === inputDigest;
   });
   return [...single, ...ofMembers];
 }

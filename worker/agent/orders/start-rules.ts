@@ -5,9 +5,9 @@
  */
 import type { AgentContext } from '../../../activities/agent-context.ts';
 import type { OwnActivityRequest, TransferRequest } from '../../../activities/contract.ts';
+import { memberAttemptOf } from '../../../core/migration/member-input.ts';
 import { isSameRaftId } from '../../../core/raft/raft-id.ts';
 import { inputDigest } from '../../../schemas/input-digest.ts';
-import { memberAttemptOf } from '../../../workflows/cluster/member-input.ts';
 import { changeAccepted, readAccepted } from './accepted-orders.ts';
 import {
   migrationGrants,

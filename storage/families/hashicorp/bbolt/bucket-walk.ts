@@ -2,7 +2,8 @@
 import type { DatabaseDigest, Pace } from '../../../external-database.ts';
 import type { BoltFile, Bucket } from './bolt-file.ts';
 import { digestContents } from './contents.ts';
-import { childOf, hasOrderedKeys, itemsIn, keyOf, type Item, type TreePage } from './pages.ts';
+import { KeyOrder } from './key-order.ts';
+import { itemsIn, type Item, type TreePage } from './pages.ts';
 
 export const maxBucketDepth = 32;
 
@@ -34,39 +35,20 @@ export class BucketWalk {
     if ((this.#depth += 1) > maxBucketDepth) {
       throw pages.damaged(0, `its buckets are nested more than ${maxBucketDepth} deep`);
     }
-    // The keys by which branches lead to a page that has not been read yet.
-    const separators = new Map<number, string[]>();
-    const separatorsOf = ({ page }: TreePage) => {
-      const found = separators.get(page) ?? [];
-      separators.delete(page);
-      return found;
-    };
-    const branch = (node: TreePage) => {
-      for (let i = 0; i < node.count; i += 1) {
-        separators.set(childOf(node, i), [...separatorsOf(node), keyOf(node, i)]);
-      }
-    };
-    let last = '';
+    const order = new KeyOrder();
+    const branch = (node: TreePage, height: number): void => order.addBranch(node, height);
     for await (const leaves of this.file.leaves(bucket, { branch })) {
       for (const leaf of leaves) {
         if ((this.#pagesLeft -= leaf.pages) < 0) throw pages.damaged(0, 'pages are used twice');
-        const leading = separatorsOf(leaf);
-        if (leaf.count === 0) continue;
-        const first = keyOf(leaf, 0);
-        if (first <= last || !separate(leading, last, first) || !hasOrderedKeys(leaf)) {
+        if (!order.addLeaf(leaf))
           throw pages.damaged(leaf.page, 'the keys of a bucket are out of order');
-        }
-        last = keyOf(leaf, leaf.count - 1);
       }
+      order.releaseLeaves();
       yield leaves;
       await this.#pace(leaves.reduce((sum, { used }) => sum + used, 0));
     }
     this.#depth -= 1;
   }
-}
-
-function separate(separators: readonly string[], below: string, first: string): boolean {
-  return below === '' || separators.every((key) => key > below && key <= first);
 }
 
 /** The digest of the walk's file (contents.ts). */

@@ -84,6 +84,8 @@ export class FileSnapshots implements SnapshotStorage {
   readonly warnings: string[] = [];
   /** The snapshots without a readable `meta.json`, each with the index in its name. */
   readonly unreadable: { readonly path: string; readonly index: bigint }[] = [];
+  /** The names of the others at the opening, newest first. */
+  readonly complete: string[] = [];
   readonly #options: FileSnapshotsOptions;
   readonly #found: PreparedDirectory[] = [];
   #newest: StoredSnapshot | null = null;
@@ -117,7 +119,9 @@ export class FileSnapshots implements SnapshotStorage {
       const [, index] = /^\d+-(\d+)-\d+$/.exec(name) ?? [];
       if (index !== undefined) snapshots.unreadable.push({ path, index: BigInt(index) });
     }
-    const [newest = null] = all.toSorted(newestFirst);
+    const sorted = all.toSorted(newestFirst);
+    snapshots.complete.push(...sorted.map(({ name }) => name));
+    const [newest = null] = sorted;
     const reason = newest && problemOf(newest);
     if (newest !== null && reason !== null) {
       throw fail('data.corrupt', { file: join(directory, newest.name), offset: 0, reason });

@@ -27,7 +27,7 @@ const names = readdirSync('test/fixtures/hashicorp')
   .map((name) => name.slice(0, -'.tar.gz'.length));
 
 function optionsOf(name: string): string {
-  if (name.includes('vault')) return '?snapshots=external';
+  if (/vault|openbao/.test(name)) return '?snapshots=external';
   return name.includes('odd-values') ? '?numbers=app/counter&bytes=app/eight-bytes' : '';
 }
 

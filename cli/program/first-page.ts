@@ -1,0 +1,41 @@
+/** The first page of the help, which leads from a task to its command. It fits 40 lines of 80. */
+export const firstPage: string = `Usage: quorumshift [options] [command]
+
+Compacts the Raft storage of Vault, OpenBao, Consul and Nomad, or moves a Raft
+node to another storage backend. It takes one server at a time, checks each
+copy, and can roll back until you finalize.
+
+Compact or migrate one cluster, without a control plane:
+  inspect   on a server, even a running one: estimate the gain and the downtime
+  migrate   over SSH: free disk space (--compact), or change the log store
+            (--to wal); then use its own --status, --rollback and --finalize
+    $ quorumshift migrate vault --compact --ssh admin@vault-1
+
+Schedule a fleet of clusters, with an installed control plane:
+  setup     install the control plane and its API, once
+  enroll    add a cluster to the fleet, over SSH
+  schedule  compact or migrate the fleet at set times
+  fleet     start, watch, stop or roll back a run of many clusters
+  cluster   the same for one enrolled cluster
+    $ quorumshift schedule create weekly --fleet prod --cron "0 3 * * sun" \\
+        --policy compaction.yaml --control-config /etc/quorumshift/control.yaml
+
+Resume an interrupted migration (if "migrate" began it, repeat that command):
+  status    show what happened to a node, and the command to run next
+  resume    continue an interrupted run; also "cluster resume", "fleet resume"
+  orphans   list the interrupted runs, if you do not know the name
+    $ quorumshift resume kv/n2 --if-interrupted
+
+Other tasks:
+  demo      try a fleet rollout on this machine, without any setup
+  start     migrate one node of any Raft program, such as braft to RocksDB
+  trim      make room on a server that a full disk has stopped
+  recover   bring a node back on its own machine while Temporal is down
+  doctor    check the control plane and the agents
+
+Options:
+  -V, --version  print the version
+  -h, --help     print this page, or after a command its options and examples
+
+For all commands, run: quorumshift help --all
+`;

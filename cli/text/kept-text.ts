@@ -1,0 +1,26 @@
+/** What to do with the copies that migrations have kept, for `inspect` and `migrate`. */
+import { oneLine } from '../../core/text/one-line.ts';
+import { quoted } from '../../core/text/shell-word.ts';
+import type { KeptCopy } from '../../remote/contract.ts';
+
+const reasons = {
+  open: 'Delete no kept copy, because a migration is open. Finalize it or roll it back first.',
+  ahead:
+    'Delete no kept copy, because one may have entries that the server lacks. See "Clean up" in docs/operate/compaction.md.',
+};
+
+/** @param copies those of one server */
+export function deletionLines(copies: readonly KeptCopy[]): string[] {
+  if (copies.length === 0) return [];
+  for (const { path, neededBecause, otherFile = path } of copies) {
+    if (neededBecause === 'other-files')
+      return [
+        `Delete no kept copy yet, because ${oneLine(otherFile)} is not Raft storage, and may exist nowhere else. Move it away first.`,
+      ];
+    if (neededBecause !== null) return [reasons[neededBecause]];
+  }
+  return [
+    'If the server is healthy, and you have accepted no loss of writes, delete the kept copies:',
+    `  sudo rm -r ${oneLine(copies.map(({ path }) => quoted(path)).join(' '))}`,
+  ];
+}

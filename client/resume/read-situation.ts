@@ -1,0 +1,199 @@
+/**
+ * Collects the answers from which core/situation/ works out a run's situation. A running workflow's
+ * accounts say most of it. The store and the agents are asked only for the rest.
+ */
+import type { PlacedReplica, Recalled } from '../../activities/contract.ts';
+import { clusterWorkflowId, parseReplica, replicaWorkflowId, rolloutIdOf } from '../../core/ids.ts';
+import { unknownAuthor } from '../../core/migration/holds.ts';
+import type { Account, RunAnswers } from '../../core/situation/answers.ts';
+import { subjectText } from '../../core/situation/commands.ts';
+import { situationOf, type Answers, type Situation } from '../../core/situation/situation.ts';
+import { inParallel } from '../in-parallel.ts';
+import { outermost, parentOf, type InterruptedRun } from './find-interrupted.ts';
+import type { RunSources } from './run-sources.ts';
+import { belongsTo, recordedFacts, storedFacts } from './source-facts.ts';
+
+export interface RunningRun {
+  readonly workflowId: string;
+  readonly id: string;
+  /** Its own comes first. Undefined if it has not answered. */
+  readonly accounts: readonly Account[] | undefined;
+}
+
+interface ReadOptions {
+  /** What a closed workflow has said last, in case the store knows less. */
+  readonly accounts?: readonly Account[] | undefined;
+  readonly replicas?: readonly PlacedReplica[];
+  /** Also reads every other part that a resume would continue. */
+  readonly isWhole?: boolean;
+}
+
+/** Of a running fleet's clusters without a workflow, the others are named as not checked. */
+const mostLookedUp = 10;
+const describedAtOnce = 16;
+
+export async function readSituation(
+  sources: RunSources,
+  run: InterruptedRun | RunningRun,
+  options: ReadOptions = {},
+): Promise<Situation> {
+  return situationOf(await readAnswers(sources, run, options));
+}
+
+export async function readAnswers(
+  sources: RunSources,
+  run: InterruptedRun | RunningRun,
+  { accounts = [], replicas = [], isWhole = false }: ReadOptions = {},
+): Promise<Answers> {
+  const { workflowId: subject } = run;
+  const id = (subject.startsWith('replica/') ? rolloutIdOf(run.id) : null) ?? run.id;
+  const reading = { sources, id, runs: new Map<string, RunAnswers>() };
+  const { runs } = reading;
+  if ('cause' in run) {
+    // Its nodes may have started or stopped since.
+    addReported(
+      runs,
+      accounts.map(({ isDown: _isDown, start: _start, ...lasting }) => lasting),
+    );
+    addInterrupted(runs, run);
+    await readParents(reading, run.above);
+    const { recalled, placed } = isWhole ? outermost(run) : run;
+    if (placed === undefined) await readParts(reading, recalled, replicas);
+  } else {
+    const [own] = run.accounts ?? [];
+    // A run that is not held has nothing to learn from its parents.
+    if (own?.holds?.length !== 0) await readParents(reading, own?.parent ?? null);
+    await readRunning(reading, subject, run.accounts);
+    const unknown = run.accounts?.filter(({ holds }) => holds === undefined) ?? [];
+    if (isWhole && unknown.length > mostLookedUp) await readStored(reading, subject);
+  }
+  return { subject, runs: [...runs.values()] };
+}
+
+/** Only what was asked to find the run. */
+export function knownAnswers(run: InterruptedRun): Answers {
+  const runs = new Map<string, RunAnswers>();
+  for (let one: InterruptedRun['parent'] = run; one !== null && 'id' in one; one = one.parent)
+    addInterrupted(runs, one);
+  return { subject: run.workflowId, runs: [...runs.values()] };
+}
+
+type Runs = Map<string, RunAnswers>;
+
+interface Reading {
+  readonly sources: RunSources;
+  /** The id of the rollout, or of a single migration. */
+  readonly id: string;
+  readonly runs: Runs;
+}
+
+function add(runs: Runs, answers: RunAnswers): void {
+  runs.set(answers.subject, { ...runs.get(answers.subject), ...answers });
+}
+
+function addReported(runs: Runs, accounts: readonly Account[]): void {
+  for (const one of accounts)
+    add(runs, { subject: one.subject, reported: { ...runs.get(one.subject)?.reported, ...one } });
+}
+
+function addInterrupted(runs: Runs, { answers, recalled }: InterruptedRun): void {
+  add(runs, answers);
+  addStored(runs, answers.subject, recalled);
+}
+
+function addStored(runs: Runs, subject: string, answer: Recalled | null): void {
+  const { parts, hasAbandonedPart = false } = answer?.details ?? {};
+  const unnamed = { subject: `replica/${subject.split('/')[1]}/<member>`, abandon: unknownAuthor };
+  add(runs, { subject, stored: storedFacts(answer) });
+  addReported(runs, parts ?? (hasAbandonedPart ? [unnamed] : []));
+}
+
+async function readStored(
+  { sources, id, runs }: Reading,
+  subject: string,
+): Promise<Recalled | null> {
+  const answer = await sources.recall({ subject, id, withDetails: true });
+  addStored(runs, subject, answer);
+  return answer;
+}
+
+async function readParents(reading: Reading, subject: string | null): Promise<void> {
+  const { sources, id, runs } = reading;
+  const parent = subject === null ? null : await parentOf(sources, subject, id);
+  if (parent === null) return;
+  if ('cause' in parent) {
+    addInterrupted(runs, parent);
+    return readParents(reading, parent.above);
+  }
+  const [own, ...parts] = (await sources.accounts?.(parent.running)) ?? [];
+  await readParents(reading, own?.parent ?? null);
+  add(runs, { subject: parent.running, workflow: await sources.latest(parent.running), own });
+  addReported(runs, parts);
+  if (own?.holds === undefined) await readStored(reading, parent.running);
+}
+
+async function readRunning(
+  reading: Reading,
+  subject: string,
+  accounts: readonly Account[] = [{ subject }],
+): Promise<void> {
+  const [own, ...parts] = accounts;
+  add(reading.runs, { subject, own, reported: undefined });
+  addReported(reading.runs, parts);
+  const unknown = (own?.holds === undefined ? [{ subject }] : await unaccounted(reading, parts))
+    .filter((one) => !one.subject.startsWith('replica/'))
+    .slice(0, mostLookedUp);
+  const doubtful = accounts.flatMap(({ subject: name, ask: host }) =>
+    host === undefined ? [] : { replica: parseReplica(subjectText(name)), host },
+  );
+  await Promise.all([
+    readRecords(reading, doubtful),
+    ...unknown.map(async (one) => {
+      await describe(reading, one.subject);
+      await readParts(reading, await readStored(reading, one.subject));
+    }),
+  ]);
+}
+
+/** A fleet may take minutes to notice that a cluster was terminated, so Temporal is asked too. */
+async function unaccounted({ sources }: Reading, parts: readonly Account[]): Promise<Account[]> {
+  const clusters = parts.filter(({ subject, holds }) => holds && subject.startsWith('cluster/'));
+  const described = await Promise.all(
+    clusters.slice(0, describedAtOnce).map(({ subject }) => sources.latest(subject)),
+  );
+  const terminated = clusters.filter((_, n) => described[n]?.run === 'terminated');
+  return [...parts.filter(({ holds }) => !holds), ...terminated];
+}
+
+async function readParts(
+  reading: Reading,
+  answer: Recalled | null,
+  reported: readonly PlacedReplica[] = [],
+): Promise<void> {
+  const { replicas: stored = [] } = answer?.details ?? {};
+  const replicas = stored.length > 0 ? stored : reported;
+  const clusters = [...new Set(replicas.map(({ replica }) => clusterWorkflowId(replica.cluster)))];
+  addReported(
+    reading.runs,
+    clusters.map((subject) => ({ subject })),
+  );
+  const subjects = [...clusters, ...replicas.map(({ replica }) => replicaWorkflowId(replica))];
+  await Promise.all([
+    readRecords(reading, replicas),
+    inParallel(subjects, describedAtOnce, (subject) => describe(reading, subject)),
+  ]);
+}
+
+async function describe({ sources, id, runs }: Reading, subject: string): Promise<void> {
+  if (runs.get(subject)?.workflow !== undefined) return;
+  const latest = await sources.latest(subject);
+  add(runs, { subject, workflow: belongsTo(latest?.id, id) ? latest : null });
+}
+
+async function readRecords(
+  { sources, id, runs }: Reading,
+  replicas: readonly PlacedReplica[],
+): Promise<void> {
+  for (const placed of replicas.length === 0 ? [] : await sources.records(replicas))
+    add(runs, { subject: replicaWorkflowId(placed.replica), record: recordedFacts(placed, id) });
+}

@@ -1,0 +1,166 @@
+/** Carries out a resume in each of its forms, and says what it has done (OPS-16). */
+import { fail, hasCode } from '../../core/errors.ts';
+import { rolloutIdOf } from '../../core/ids.ts';
+import { resumeCommand, subjectText, type ResumeForm } from '../../core/situation/commands.ts';
+import { standingText } from '../../core/situation/sentences.ts';
+import {
+  isAbove,
+  situationOf,
+  type Resumed,
+  type Situation,
+  type StandingHold,
+} from '../../core/situation/situation.ts';
+import { interruptionIn, mayBeInterrupted } from '../../core/view/interruption.ts';
+import type { Accepted } from '../../workflows/messages.ts';
+import type { RunSubject } from '../run-names.ts';
+import { findInterrupted, outermost, type InterruptedRun } from './find-interrupted.ts';
+import { readAnswers, readSituation } from './read-situation.ts';
+import { askingOnce, type RunSources } from './run-sources.ts';
+
+export interface ResumeRequest extends ResumeForm {
+  /** If false, a run that needs the role `approve` is not continued. The API sets it (AUTH-1). */
+  readonly mayUndoAbandon?: boolean;
+  /** A migration's machine, if neither Temporal nor the control store knows it. */
+  readonly host?: string;
+}
+
+export interface Continuer {
+  readonly sources: RunSources;
+  /** Starts the run's workflow. @returns false if somebody else has just done so */
+  start(run: InterruptedRun): Promise<boolean>;
+  /** Sends `continuePart` to a running rollout. */
+  continuePart(rollout: { workflowId: string; id: string }, part: string): Promise<unknown>;
+}
+
+/**
+ * Null unless the run is interrupted.
+ * @throws `rollout.illegal-action`, `run.not-latest`, `auth.revival`, `usage.invalid`
+ */
+export async function continueRun(
+  continuer: Continuer,
+  { workflowId, text, id, idName }: RunSubject,
+  { ifInterrupted = false, lift, host, mayUndoAbandon = true }: ResumeRequest,
+): Promise<Accepted | null> {
+  if (ifInterrupted && lift !== undefined)
+    throw fail('usage.invalid', { reason: 'a resume takes "ifInterrupted" or "lift", not both' });
+  const sources = askingOnce(continuer.sources);
+  const found = await findInterrupted(sources, { workflowId, host });
+  if (found === null) return null;
+  if (id !== null && id !== found.id)
+    throw fail('run.not-latest', { id, subject: text, latest: found.id });
+  const run = outermost(found);
+  const { runs } = await readAnswers(sources, found, { isWhole: true });
+  const situation = situationOf({ subject: run.workflowId, runs });
+  const parent = run.parent !== null && 'running' in run.parent ? run.parent.running : null;
+  const { next, hold } = interruptionIn(situation, run.cause);
+  if (lift !== undefined || (parent !== null && !ifInterrupted)) {
+    const required = lift ? 'it must be running' : 'it continues through its rollout';
+    const is = parent === null ? 'it is interrupted' : `${subjectText(parent)} is running`;
+    const actual = `${is}, so run "${next}"`;
+    throw fail('rollout.illegal-action', { action: 'resume', subject: text, required, actual });
+  }
+  const unchanged = { fresh: false, [idName]: found.id, resumed: resumed('nothing', situation) };
+  // Its running parent is held, or continues it unasked.
+  if (situation.next?.ifInterrupted !== true) return unchanged;
+  const { approval: reason } = situation;
+  if (reason !== null && !mayUndoAbandon)
+    throw fail('auth.revival', { subject: text, reason, actual: 'operate' });
+  if (parent !== null) {
+    const rollout = { workflowId: parent, id: (run.placed && rolloutIdOf(run.id)) ?? run.id };
+    await continuer.continuePart(rollout, run.workflowId.split('/').at(-1) ?? '');
+  } else if (!(await continuer.start(run))) return unchanged;
+  const isUndone = (one: StandingHold): boolean =>
+    one.kind === 'abandoned' && !isAbove(one.subject, run.workflowId);
+  return {
+    fresh: true,
+    paused: hold !== null,
+    [idName]: found.id,
+    continued: { name: subjectText(run.workflowId), hold },
+    resumed: resumed('continued', situation, isUndone),
+  };
+}
+
+/**
+ * Resumes a run that is not interrupted.
+ * @param send sends the update, and throws if the run has ended or is unknown
+ * @throws `run.held`
+ */
+export async function resumeRunning(
+  sources: RunSources,
+  subject: RunSubject,
+  { ifInterrupted = false, lift }: ResumeForm,
+  send: (form: ResumeForm) => Promise<Accepted>,
+): Promise<Accepted> {
+  const { workflowId, idName } = subject;
+  const needless = (): Promise<Accepted | null> => ifNeedless(sources, subject, lift);
+  const unchanged = ifInterrupted || lift !== undefined ? await needless() : null;
+  if (unchanged !== null) return unchanged;
+  // Even a run that has begun in the meantime must keep its holds.
+  const form = ifInterrupted ? { lift: [] } : { ...(lift && { lift }) };
+  const { accounts, ...accepted } = await send(form).catch(async (error: unknown) => {
+    const answer = hasCode(error, 'run.held') ? await needless() : null;
+    if (answer === null) throw error;
+    return answer;
+  });
+  if (accounts === undefined) return accepted;
+  // The request has its effect, so a source that fails now must not fail it.
+  const run = { workflowId, id: accepted[idName] ?? '', accounts };
+  const before = await readSituation(sources, run).catch(() => null);
+  if (before === null) return accepted;
+  const isReached = (name: string): boolean =>
+    before.runs.every(
+      (one) =>
+        one.cause === null ||
+        (one.subject !== name && !isAbove(one.subject, name)) ||
+        isAbove(one.subject, workflowId),
+    );
+  const isLifted = ({ subject: name, kind, id }: StandingHold): boolean =>
+    !isAbove(name, workflowId) && (kind === 'abandoned' || (lift?.includes(id) ?? isReached(name)));
+  return { ...accepted, resumed: resumed('resumed', before, isLifted) };
+}
+
+/** The answer to a request that has nothing to do; otherwise null. @throws `run.held` */
+async function ifNeedless(
+  sources: RunSources,
+  { workflowId, text, id, idName }: RunSubject,
+  lift: ResumeForm['lift'],
+): Promise<Accepted | null> {
+  const latest = await sources.latest(workflowId);
+  if (latest?.id == null || latest.id !== (id ?? latest.id)) return null;
+  const isRunning = latest.run === 'running';
+  if (!isRunning && (lift !== undefined || mayBeInterrupted(latest))) return null;
+  const accounts = isRunning
+    ? await sources.accounts?.(workflowId)
+    : [{ subject: workflowId, holds: [] }];
+  const situation = await readSituation(sources, { workflowId, id: latest.id, accounts });
+  const answer = { fresh: false, [idName]: latest.id, resumed: resumed('nothing', situation) };
+  if (lift === undefined) return answer;
+  const { next } = situation;
+  const holds = situation.holds.filter(({ kind }) => kind !== 'abandoned');
+  // A hold above comes first, unless its rollout has left this run.
+  const first = next !== null && isAbove(next.subject, workflowId) ? next.subject : workflowId;
+  const isHeld = holds.some(({ subject }) => subject === workflowId);
+  const other = holds.find(({ subject, id: name }) =>
+    subject === workflowId
+      ? !lift.includes(name)
+      : subject === first || (!isHeld && lift.includes(name)),
+  );
+  if (other !== undefined) {
+    const ids = holds.flatMap((one) => (one.subject === other.subject ? one.id : []));
+    const command = resumeCommand(other.subject, { lift: ids });
+    const actual = `${standingText(other, workflowId)}, which "${command}" would lift`;
+    throw fail('run.held', { subject: text, actual });
+  }
+  const isLifted = lift.length > 0 && !isHeld;
+  // Only the workflow can tell that a hold is gone.
+  return isLifted && accounts?.[0]?.holds !== undefined ? answer : null;
+}
+
+function resumed(
+  did: Resumed['did'],
+  { holds, down, unchecked, store }: Situation,
+  isLifted: (hold: StandingHold) => boolean = () => false,
+): Resumed {
+  const standing = holds.filter((hold) => !isLifted(hold));
+  return { did, lifted: holds.filter(isLifted), holds: standing, down, unchecked, store };
+}

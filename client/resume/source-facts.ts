@@ -1,0 +1,68 @@
+/** Converts the answers of the store and the agents, of any release, for core/situation/. Pure. */
+import type { Recalled } from '../../activities/contract.ts';
+import { rolloutIdOf } from '../../core/ids.ts';
+import { isInTransition, isNodeDown, isStartPhase } from '../../core/phases.ts';
+import type { Account, RunAnswers } from '../../core/situation/answers.ts';
+import type { PlacedRecord } from '../../workflows/questions/recall-runs.ts';
+
+export function storedFacts(answer: Recalled | null): RunAnswers['stored'] {
+  if (answer === null) return 'silent';
+  if (answer.past === null) return null;
+  const { hold, holds = hold ? [hold] : [], abandonedBy: by, abandon } = answer.past;
+  return {
+    ...answer.past,
+    holds,
+    abandon: abandon ?? (by === null ? undefined : { by, reason: '' }),
+    isRestored: answer.details?.isRestored !== false,
+  };
+}
+
+/** @param id of the migration, or of its rollout */
+export function recordedFacts(
+  { record, hasProcess }: PlacedRecord,
+  id: string,
+): RunAnswers['record'] {
+  if (record === undefined) return 'silent';
+  if (record === null || !belongsTo(record.migrationId, id))
+    return { migration: belongsTo(record?.lastEnded, id) ? 'ended' : 'unbegun' };
+  const { mode = 'stopped', phase, holds, startedMs } = record;
+  // From its stop to its start, a node has no storage to serve from, whatever its adapter says.
+  const serves = hasProcess === true && (isStartPhase(phase) || record.isUnstopped === true);
+  return {
+    migration: isInTransition(phase) ? 'in-transition' : 'open',
+    isDown: hasProcess === false || (isNodeDown(mode, phase) && !serves),
+    ...(record.awaitsRescue && !hasProcess && isNodeDown(mode, phase) && { awaitsRescue: true }),
+    ...(holds && { holds }),
+    ...(startedMs !== undefined && { startedMs }),
+  };
+}
+
+/** Whether the first is the run with this id, or a migration of it. */
+export function belongsTo(runId: string | null | undefined, id: string): boolean {
+  return runId === id || rolloutIdOf(runId ?? '') === id;
+}
+
+/**
+ * Whether a running workflow's status gets its situation. Until the workflow has found its parts,
+ * that needs the store, so only a held one waits for it. It would print a plain resume otherwise.
+ */
+export function needsSituation(accounts: readonly Account[], status: unknown): boolean {
+  const { paused, stage } = (status ?? {}) as { paused?: boolean; stage?: string };
+  return accounts[0]?.holds !== undefined || paused === true || stage === 'stopped';
+}
+
+interface Accounted {
+  readonly run: string;
+  readonly status: { readonly accounts?: readonly Account[] } | null;
+}
+
+/** A cluster's accounts. Its running migrations know more than their last reports. */
+export function withLiveAccounts(
+  report: Accounted & { readonly migrations: readonly Accounted[] },
+): Account[] | undefined {
+  const live = report.migrations.flatMap(({ run, status }) =>
+    run === 'running' ? (status?.accounts ?? []) : [],
+  );
+  const isOutdated = ({ subject }: Account): boolean => live.some((one) => one.subject === subject);
+  return report.status?.accounts?.filter((one) => !isOutdated(one)).concat(live);
+}

@@ -1,0 +1,11 @@
+/** Kept apart from its interface, so that other clients do not load the store. */
+import { openRollouts, recallRun } from '../../control/runs/recall-run.ts';
+import type { ControlStore } from '../../control/store/control-store.ts';
+import type { StoreReader } from '../temporal/temporal-sources.ts';
+
+export function storeReader(store: ControlStore): StoreReader {
+  return {
+    recall: (request) => recallRun(store, request),
+    openRollouts: () => openRollouts(store),
+  };
+}

@@ -1,0 +1,30 @@
+/** The result of a scheduled run that Temporal has deleted, from the control store. */
+import { fleetWorkflowId, scheduledRolloutId } from '../../core/ids.ts';
+import type { RunSources } from '../resume/run-sources.ts';
+import type { ScheduleRun, ScheduleRunResult } from './schedule-run.ts';
+
+/** Null unless this schedule has begun a rollout for that time, which has ended. */
+export async function storedResult(
+  sources: RunSources,
+  { schedule, scheduledAt, fleet }: ScheduleRun & { readonly fleet: string },
+): Promise<ScheduleRunResult | null> {
+  const rolloutId = scheduledRolloutId(new Date(scheduledAt));
+  const request = { subject: fleetWorkflowId(fleet), id: rolloutId, withDetails: true };
+  const { past, kept, details } = (await sources.recall(request)) ?? {};
+  if (past?.outcome === undefined || past.firstStartedBy !== `schedule ${schedule}`) return null;
+  const {
+    total = 0,
+    open = 0,
+    finalized = 0,
+    'rolled-back': rolledBack = 0,
+    ...others
+  } = details?.counts ?? {};
+  const skipped = Object.values(others).reduce((sum, count) => sum + count, 0);
+  const begun = open + finalized + rolledBack + skipped;
+  return {
+    rolloutId,
+    outcome: past.outcome as ScheduleRunResult['outcome'],
+    counts: { total, begun, moving: open, soaking: 0, failed: 0, finalized, rolledBack, skipped },
+    reason: (past.abandon ?? kept?.rollback)?.reason ?? null,
+  };
+}

@@ -1,0 +1,31 @@
+/** How messages name a run, and the command that resumes it. Pure. */
+
+/** Says which of its jobs a resume means. With neither field, it does the one that is possible. */
+export interface ResumeForm {
+  /** Only continues an interrupted run. A running one stays as it is. */
+  readonly ifInterrupted?: boolean;
+  /** Lifts only the holds with these ids, and is refused if another one stands. */
+  readonly lift?: readonly string[];
+}
+
+/** Leaves out whatever else the options of a call contain. */
+export function formOf({ ifInterrupted, lift }: ResumeForm = {}): ResumeForm & { lift?: string[] } {
+  return { ...(ifInterrupted && { ifInterrupted }), ...(lift && { lift: [...lift] }) };
+}
+
+/** `kv/n1`, `cluster kv` or `fleet prod`. */
+export function subjectText(workflowId: string): string {
+  return workflowId.startsWith('replica/')
+    ? workflowId.slice('replica/'.length)
+    : workflowId.replace('/', ' ');
+}
+
+export function resumeCommand(
+  workflowId: string,
+  { ifInterrupted, lift }: ResumeForm = {},
+): string {
+  const [kind, ...names] = workflowId.split('/');
+  const plain = `quorumshift ${kind === 'replica' ? '' : `${kind} `}resume ${names.join('/')}`;
+  if (ifInterrupted === true) return `${plain} --if-interrupted`;
+  return lift === undefined ? plain : `${plain} --lift ${lift.join(',') || 'none'}`;
+}

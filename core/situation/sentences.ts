@@ -1,0 +1,100 @@
+/** A situation in words, the same for every interface and for notifications. Pure. */
+import { holdText } from '../migration/holds.ts';
+import type { Cause } from './answers.ts';
+import { subjectText } from './commands.ts';
+import type { Resumed, Situation, StandingHold } from './situation.ts';
+
+const causeTexts: Readonly<Record<Cause, string>> = {
+  terminated: 'its workflow was terminated',
+  abandoned: 'it was abandoned',
+  failed: 'its last workflow has failed',
+  lost: 'Temporal no longer has its workflow',
+};
+
+const storeTexts = {
+  silent: 'the control store does not answer, so a pause or a stop may be missing here',
+  restored:
+    'the control store was restored or lacks this run, so it may have forgotten a pause or a stop',
+} as const;
+
+const shownNames = 5;
+
+export function listText(names: readonly string[]): string {
+  const more = names.length > shownNames ? ` and ${names.length - shownNames} more` : '';
+  return `${names.slice(0, shownNames).join(', ')}${more}`;
+}
+
+export function minuteText(atMs: number): string {
+  return `${new Date(atMs).toISOString().slice(0, 16).replace('T', ' ')} UTC`;
+}
+
+/** Such as `ann paused cluster kv: repairing the disk (2027-01-02 03:04 UTC)`. */
+export function standingText(hold: StandingHold, reader = ''): string {
+  const text = holdText(hold, hold.subject === reader ? 'it' : subjectText(hold.subject));
+  return hold.atMs === undefined ? text : `${text} (${minuteText(hold.atMs)})`;
+}
+
+function nodeTexts({ down, unchecked }: Pick<Situation, 'down' | 'unchecked'>): string[] {
+  return [
+    ...(down.length === 0 ? [] : [`${listText(down)} ${down.length === 1 ? 'is' : 'are'} down`]),
+    ...(unchecked.length === 0 ? [] : [`${listText(unchecked)} could not be checked`]),
+  ];
+}
+
+function storeText({ store }: Pick<Situation, 'store'>): string[] {
+  return store === null ? [] : [storeTexts[store]];
+}
+
+export function automaticText({ subject, action }: Situation['automatic'][number]): string {
+  const name = subjectText(subject);
+  if (action === 'continue') return `${name} continues automatically`;
+  if (action === 'rescue')
+    return `${name} is started automatically if nobody resumes, by default after five minutes`;
+  return action === 'start-repeated'
+    ? `the start of ${name} is repeated automatically while its agent can confirm that it has no process, so run "quorumshift pause ${name}" before you repair that server`
+    : `the start of ${name} is no longer repeated, because somebody may be repairing it, so it stays down until a resume`;
+}
+
+/** One clause for each fact. An abandon comes first, because a resume would undo it. */
+export function situationTexts(situation: Situation): string[] {
+  const { subject, runs, holds, automatic, next } = situation;
+  const { cause = null } = runs.find((one) => one.subject === subject) ?? {};
+  const said = (isAbandon: boolean): string[] =>
+    holds
+      .filter(({ kind }) => (kind === 'abandoned') === isAbandon)
+      .map((hold) => standingText(hold, subject));
+  const nodes = nodeTexts(situation);
+  const others = runs.filter((one) => one.cause !== null && one.cause !== 'abandoned');
+  const names = others.map((one) => subjectText(one.subject));
+  return [
+    ...said(true),
+    ...(nodes.length === 0 && cause !== null ? ['it has left no node down'] : nodes),
+    ...(cause === null || (cause === 'abandoned' && holds[0]?.kind === cause)
+      ? []
+      : [causeTexts[cause]]),
+    ...(cause === null && names.length > 0 ? [`no workflow runs for ${listText(names)}`] : []),
+    ...said(false),
+    ...storeText(situation),
+    ...automatic.slice(0, shownNames).map(automaticText),
+    ...(next?.approval ? [`a resume needs the role approve, because ${next.approval}`] : []),
+  ];
+}
+
+/** @param head says that the request was accepted, or what it has continued */
+export function resumedTexts(resumed: Resumed, head: string): string[] {
+  const { did, lifted, holds } = resumed;
+  // A part of a held rollout stays interrupted until that hold is lifted.
+  const nothing = `changed nothing${holds.length === 0 ? ', because that was done already' : ''}`;
+  return [
+    did === 'nothing' ? nothing : head,
+    ...(did === 'resumed' && lifted.length === 0
+      ? ['it retries what failed; no pause was lifted']
+      : []),
+    ...lifted.map(
+      (one) => `${one.kind === 'abandoned' ? 'undone' : 'lifted'}: ${standingText(one)}`,
+    ),
+    ...holds.map((one) => `still ${one.kind}: ${standingText(one)}`),
+    ...nodeTexts(resumed),
+    ...storeText(resumed),
+  ];
+}

@@ -1,0 +1,82 @@
+/** The default rescue in real time, with signed orders, and beside an agent of 0.12.0. */
+import { expect, onTestFinished, test } from 'vitest';
+
+import { program } from '../../cli/run-cli.ts';
+import { earlierRelease } from '../../setup/earlier-release.ts';
+import { isLong } from '../../setup/long.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
+import { missing } from '../../setup/toolchain.ts';
+import { FleetEnvironment } from '../fleet/fleet-environment.ts';
+import { eventually } from '../support/eventually.ts';
+import { enforceSigning, signedCli } from './signing-fleet.ts';
+
+test.skipIf(missing('temporal') || !isLong)(
+  'stopped members come back without their rollouts, and somebody is told [AVAIL-6] [OPS-14]',
+  { timeout: timeLimits.longJourney },
+  async () => {
+    const earlier = await earlierRelease('ed9a809');
+    // Only the member that `new` migrates has an agent of today.
+    const clusters = ['old', 'new', 'alone'];
+    const fleet = await FleetEnvironment.create({
+      machines: 2,
+      clusters,
+      withOneLeft: clusters,
+      withPrograms: clusters,
+      commandOf: (name) => (name === 'm2' ? earlier : program),
+    });
+    onTestFinished(() => fleet.close());
+    await enforceSigning(fleet);
+    await fleet.run();
+    const files = await fleet.files({
+      finalize: 'auto',
+      waves: [{ clusters: '100%' }],
+      concurrency: { clusters: 2, perMachine: 2 },
+    });
+    const warning = /older\s+than\s+0\.13\.0/;
+    expect(await signedCli(fleet, 'cluster', 'plan', 'old', ...files)).toMatch(warning);
+    expect(await signedCli(fleet, 'cluster', 'plan', 'new', ...files)).not.toMatch(warning);
+
+    const holds = [await fleet.holdStop('old'), await fleet.holdStop('new')];
+    await signedCli(
+      fleet,
+      'fleet',
+      'start',
+      'f',
+      '--id',
+      'r',
+      ...files,
+      '--clusters',
+      'old',
+      'new',
+    );
+    for (const hold of holds) await hold.reached();
+    await fleet.killAll();
+    for (const hold of holds) await hold.release();
+    await fleet.restartServer({ emptied: true });
+    await fleet.run();
+
+    const hold = await fleet.holdStop('alone');
+    await signedCli(fleet, 'cluster', 'start', 'alone', '--id', 'a', ...files);
+    await hold.reached();
+    await fleet.workflow('cluster/alone').terminate('test');
+    await hold.release();
+
+    await fleet.untilNotified(/^fleet\/f failed: .*Temporal no longer has.*fleet resume f/);
+    await fleet.untilNotified(/^cluster\/alone failed: .*was terminated.*cluster resume alone/);
+    const ended = async (cluster: string) => (await fleet.storeOf(cluster, 'n2').read())?.lastEnded;
+    for (const cluster of ['new', 'alone']) {
+      const patience = { limitMs: 2 * timeLimits.wait };
+      const rescued = await eventually(`the rescue in ${cluster}`, () => ended(cluster), patience);
+      expect(rescued.result).toBe('rolled-back');
+    }
+    expect(await ended('old')).toBeNull();
+
+    await signedCli(fleet, 'fleet', 'resume', 'f');
+    await signedCli(fleet, 'cluster', 'resume', 'alone');
+    expect(await fleet.outcome('f')).toBe('finalized');
+    expect(await fleet.clusters.result('alone')).toMatchObject({ outcome: 'finalized' });
+    const last = await Promise.all(clusters.map(ended));
+    expect(last.map((one) => one?.id)).toEqual(['r-s1', 'r-s2', 'a-s2']);
+    expect((await fleet.notices()).filter((one) => one.includes(' failed: '))).toHaveLength(2);
+  },
+);

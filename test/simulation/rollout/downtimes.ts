@@ -1,0 +1,87 @@
+/**
+ * No node that a rollout has stopped stays down, except for the reasons in AVAIL-6. They are
+ * judged by the faults, the operator's requests and what has reached the machine.
+ */
+import type { RolloutPolicy } from '../../../schemas/rollout-policy.ts';
+import type { ActivityTask } from '../temporal/activity-queues.ts';
+import type { World } from '../world.ts';
+import type { RaftNode } from './raft-group.ts';
+
+/** Five minutes, and the time that slow messages and the steps before and after them take. */
+const limitMs = 7 * 60_000;
+
+const lookEveryMs = 10_000;
+
+export class Downtimes {
+  /** Whether the node's agent or disk is out of order, or one of its hooks has failed. */
+  isBroken: (node: RaftNode) => boolean = () => false;
+  readonly #world: World;
+  readonly #holdsForWindow: boolean;
+  readonly #paused = new Set<RaftNode>();
+  /** A pause has arrived with a keep-alive, which may overtake the pause's own call. */
+  readonly #toldToHold = new Set<RaftNode>();
+  #pauseRequestedMs = -Infinity;
+  /** The last request to the machine has failed. */
+  readonly #failed = new Set<RaftNode>();
+  /** By workflow id, until it is started again. */
+  readonly #abandoned = new Set<string>();
+  readonly #excusedMs = new Map<RaftNode, number>();
+
+  constructor(world: World, { atWindowEnd, windows }: RolloutPolicy) {
+    this.#world = world;
+    this.#holdsForWindow = atWindowEnd === 'hold' && windows.length > 0;
+  }
+
+  requested(workflowId: string, action: string): void {
+    if (action === 'abandon') this.#abandoned.add(workflowId);
+    const isFleetRollback = action === 'rollback' && workflowId.startsWith('fleet/');
+    if (action === 'pause' || action === 'stop' || isFleetRollback)
+      this.#pauseRequestedMs = this.#world.nowMs;
+  }
+
+  /** The five minutes count from the last sign of the member's workflow. */
+  startedOrLost(workflowId: string, isStart: boolean): void {
+    if (isStart) this.#abandoned.delete(workflowId);
+    const node = this.#world.nodes.get(workflowId.replace('replica/', ''));
+    if (node !== undefined) this.#excusedMs.set(node, this.#world.nowMs);
+  }
+
+  controlled(node: RaftNode, { name, request }: ActivityTask): void {
+    const { paused = false, holds = false } = request as { paused?: boolean; holds?: boolean };
+    const isAsked = this.#paused.has(node) || this.#world.nowMs < this.#pauseRequestedMs + 60_000;
+    const nodes = name === 'keepAlive' ? this.#toldToHold : this.#paused;
+    if (paused || (holds && isAsked)) nodes.add(node);
+    else nodes.delete(node);
+  }
+
+  answered(node: RaftNode, hasFailed: boolean): void {
+    if (hasFailed) this.#failed.add(node);
+    else this.#failed.delete(node);
+  }
+
+  /** Follows a node from just before its stop. */
+  async watch(node: RaftNode): Promise<void> {
+    const world = this.#world;
+    const stoppedMs = world.nowMs;
+    this.#excusedMs.set(node, stoppedMs);
+    for (;;) {
+      await world.sleep(lookEveryMs);
+      if (!node.isStopped || node.stoppedMs !== stoppedMs) return;
+      if (this.#isExcused(node)) this.#excusedMs.set(node, world.nowMs);
+      if (world.nowMs > (this.#excusedMs.get(node) ?? 0) + limitMs)
+        world.violate('a node stays down without a reason', node.name);
+    }
+  }
+
+  #isExcused(node: RaftNode): boolean {
+    const runs = [`replica/${node.name}`, `cluster/${node.cluster}`];
+    return (
+      this.#holdsForWindow ||
+      this.#paused.has(node) ||
+      this.#toldToHold.has(node) ||
+      this.#failed.has(node) ||
+      runs.some((workflowId) => this.#abandoned.has(workflowId)) ||
+      this.isBroken(node)
+    );
+  }
+}

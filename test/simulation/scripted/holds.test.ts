@@ -1,0 +1,213 @@
+/** Who holds which part of a fleet, and what each form of a resume lifts [OPS-16]. */
+import { expect, test } from 'vitest';
+
+import type { ResumeForm } from '../../../core/situation/commands.ts';
+import { situationTexts } from '../../../core/situation/sentences.ts';
+import { minuteMs, openFleet } from './open-fleet.ts';
+
+const { readSituation } = await import('../../../client/resume/read-situation.ts');
+const { needsSituation } = await import('../../../client/resume/source-facts.ts');
+const { Resuming } = await import('../rollout/resuming.ts');
+
+const [run, cluster, member] = ['fleet/prod', 'cluster/c1', 'replica/c1/n1'];
+const stop = { by: 'ann', reason: 'errors' };
+const pause = { by: 'bob', reason: 'repairing the disk' };
+
+/** Runs a fleet until its first node is down. */
+async function withNodeDown() {
+  const fleet = await openFleet({ finalize: 'per-cluster' });
+  const client = new Resuming(fleet.server, fleet.control);
+  fleet.rollOut('fleet');
+  await fleet.after('c1/n1 fence');
+  const situation = async (name = run) => {
+    const found = await fleet.during(client.situation(name));
+    if (found === null) throw new Error(`${name} has no situation`);
+    return { ...found, authors: found.holds.map(({ by }) => by) };
+  };
+  const send = async (name: string, form: ResumeForm) =>
+    (await fleet.during(client.send(name, form))).resumed;
+  /** Two people each run the printed command. @returns what each has done */
+  const followTwice = async (name = run) => {
+    const { next } = await situation(name);
+    if (next === null) throw new Error('no command is printed');
+    const first = await send(next.subject, next);
+    await fleet.pass(minuteMs);
+    const second = await send(next.subject, next);
+    await fleet.pass(minuteMs);
+    return [first?.did, second?.did];
+  };
+  return { fleet, client, situation, send, followTwice };
+}
+
+test.for([
+  [cluster, 'lost'],
+  [cluster, 'terminated'],
+  [member, 'lost'],
+  [member, 'terminated'],
+] as const)('the pause of %s outlasts the stop of a fleet that was %s', async ([paused, cause]) => {
+  const { fleet, situation, followTwice } = await withNodeDown();
+  await fleet.request(paused, 'pause', pause);
+  await fleet.request(run, 'stop', stop);
+  await fleet.pass(minuteMs);
+  const held = { authors: ['ann', 'bob'], down: ['c1/n1'] };
+  for (const name of [run, cluster, member]) expect(await situation(name)).toMatchObject(held);
+  if (cause === 'lost') fleet.server.loseAll();
+  else fleet.server.terminate(run);
+  for (const name of [run, cluster, member]) expect(await situation(name)).toMatchObject(held);
+
+  expect(await followTwice(member)).toEqual(['continued', 'nothing']);
+  expect(await situation()).toMatchObject(held);
+  expect(await followTwice()).toEqual(['resumed', 'nothing']);
+  await fleet.pass(10 * minuteMs);
+  const left = await situation();
+  expect(left).toMatchObject({ holds: [{ subject: paused, ...pause }], down: ['c1/n1'] });
+  expect(fleet.did('start')).toEqual([]);
+  expect(fleet.control.notifications.map(({ text }) => text).join()).toContain(left.next?.command);
+  for (const name of [run, cluster, member])
+    expect((await situation(name)).startedMs).toBeLessThan(fleet.world.nowMs - 15 * minuteMs);
+  expect(await followTwice()).toEqual(['resumed', 'nothing']);
+  expect(await fleet.ends(run)).toBe('finalized');
+  expect(fleet.status(run)?.effect?.downtimeMs).toBeGreaterThan(15 * minuteMs);
+});
+
+test('two people who continue a stopped fleet at once both learn that it stays stopped', async () => {
+  const { fleet, client, situation } = await withNodeDown();
+  await fleet.request(run, 'stop', stop);
+  await fleet.pass(minuteMs);
+  fleet.server.loseAll();
+  const both = [run, member].map((name) => client.send(name, { ifInterrupted: true }));
+  const answers = (await fleet.during(Promise.all(both))).map(({ resumed }) => resumed);
+  expect(new Set(answers.map((one) => one?.did))).toEqual(new Set(['continued', 'nothing']));
+  for (const one of answers) expect(one).toMatchObject({ holds: [stop], down: ['c1/n1'] });
+  await fleet.pass(minuteMs);
+  expect((await situation()).authors).toEqual(['ann']);
+});
+
+test.for([run, cluster, member])(
+  'a lift of %s is refused while another hold stands',
+  async (name) => {
+    const { fleet, situation, send } = await withNodeDown();
+    await fleet.request(name, 'pause', pause);
+    const { lift = [] } = (await situation(name)).next ?? {};
+    await fleet.request(run, 'stop', stop);
+    await fleet.pass(minuteMs);
+    await expect(send(name, { lift })).rejects.toThrow('ann stopped');
+    // The workflow refuses it too, as it must if the other hold overtakes the client's check.
+    await fleet.request(name, 'pause', { by: 'eve' });
+    await expect(fleet.request(name, 'resume', { lift })).rejects.toThrow(/ann stopped|eve paused/);
+    await fleet.pass(minuteMs);
+    expect(await send(run, {})).toMatchObject({ lifted: [stop, { by: 'eve' }, pause], holds: [] });
+    expect(await fleet.ends(run)).toBe('finalized');
+  },
+);
+
+test('no lift is accepted before the workflow has read its stop from the store', async () => {
+  const { fleet } = await withNodeDown();
+  await fleet.request(run, 'stop', stop);
+  fleet.server.terminate(run);
+  fleet.control.storeDownUntilMs = Infinity;
+  await fleet.resume(run);
+  await fleet.pass(minuteMs);
+  await expect(fleet.request(run, 'resume', { lift: [] })).rejects.toThrow('still reading');
+});
+
+test.for(['stop', 'pause'])(
+  'a fleet names its %s before it has found its clusters',
+  async (request) => {
+    const { fleet, client, send } = await withNodeDown();
+    await fleet.request(run, request, stop);
+    await fleet.request(cluster, 'pause', pause);
+    await fleet.pass(minuteMs);
+    fleet.server.loseAll();
+    await fleet.resume(run);
+    await fleet.until(() => fleet.status(run)?.waiting != null);
+    const status = fleet.status(run);
+    const accounts = status?.accounts ?? [];
+    expect([accounts[0]?.holds, needsSituation(accounts, status)]).toEqual([undefined, true]);
+    const running = { workflowId: run, id: 'r1', accounts };
+    const { next, ...shown } = await fleet.during(readSituation(client.sources, running));
+    expect(shown).toMatchObject({ holds: [stop, pause], down: ['c1/n1'] });
+    await fleet.pass(minuteMs);
+    expect(await send(run, next ?? {})).toMatchObject({ lifted: [stop], holds: [pause] });
+  },
+);
+
+test('a cluster’s pause is still stored after its fleet’s stop was lifted', async () => {
+  const { fleet, situation, followTwice } = await withNodeDown();
+  await fleet.request(run, 'stop', stop);
+  await fleet.request(cluster, 'pause', pause);
+  await followTwice();
+  fleet.server.loseAll();
+  await followTwice();
+  expect((await situation(cluster)).authors).toEqual(['bob']);
+});
+
+test.for([cluster, member])(
+  'the abandon of %s comes first, also once Temporal is lost [AUTH-1]',
+  async (name) => {
+    const { fleet, situation } = await withNodeDown();
+    await fleet.request(name, 'abandon', { by: 'eve', reason: 'wrong target' });
+    await fleet.pass(minuteMs);
+    expect((await situation()).approval).toBe('a part of it was abandoned');
+    fleet.server.loseAll();
+    for (const asked of [run, cluster, member]) {
+      const found = await situation(asked);
+      expect(situationTexts(found)[0]).toMatch(/^eve abandoned .*: wrong target/);
+      expect(found.approval).toContain('abandoned');
+    }
+  },
+);
+
+test.for(['a cluster was terminated twice', 'a member was abandoned'])(
+  'the printed command continues only that part if %s',
+  async (what) => {
+    const { fleet, followTwice } = await withNodeDown();
+    if (what.includes('member')) await fleet.request(member, 'abandon');
+    else {
+      fleet.server.terminate(cluster);
+      await fleet.pass(minuteMs);
+      fleet.server.terminate(cluster);
+    }
+    await fleet.pass(minuteMs);
+    expect(await followTwice()).toEqual(['continued', 'nothing']);
+    expect(await fleet.ends(run)).toBe('finalized');
+    expect(fleet.audited(run)).not.toContain('resume');
+  },
+);
+
+test('an interrupted run refuses a form that cannot continue it, and names the right one', async () => {
+  const { fleet, send } = await withNodeDown();
+  await fleet.request(member, 'abandon', pause);
+  await fleet.pass(minuteMs);
+  await expect(send(member, {})).rejects.toThrow(/through its rollout.*--if-interrupted/);
+  fleet.server.loseAll();
+  await expect(send(run, { lift: [] })).rejects.toThrow(/must be running.*--if-interrupted/);
+});
+
+test('a plain resume leaves the later pause of a failed cluster that waits for a slot', async () => {
+  const fleet = await openFleet({
+    clusters: 2,
+    finalize: 'per-cluster',
+    onFailure: 'hold',
+    waves: [{ clusters: '100%' }],
+    concurrency: { clusters: 1 },
+    failureBudget: 1,
+  });
+  fleet.break('probe c1/n1');
+  fleet.node('c2/n2').downUntilMs = Infinity;
+  fleet.rollOut('fleet');
+  await fleet.waits('cluster/c2', 'health');
+  fleet.repair();
+  await fleet.request(run, 'resume');
+  await fleet.pass(minuteMs);
+  await fleet.request(cluster, 'pause', pause);
+  fleet.node('c2/n2').downUntilMs = 0;
+  expect(await fleet.ends('cluster/c2')).toBe('finalized');
+  await fleet.pass(10 * minuteMs);
+  expect(fleet.did('probe')).not.toContain('c1/n1');
+  const client = new Resuming(fleet.server, fleet.control);
+  const { holds, next } = (await fleet.during(client.situation(run))) ?? {};
+  expect(holds).toMatchObject([{ subject: cluster, ...pause }]);
+  await fleet.during(client.send(cluster, next ?? {}));
+  await fleet.until(() => fleet.did('probe').includes('c1/n1'));
+});

@@ -1,0 +1,22 @@
+/** Each part of a rollout's state has one owner. The types enforce that, apart from these ways. */
+import { expect, test } from 'vitest';
+
+import { sourceFiles } from '../tidy/source-files.ts';
+import { cluster } from './situations.ts';
+
+test('a rollout has at most 25 fields, and a member at most 20', () => {
+  const state = cluster();
+  expect(Object.keys(state).length).toBeLessThanOrEqual(25);
+  expect(state.members.map((member) => Object.keys(member).length <= 20)).toEqual([
+    true,
+    true,
+    true,
+  ]);
+});
+
+test('only the owners in parts/ and member/, and state.ts, get past `readonly`', () => {
+  const getsPast = sourceFiles(['.ts'])
+    .filter(({ path }) => /^workflows\/cluster\/[^/]+$/.test(path))
+    .filter(({ text }) => /Object\.assign\(|Reflect\.set\(|-readonly/.test(text));
+  expect(getsPast.map(({ path }) => path)).toEqual(['workflows/cluster/state.ts']);
+});

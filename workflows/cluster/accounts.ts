@@ -1,0 +1,47 @@
+/** What a rollout says of itself and its members, for its situation (core/situation/). Pure. */
+import { clusterWorkflowId, replicaWorkflowId } from '../../core/ids.ts';
+import { unknownAuthor } from '../../core/migration/holds.ts';
+import type { Account } from '../../core/situation/answers.ts';
+import { holdsOf, noteworthy } from '../shared/holds.ts';
+import { isAdopted, isOpen, type Member } from './members.ts';
+import { clusterNameOf, type ClusterState } from './state.ts';
+
+export function clusterAccounts(state: ClusterState): [Account, ...Account[]] {
+  const { storing, controls, startedMs, members } = state;
+  const { abandon } = controls;
+  const { coordinator: parent } = state.fleet;
+  const cluster = clusterNameOf(state);
+  const own = {
+    subject: clusterWorkflowId(cluster),
+    ...(parent !== null && { parent }),
+    ...(storing?.stage !== 'reading' && { holds: holdsOf(controls, parent) }),
+    ...(abandon && { abandon }),
+    startedMs: storing?.firstStartedMs ?? startedMs,
+  };
+  return [own, ...noteworthy(members.flatMap((member) => memberAccount(cluster, member)))];
+}
+
+function memberAccount(cluster: string, member: Member): Account[] {
+  const { spec, stage, report } = member;
+  const { account, outage } = member.details;
+  const subject = replicaWorkflowId({ cluster, member: spec.member });
+  const failed = (stage === 'failed' || stage === 'rolled-back') && ({ hasFailed: true } as const);
+  if (stage === 'failed' && report?.outcome === 'abandoned' && !isAdopted(report))
+    return [{ subject, holds: [], abandon: unknownAuthor, ...account, ...failed, ask: spec.host }];
+  // Its workflow has failed, so only the machine knows whether the node is down.
+  if (stage === 'failed' && report?.failed === true && member.record.namesMigration !== undefined)
+    return [{ subject, holds: [], ...failed, ask: spec.host }];
+  if (!isOpen(member) || report === null || account === undefined)
+    return [{ subject, holds: [], ...failed }];
+  // A member does not report each step, so only a node that stays down is known to be down.
+  const stays =
+    account.hasFailed === true || account.holds?.length !== 0 || outage?.isOverdue === true;
+  return [{ ...account, ...failed, isDown: account.isDown === true && stays }];
+}
+
+/** The operators' decisions, which the store keeps. */
+export function lastingAccounts(state: ClusterState): Account[] {
+  return noteworthy(
+    clusterAccounts(state).map(({ subject, holds = [], abandon }) => ({ subject, holds, abandon })),
+  );
+}

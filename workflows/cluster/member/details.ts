@@ -1,0 +1,34 @@
+/** What a member's reports say besides the `MemberReport` that a status shows. */
+import type { Account } from '../../../core/situation/answers.ts';
+import type { SentMemberReport } from '../../messages.ts';
+
+export class Details {
+  /** The storage host's alarms in the last report. */
+  alarms?: readonly string[] | undefined;
+  outage?: SentMemberReport['outage'];
+  account?: Account | undefined;
+  /** The number of the last report that named a pause during a step. */
+  pausedSeq?: number;
+  /** The number of the last report that named a start which the member had repeated by itself. */
+  restartedSeq?: number;
+}
+
+type Whole = { readonly details: Details };
+
+export function noteDetails({ details }: Whole, sent: SentMemberReport): void {
+  details.alarms = sent.alarms;
+  details.outage = sent.outage;
+  details.account = sent.accounts?.[0];
+}
+
+export function notePausedInStep({ details }: Whole, seq: number): void {
+  details.pausedSeq = seq;
+}
+
+/**
+ * Keeps the member failed although its node serves again, so that the rollout stops no other one
+ * before a resume (AVAIL-3).
+ */
+export function noteRestarted({ details }: Whole, seq: number): void {
+  details.restartedSeq = seq;
+}

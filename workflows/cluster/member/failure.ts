@@ -1,0 +1,24 @@
+/** How far the rollout has dealt with a member's failure. */
+
+export class FailureHandling {
+  /** The failure policy has been applied. */
+  isHandled = false;
+  /** The member is tried again once its run has ended. */
+  wantsRetry = false;
+  /** When the failure began that was resumed last. Reports that still name it are outdated. */
+  resumedMs?: number;
+}
+
+type Whole = { readonly failure: FailureHandling };
+
+export function markHandled({ failure }: Whole, isHandled: boolean): void {
+  failure.isHandled = isHandled;
+}
+
+export function retryAfterEnd({ failure }: Whole, wantsRetry: boolean): void {
+  failure.wantsRetry = wantsRetry;
+}
+
+export function noteResumedFailure({ failure }: Whole, sinceMs: number): void {
+  failure.resumedMs = sinceMs;
+}

@@ -1,0 +1,56 @@
+/** The rollout's orders to a member's migration that are still in force. */
+import type { MemberOrder } from '../../messages.ts';
+
+export class Ordered {
+  /** Paused by this rollout, and not resumed since. */
+  isPaused = false;
+  /** True if the member's machine may keep an interrupted workflow's pause. */
+  mayBePaused = false;
+  /** It has been sent the order to roll back. */
+  isBack = false;
+  /** The permission that was given last: for which proof, and when. */
+  granted: { readonly digest: string; readonly atMs: number } | null = null;
+  /** Who finalizes it, and when that was sent. */
+  final: {
+    readonly by: string;
+    readonly sentMs: number | null;
+    readonly isAutomatic?: true;
+  } | null = null;
+}
+
+type Whole = { readonly ordered: Ordered };
+
+export function noteOrdered({ ordered }: Whole, order: MemberOrder['order']): void {
+  if (order === 'pause') ordered.isPaused = true;
+  if (order === 'resume') Object.assign(ordered, { isPaused: false, mayBePaused: false });
+  if (order === 'rollback') ordered.isBack = true;
+}
+
+export function suspectPause({ ordered }: Whole): void {
+  ordered.mayBePaused = true;
+}
+
+export function forgetRollbackOrder({ ordered }: Whole): void {
+  ordered.isBack = false;
+}
+
+export function grantPermission({ ordered }: Whole, digest: string, atMs: number): void {
+  ordered.granted = { digest, atMs };
+}
+
+export function forgetPermission({ ordered }: Whole): void {
+  ordered.granted = null;
+}
+
+/** The first decision stands. */
+export function decideFinalize({ ordered }: Whole, how: { by: string; isAutomatic?: true }): void {
+  ordered.final ??= { ...how, sentMs: null };
+}
+
+export function noteFinalizeSent({ ordered }: Whole, by: string): void {
+  ordered.final = { by, sentMs: Date.now() };
+}
+
+export function withdrawFinalize({ ordered }: Whole): void {
+  ordered.final = null;
+}

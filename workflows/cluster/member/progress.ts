@@ -1,0 +1,264 @@
+/**
+ * Every change of a member's stage, and of the migration that it refers to.
+ *
+ *     pending → moving → soaking → finalized
+ *     moving, soaking → failed → moving (resume)
+ *     moving, soaking, failed → rolled-back → pending (resume)
+ *     moving, failed → pending (its migration has ended, and a new one follows)
+ *     pending → finalized (nothing to do), and finalized → pending (the second step)
+ *
+ * It becomes `skipped` at an operator's request (`skipForOperator`), when it has left its group
+ * (`skipAsGone`), if a rollback of all has nothing to undo (`leaveBehind`), and at the deadline or
+ * the rollout's early end (`becomeSkipped`).
+ */
+import { memberMigrationId } from '../../../core/migration/member-input.ts';
+import type { MemberReport } from '../../messages.ts';
+import {
+  isAdopted,
+  isBeginning,
+  isGoingBack,
+  isOpen,
+  isSoaking,
+  isSpent,
+  Member,
+  needsOperator,
+  type Rollback,
+} from '../members.ts';
+import { noteHealth, noteSize } from './checked.ts';
+import { noteHeard, noteLost, stopAsking } from './contact.ts';
+import { markHandled, noteResumedFailure, retryAfterEnd } from './failure.ts';
+import { forgetRollbackOrder, withdrawFinalize } from './ordered.ts';
+import { noteSkippedByOperator } from './removal.ts';
+import { noteTurn } from './turn.ts';
+
+type Own = { -readonly [Field in keyof Member]: Member[Field] };
+
+/** Gives the member's present attempt its id, unless it has one. */
+export function nameMigration(member: Own, rolloutId: string): string {
+  const { step, attempt } = member;
+  return (member.migrationId ??= memberMigrationId({ rolloutId, step, attempt }));
+}
+
+/** Its run has ended, so the next run continues from the machine's record. */
+export function forgetEndedRun(member: Own): void {
+  if (!isOpen(member)) member.report = null;
+}
+
+/** Takes over a migration that an interrupted workflow has started. */
+export function adoptMigration(
+  member: Own,
+  found: Pick<Member, 'step' | 'attempt' | 'migrationId'> & { readonly stage?: 'moving' },
+): void {
+  Object.assign(member, found);
+}
+
+export function restoreDowntimes(member: Own, stored: Member['downtimes']): void {
+  if (stored !== undefined) member.downtimes = { ...stored, ...member.downtimes };
+}
+
+/** Applies a report to the member. @param moved members that have been cut over so far */
+export function takeReport(member: Own, report: MemberReport, moved: number): void {
+  const hasEnded = report.outcome !== null || report.failed === true;
+  const { contact } = member;
+  if (report.migrationId !== member.migrationId) {
+    member.foreign = hasEnded ? null : report;
+    if (member.migrationId === null) stopAsking(contact);
+    return;
+  }
+  const isKnown = member.report?.migrationId === report.migrationId;
+  if (isKnown && report.seq <= (member.report?.seq ?? 0)) return;
+  // It was about to end when it was found. The next migration continues from its record.
+  const isLeft = report.failed || ['abandoned', 'superseded'].includes(report.outcome ?? '');
+  if (contact.state === 'asked' && isLeft && member.report === null) {
+    noteLost(contact);
+    return;
+  }
+  noteHeard(contact, hasEnded);
+  member.foreign = null;
+  // Its health in another phase, when it may have been down, says nothing about its health now.
+  if (member.report?.phase !== report.phase) noteHealth(member, null);
+  member.report = report;
+  const failure = failureOf(member, report);
+  if (failure !== null) failMember(member, failure);
+  else if (report.outcome !== null) endMember(member, report);
+  else if (isSoaking(report)) {
+    member.stage = 'soaking';
+    member.movedAs ??= moved + 1;
+  } else if (['pending', 'failed'].includes(member.stage)) member.stage = 'moving';
+  if (member.failure.wantsRetry) retry(member);
+}
+
+/** Retries a member that failed or rolled back, at once or when its run has ended. */
+function retry(member: Own): void {
+  retryAfterEnd(member, isGoingBack(member));
+  if (member.turn.is === 'cancelled') noteTurn(member, 'forward');
+  if (member.failure.wantsRetry) return;
+  if (isOpen(member)) member.stage = 'moving';
+  else if (member.record.namesMigration === undefined || isSpent(member.report)) {
+    beginAnew(member);
+  } else {
+    // It may be in transition, so it would never pass the checks for a member that is to begin.
+    Object.assign(member, { stage: 'moving', report: null, reason: null });
+    noteLost(member.contact);
+  }
+}
+
+/**
+ * Notes that it has been sent a resume: the failure that it has reported is over once that arrives.
+ */
+export function noteResume(member: Own): void {
+  const { report } = member;
+  if (report?.waiting == null || !needsOperator.includes(report.waiting.kind)) return;
+  noteResumedFailure(member, report.waiting.sinceMs);
+  member.report = withoutResumedFailure(member, report);
+}
+
+/**
+ * Removes a failure that was resumed from the report. If it were mistaken for a new failure, the
+ * cluster would lose its slot while the member moves.
+ */
+export function withoutResumedFailure(member: Member, report: MemberReport): MemberReport {
+  const { kind = '', sinceMs } = report.waiting ?? {};
+  const isResumed = needsOperator.includes(kind) && sinceMs === member.failure.resumedMs;
+  return isResumed ? { ...report, waiting: null } : report;
+}
+
+/**
+ * Makes the member pending again. If its last migration was rolled back, the next one is a new
+ * migration.
+ */
+export function beginAnew(member: Own): void {
+  const { spec, step, attempt, checked, migrationId, report } = member;
+  const isNext = migrationId !== null && isSpent(report);
+  const { downtimeMs } = report?.effect ?? {};
+  const downtimes =
+    isNext && downtimeMs ? { ...member.downtimes, [migrationId]: downtimeMs } : member.downtimes;
+  Object.assign(member, new Member(spec, step), {
+    downtimes,
+    attempt: attempt + (isNext ? 1 : 0),
+  });
+  noteSize(member, checked.size);
+}
+
+function failMember(member: Own, reason: string): void {
+  const isKnown = member.stage === 'failed';
+  if (!isKnown) markHandled(member, false);
+  member.stage = 'failed';
+  // In that case the rollback was intended.
+  if (!isKnown || member.report?.outcome !== 'rolled-back') member.reason = reason;
+}
+
+function endMember(member: Own, { outcome, reason }: MemberReport): void {
+  if (outcome === 'finalized') {
+    member.stage = 'finalized';
+    return;
+  }
+  member.movedAs = null;
+  if (outcome === 'abandoned') return becomeSkipped(member, reason);
+  if (member.back?.next === 'again') return beginAnew(member);
+  member.stage = member.back?.next === 'skip' ? 'skipped' : 'rolled-back';
+  member.reason ??= reason;
+}
+
+function failureOf(member: Member, report: MemberReport): string | null {
+  const { outcome, waiting, reason, failed, rollingBack } = report;
+  const why = reason === null ? '' : `: ${reason}`;
+  if (failed) return `its migration failed${why}`;
+  if (isAdopted(report)) return member.back === null ? (reason ?? '') : null;
+  if (outcome === 'abandoned' || outcome === 'superseded') return `its migration is ${outcome}`;
+  if (outcome === 'rolled-back' && member.back === null) return `it rolled back${why}`;
+  if (report.seq === member.details.restartedSeq) return `it could not be started at first${why}`;
+  if (outcome !== null) return null;
+  if (waiting !== null && needsOperator.includes(waiting.kind)) return waiting.reason;
+  if (member.turn.is === 'cancelled') return 'its rollback was cancelled';
+  const wantsBack = member.stage === 'soaking' && waiting?.kind === 'lease';
+  return (rollingBack || wantsBack) && member.back === null ? `it rolls back${why}` : null;
+}
+
+/**
+ * Marks a member for its rollback. A member that never began, or has nothing left on its machine,
+ * counts as rolled back at once.
+ */
+export function rollBackMember(member: Own, back: Rollback): void {
+  const { migrationId, report } = member;
+  const hasNothing =
+    report?.phase === null && !isOpen(member) && member.record.namesMigration === undefined;
+  const isBack = migrationId === null || hasNothing || report?.outcome === 'rolled-back';
+  const stage = isBack ? 'rolled-back' : isBeginning(member) ? 'moving' : member.stage;
+  Object.assign(member, { stage, back, reason: back.reason });
+  if (member.turn.is !== 'cancelled') return;
+  // It serves again, so the group is checked before it rolls back.
+  noteTurn(member, 'forward');
+  if (!isBack && report !== null && isOpen(member)) {
+    member.stage = isSoaking(report) ? 'soaking' : 'moving';
+  }
+}
+
+/** Gives a member that cannot roll back its last stage in a rollback of all. */
+export function leaveBehind(member: Own, reason: string): void {
+  if (member.stage === 'pending') skipUnbegun(member, `rolled back: ${reason}`);
+  else if (member.stage === 'failed' && member.report?.outcome === 'rolled-back')
+    member.stage = 'rolled-back';
+  else if (isAdopted(member.report)) member.stage = 'skipped';
+}
+
+/** Accepts a rollback that has begun without this workflow's order, so that it is no failure. */
+export function acceptRollback(member: Own, back: Rollback): void {
+  member.back = back;
+}
+
+export function noteRollbackSent(member: Own, back: Omit<Rollback, 'sentMs'>): void {
+  member.reason = back.next === 'again' ? null : back.reason;
+  member.back = { ...(member.back ?? back), sentMs: Date.now() };
+}
+
+/** Repeats the rollback of a member that has failed in it, and retries any other member. */
+export function continueMember(member: Own): void {
+  if (member.back?.next === 'out' && member.stage === 'failed')
+    member.back = { ...member.back, sentMs: null };
+  else retry(member);
+}
+
+/** The member waits for an operator, and the failure policy does not apply. */
+export function cancelRollback(member: Own): void {
+  noteTurn(member, 'cancelled');
+  forgetRollbackOrder(member);
+  markHandled(member, true);
+  retryAfterEnd(member, false);
+  Object.assign(member, { stage: 'failed', back: null });
+}
+
+/** Changes nothing unless the member still soaks, and waits for its turn to roll back. */
+export function withdrawRollback(member: Own): void {
+  if (member.stage === 'soaking' && member.back?.sentMs === null)
+    Object.assign(member, { back: null, reason: null });
+}
+
+export function becomeSkipped(member: Own, reason: string | null): void {
+  Object.assign(member, { stage: 'skipped', reason });
+}
+
+function skipUnbegun(member: Own, reason: string | null): void {
+  Object.assign(member, { stage: 'skipped', migrationId: null, foreign: null, reason });
+}
+
+export function skipForOperator(member: Own): void {
+  skipUnbegun(member, member.reason ?? 'an operator skipped it');
+  noteSkippedByOperator(member);
+}
+
+export function skipAsGone(member: Own): void {
+  skipUnbegun(member, member.removal.givenUpAsGone?.reason ?? null);
+  Object.assign(member, { report: null, back: null });
+  withdrawFinalize(member);
+  stopAsking(member.contact);
+}
+
+/** It is at its target already, or is not worth a compaction for this reason. */
+export function becomeUnneeded(member: Own, reason: string | null): void {
+  Object.assign(member, { stage: 'finalized', movedAs: 0, reason });
+}
+
+export function beginUpgrade(member: Own): void {
+  Object.assign(member, new Member(member.spec, 'binary'));
+}

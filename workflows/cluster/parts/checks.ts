@@ -1,0 +1,64 @@
+/** What the checks of the Raft group have found (check-members.ts). */
+import { hasTrait } from '../../../core/raft/programs.ts';
+import type { GroupHealth, Refusal } from '../../../core/raft/quorum.ts';
+import { withRules } from '../rules.ts';
+
+export interface LastCheck extends GroupHealth {
+  readonly atMs: number;
+  /** {@link progressOf} when the members were queried; absent in state from earlier releases. */
+  readonly progress?: string;
+}
+
+export class Checks {
+  /** The group, as its members answered last. */
+  group: LastCheck | null = null;
+  /** The reasons against stopping the next member. */
+  refusals: readonly Refusal[] = [];
+  /** The order in which the pending members begin. */
+  order: readonly string[] = [];
+  /** Only with `smallGroup`: the most voters that a check has seen. */
+  voters?: number;
+  /** The voters that the group had before the first member began. */
+  firstVoters = 0;
+  /**
+   * Only if the members start sealed: the soaking migrations whose members were last found in the
+   * group (unsealing.ts).
+   */
+  unsealed?: string;
+}
+
+type Whole = { readonly checks: Checks };
+
+/** Keeps what outlasts a check: the group's size, and whether its servers start sealed. */
+export function noteGroup({ checks }: Whole, { voters, members }: GroupHealth): void {
+  if (voters !== undefined) checks.voters = voters;
+  if (members.some(({ raft }) => hasTrait(raft, 'startsSealed'))) checks.unsealed ??= '';
+}
+
+export function noteCheck({ checks }: Whole, check: LastCheck, isUntouched: boolean): void {
+  checks.group = check;
+  const voters = check.members.map(({ raft }) => raft?.members.filter(({ voter }) => voter).length);
+  if (isUntouched) checks.firstVoters = Math.max(...voters.map((count) => count ?? 0));
+}
+
+export function noteUnsealed({ checks }: Whole, soaking: string): void {
+  checks.unsealed = soaking;
+}
+
+export function noteOrder({ checks }: Whole, order: readonly string[]): void {
+  checks.order = order;
+}
+
+export function noteRefusals({ checks }: Whole, refusals: readonly Refusal[]): void {
+  checks.refusals = refusals;
+}
+
+export function forgetCheck({ checks }: Whole): void {
+  checks.group = null;
+  checks.refusals = [];
+}
+
+/** A check that was handed over is judged by the rules of this run. */
+export function takeOverCheck({ checks }: Whole): void {
+  checks.group &&= withRules(checks.group);
+}

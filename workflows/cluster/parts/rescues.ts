@@ -1,0 +1,24 @@
+/** The rescues of the rollout's members, in which an agent restarts a node by itself (AVAIL-6). */
+
+/** Each retry stops a server again (AVAIL-7). */
+const mostRetries = 2;
+
+export class Rescues {
+  /** False in a run that a release before 0.13.0 began. */
+  areDefault = false;
+  /** How many migrations were begun again after one. */
+  retries = 0;
+}
+
+type Whole = { readonly rescues: Rescues };
+
+export function rescueByDefault({ rescues }: Whole): void {
+  rescues.areDefault = true;
+}
+
+/** @returns false if none is left */
+export function spendRetry({ rescues }: Whole): boolean {
+  if (rescues.retries >= mostRetries) return false;
+  rescues.retries += 1;
+  return true;
+}

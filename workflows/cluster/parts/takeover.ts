@@ -1,0 +1,44 @@
+/** What the rollout takes over from an interrupted workflow with its id (stored-run.ts). */
+import type { Recalled } from '../../../activities/contract.ts';
+import type { KeptCluster } from '../../../schemas/kept-run.ts';
+
+export class Takeover {
+  /** The store's answer, until the loop has applied it. */
+  answer?: Recalled;
+  /** The stored decisions that concern single members. */
+  decisions: Readonly<Pick<KeptCluster, 'approvedBy' | 'rollbacks'>> = {
+    approvedBy: null,
+    rollbacks: [],
+  };
+  /** This workflow or an interrupted one has compared the input with the machines' records. */
+  isVerified = false;
+  /** The id belongs to another input, so the workflow fails without changing anything. */
+  conflict?: { readonly of: 'store' | 'record'; readonly difference: string };
+}
+
+type Whole = { readonly takeover: Takeover };
+
+export function noteAnswer({ takeover }: Whole, answer: Recalled): void {
+  takeover.answer = answer;
+}
+
+export function dropAnswer({ takeover }: Whole): void {
+  delete takeover.answer;
+}
+
+export function noteDecisions({ takeover }: Whole, stored: KeptCluster): void {
+  takeover.isVerified = stored.isVerified;
+  takeover.decisions = { approvedBy: stored.approvedBy, rollbacks: stored.rollbacks };
+}
+
+export function noteVerified({ takeover }: Whole): void {
+  takeover.isVerified = true;
+}
+
+export function noteConflict(
+  { takeover }: Whole,
+  of: 'store' | 'record',
+  difference: string,
+): void {
+  takeover.conflict = { of, difference };
+}

@@ -1,0 +1,55 @@
+/** Marks members for a rollback, or withdraws that. rollback-rules.ts decides when each goes. */
+import type { Decision } from '../messages.ts';
+import { retryAfterEnd } from './member/failure.ts';
+import {
+  cancelRollback,
+  leaveBehind,
+  rollBackMember,
+  withdrawRollback,
+} from './member/progress.ts';
+import { canGoBack, isGoingBack, type Member, type Rollback } from './members.ts';
+import { forgetFinalize } from './parts/finalizing.ts';
+import { areFound, turnAllBack, turnForward, turnMemberBack } from './parts/stages.ts';
+import { rules } from './rules.ts';
+import type { ClusterState } from './state.ts';
+
+/** Rolls one member back, or (null) all that can be. Members that have not begun are skipped. */
+export function rollBack(
+  state: ClusterState,
+  name: string | null,
+  { by, reason }: Decision,
+  pauses: number = state.controls.pauses,
+): void {
+  forgetFinalize(state);
+  if (name === null) turnAllBack(state, { by, reason }, pauses);
+  else turnMemberBack(state, { by, reason });
+  if (name === null && !areFound(state)) return;
+  const back: Rollback = { by, reason, next: 'out', sentMs: null, pauses };
+  for (const member of state.members) {
+    const isMeant = name === null ? canGoBack(member) : member.spec.member === name;
+    // An earlier resume must not restart it once it has rolled back.
+    if (isMeant && rules.dropsRetryAtRollback(state)) retryAfterEnd(member, false);
+    if (isMeant) rollBackMember(member, ownRollback(state, member, back));
+    else if (name === null) leaveBehind(member, reason);
+  }
+}
+
+/**
+ * Attributes a rollback. A member that is rolling back by itself does not do so for the requester,
+ * or for that reason.
+ */
+function ownRollback(state: ClusterState, member: Member, back: Rollback): Rollback {
+  const reason = member.back === null && isGoingBack(member) ? member.report?.reason : null;
+  return reason && rules.keepsOwnRollback(state) ? { ...back, by: 'quorumshift', reason } : back;
+}
+
+/**
+ * Stops the rollout's rollback. An operator has cancelled the member's rollback, which the rollout
+ * had ordered. No soaking member begins its rollback either, whatever the policy says of failures,
+ * until an operator has decided.
+ */
+export function stopRollback(state: ClusterState, member: Member): void {
+  cancelRollback(member);
+  turnForward(state);
+  for (const other of state.members) withdrawRollback(other);
+}

@@ -1,0 +1,220 @@
+/**
+ * What a cluster's rollout keeps in the control store, and what it takes over from an interrupted
+ * workflow with its id (OPS-16, OPS-17).
+ */
+import { condition, workflowInfo } from '@temporalio/workflow';
+
+import type { Recalled } from '../../activities/contract.ts';
+import { haveSameMembers, rolloutDifference } from '../../core/migration/input-difference.ts';
+import { recordDifference } from '../../core/migration/member-input.ts';
+import { addOverrides, isStanding } from '../../core/migration/overrides.ts';
+import type { KeptCluster } from '../../schemas/kept-run.ts';
+import { agentCalls } from '../shared/agent-calls.ts';
+import { untilStored } from '../shared/audit-log.ts';
+import { readRecord } from '../shared/read-record.ts';
+import { restoreSigned } from '../shared/signed-orders.ts';
+import { storeCalls } from '../shared/store-calls.ts';
+import { noteRead, wasRequested } from '../shared/stored-run.ts';
+import { lastingAccounts } from './accounts.ts';
+import { amend } from './amendment.ts';
+import { noteOrdered, suspectPause } from './member/ordered.ts';
+import { acceptRollback, restoreDowntimes, skipForOperator } from './member/progress.ts';
+import { giveUpAsGone } from './member/removal.ts';
+import { canBeSkipped, canGoBack, isOpen, isSpent, type Member } from './members.ts';
+import { sendOrder } from './orders.ts';
+import { allowOverrides, restorePause, throttleTo } from './parts/controls.ts';
+import { noteAmended } from './parts/fleet-link.ts';
+import { areFound, rollbackOf, rollsBackAll } from './parts/stages.ts';
+import { dropAnswer, noteAnswer, noteConflict, noteDecisions } from './parts/takeover.ts';
+import { rollBack } from './rollbacks.ts';
+import { rules } from './rules.ts';
+import { deadlineMsOf, memberNamed, rolloutOf, stageOf, type ClusterState } from './state.ts';
+
+/** A pause count below every real one, so that any pause delays a stored rollback. */
+export const beforeAnyPause = -1;
+
+/** Undefined while the run has nothing to store. */
+export function storedCluster(
+  state: ClusterState,
+): { id: string; run: KeptCluster | null } | undefined {
+  const { rollout: input, request, members, signed } = state;
+  const { conflict, decisions } = state.takeover;
+  if (input === null || conflict?.of === 'store') return undefined;
+  if (conflict !== undefined) return { id: input.rolloutId, run: null };
+  const site = addOverrides(state.controls);
+  const deadlineMs = deadlineMsOf(state);
+  const isUsed = members.some(({ ordered }) => ordered.granted !== null);
+  const accounts = lastingAccounts(state);
+  const downtimes = members.flatMap(({ spec, downtimes: own }) =>
+    own ? [[spec.member, own] as const] : [],
+  );
+  const run: KeptCluster = {
+    kind: 'cluster',
+    ...(signed && { signed }),
+    site: { ...site, allow: site.allow.filter(isStanding) },
+    bytesPerSecond: state.controls.bytesPerSecond,
+    rollback: rollsBackAll(state) ? rollbackOf(state) : null,
+    input: { ...input, members: [...(state.controls.amendment ?? input.members)] },
+    snapshot: request.rollout.kind === 'snapshot' ? request.rollout.snapshot : null,
+    coordinator: state.fleet.coordinator,
+    deadlineAtMs: deadlineMs === Infinity ? null : deadlineMs,
+    isVerified: state.takeover.isVerified || areFound(state),
+    isAmended: state.fleet.isAmended,
+    isThrottledAlone: state.controls.isThrottledAlone,
+    isMoving:
+      ['preflight', 'moving', 'rolling-back'].includes(stageOf(state, Date.now())) ||
+      (rules.runsWithoutSlot(state) && members.some(mayBeOutOfService)),
+    ...(rules.givesAccount(state) && { accounts, downtimes: Object.fromEntries(downtimes) }),
+    hasAbandon: accounts.some(({ abandon }) => abandon),
+    approvedBy: (isUsed ? state.controls.approvedBy : null) ?? decisions.approvedBy,
+    skipped: members.flatMap(({ spec: { member }, removal }) => {
+      const givenUp = removal.givenUpAsGone ?? null;
+      return removal.isSkippedByOperator || givenUp !== null ? { member, givenUp } : [];
+    }),
+    rollbacks: areFound(state) ? members.flatMap(ownRollbackOf) : decisions.rollbacks,
+  };
+  return { id: input.rolloutId, run };
+}
+
+function mayBeOutOfService({ stage, record, report }: Member): boolean {
+  return (
+    stage === 'moving' ||
+    (stage === 'failed' && record.namesMigration !== undefined && !isSpent(report))
+  );
+}
+
+function ownRollbackOf(member: Member): KeptCluster['rollbacks'] {
+  const { spec, back, migrationId, report } = member;
+  if (back === null || migrationId === null || report?.outcome === 'rolled-back') return [];
+  return [{ member: spec.member, migrationId, by: back.by, reason: back.reason, next: back.next }];
+}
+
+/** Runs outside the loop, because a member's way back to service must not wait for the store. */
+export async function readStored(state: ClusterState): Promise<void> {
+  if (state.storing?.stage !== 'reading' || state.takeover.answer !== undefined) return;
+  await condition(() => state.rollout !== null);
+  const input = rolloutOf(state);
+  const request = { subject: workflowInfo().workflowId, id: input.rolloutId, input };
+  noteAnswer(state, await untilStored(state, () => storeCalls().recallRun(request)));
+  state.news += 1;
+}
+
+/**
+ * Applies the store's answer. This workflow's own requests are newer, and take precedence.
+ * @returns the fleet's workflow id if it has lifted its pause while the cluster had no workflow
+ */
+export function takeOver(state: ClusterState, recalled: Recalled): string | null {
+  const { request } = state;
+  const { past, kept: stored, fleet, difference, version } = recalled;
+  const isByFleet = request.rollout.kind === 'snapshot' && request.resume === undefined;
+  const hold = (difference === null && past?.hold) || null;
+  const isOpenRun = difference === null && past?.endedMs === null;
+  dropAnswer(state);
+  noteRead(state, {
+    version,
+    wasHeld: hold !== null,
+    firstStartedMs: isOpenRun ? past.firstStartedMs : undefined,
+  });
+  // A fleet's pinned configuration replaces an input that somebody has stored under its id.
+  if (difference !== null && request.rollout.kind === 'given')
+    noteConflict(state, 'store', difference);
+  if (difference !== null) return null;
+  if (stored?.kind === 'cluster' && past?.endedMs == null) takeDecisions(state, stored, isByFleet);
+  const members = state.controls.amendment ?? rolloutOf(state).members;
+  if (fleet !== null && !haveSameMembers(fleet, { members })) noteAmended(state);
+  // The fleet's start says whether the fleet's own pause still stands.
+  const isOfFleet = isByFleet && hold?.by === state.fleet.coordinator;
+  if (hold !== null && !isOfFleet) {
+    const { coordinator } = state.fleet;
+    const holds = (past?.holds ?? [hold]).filter(({ by }) => !isByFleet || by !== coordinator);
+    restorePause(state, hold, holds);
+  }
+  if (areFound(state)) continueDecisions(state);
+  return isOfFleet && !state.controls.paused ? state.fleet.coordinator : null;
+}
+
+function takeDecisions(state: ClusterState, stored: KeptCluster, isByFleet: boolean): void {
+  const { request } = state;
+  const input = rolloutOf(state);
+  noteDecisions(state, stored);
+  allowOverrides(state, stored.site.allow);
+  restoreSigned(state, stored.signed);
+  if (!wasRequested(state, 'throttle') && (!isByFleet || stored.isThrottledAlone))
+    throttleTo(state, stored.bytesPerSecond, stored.isThrottledAlone);
+  // A start with the files brings the present members itself.
+  const keepsMembers = isByFleet ? stored.isAmended : request.resume !== undefined;
+  const hasOthers =
+    !haveSameMembers(input, stored.input) && !rolloutDifference(input, stored.input);
+  // At once, because a member that has joined may have been skipped too.
+  if (keepsMembers && hasOthers && state.controls.amendment === undefined) {
+    amend(state, stored.input.members);
+    if (state.fleet.coordinator !== null) noteAmended(state);
+  }
+  for (const member of state.members)
+    restoreDowntimes(member, stored.downtimes?.[member.spec.member]);
+  for (const { member: name, givenUp } of stored.skipped) {
+    const member = memberNamed(state, name);
+    if (member === undefined) continue;
+    if (givenUp !== null) giveUpAsGone(member, givenUp);
+    else if (canBeSkipped(member)) skipForOperator(member);
+  }
+  if (stored.rollback !== null && !rollsBackAll(state))
+    rollBack(state, null, stored.rollback, beforeAnyPause);
+}
+
+/**
+ * Compares the member's open migration with the input that this rollout gives it, if the store had
+ * no input to compare. An agent before 0.12.0 refuses a different one only when it is taken over.
+ */
+export async function verifyRecord(state: ClusterState, { spec }: Member): Promise<void> {
+  const rollout = rolloutOf(state);
+  const replica = { cluster: rollout.cluster, member: spec.member };
+  const found = await readRecord(agentCalls(spec.host).ask, replica, true);
+  const difference = found?.input && recordDifference(rollout, found.input);
+  if (difference) noteConflict(state, 'record', difference);
+}
+
+/** Notes that a rollback which the member's record shows was the rollout's own order. */
+export function restoreRollback(state: ClusterState, member: Member): void {
+  const back = storedRollbackOf(state, member);
+  if (back === undefined) return;
+  acceptRollback(member, back);
+  noteOrdered(member, 'rollback');
+}
+
+function storedRollbackOf(state: ClusterState, { spec, migrationId }: Member) {
+  const found = state.takeover.decisions.rollbacks.find(
+    (one) => one.member === spec.member && one.migrationId === migrationId,
+  );
+  return found && { by: found.by, reason: found.reason, next: found.next, sentMs: Date.now() };
+}
+
+/** Applies the stored decisions that concern members, once their migrations are known. */
+export function continueDecisions(state: ClusterState): void {
+  for (const member of state.members.filter(isOpen)) {
+    const back = storedRollbackOf(state, member);
+    if (back?.next === 'out' && canGoBack(member) && !rollsBackAll(state))
+      rollBack(state, member.spec.member, back, beforeAnyPause);
+    // Its machine keeps the interrupted workflow's pause, which its first report may not show.
+    if (state.storing?.wasHeld !== true) continue;
+    if (state.controls.paused) suspectPause(member);
+    else if (member.stage !== 'failed')
+      sendOrder(state, member, {
+        order: 'resume',
+        by: rolloutOf(state).requestedBy,
+        liftsOnlyOwn: true,
+      });
+  }
+}
+
+/** The name in 0.12.0. @public */
+export const keptCluster: typeof storedCluster = (...given) => storedCluster(...given);
+
+/** The name in 0.12.0. @public */
+export const recall: typeof readStored = (...given) => readStored(...given);
+
+/** The name in 0.12.0. @public */
+export const recallRollback: typeof restoreRollback = (...given) => restoreRollback(...given);
+
+/** The name in 0.12.0. @public */
+export const leaveOut: typeof skipForOperator = (...given) => skipForOperator(...given);

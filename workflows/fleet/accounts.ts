@@ -1,0 +1,80 @@
+/** What a fleet says of itself and its clusters, for its situation (core/situation/). Pure. */
+import { clusterWorkflowId, fleetWorkflowId } from '../../core/ids.ts';
+import { unknownAuthor } from '../../core/migration/holds.ts';
+import type { Account } from '../../core/situation/answers.ts';
+import { holdsOf, noteworthy, pauseAdvice } from '../shared/holds.ts';
+import type { FleetCluster } from './clusters.ts';
+import { rules } from './rules.ts';
+import { clustersAt, isHeld, type FleetState } from './state.ts';
+
+/** So that a status stays below a few tens of kB. */
+const mostAccounts = 200;
+
+export function fleetAccounts(state: FleetState): [Account, ...Account[]] {
+  const { opening, clusters } = state;
+  const { holds, ...own } = ownAccount(state);
+  // Until it has found its clusters, only the store knows the whole tree.
+  const isWhole = opening.is === 'fresh' || (opening.is === 'adopted' && opening.lostFrom === null);
+  const urgency = ({ lost, mayBeDown }: FleetCluster): number => lost + Number(mayBeDown === true);
+  const parts = clusters.toSorted((a, b) => urgency(b) - urgency(a)).flatMap(clusterAccounts);
+  // A held fleet names its clusters in progress, so that a status can check that they still run.
+  const named = new Set(parts.map(({ subject }) => subject));
+  for (const { cluster } of isHeld(state) ? clustersAt(state, 'under-way') : []) {
+    const subject = clusterWorkflowId(cluster);
+    if (!named.has(subject)) parts.push({ subject, holds: [] });
+  }
+  const first = parts.toSorted((a, b) => rank(a) - rank(b)).slice(0, mostAccounts);
+  return [{ ...own, ...(isWhole && holds && { holds }) }, ...first];
+}
+
+export function ownAccount(state: FleetState): Account {
+  const { request, storing, abandon, startedMs } = state;
+  return {
+    subject: fleetWorkflowId(request.fleet),
+    ...(storing?.stage !== 'reading' && { holds: holdsOf(state) }),
+    ...(abandon && { abandon }),
+    // A scheduled run counts from when it was due, which may be long before its start.
+    ...(request.dueMs === undefined && { startedMs: storing?.firstStartedMs ?? startedMs }),
+  };
+}
+
+function rank({ abandon, isDown, holds }: Account): number {
+  return [abandon, isDown, holds?.length, holds === undefined, true].findIndex(Boolean);
+}
+
+function clusterAccounts(member: FleetCluster): Account[] {
+  const { cluster, standing, retry, absent, report, accounts = [] } = member;
+  if (standing === 'ended' || standing === 'foreign') return [];
+  const subject = clusterWorkflowId(cluster);
+  const { holds = [], abandon = unknownAuthor } =
+    accounts.find((one) => one.subject === subject) ?? {};
+  const isAbandoned = absent && report?.outcome === 'abandoned';
+  // A cluster of an earlier release reports no accounts.
+  const isKnown = absent
+    ? report?.outcome === 'rolled-back'
+    : standing !== 'failed' || member.accounts;
+  const own: Account = {
+    subject,
+    ...(isKnown && { holds }),
+    ...(isAbandoned && { abandon }),
+    ...(standing === 'failed' && !retry && { hasFailed: true }),
+  };
+  // A failure whose retry only waits for a slot needs no further resume.
+  const parts = accounts
+    .filter((one) => !absent && one.subject !== subject)
+    .map(({ hasFailed, ...one }) => ({ ...one, ...(hasFailed && !retry && { hasFailed }) }));
+  return noteworthy([own, ...parts]);
+}
+
+/** Who holds the fleet or one of these clusters, and the command that lifts it. */
+export function holdAdvice(
+  state: FleetState,
+  clusters: readonly FleetCluster[] = [],
+): { reason: string; next: string } {
+  if (rules.givesAccount(state))
+    return pauseAdvice([ownAccount(state), ...clusters.flatMap(clusterAccounts)]);
+  return {
+    reason: 'an operator paused it',
+    next: `quorumshift fleet resume ${state.request.fleet}`,
+  };
+}

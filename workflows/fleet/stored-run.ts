@@ -1,0 +1,68 @@
+/**
+ * What a fleet's rollout keeps in the control store, and what it takes over from an interrupted
+ * workflow with its id (OPS-16).
+ */
+import { workflowInfo } from '@temporalio/workflow';
+
+import { addOverrides, isStanding } from '../../core/migration/overrides.ts';
+import type { KeptFleet } from '../../schemas/kept-run.ts';
+import { untilStored } from '../shared/audit-log.ts';
+import { restoreHolds } from '../shared/holds.ts';
+import { noteRead, wasRequested } from '../shared/stored-run.ts';
+import { restoreSigned } from '../shared/signed-orders.ts';
+import { storeCalls } from '../shared/store-calls.ts';
+import type { FleetState } from './state.ts';
+
+export function storedFleet(state: FleetState): { id: string; run: KeptFleet } {
+  const { request, signed, bytesPerSecond, rollback, skip, clusters } = state;
+  const site = addOverrides(state);
+  const rollingBack = clusters.filter((one) => one.rollingBack).map(({ cluster }) => cluster);
+  const run: KeptFleet = {
+    kind: 'fleet',
+    ...(signed && { signed }),
+    site: { ...site, allow: site.allow.filter(isStanding) },
+    bytesPerSecond,
+    isLimitRemoved: state.isLimitRemoved === true,
+    rollback,
+    skipped: skip,
+    begunWaves: Math.max(state.announcedWaves, state.stored?.begunWaves ?? 0),
+    rollingBack: rollingBack.length > 0 ? rollingBack : (state.stored?.rollingBack ?? []),
+  };
+  return { id: request.rolloutId, run };
+}
+
+/** This workflow's own requests are newer than the stored ones, and take precedence. */
+export async function readStored(state: FleetState): Promise<void> {
+  const { storing, request } = state;
+  if (storing?.stage !== 'reading') return;
+  const name = { subject: workflowInfo().workflowId, id: request.rolloutId };
+  const {
+    past,
+    kept: stored,
+    version,
+  } = await untilStored(state, () => storeCalls().recallRun(name));
+  const hold = past?.hold ?? null;
+  noteRead(state, { version, wasHeld: hold !== null, firstStartedMs: past?.firstStartedMs });
+  if (stored?.kind === 'fleet' && past?.endedMs == null) takeDecisions(state, stored);
+  if (hold === null) return;
+  restoreHolds(state, past?.holds ?? [hold]);
+  if (hold.kind === 'stopped') state.stopped ??= { by: hold.by, reason: hold.reason };
+  else Object.assign(state, { paused: true, heldBy: hold });
+}
+
+function takeDecisions(state: FleetState, stored: KeptFleet): void {
+  const { bytesPerSecond, isLimitRemoved, begunWaves, rollingBack } = stored;
+  state.site = addOverrides(state, stored.site.allow);
+  restoreSigned(state, stored.signed);
+  if (!wasRequested(state, 'throttle')) Object.assign(state, { bytesPerSecond, isLimitRemoved });
+  state.rollback = stored.rollback;
+  state.skip = stored.skipped;
+  state.approvedWaves = Math.max(state.approvedWaves, begunWaves);
+  state.stored = { begunWaves, rollingBack };
+}
+
+/** The name in 0.12.0. @public */
+export const keptFleet: typeof storedFleet = (...given) => storedFleet(...given);
+
+/** The name in 0.12.0. @public */
+export const recall: typeof readStored = (...given) => readStored(...given);

@@ -1,0 +1,30 @@
+/** What a migration says of itself, for its situation (core/situation/). Pure. */
+import { replicaWorkflowId } from '../../core/ids.ts';
+import { hasStoppedNode } from '../../core/migration/step-facts.ts';
+import { isNodeDown, isNodeStopped, mayServe } from '../../core/phases.ts';
+import type { Account } from '../../core/situation/answers.ts';
+import { holdsOf } from '../shared/holds.ts';
+import { modeOf, phaseOf, type ReplicaState } from './state.ts';
+
+export function replicaAccount(state: ReplicaState): Account {
+  const { input, rollout, abandon, restart, problem, paused, startedMs } = state;
+  const [mode, phase] = [modeOf(state), phaseOf(state)];
+  const hasFailed = problem !== null || abandon !== null;
+  // A fence keeps a node down. Without one, only its machine can tell while no step runs.
+  const mayBeUnstopped = state.view?.rollingBack && !hasStoppedNode(state.results);
+  const isUnfenced =
+    isNodeStopped(mode, phase) &&
+    (mayServe(mode, phase) || phase === 'start-back' || mayBeUnstopped === true);
+  const isInDoubt = abandon !== null || ((hasFailed || paused) && isUnfenced);
+  return {
+    subject: replicaWorkflowId(input.replica),
+    ...(rollout.coordinator !== null && { parent: rollout.coordinator }),
+    holds: holdsOf(state, rollout.coordinator),
+    ...(abandon && { abandon }),
+    ...(hasFailed && { hasFailed }),
+    ...(startedMs !== undefined && { startedMs }),
+    isDown: restart !== undefined || isNodeDown(mode, phase),
+    ...(isInDoubt && { ask: input.host }),
+    ...(restart && !paused && { start: restart.isGivenUp ? 'given-up' : 'repeated' }),
+  };
+}

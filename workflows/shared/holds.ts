@@ -1,0 +1,106 @@
+/** Who holds a run, and which of those holds a resume lifts (OPS-16). */
+import {
+  authored,
+  holdId,
+  holdText,
+  isInherited,
+  unknownAuthor,
+  withHold,
+  type Authored,
+  type Hold,
+} from '../../core/migration/holds.ts';
+import type { Account } from '../../core/situation/answers.ts';
+import { resumeCommand, subjectText } from '../../core/situation/commands.ts';
+import { standingText } from '../../core/situation/sentences.ts';
+import { ownSituation } from '../../core/situation/situation.ts';
+import type { Lifting } from '../messages.ts';
+import { refuse } from './requests.ts';
+import { rules } from './rules.ts';
+
+/** The part of a workflow's state that says why it is held. */
+export interface Held {
+  readonly paused: boolean;
+  readonly stopped?: Authored | null;
+  /** Absent before 0.13.0. */
+  holds?: readonly Hold[];
+  /** The pause that an earlier workflow has left. */
+  readonly heldBy?: Hold;
+}
+
+/** @param parent counts as the author of a pause that names none, such as that of a start */
+export function holdsOf(state: Held, parent: string | null = null): readonly Hold[] {
+  const { paused, stopped, holds = [], heldBy } = state;
+  if (!paused && !stopped) return [];
+  if (holds.length > 0) return holds;
+  const pause = heldBy ?? { kind: 'paused', by: parent ?? unknownAuthor.by, reason: '' };
+  return [
+    ...(stopped ? [{ kind: 'stopped', ...stopped } as const] : []),
+    ...(paused ? [pause] : []),
+  ];
+}
+
+/** Call it before the run is marked as paused or stopped. */
+export function addHold(
+  state: Held,
+  given: Pick<Hold, 'kind' | 'by'> & { readonly reason?: string },
+  parent: string | null = null,
+): void {
+  const hold = { kind: given.kind, ...authored(given, Date.now()) };
+  state.holds = withHold(holdsOf(state, parent), hold);
+}
+
+/** Whether the resume leaves every hold that it does not mean, also those of the run's parts. */
+export function isSelective({ lift, liftsOnlyOwn }: Lifting): boolean {
+  return (lift !== undefined || liftsOnlyOwn === true) && rules.liftsSelectively();
+}
+
+/** Removes the holds that the resume means. @returns whether none is left */
+export function liftHolds(state: Held, given: Lifting, parent: string | null = null): boolean {
+  const isMeant = (hold: Hold): boolean => given.lift?.includes(holdId(hold)) ?? isInherited(hold);
+  state.holds = isSelective(given) ? holdsOf(state, parent).filter((one) => !isMeant(one)) : [];
+  return state.holds.length === 0;
+}
+
+/** @param run.holds undefined until the run has read them from the store */
+export function requireNamed(
+  { subject, holds }: { readonly subject: string; readonly holds?: readonly Hold[] },
+  { lift }: Lifting,
+): void {
+  if (lift === undefined) return;
+  const refusal = (actual: string): never =>
+    refuse('run.held', { subject: subjectText(subject), actual });
+  if (holds === undefined) return refusal('it is still reading its pauses from the control store');
+  const unnamed = holds.filter((hold) => !lift.includes(holdId(hold)));
+  const other = unnamed.find((hold) => !isInherited(hold));
+  if (other !== undefined) refusal(holdText(other));
+  if (lift.length > 0 && unnamed.length === holds.length) refusal('that was lifted already');
+}
+
+/** Adds the holds that the store or the machine has kept from an earlier workflow. */
+export function restoreHolds(
+  state: Held,
+  stored: readonly Hold[],
+  parent: string | null = null,
+): void {
+  state.holds = stored.reduceRight(withHold, holdsOf(state, parent));
+}
+
+/** The parts of which there is anything to say, without the pauses that were only passed on. */
+export function noteworthy(accounts: readonly Account[]): Account[] {
+  return accounts.flatMap(({ startedMs: _startedMs, parent: _parent, ...account }) => {
+    const holds = account.holds?.filter((hold) => !isInherited(hold));
+    const isCalm = holds?.length === 0 && !account.abandon && !account.isDown && !account.hasFailed;
+    return isCalm ? [] : { ...account, ...(holds && { holds }) };
+  });
+}
+
+/** Who holds the run or its parts, and the command that lifts it, in the words of the status. */
+export function pauseAdvice(accounts: readonly Account[]): { reason: string; next: string } {
+  const { subject, holds, next } = ownSituation(
+    accounts.map(({ hasFailed: _hasFailed, abandon: _abandon, ...one }) => one),
+  );
+  return {
+    reason: holds.map((hold) => standingText(hold, subject)).join('; ') || 'an operator paused it',
+    next: next?.command ?? resumeCommand(subject, { lift: [] }),
+  };
+}
