@@ -7,7 +7,7 @@ import { NativeConnection, Worker } from '@temporalio/worker';
 import { describe, expect, onTestFinished, test } from 'vitest';
 
 import { quickStatus } from '../../client/temporal/quick-status/quick-status.ts';
-import { WorkflowCalls } from '../../client/temporal/workflow-calls.ts';
+import { queryRun } from '../../client/temporal/run-query.ts';
 import { replicaWorkflowId } from '../../core/ids.ts';
 import { quiet } from '../../core/log.ts';
 import { releasedWorkflows } from '../../worker/control/released-workflows.ts';
@@ -18,6 +18,9 @@ import type { LeaseStatus } from '../../workflows/messages.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { missing } from '../setup/toolchain.ts';
 import { PollGate } from './poll-gate.ts';
+
+/** The test delivers each task by hand, which a busy machine drags past a client's usual limit. */
+const withinMs = 60_000;
 
 /** The lock of a group, which notes the workflow's time when it is granted. */
 async function idleLock(bundle: { readonly code: string }) {
@@ -44,7 +47,7 @@ async function idleLock(bundle: { readonly code: string }) {
     await client.connection.close();
   });
   const poll = () =>
-    client.withDeadline(Date.now() + 60_000, () =>
+    client.withDeadline(Date.now() + withinMs, () =>
       service.pollWorkflowTaskQueue({ namespace, taskQueue: { name: taskQueue } }),
     );
   await gate.deliver(await poll());
@@ -61,7 +64,7 @@ async function idleLock(bundle: { readonly code: string }) {
     await gate.deliver(task);
     gate.open();
   };
-  const status = () => new WorkflowCalls({ client }).query<LeaseStatus>(workflowId, 'leaseStatus');
+  const status = () => queryRun<LeaseStatus>(client, { workflowId, name: 'leaseStatus', withinMs });
   return { target, replica, handle, overtakeQuery, status };
 }
 
@@ -76,18 +79,19 @@ describe.skipIf(missing('temporal'))('a query that brings a signal before its ta
     const events = (await handle.fetchHistory()).events ?? [];
     const time = events.filter((event) => event.workflowTaskStartedEventAttributes)[1]?.eventTime;
     const startedMs = Number(time?.seconds) * 1000 + Math.floor(Number(time?.nanos) / 1e6);
-    expect(answer?.holders.map(({ sinceMs }) => sinceMs)).toEqual([startedMs]);
+    expect(answer.unanswered).toBeNull();
+    expect(answer.status?.holders.map(({ sinceMs }) => sinceMs)).toEqual([startedMs]);
   });
 
   test('is answered if the run was terminated before that task', async () => {
     const { handle, overtakeQuery, status } = await idleLock(await workflowBundle());
     const [answer] = await Promise.all([status(), overtakeQuery(() => handle.terminate())]);
-    expect(answer).not.toBeNull();
+    expect(answer.unanswered).toBeNull();
   });
 
   test('is left to the full client by the quick status', async () => {
     const { target, replica, overtakeQuery } = await idleLock(await workflowBundle());
-    const [report] = await Promise.all([quickStatus(replica, target, 5_000), overtakeQuery()]);
+    const [report] = await Promise.all([quickStatus(replica, target, withinMs), overtakeQuery()]);
     expect(report).toBeNull();
   });
 });
