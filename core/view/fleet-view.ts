@@ -134,6 +134,8 @@ export function fleetView(
     counts,
     waves: wavesOf(status, details, isOpen(report)),
     ...(isOpen(report) && withSituation(whileOpen(status, counts, reports), report)),
+    // It waits for the store, without which a cluster carries out no resume, or even refuses it.
+    ...(status.waiting?.kind === 'host-unreachable' && { next: null }),
   };
 }
 

@@ -2,11 +2,12 @@
  * The rules for the notifications of every scenario that sends some (OPS-18). They are judged by
  * the texts, the simulated nodes and the operator's requests, and by no rule of the product.
  */
-import type { Notice } from '../../activities/contract.ts';
+import type { AuditEntry, Notice } from '../../activities/contract.ts';
 import { messageOf } from '../../core/errors.ts';
 import type { MigrationStatus } from '../../workflows/messages.ts';
 import { hookOutput } from './boundaries/hooks.ts';
 import { validate } from './next-steps.ts';
+import type { ActivityTask } from './temporal/activity-queues.ts';
 import type { Server } from './temporal/server.ts';
 
 /** A check of the group and a slow message take less. */
@@ -35,10 +36,27 @@ interface Sent {
 export class NotificationModel {
   /** By cluster or single migration. */
   readonly #last = new Map<string, Sent>();
+  /** By a notification's id, the answers that its workflow knew when it sent it. */
+  readonly #known = new Map<string, number>();
+  /** A resume takes effect once the store has confirmed its line, which may take many attempts. */
+  readonly #resumedMs: number[] = [];
+  #storeDownMs = -Infinity;
   readonly #server: Server;
 
   constructor(server: Server) {
     this.#server = server;
+  }
+
+  /** Sees each attempt to reach the store, which may take a notification long after it was sent. */
+  noteAttempt({ name, request }: ActivityTask, isStoreDown: boolean): void {
+    const { nowMs } = this.#server.world;
+    if (isStoreDown) this.#storeDownMs = nowMs;
+    else if (name === 'audit' && (request as AuditEntry).action === 'resume')
+      this.#resumedMs.push(nowMs);
+    if (name !== 'notify') return;
+    const { id, kind } = request as Notice;
+    if (id === undefined || this.#known.has(id)) return;
+    this.#known.set(id, this.#answersBefore(kind === 'failed' ? nowMs - underwayMs : Infinity));
   }
 
   check(notice: Notice): void {
@@ -63,12 +81,14 @@ export class NotificationModel {
     const mayHavePassed = kind === 'waiting' && world.nowMs >= (last?.atMs ?? 0) + lastingMs;
     if (last?.said === said && last.answers === this.#answersBefore(Infinity) && !mayHavePassed)
       world.violate('a notification is repeated', text);
-    const isFailure = kind === 'failed';
-    const answers = this.#answersBefore(isFailure ? world.nowMs - underwayMs : Infinity);
-    this.#last.set(run, { said, isFailure, answers, atMs: world.nowMs });
+    const answers = this.#known.get(notice.id ?? '') ?? this.#answersBefore(Infinity);
+    this.#last.set(run, { said, isFailure: kind === 'failed', answers, atMs: world.nowMs });
   }
 
-  /** A command may only be refused if an operator or a start has just overtaken it. */
+  /**
+   * A command may only be refused if an operator or a start has just overtaken it. A start is
+   * complete once the run has read the store.
+   */
   #checkCommands(text: string): void {
     const server = this.#server;
     const { world, answeredMs, heldMs } = server;
@@ -80,6 +100,8 @@ export class NotificationModel {
       try {
         validate(server, line);
       } catch (error) {
+        const isLoading = messageOf(error).includes('still loading its configuration');
+        if (isLoading && world.nowMs < this.#storeDownMs + newsMs) continue;
         world.violate('a notification’s command is refused', `${messageOf(error)} (${text})`);
       }
     }
@@ -108,7 +130,7 @@ export class NotificationModel {
   /** Every start counts as an answer. */
   #answersBefore(timeMs: number): number {
     const { starts, answeredMs } = this.#server;
-    return starts + answeredMs.filter((atMs) => atMs < timeMs).length;
+    return starts + [...answeredMs, ...this.#resumedMs].filter((atMs) => atMs < timeMs).length;
   }
 
   #checkOther({ kind, subject, text }: Notice): void {

@@ -55,9 +55,11 @@ export class ControlPlane {
     const store: Activities = { ...createStoreActivities(context) };
     const signals: Activities = { ...createSignalActivities(client) };
     const { pollers } = server.activities;
-    pollers.set(storeTaskQueue, (task) =>
-      server.world.nowMs < this.storeDownUntilMs ? null : this.#work(store, task),
-    );
+    pollers.set(storeTaskQueue, (task) => {
+      const isDown = server.world.nowMs < this.storeDownUntilMs;
+      this.model.noteAttempt(task, isDown);
+      return isDown ? null : this.#work(store, task);
+    });
     // An activity without a queue goes to that of its workflow.
     pollers.set('', (task) => this.#work(signals, task));
   }
