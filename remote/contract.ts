@@ -124,10 +124,10 @@ export interface KeptCopy {
   readonly path: string;
   readonly bytes: number;
   /**
-   * Why it must stay. `ahead`: its log is not known to end within the server's. `other-files`: it
-   * has `otherFile`, which the server lacks (CUT-23).
+   * Why it must stay. `ahead`: its log is not known to end within the server's. `no-log`: it has
+   * lost its log. `other-files`: it has `otherFile`, which the server lacks (CUT-23).
    */
-  readonly neededBecause: 'open' | 'ahead' | 'other-files' | null;
+  readonly neededBecause: 'open' | 'ahead' | 'no-log' | 'other-files' | null;
   readonly otherFile?: string;
 }
 

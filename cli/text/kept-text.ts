@@ -15,7 +15,11 @@ export function deletionLines(copies: readonly KeptCopy[]): string[] {
   for (const { path, neededBecause, otherFile = path } of copies) {
     if (neededBecause === 'other-files')
       return [
-        `Delete no kept copy yet, because ${oneLine(otherFile)} is not Raft storage, and may exist nowhere else. Move it away first.`,
+        `Delete no kept copy yet, because ${oneLine(otherFile)} may exist nowhere else: the server lacks that file, or has another version. Move it away first.`,
+      ];
+    if (neededBecause === 'no-log')
+      return [
+        `Delete no kept copy yet, because ${oneLine(path)} has lost its log, and cannot be compared with the server. Once the server has caught up with its cluster, delete that copy first.`,
       ];
     if (neededBecause !== null) return [reasons[neededBecause]];
   }

@@ -57,7 +57,9 @@ export async function measureKept(paths: readonly string[], usage: DiskUsage): P
   for (const path of copies) {
     const deniedBefore = usage.denied.length;
     const bytes = await usage.count(path);
-    const neededBecause = ofAll ?? (usage.denied.length > deniedBefore ? 'ahead' : null);
+    const isDenied = usage.denied.length > deniedBefore;
+    const neededBecause =
+      ofAll ?? (isDenied ? 'ahead' : (await hasLostLog(path, inUse)) ? 'no-log' : null);
     const otherFile = neededBecause === null ? await fileOnlyIn(path, inUse) : undefined;
     if (otherFile === undefined) measured.push({ path, bytes, neededBecause });
     else measured.push({ path, bytes, neededBecause: 'other-files', otherFile });
@@ -92,16 +94,19 @@ async function reachedFrom(paths: readonly string[]): Promise<string[]> {
 /** The server's own directory may have been wiped or restored since the migration. */
 async function mayBeAhead(copies: readonly string[], inUse: string): Promise<boolean> {
   for (const copy of copies) {
-    if (storeAt(copy) === undefined) {
-      // A copy that has lost its log may still have a snapshot.
-      const isOfStore = storeAt(inUse) !== undefined && copy.startsWith(`${inUse}.`);
-      if (isOfStore && (await readdir(copy).catch(() => [])).length > 0) return true;
-      continue;
-    }
+    if (storeAt(copy) === undefined) continue;
     const [kept, own] = [await lastIndexAt(copy), await lastIndexAt(inUse)];
     if (kept === null || own === null || kept > own) return true;
   }
   return false;
+}
+
+/** Such a copy may still have a snapshot or segments, even if the server has lost its log too. */
+async function hasLostLog(copy: string, inUse: string): Promise<boolean> {
+  if (storeAt(copy) !== undefined) return false;
+  const names = await readdir(copy).catch(() => []);
+  if (names.some((name) => name === 'snapshots' || name === 'wal')) return true;
+  return names.length > 0 && storeAt(inUse) !== undefined && copy.startsWith(`${inUse}.`);
 }
 
 async function lastIndexAt(raftDir: string): Promise<bigint | null> {

@@ -151,12 +151,12 @@ test('gives the command that deletes the kept copies, unless one may be needed',
   // A small one counts as a side file, but the server does not have it.
   for (const bytes of [7, mebibyte]) {
     await addUnused(backup, bytes);
-    expect(await said(data)).toMatch(/^(?!.*rm -r).*m1-source\/backup.snap is not Raft/s);
+    expect(await said(data)).toMatch(/^(?!.*rm -r).*m1-source\/backup.snap may exist nowhere/s);
   }
   await rm(backup);
   const log = join(`${raft}.quorumshift-m1-source`, 'raft.db');
   await rename(log, join(data, 'moved.db'));
-  expect(await said(data)).toMatch(/^(?!.*rm -r).*entries that the server lacks/s);
+  expect(await said(data)).toMatch(/^(?!.*rm -r).*m1-source has lost its log/s);
   await rename(join(data, 'moved.db'), log);
   await rename(raft, `${raft}.lost`);
   await unpack('boltdb-never-voted', data);
@@ -169,6 +169,15 @@ test('gives the command that deletes the kept copies, unless one may be needed',
 
   execFileSync('sh', ['-c', command]);
   expect(du(data)).toBe(alone);
+});
+
+test('a kept copy’s snapshot stays if both it and the server have lost their logs', async () => {
+  const raft = await unpack('boltdb-nomad-1.11-killed');
+  await rm(join(raft, 'raft.db'));
+  const copy = `${raft}.quorumshift-m1-source`;
+  await cp(raft, copy, { recursive: true });
+  const measured = await measureKept([raft], new DiskUsage(files));
+  expect(measured).toMatchObject([{ path: copy, neededBecause: 'no-log' }]);
 });
 
 test('a kept copy that this user may not read is not offered for deletion', async () => {
