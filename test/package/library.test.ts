@@ -2,6 +2,7 @@ import { execFile } from 'node:child_process';
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { promisify } from 'node:util';
+import { gunzipSync } from 'node:zlib';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
@@ -89,6 +90,20 @@ describe('an installed package', () => {
       console.log(equal);`;
     expect(await installed.compile('moved', program)).toEqual([]);
     expect(await installed.run(['moved.js'])).toEqual({ code: 0, output: `${moved.length}\n` });
+  });
+
+  test('has every function, class and constant of 0.12.0 at its path', async () => {
+    const released: Record<string, string[]> = JSON.parse(
+      gunzipSync(await readFile('test/golden/exports-ed9a809.json.gz')).toString('utf8'),
+    );
+    const lines = Object.entries(released).map(([path, names], i) => {
+      const renamed = names.map((name) => `${name} as ${name}_${i}`);
+      return `export { ${renamed.join()} } from 'quorumshift/dist/${path}.js';`;
+    });
+    const ofRocksDb = 'node_modules/quorumshift/dist/storage/families/rocksdb';
+    const errors = await installed.compile('released', lines.join('\n'));
+    // The types of RocksDB's binding are ours, and are not installed.
+    expect(errors.filter((error) => !error.startsWith(`${ofRocksDb}/`))).toEqual([]);
   });
 
   test('runs a program that is started by its path in an earlier release', async () => {

@@ -63,7 +63,6 @@ import {
   requireSlot,
 } from './parts/fleet-link.ts';
 import { isOver, queueUntilRead, repeatPreflight, requirePreflight } from './parts/stages.ts';
-import { releaseLeader } from './parts/transfer.ts';
 import { receiveSent } from './results.ts';
 import { rollBack } from './rollbacks.ts';
 import { chooseRules, rules } from './rules.ts';
@@ -78,7 +77,7 @@ import {
   type ClusterState,
 } from './state.ts';
 import { clusterStatus, mayDecline } from './status.ts';
-import { mayStopLeader } from './step-downs.ts';
+import { endHold } from './step-downs.ts';
 
 export type ClusterLog = AuditLog<PendingRequest<ClusterRequests>>;
 
@@ -107,7 +106,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       if (!liftPause(state, given)) return;
       const only = isSelective(given) && ({ liftsOnlyOwn: true } as const);
       if (takesSlot) grantSlot(state);
-      releaseLeader(state, mayStopLeader(state));
+      endHold(state);
       repeatPreflight(state);
       if (state.waiting?.kind === 'failed' && rules.movesWhileRetrying(state))
         showWait(state, null);

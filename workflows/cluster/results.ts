@@ -1,4 +1,5 @@
 /** Applies the news from a cluster's migrations to the rollout's state. */
+import type { Marked } from '../../activities/contract.ts';
 import { memberAttemptOf } from '../../core/migration/member-input.ts';
 import type { MemberReport, SentMemberReport } from '../messages.ts';
 import { askAtOnce, awaitOnlyOutcome, endSilence } from './member/contact.ts';
@@ -22,7 +23,7 @@ import { spendRetry } from './parts/rescues.ts';
 import { areFound, becomeMigrating } from './parts/stages.ts';
 import { rollBack, stopRollback } from './rollbacks.ts';
 import { chooseReportRules, rules } from './rules.ts';
-import { memberNamed, membersAt, rolloutOf, type ClusterState } from './state.ts';
+import { lastReporter, memberNamed, membersAt, rolloutOf, type ClusterState } from './state.ts';
 import { beforeAnyPause, continueDecisions } from './stored-run.ts';
 
 /**
@@ -65,12 +66,10 @@ export function receiveSent(state: ClusterState, sent: SentMemberReport): void {
   } = rest;
   const report = asReported(state, plain, inputDigest);
   if (report.lowSpace !== undefined && !rules.waitsForRoom()) delete report.lowSpace;
-  const member = memberNamed(state, report.member);
   if (cancelledMs !== undefined && rules.receivesCancel(state))
     receiveCancel(state, report, cancelledMs);
   if (isRescued === true) receiveRescue(state, report);
-  if (isRestarted === true && member?.stage === 'failed' && rules.knowsRepeatedStarts(state))
-    noteRestarted(member, report.seq);
+  if (isRestarted === true) receiveRestart(state, report);
   // An older run may have treated such a member as continuing, and keeps to that.
   receiveReport(state, report, Date.now(), rules.awaitsEndedMember);
   receiveDetails(state, { ...sent, ...report });
@@ -80,15 +79,46 @@ export function receiveSent(state: ClusterState, sent: SentMemberReport): void {
 export function receiveDetails(state: ClusterState, report: SentMemberReport): void {
   const member = memberNamed(state, report.member);
   if (member?.report?.seq !== report.seq) return;
-  if (report.isPausedInStep === true && rules.showsWaits(state))
-    notePausedInStep(member, report.seq);
+  if (report.isPausedInStep === true && rules.showsWaits(state)) receivePause(state, report);
   if (member.migrationId !== report.migrationId) return;
+  receiveMark(state, report, report);
+  noteDetails(member, { alarms: report.alarms, account: report.accounts?.[0] });
+  receiveOutage(state, report, report.outage);
+}
+
+/** Notes that the member was paused during a step. Runs after the report itself. */
+export function receivePause(state: ClusterState, { member: name, seq }: MemberReport): void {
+  const member = memberNamed(state, name);
+  if (member?.report?.seq === seq) notePausedInStep(member, seq);
+}
+
+/** Notes the last step that the member's workflow has seen. Runs after the report itself. */
+export function receiveMark(state: ClusterState, report: MemberReport, marked: Marked): void {
+  const member = lastReporter(state, report);
+  if (member === undefined) return;
   const isReverted = report.waiting?.code === 'record.reverted';
-  noteLastSeen(member, report, isReverted);
+  noteLastSeen(member, marked, isReverted);
   // A finalize that was decided before must not cut its new soak short.
   if (isReverted) withdrawFinalize(member);
-  noteDetails(member, report);
+}
+
+/** Notes since when the member's node is down. Runs after the report itself. */
+export function receiveOutage(
+  state: ClusterState,
+  report: MemberReport,
+  outage: SentMemberReport['outage'],
+): void {
+  const member = lastReporter(state, report);
+  if (member === undefined) return;
+  noteDetails(member, { outage });
   holdRepeatedStarts(state, rolloutOf(state).requestedBy);
+}
+
+/** Notes that a failed member has repeated its start. Runs before the report itself. */
+export function receiveRestart(state: ClusterState, report: MemberReport): void {
+  const member = memberNamed(state, report.member);
+  if (member?.stage === 'failed' && rules.knowsRepeatedStarts(state))
+    noteRestarted(member, report.seq);
 }
 
 /**
@@ -142,7 +172,11 @@ function isBefore(earlier: Pick<Member, 'step' | 'attempt'>, { step, attempt }: 
  * Notes that a member's rollback was cancelled. Runs before the report itself, which does not show
  * a rollback that was cancelled at once.
  */
-function receiveCancel(state: ClusterState, report: MemberReport, cancelledMs: number): void {
+export function receiveCancel(
+  state: ClusterState,
+  report: MemberReport,
+  cancelledMs: number,
+): void {
   const member = memberNamed(state, report.member);
   if (member?.migrationId !== report.migrationId) return;
   if (!noteCancel(member, cancelledMs)) return;
@@ -151,7 +185,7 @@ function receiveCancel(state: ClusterState, report: MemberReport, cancelledMs: n
 }
 
 /** Notes that a member's rollback is a rescue (AVAIL-6). Runs before the report itself. */
-function receiveRescue(state: ClusterState, report: MemberReport): void {
+export function receiveRescue(state: ClusterState, report: MemberReport): void {
   const member = memberNamed(state, report.member);
   if (member?.back !== null) return;
   const isRunning = report.outcome === null && !report.failed && rules.rescuesByDefault(state);

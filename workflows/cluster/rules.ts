@@ -23,7 +23,12 @@ const releases = [
 /** Whether the rules of each release hold. */
 export type RuleSets = Readonly<Partial<Record<(typeof releases)[number], boolean>>>;
 
-export const allRuleSets: RuleSets = Object.fromEntries(releases.map((name) => [name, true]));
+const allRuleSets: RuleSets = Object.fromEntries(releases.map((name) => [name, true]));
+
+/** The part of the state that this file changes. */
+export class ReplayedRules {
+  readonly ruleSets: RuleSets = allRuleSets;
+}
 
 type Whole = { ruleSets: RuleSets };
 

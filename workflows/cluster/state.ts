@@ -11,6 +11,7 @@ import type {
   ClusterStage,
   Lifting,
   MemberOrder,
+  MemberReport,
   MigrateClusterRequest,
   RolloutWaiting,
 } from '../messages.ts';
@@ -33,7 +34,7 @@ import { Rescues } from './parts/rescues.ts';
 import { areFound, becomeFinding, isOver, Stages } from './parts/stages.ts';
 import { Takeover } from './parts/takeover.ts';
 import type { LastTransfer } from './parts/transfer.ts';
-import { allRuleSets, rules, type RuleSets } from './rules.ts';
+import { ReplayedRules, rules } from './rules.ts';
 
 export type Order = Unsigned<MemberOrder, 'operationId' | 'migrationId'>;
 
@@ -69,7 +70,7 @@ export interface ClusterRequests {
   abandon: { readonly reason: string };
 }
 
-export class ClusterState {
+export class ClusterState extends ReplayedRules {
   /** Raised by any change that needs a conversion (earlier-state.ts). */
   readonly version = 3;
   /** Where the rollout is read from, and how it was started. */
@@ -96,7 +97,6 @@ export class ClusterState {
   readonly takeover: Readonly<Takeover> = new Takeover();
   readonly rescues: Readonly<Rescues> = new Rescues();
   readonly fleet: Readonly<FleetLink>;
-  readonly ruleSets: RuleSets = allRuleSets;
 
   // Changed in shared/, as in a fleet.
   readonly storing?: Readonly<Storing>;
@@ -114,6 +114,7 @@ export class ClusterState {
   readonly signed?: SignedOrders;
 
   constructor(request: MigrateClusterRequest, nowMs: number) {
+    super();
     const { rollout, coordinator, resume } = request;
     this.request = request;
     this.startedMs = nowMs;
@@ -265,4 +266,13 @@ export function movedCount(state: ClusterState): number {
 export function givenUpOf({ members }: ClusterState): { givenUp?: string[] } {
   const givenUp = members.filter((one) => isGone(one)).map(({ spec }) => spec.member);
   return givenUp.length === 0 ? {} : { givenUp };
+}
+
+/** The member that has sent the report, unless that is outdated. */
+export function lastReporter(
+  state: ClusterState,
+  { member: name, migrationId, seq }: MemberReport,
+): Member | undefined {
+  const member = memberNamed(state, name);
+  return member?.report?.seq === seq && member.migrationId === migrationId ? member : undefined;
 }

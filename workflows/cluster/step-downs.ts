@@ -6,7 +6,7 @@ import { overrideText } from '../../core/migration/overrides.ts';
 import { hasTrait } from '../../core/raft/programs.ts';
 import { waitFor } from '../shared/actions.ts';
 import type { ClusterAction } from './action.ts';
-import type { TransferRound } from './parts/transfer.ts';
+import { releaseLeader, type TransferRound } from './parts/transfer.ts';
 import { siteTermsOf, type ClusterState } from './state.ts';
 
 export const mostStepDowns = 2;
@@ -51,6 +51,10 @@ export function repeatAfterMs(state: ClusterState, leader: Leader): number {
 
 export function mayStopLeader(state: ClusterState): boolean {
   return siteTermsOf(state).allow.includes('stop-leader');
+}
+
+export function endHold(state: ClusterState): void {
+  releaseLeader(state, mayStopLeader(state));
 }
 
 /** Only a resume ends the hold, because a fleet gives the cluster's slot away meanwhile. */

@@ -25,7 +25,12 @@ const allRuleSets: RuleSets = Object.fromEntries(releases.map((name) => [name, t
  * A fleet handles the signals that came with its start before `chooseRules`. They see these sets,
  * or those that the previous run has handed over. Every later release must be off here too.
  */
-export const firstRuleSets: RuleSets = { ...allRuleSets, '0.12.0': false, '0.13.0': false };
+const firstRuleSets: RuleSets = { ...allRuleSets, '0.12.0': false, '0.13.0': false };
+
+/** The part of the state that this file changes. */
+export class ReplayedRules {
+  readonly ruleSets: RuleSets = firstRuleSets;
+}
 
 type Whole = { ruleSets: RuleSets };
 

@@ -33,7 +33,7 @@ import {
   type Stall,
   type Standing,
 } from './clusters.ts';
-import { firstRuleSets, rules, type RuleSets } from './rules.ts';
+import { ReplayedRules, rules } from './rules.ts';
 
 /** The payload of each update apart from its requester, by update name. */
 export interface FleetRequests {
@@ -88,10 +88,9 @@ export type Opening =
       readonly lostFrom: number | null;
     };
 
-export class FleetState {
+export class FleetState extends ReplayedRules {
   /** Raised by any change that needs a conversion (earlier-state.ts). */
   readonly version = 3;
-  readonly ruleSets: RuleSets = firstRuleSets;
   readonly request: MigrateFleetRequest;
   startedMs: number;
   /** Its members are rescued by default. Absent in a run that an earlier release began. */
@@ -174,6 +173,7 @@ export class FleetState {
   readonly log: LogState<PendingRequest<FleetRequests>> = { lines: [], problem: null };
 
   constructor(request: MigrateFleetRequest, nowMs: number) {
+    super();
     this.site = addOverrides(request);
     const { approval, waves } = request.policy;
     this.request = request;

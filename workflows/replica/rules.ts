@@ -9,7 +9,12 @@ const releases = ['0.6.0', '0.12.0', '0.13.0'] as const;
 /** Whether the rules of each release hold. */
 export type RuleSets = Readonly<Partial<Record<(typeof releases)[number], boolean>>>;
 
-export const allRuleSets: RuleSets = Object.fromEntries(releases.map((name) => [name, true]));
+const allRuleSets: RuleSets = Object.fromEntries(releases.map((name) => [name, true]));
+
+/** The part of the state that this file changes. */
+export class ReplayedRules {
+  readonly ruleSets: RuleSets = allRuleSets;
+}
 
 type Whole = { ruleSets: RuleSets };
 

@@ -34,15 +34,14 @@ import type { LogState } from '../shared/audit-log.ts';
 import type { Notified } from '../shared/notices.ts';
 import type { Told } from '../shared/problems.ts';
 import { foundRecord, type Ownership } from './ownership.ts';
-import { allRuleSets, type RuleSets } from './rules.ts';
+import { ReplayedRules } from './rules.ts';
 
 /** A time that never comes. Unlike Infinity, it survives JSON. */
 export const never = Number.MAX_SAFE_INTEGER;
 
-export class ReplicaState {
+export class ReplicaState extends ReplayedRules {
   /** Raised by any change that needs a conversion (earlier-state.ts). */
   readonly version = 2;
-  readonly ruleSets: RuleSets = allRuleSets;
   readonly input: MigrationInput;
   readonly inputDigest: string;
   /** Search attributes that the namespace has; others must not be set. */
@@ -150,6 +149,7 @@ export class ReplicaState {
    *   lower
    */
   constructor(request: MigrateReplicaRequest, nowMs: number) {
+    super();
     this.site = addOverrides(request);
     const { input, inputDigest, coordinator = null, rollback = null } = request;
     this.input = input;

@@ -15,10 +15,11 @@ export class Details {
 
 type Whole = { readonly details: Details };
 
-export function noteDetails({ details }: Whole, sent: SentMemberReport): void {
-  details.alarms = sent.alarms;
-  details.outage = sent.outage;
-  details.account = sent.accounts?.[0];
+export function noteDetails(
+  { details }: Whole,
+  news: Pick<Details, 'alarms' | 'outage' | 'account'>,
+): void {
+  Object.assign(details, news);
 }
 
 export function notePausedInStep({ details }: Whole, seq: number): void {

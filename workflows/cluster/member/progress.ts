@@ -89,7 +89,7 @@ export function takeReport(member: Own, report: MemberReport, moved: number): vo
 }
 
 /** Retries a member that failed or rolled back, at once or when its run has ended. */
-function retry(member: Own): void {
+export function retry(member: Own): void {
   retryAfterEnd(member, isGoingBack(member));
   if (member.turn.is === 'cancelled') noteTurn(member, 'forward');
   if (member.failure.wantsRetry) return;
