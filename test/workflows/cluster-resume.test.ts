@@ -1,6 +1,7 @@
 /** A rollout as it is resumed, gets a new workflow, joins a fleet or ends. */
 import { expect, test } from 'vitest';
 
+import { clusterAccounts } from '../../workflows/cluster/accounts.ts';
 import { needBehindWait, needOfWait } from '../../workflows/cluster/attention.ts';
 import { nextAction } from '../../workflows/cluster/next-action.ts';
 import { joinFleet } from '../../workflows/cluster/parts/fleet-link.ts';
@@ -33,6 +34,16 @@ test('a member whose rollback was cancelled soaks again after a resume', () => {
   clusterRequests.resume.apply(state, operation);
   reports(state, 'n2', soaks);
   expect(member.stage).toBe('soaking');
+});
+
+test('a member that has rolled back asks for no resume while others still roll back', () => {
+  const state = cluster();
+  const failed = () => clusterAccounts(state).filter(({ hasFailed }) => hasFailed);
+  reports(state, 'n1', soaks);
+  reports(state, 'n2', { outcome: 'rolled-back' });
+  expect(failed()).toHaveLength(1);
+  rollBack(state, null, asked);
+  expect(failed()).toEqual([]);
 });
 
 test('a new workflow waits for the store only until that counts as down', () => {

@@ -4,7 +4,7 @@ import { unknownAuthor } from '../../core/migration/holds.ts';
 import type { Account } from '../../core/situation/answers.ts';
 import { holdsOf, noteworthy } from '../shared/holds.ts';
 import { isAdopted, isOpen, type Member } from './members.ts';
-import { clusterNameOf, type ClusterState } from './state.ts';
+import { clusterNameOf, retriedByResume, type ClusterState } from './state.ts';
 
 export function clusterAccounts(state: ClusterState): [Account, ...Account[]] {
   const { storing, controls, startedMs, members } = state;
@@ -18,14 +18,18 @@ export function clusterAccounts(state: ClusterState): [Account, ...Account[]] {
     ...(abandon && { abandon }),
     startedMs: storing?.firstStartedMs ?? startedMs,
   };
-  return [own, ...noteworthy(members.flatMap((member) => memberAccount(cluster, member)))];
+  const retried = retriedByResume(state);
+  const parts = members.flatMap((one) => memberAccount(cluster, one, retried.includes(one)));
+  return [own, ...noteworthy(parts)];
 }
 
-function memberAccount(cluster: string, member: Member): Account[] {
+function memberAccount(cluster: string, member: Member, isRetried: boolean): Account[] {
   const { spec, stage, report } = member;
   const { account, outage } = member.details;
   const subject = replicaWorkflowId({ cluster, member: spec.member });
-  const failed = (stage === 'failed' || stage === 'rolled-back') && ({ hasFailed: true } as const);
+  // A resume also goes to a failed migration that still runs.
+  const awaitsResume = isRetried || (stage === 'failed' && isOpen(member));
+  const failed = awaitsResume && ({ hasFailed: true } as const);
   if (stage === 'failed' && report?.outcome === 'abandoned' && !isAdopted(report))
     return [{ subject, holds: [], abandon: unknownAuthor, ...account, ...failed, ask: spec.host }];
   // Its workflow has failed, so only the machine knows whether the node is down.

@@ -71,6 +71,7 @@ import {
   goingBack,
   memberNamed,
   membersAt,
+  retriedByResume,
   showWait,
   unreadRollout,
   type ClusterRequests,
@@ -117,18 +118,14 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
         one.ordered.mayBePaused ||
         isWaitingPaused(one);
       sendToAll(state, stands, { order: 'resume', by, ...only });
-      // During a rollback, members that have rolled back stay so.
-      const back = goingBack(state);
+      const retried = retriedByResume(state);
       for (const member of membersAt(state, 'failed', 'rolled-back')) {
         if (only && hasOwnHold(member)) continue;
         // Its machine may have refused to finalize, and would refuse the same order again.
         if (state.signed !== undefined && member.report?.phase === 'soak') withdrawFinalize(member);
         // The storage that was adopted may be its target already.
         if (isAdopted(member.report)) requirePreflight(state);
-        const isLeftOpen = member.record.namesMigration === 'yes' && !isSpent(member.report);
-        const isInTheWay = isLeftOpen && !isOpen(member);
-        if (back.length > 0 && !back.includes(member) && !isInTheWay) continue;
-        continueMember(member);
+        if (retried.includes(member)) continueMember(member);
       }
     },
   },

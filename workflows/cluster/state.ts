@@ -23,7 +23,7 @@ import type { PendingRequest } from '../shared/requests.ts';
 import type { Storing } from '../shared/stored-run.ts';
 import type { WindowState } from '../shared/windows.ts';
 import { isGone } from './member/removal.ts';
-import { isMoved, isOpen, isRetrying, Member } from './members.ts';
+import { isMoved, isOpen, isRetrying, isSpent, Member } from './members.ts';
 import { Checks } from './parts/checks.ts';
 import { Controls, takePolicy } from './parts/controls.ts';
 import { Departed } from './parts/departed.ts';
@@ -266,6 +266,16 @@ export function movedCount(state: ClusterState): number {
 export function givenUpOf({ members }: ClusterState): { givenUp?: string[] } {
   const givenUp = members.filter((one) => isGone(one)).map(({ spec }) => spec.member);
   return givenUp.length === 0 ? {} : { givenUp };
+}
+
+/** During a rollback, members that have rolled back stay so. */
+export function retriedByResume(state: ClusterState): Member[] {
+  const back = goingBack(state);
+  return membersAt(state, 'failed', 'rolled-back').filter((member) => {
+    const isLeftOpen = member.record.namesMigration === 'yes' && !isSpent(member.report);
+    const isInTheWay = isLeftOpen && !isOpen(member);
+    return back.length === 0 || back.includes(member) || isInTheWay;
+  });
 }
 
 /** The member that has sent the report, unless that is outdated. */
