@@ -31,7 +31,9 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
       'quorumshift',
       '/srv/node /srv/quorumshift/bin/quorumshift.mjs',
     );
-    expect(await cluster.servers[0]?.run(onServer)).toMatch(/raft\.db.*vault\.db.*downtime/s);
+    // A new cluster gains too little for a restart, so no downtime is estimated.
+    const inspected = await cluster.servers[0]?.run(onServer);
+    expect(inspected).toMatch(/raft\.db.*vault\.db.*There is nothing to do/s);
 
     for (const words of [...wordsIn('Run it'), ...wordsIn('Change the log store instead')]) {
       const migrate = onTerminal(cluster, words);
