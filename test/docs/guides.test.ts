@@ -90,7 +90,8 @@ describe.skipIf(missing('temporal'))(
         if (i > 0) await terminate();
         expect(await shell(resume)).toMatch(/^0 continued fleet prod/);
         await fleet.untilCluster('kv', 'the soak', ({ waiting }) => waiting?.kind === 'soak');
-        expect(await shell(check)).toMatch(/^0 (?!.*interrupted).*n2 on m1: soaking/s);
+        // The guide says to repeat it: the cluster may know the soak from the record alone.
+        await expect.poll(() => shell(check)).toMatch(/^0 (?!.*interrupted).*n2 on m1: soaking/s);
       }
       expect(await shell(orphans)).toMatch(/^0 /);
     });
