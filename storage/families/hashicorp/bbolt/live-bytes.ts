@@ -2,6 +2,8 @@
  * Measures what any bbolt file would take after a rewrite, by reading every page in use. A sample
  * would miss a few large values, and Vault stores no list of free pages. The file may be in use: at
  * a page that has been reused since its parent was read, the walk continues from the newest root.
+ * A root has no parent to check it against. Only those of the top buckets, which are all that Vault
+ * and raft-boltdb have, are safe from reuse (frozen-file.ts).
  */
 import { hasCode } from '../../../../core/errors.ts';
 import type { DatabaseSpace } from '../../../external-database.ts';

@@ -194,8 +194,6 @@ describe.skipIf(missing('go'))('the size of a copy', () => {
     const before = await withBoltFile(files, path, liveBytes);
     let [reads, writing] = [0, Promise.resolve('')];
     const during = await withBoltFile(files, path, (file) => {
-      // The native addon would read past this handle.
-      Object.defineProperty(file.handle, 'descriptor', { value: undefined });
       const read = file.handle.read.bind(file.handle);
       file.handle.read = async (...args) => {
         const nth = (reads += 1);
@@ -206,6 +204,7 @@ describe.skipIf(missing('go'))('the size of a copy', () => {
       };
       return liveBytes(file);
     });
+    expect(reads).toBeGreaterThan(500);
     expect(during).toBeGreaterThan(before);
     expect(during).toBeLessThan(1.02 * (await withBoltFile(files, path, liveBytes)));
   });
