@@ -144,7 +144,7 @@ async function whyNoStorage(directory: string): Promise<string> {
   const parent = (await files.stat(server))?.kind === 'directory' ? server : directory;
   const copies = (await files.list(parent)).filter(isCopy).map((name) => join(parent, name));
   return copies.length === 0
-    ? 'has no Raft storage; name the server’s data directory, or give a storage URI'
+    ? 'has no Raft storage; name the server’s data directory, or give a storage URI. If this is that directory, check that its log’s disk is mounted'
     : `has only copies of a migration (${copies.join(', ')}), which may lack later writes; move nothing, and see "A disk or the records are lost" in docs/troubleshoot/migrate.md`;
 }
 

@@ -190,6 +190,16 @@ test('a kept copy that this user may not read is not offered for deletion', asyn
   expect(await measureKept([raft], usage)).toMatchObject([{ path: copy, neededBecause: 'ahead' }]);
 });
 
+test('names the disk as a cause if a data directory has no log', async () => {
+  const raft = await unpack('wal-vault-killed');
+  const away = join(await scratch(), 'wal');
+  await rename(join(raft, 'wal'), away);
+  await mkdir(join(raft, 'wal'));
+  expect(await said(dirname(raft))).toMatch(/^2 .*has no Raft storage.*disk is mounted/);
+  await rename(away, join(raft, 'wal'));
+  expect(await said(dirname(raft))).toMatch(/^0 wal:/);
+});
+
 test('refuses an ambiguous directory with the URIs, and a path without storage', async () => {
   const raft = await unpack('wal-consul-1.16-killed');
   await cp(join(await unpack('boltdb-never-voted'), 'raft.db'), join(raft, 'raft.db'));
