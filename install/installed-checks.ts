@@ -8,7 +8,7 @@ import { dirname, join, basename } from 'node:path';
 
 import { Obstacle, unchecked, type Warning } from '../activities/preflight/findings.ts';
 import { configPath, environmentPath, unitPath, type Role } from '../core/installed-paths.ts';
-import { quoted } from '../core/text/shell-word.ts';
+import { printedWord } from '../core/text/shell-word.ts';
 import { run } from './change-files.ts';
 import { variablesIn } from './environment-file.ts';
 import { mayAccess } from './run-as.ts';
@@ -103,13 +103,13 @@ export async function installedChecks(
   const secrets = Object.entries(variables).filter(([name]) => /_(PATH|FILE)$/.test(name));
   const credentials = [...needs.reads, ...secrets.map(([, path]) => path)];
   const reads = [...program, config, ...credentials];
-  if (await check('user', `useradd --system ${quoted(user)}`, () => idOf(user))) {
+  if (await check('user', `useradd --system ${printedWord(user)}`, () => idOf(user))) {
     await check('access', `Create it, and let ${user} use it.`, () =>
       requireAccess(user, { reads, writes }, credentials),
     );
     if (keyDir !== undefined) {
       const made = role === 'agent' ? 'key enroll' : 'key create';
-      const remedy = `Use the keys of "quorumshift ${made}", and run: chown -R ${quoted(user)} ${keyDir}`;
+      const remedy = `Use the keys of "quorumshift ${made}", and run: chown -R ${printedWord(user)} ${printedWord(keyDir)}`;
       await check('keys', remedy, () =>
         requireKeys({ role, user, host: needs.host }, join(root, keyDir)),
       );
@@ -163,7 +163,7 @@ async function requireAccess(
     const problem = `${user} cannot read ${path}`;
     if (!existsSync(path)) throw new Error(`${problem}, which does not exist`);
     const [who, file, copy] = [user, path, `/etc/quorumshift/${basename(path)}`].map((word) =>
-      quoted(word),
+      printedWord(word),
     );
     // Another user's file may be in use, and a private directory stays private.
     const remedy =

@@ -126,9 +126,12 @@ export interface KeptCopy {
   /**
    * Why it must stay. `ahead`: its log is not known to end within the server's. `no-log`: it has
    * lost its log. `other-files`: it has `otherFile`, which the server lacks (CUT-23).
+   * `unsound`: the server may not start on its own storage, for the reason in `doubt`. `in-use`: it
+   * has a file of the server's.
    */
-  readonly neededBecause: 'open' | 'ahead' | 'no-log' | 'other-files' | null;
+  readonly neededBecause: 'open' | 'ahead' | 'no-log' | 'other-files' | 'unsound' | 'in-use' | null;
   readonly otherFile?: string;
+  readonly doubt?: string;
 }
 
 export interface DiskUse {

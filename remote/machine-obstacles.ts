@@ -1,5 +1,5 @@
 /** Finds everything that a machine lacks, from the output of `inspectScript`. Pure. */
-import { quoted } from '../core/text/shell-word.ts';
+import { printedWord } from '../core/text/shell-word.ts';
 import type { Purpose } from './contract.ts';
 import { bytesText } from '../core/text/amount-text.ts';
 import { oneLine } from '../core/text/one-line.ts';
@@ -100,7 +100,7 @@ function isInUse(facts: string): boolean {
 function ofParents(facts: string): string[] {
   return openPaths(facts, 'owner').map(
     (path) =>
-      `${path} can be changed by other users, who could replace the agent that root runs; run "chown root ${quoted(path)}; chmod go-w ${quoted(path)}" there`,
+      `${path} can be changed by other users, who could replace the agent that root runs; run "chown root ${printedWord(path)}; chmod go-w ${printedWord(path)}" there`,
   );
 }
 

@@ -8,7 +8,7 @@ import pc from 'picocolors';
 import { ApiConnection, keyHeader, type ApiPlace } from '../../client/http/api-connection.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { countText } from '../../core/text/amount-text.ts';
-import { quoted } from '../../core/text/shell-word.ts';
+import { printedWord } from '../../core/text/shell-word.ts';
 import type { FleetView } from '../../core/view/fleet-view.ts';
 import { isFreePort } from '../../worker/dev/temporal-server.ts';
 import { clusters, fleet, machines, type DemoLayout } from '../demo/demo-layout.ts';
@@ -86,10 +86,10 @@ This tutorial does the same with hashicorp/raft: ${tutorial}
 
 Configurations and logs are in ${layout.root}. To run commands or examples in another shell:
 
-  alias quorumshift=${quoted(`node ${quoted(program)}`)}
+  alias quorumshift=${printedWord(`node ${printedWord(program)}`)}
   export QUORUMSHIFT_API=${url}
   export QUORUMSHIFT_API_TOKEN=${token}
-  export DATA_DIR=${quoted(layout.data(machines[0]))}
+  export DATA_DIR=${printedWord(layout.data(machines[0]))}
   quorumshift fleet status ${fleet}
 
 ${commandsText}

@@ -1,8 +1,8 @@
 /** Divides the space of a server's directory into its storage, the kept copies and other files. */
 import { join } from 'node:path';
 
-import { readRunning } from '../../activities/preflight/running-checks.ts';
 import type { KeptCopy } from '../../remote/contract.ts';
+import { readUnlessChanging } from '../../remote/machine/changing-files.ts';
 import { measureKept } from '../../remote/machine/kept-copies.ts';
 import { innerPaths } from '../../storage/binding/fences/in-place.ts';
 import type { DroppedSnapshot, Family, InstanceUris } from '../../storage/contracts.ts';
@@ -31,6 +31,8 @@ export interface DirectorySpace {
   /** Each of these files would make a migration refuse. */
   readonly strayFiles: readonly string[];
   readonly unreadable: readonly string[];
+  /** Present if a part could not be measured, because the server changed it during each read. */
+  readonly isIncomplete?: true;
 }
 
 interface Storage {
@@ -39,6 +41,8 @@ interface Storage {
   /** The directory that the operator has named. */
   readonly root: string;
 }
+
+type Measure = <Result>(read: () => Promise<Result>) => Promise<Result | undefined>;
 
 const leastListedBytes = 2 ** 20;
 const context = { files, skipsStrayFiles: true };
@@ -52,22 +56,32 @@ export async function directorySpace(
   // Each count leaves out what those before it have counted.
   const usage = new DiskUsage(files);
   const own = [directory, await real(directory), ...innerPaths(families, uris)];
-  const keptCopies = await measureKept(own.concat(family.externalSnapshot?.(uris) ?? []), usage);
+  const paths = own.concat(family.externalSnapshot?.(uris) ?? []);
+  const keptCopies = await measureKept(paths, usage, { families, uris });
+  const gaps: { isIncomplete?: true } = {};
+  const measured: Measure = async (read) => {
+    const found = await readUnlessChanging(paths, read);
+    if (found === null) gaps.isIncomplete = true;
+    return found?.result;
+  };
   const strays = (await measured(async () => family.otherFiles?.(uris, context)))?.strays ?? [];
   const strayFiles = strays
     .map(({ path }) => path)
     .filter((path) => !path.includes('.quorumshift-'));
   const others: Sized[] = [];
-  const countOthers = async (paths: readonly string[]): Promise<void> => {
-    for (const path of paths) others.push({ path, bytes: await usage.count(path) });
+  const countOthers = async (some: readonly string[]): Promise<void> => {
+    for (const path of some) others.push({ path, bytes: await usage.count(path) });
   };
   await countOthers(strayFiles);
-  const parts = (await partsOf(family, storage, usage)).filter(({ bytes }) => bytes > 0);
+  const parts = (await partsOf(family, storage, { usage, measured })).filter(
+    ({ bytes }) => bytes > 0,
+  );
   await countOthers([...(await files.list(root)).map((name) => join(root, name)), root]);
   const listed = others.filter(({ path, bytes }) => bytes >= leastListedBytes && path !== root);
   const otherFiles = [...listed, { path: root, bytes: bytesOf(others) - bytesOf(listed) }];
   const totalBytes = bytesOf([...parts, ...keptCopies, ...others]);
-  return { files: parts, keptCopies, otherFiles, totalBytes, strayFiles, unreadable: usage.denied };
+  const unreadable = usage.denied;
+  return { files: parts, keptCopies, otherFiles, totalBytes, strayFiles, unreadable, ...gaps };
 }
 
 export function bytesOf(parts: readonly Sized[]): number {
@@ -77,7 +91,7 @@ export function bytesOf(parts: readonly Sized[]): number {
 async function partsOf(
   family: Family,
   { uris, directory }: Storage,
-  usage: DiskUsage,
+  { usage, measured }: { readonly usage: DiskUsage; readonly measured: Measure },
 ): Promise<FileSpace[]> {
   const part = async (path: string, live = Infinity, refilled = 0): Promise<FileSpace> => {
     const bytes = await usage.count(await real(path));
@@ -115,9 +129,3 @@ async function partsOf(
 }
 
 const real = (path: string): Promise<string> => files.realPath(path).catch(() => path);
-
-async function measured<Result>(read: () => Promise<Result>): Promise<Result> {
-  const result = await readRunning(read);
-  if (result instanceof Error) throw result.cause;
-  return result;
-}

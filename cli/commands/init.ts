@@ -6,7 +6,7 @@ import { join, resolve } from 'node:path';
 import { fail } from '../../core/errors.ts';
 import { isName } from '../../core/ids.ts';
 import { programs, type LogStore, type ProgramName } from '../../core/raft/programs.ts';
-import { quoted } from '../../core/text/shell-word.ts';
+import { printedWord } from '../../core/text/shell-word.ts';
 import { changeFiles } from '../../install/change-files.ts';
 import { askCluster } from '../../remote/ask-cluster.ts';
 import { serverAccessSchema, type ServerAccess } from '../../schemas/agent-config.ts';
@@ -108,14 +108,14 @@ function summary(setup: ClusterSetup, dir: string): string {
 /** A rollout stops no server that the quorum needs, which in a group of one or two is every one. */
 function planCommands(setup: ClusterSetup, dir: string): string[] {
   const { cluster, to, machines } = setup;
-  const file = (name: string) => quoted(join(dir, name));
+  const file = (name: string) => printedWord(join(dir, name));
   if (machines.length > 2) {
     return [
       `  quorumshift cluster plan ${cluster} --inventory ${file('inventory.yaml')} --policy ${file('policy.yaml')}`,
     ];
   }
   const commands = machines.map(({ member, raftDir, from = setup.from }) => {
-    const uri = (store: LogStore) => quoted(uriOf(setup, store, raftDir));
+    const uri = (store: LogStore) => printedWord(uriOf(setup, store, raftDir));
     const goal = from === to ? '--compact' : `--target ${uri(to)}`;
     return `  quorumshift plan ${cluster}/${member} --host ${member} --source ${uri(from)} ${goal} --finalize manual`;
   });

@@ -24,6 +24,9 @@ import { bytesOf, directorySpace, type DirectorySpace } from './directory-space.
 /** A smaller lasting gain is not worth a restart. bbolt grows its file by this size at a time. */
 const leastGains = ['10%', 16 * 2 ** 20];
 
+const incompleteText =
+  'More may be reclaimable, because the server changed a file during each read. Run this again.';
+
 /** The file by which each family is recognized. The first two are in the Raft directory. */
 const marks = {
   boltdb: 'raft.db',
@@ -57,6 +60,9 @@ export async function inspectDirectory(
       : null;
 
   const downtime = downtimeText({ mode: 'stopped', bytes: space.usedBytes }, null);
+  const idle = all.isIncomplete
+    ? []
+    : [`There is nothing ${keptCopies.length > 0 ? 'else ' : ''}to do: ${futility}.`];
   const lines = [
     oneLine(uri),
     spaceTable(all, reclaimableBytes),
@@ -73,8 +79,9 @@ export async function inspectDirectory(
       ? [`Migrations have kept ${bytesText(bytesOf(keptCopies))}, which no compaction frees.`]
       : []),
     ...deletionLines(keptCopies),
+    ...(all.isIncomplete ? [incompleteText] : []),
     ...(next === null
-      ? [`There is nothing ${keptCopies.length > 0 ? 'else ' : ''}to do: ${futility}.`]
+      ? idle
       : [
           `A compaction stops one server at a time, with ${downtime} for this one.`,
           `next: ${next}`,

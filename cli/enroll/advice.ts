@@ -2,7 +2,7 @@
 import { resolve } from 'node:path';
 
 import type { DeclaredCluster, DeclaredMember } from '../../control/inventory/inventory-file.ts';
-import { quoted } from '../../core/text/shell-word.ts';
+import { printedWord } from '../../core/text/shell-word.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { inPackage } from '../setup/role-files.ts';
 import { isSame, type EnrollOptions, type Run, type WantedCluster } from './plan.ts';
@@ -16,7 +16,7 @@ function lackingVariables({ options, control }: Run): string[] {
     QUORUMSHIFT_KEY_DIR: control.keyDir,
   };
   return Object.entries(needed).flatMap(([name, value]) =>
-    value === undefined || process.env[name] === value ? [] : `${name}=${quoted(value)}`,
+    value === undefined || process.env[name] === value ? [] : `${name}=${printedWord(value)}`,
   );
 }
 
@@ -25,7 +25,7 @@ export function weeklyCommand(run: Run, { canTransfer }: WantedCluster): string 
   return [
     ...lackingVariables(run),
     `quorumshift schedule create ${`weekly-${cluster}`.slice(0, 64)} --fleet ${cluster} --clusters ${cluster} --follow-inventory`,
-    `--cron '0 3 * * sun' --policy ${quoted(inPackage('examples/rollout/compaction.yaml'))}`,
+    `--cron '0 3 * * sun' --policy ${printedWord(inPackage('examples/rollout/compaction.yaml'))}`,
     ...(canTransfer ? [] : ['--allow stop-leader']),
   ].join(' ');
 }

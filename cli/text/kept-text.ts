@@ -1,6 +1,6 @@
 /** What to do with the copies that migrations have kept, for `inspect` and `migrate`. */
 import { oneLine } from '../../core/text/one-line.ts';
-import { quoted } from '../../core/text/shell-word.ts';
+import { printedWord } from '../../core/text/shell-word.ts';
 import type { KeptCopy } from '../../remote/contract.ts';
 
 const reasons = {
@@ -12,7 +12,16 @@ const reasons = {
 /** @param copies those of one server */
 export function deletionLines(copies: readonly KeptCopy[]): string[] {
   if (copies.length === 0) return [];
-  for (const { path, neededBecause, otherFile = path } of copies) {
+  const used = copies.filter(({ neededBecause }) => neededBecause === 'in-use');
+  for (const { path, neededBecause, otherFile = path, doubt = '' } of [...used, ...copies]) {
+    if (neededBecause === 'in-use')
+      return [
+        `Delete no kept copy, because the server uses a file in ${oneLine(path)}, through a link, a mount or an open file. See "Clean up" in docs/operate/compaction.md.`,
+      ];
+    if (neededBecause === 'unsound')
+      return [
+        `Delete no kept copy, because the server may not start on its own storage: ${oneLine(doubt)}. See "Clean up" in docs/operate/compaction.md.`,
+      ];
     if (neededBecause === 'other-files')
       return [
         `Delete no kept copy yet, because ${oneLine(otherFile)} may exist nowhere else: the server lacks that file, or has another version. Move it away first.`,
@@ -25,6 +34,6 @@ export function deletionLines(copies: readonly KeptCopy[]): string[] {
   }
   return [
     'If the server is healthy, and you have accepted no loss of writes, delete the kept copies:',
-    `  sudo rm -r ${oneLine(copies.map(({ path }) => quoted(path)).join(' '))}`,
+    `  sudo rm -r ${copies.map(({ path }) => printedWord(path)).join(' ')}`,
   ];
 }

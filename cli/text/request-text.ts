@@ -5,7 +5,7 @@ import { migrateLauncher } from '../../core/migrate-launcher.ts';
 import { holdText } from '../../core/migration/holds.ts';
 import { resumedTexts } from '../../core/situation/sentences.ts';
 import { oneLine } from '../../core/text/one-line.ts';
-import { quoted } from '../../core/text/shell-word.ts';
+import { printedWord } from '../../core/text/shell-word.ts';
 import { commandName } from '../../core/view/run-view.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import { launcherConfig } from '../migrate/text/advice.ts';
@@ -35,7 +35,7 @@ export function actionsLine(actions: readonly string[]): string {
 export function recoverCommand(replica: ReplicaName, config?: string, option = ''): string {
   const program = launcherConfig() === undefined ? 'quorumshift' : migrateLauncher;
   const usual = launcherConfig() ?? defaultConfigFile;
-  const places = config === undefined || config === usual ? [] : ['--config', quoted(config)];
+  const places = config === undefined || config === usual ? [] : ['--config', printedWord(config)];
   const words = [program, 'recover', replicaText(replica), option, ...places];
   return words.filter((word) => word !== '').join(' ');
 }

@@ -69,9 +69,17 @@ export function wrapAtWords(text: string, columns: number | undefined): string {
     /^(?:next|safe:|see:) +\S*quorumshift /.test(stripVTControlCharacters(line));
   return text
     .split('\n')
+    .map((line) => line.replaceAll(quotedWord, (word) => word.replaceAll(' ', keptSpace)))
     .flatMap((line) => (isCommand(line) ? line : wrapLine(line, width, true)))
-    .join('\n');
+    .join('\n')
+    .replaceAll(keptSpace, ' ');
 }
+
+/** A break inside a shell's quotes would change the word. */
+const quotedWord = /(?<=^|[ =])(?:'[^']*'|\\')+/g;
+
+/** A character for private use, which is one column wide. */
+const keptSpace = '\u{F8FE}';
 
 /** Wraps the text if the stream is a terminal, and otherwise leaves it unchanged. */
 export function forOutput(

@@ -1,5 +1,5 @@
 /** Whether a member has left its group's Raft configuration, or was rebuilt (ROLL-9). Pure. */
-import { quoted } from '../text/shell-word.ts';
+import { printedWord } from '../text/shell-word.ts';
 import { hasVaultApi, programs } from './programs.ts';
 import { withDeclaredViews } from './declared-views.ts';
 import type { SeenMember } from './quorum.ts';
@@ -69,7 +69,7 @@ export function deadVoterText(given: readonly SeenMember[], raftId: string): str
     .flatMap(({ raft }) => raft?.members ?? [])
     .filter((peer) => peer.raftId === raftId && peer.voter);
   if (listed.length === 0 || listed.some(({ healthy }) => healthy === true)) return null;
-  return `${title} still counts ${raftId} as a voter (start its machine, or if that is gone for good, run "${command} operator raft remove-peer ${quoted(raftId)}")`;
+  return `${title} still counts ${raftId} as a voter (start its machine, or if that is gone for good, run "${command} operator raft remove-peer ${printedWord(raftId)}")`;
 }
 
 /**

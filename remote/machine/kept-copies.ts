@@ -1,6 +1,6 @@
 /** Finds what migrations have moved aside. */
 import { existsSync } from 'node:fs';
-import { readdir, realpath } from 'node:fs/promises';
+import { readdir } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
 
 import { readRunning } from '../../activities/preflight/running-checks.ts';
@@ -14,6 +14,7 @@ import type { DiskUsage } from '../../storage/files/disk-usage.ts';
 import { nodeFileLayer as files } from '../../storage/files/node-file-layer.ts';
 import { isSameContent } from '../../storage/side-files.ts';
 import type { KeptCopy } from '../contract.ts';
+import { copiesInUse, startDoubt, type OwnStorage } from './own-storage.ts';
 
 export async function keptBeside(path: string): Promise<string[]> {
   const names = await readdir(dirname(path)).catch(() => []);
@@ -35,36 +36,69 @@ export async function keptCopies(
   return [...new Set(found)].filter((path) => !/\.(json|lock)$/.test(path)).toSorted();
 }
 
+/** The tags under which a migration parks a copy, and the names by which it deletes one. */
+const copyName =
+  /\.quorumshift-(retired-[\w-]+|[\w-]+-(source|target|(target|again)-\d+_\d+_\d+|(reversal|found)-\d+_\d+))(\.trash-[\w-]+)?$/;
+
 /**
  * Measures the copies beside these paths of one replica, and judges them without its record.
  * @param paths the first is that of the log in use
+ * @param storage by default, the BoltDB or WAL store that is there
  */
-export async function measureKept(paths: readonly string[], usage: DiskUsage): Promise<KeptCopy[]> {
+export async function measureKept(
+  paths: readonly string[],
+  usage: DiskUsage,
+  storage: OwnStorage = storageAt(paths[0] ?? ''),
+): Promise<KeptCopy[]> {
   const beside = [...new Set((await Promise.all(paths.map(keptBeside))).flat())].toSorted();
   // A migration keeps this marker from its first step to its last (CUT-13).
   const isOpen = beside.some((path) => path.endsWith('-location'));
-  const used = await reachedFrom(paths);
-  const copies: string[] = [];
-  for (const path of beside.filter(
-    (one) => !/(\.json|\.lock|\.tmp|-location|-guards|-host)$/.test(one),
-  )) {
-    const real = await realpath(path).catch(() => path);
-    if (!used.some((one) => `${one}/`.startsWith(`${real}/`))) copies.push(path);
-  }
+  const copies = beside.filter(
+    (path) => copyName.test(path) && paths.includes(path.replace(copyName, '')),
+  );
+  if (copies.length === 0) return [];
   const [inUse = ''] = paths;
-  const ofAll = isOpen ? 'open' : (await mayBeAhead(copies, inUse)) ? 'ahead' : null;
+  const used = await copiesInUse(copies, paths);
+  const ofAll = isOpen ? open : await needOfAll({ ...storage, paths, copies });
   const measured: KeptCopy[] = [];
   for (const path of copies) {
+    if (used.includes(path)) {
+      // Its space counts as the server's.
+      measured.push({ path, bytes: 0, neededBecause: isOpen ? 'open' : 'in-use' });
+      continue;
+    }
     const deniedBefore = usage.denied.length;
     const bytes = await usage.count(path);
     const isDenied = usage.denied.length > deniedBefore;
-    const neededBecause =
-      ofAll ?? (isDenied ? 'ahead' : (await hasLostLog(path, inUse)) ? 'no-log' : null);
-    const otherFile = neededBecause === null ? await fileOnlyIn(path, inUse) : undefined;
-    if (otherFile === undefined) measured.push({ path, bytes, neededBecause });
-    else measured.push({ path, bytes, neededBecause: 'other-files', otherFile });
+    measured.push({ path, bytes, ...(ofAll ?? (isDenied ? ahead : await needOf(path, inUse))) });
   }
   return measured;
+}
+
+type Need = Omit<KeptCopy, 'path' | 'bytes'>;
+
+const open: Need = { neededBecause: 'open' };
+const ahead: Need = { neededBecause: 'ahead' };
+
+async function needOfAll(question: Parameters<typeof startDoubt>[0]): Promise<Need | null> {
+  const doubt = await startDoubt(question);
+  if (doubt !== null) return { neededBecause: 'unsound', doubt };
+  return (await mayBeAhead(question.copies, question.paths[0] ?? '')) ? ahead : null;
+}
+
+async function needOf(copy: string, inUse: string): Promise<Need> {
+  if (await hasLostLog(copy, inUse)) return { neededBecause: 'no-log' };
+  const otherFile = await fileOnlyIn(copy, inUse);
+  return otherFile === undefined
+    ? { neededBecause: null }
+    : { neededBecause: 'other-files', otherFile };
+}
+
+function storageAt(raftDir: string): OwnStorage {
+  const families = defaultFamilies();
+  const options = existsSync(join(dirname(raftDir), 'vault.db')) ? '?snapshots=external' : '';
+  const uris = families.expand(`${storeAt(raftDir) ?? 'boltdb'}://${raftDir}${options}`);
+  return { families, uris };
 }
 
 /** A stray file of the copy, or a side file that the server does not have with that content. */
@@ -80,15 +114,6 @@ function otherFilesAt(raftDir: string): Promise<OtherFiles> {
   const families = defaultFamilies();
   const uris = families.expand(`${storeAt(raftDir) ?? 'boltdb'}://${raftDir}`);
   return otherFilesOf({ files, families }, uris);
-}
-
-/** A repair by hand may have linked the storage, or a part of it, to a former copy. */
-async function reachedFrom(paths: readonly string[]): Promise<string[]> {
-  const all = [...paths];
-  for (const path of paths)
-    for (const name of await readdir(path).catch(() => []))
-      if (!name.includes('.quorumshift-')) all.push(join(path, name));
-  return Promise.all(all.map((path) => realpath(path).catch(() => path)));
 }
 
 /** The server's own directory may have been wiped or restored since the migration. */

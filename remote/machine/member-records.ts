@@ -28,13 +28,14 @@ export function diskUse(rollout: ClusterRollout): Promise<DiskUse[]> {
   return ofOwnMembers(rollout, async (context, { member, source, target }) => {
     const replica = { cluster: rollout.cluster, member };
     const record = await recordStore(context, { replica }).read();
-    const paths = [record?.primary.uris ?? source, source, target ?? source]
-      .flatMap((uris) => ownPaths(context.families, uris))
+    const uris = record?.primary.uris ?? source;
+    const paths = [uris, source, target ?? source]
+      .flatMap((one) => ownPaths(context.families, one))
       .concat(context.config.replicas[replicaText(replica)]?.vaultDb ?? []);
     const usage = new DiskUsage(context.files);
     let bytesOnDisk = 0;
     for (const path of paths) bytesOnDisk += await usage.count(path);
-    const keptCopies = await measureKept(paths, usage);
+    const keptCopies = await measureKept(paths, usage, { families: context.families, uris });
     for (const { bytes } of keptCopies) bytesOnDisk += bytes;
     return { member, bytesOnDisk, keptCopies };
   });

@@ -1,9 +1,21 @@
 /** `inspect` with a plain path, on directories that real programs wrote. */
 import { execFileSync } from 'node:child_process';
-import { cp, link, mkdir, rename, rm, stat, symlink, utimes, writeFile } from 'node:fs/promises';
+import { futimesSync } from 'node:fs';
+import {
+  cp,
+  link,
+  mkdir,
+  open,
+  rename,
+  rm,
+  stat,
+  symlink,
+  utimes,
+  writeFile,
+} from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 
 import { measureKept } from '../../remote/machine/kept-copies.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
@@ -163,7 +175,10 @@ test('gives the command that deletes the kept copies, unless one may be needed',
   expect(await said(data)).toMatch(/^(?!.*rm -r).*entries that the server lacks/s);
   await rm(raft, { recursive: true });
   await symlink(`${raft}.quorumshift-m1-target`, raft);
-  expect(await figures(data)).toMatchObject({ keptCopies: [{ path: paths[0] }] });
+  expect(await figures(data)).toMatchObject({
+    totalBytes: du(data),
+    keptCopies: [{ neededBecause: null }, { neededBecause: 'in-use' }],
+  });
   await rm(raft);
   await rename(`${raft}.lost`, raft);
 
@@ -177,7 +192,7 @@ test('a kept copy’s snapshot stays if both it and the server have lost their l
   const copy = `${raft}.quorumshift-m1-source`;
   await cp(raft, copy, { recursive: true });
   const measured = await measureKept([raft], new DiskUsage(files));
-  expect(measured).toMatchObject([{ path: copy, neededBecause: 'no-log' }]);
+  expect(measured).toMatchObject([{ path: copy, neededBecause: 'unsound' }]);
 });
 
 test('a kept copy that this user may not read is not offered for deletion', async () => {
@@ -188,6 +203,25 @@ test('a kept copy that this user may not read is not offered for deletion', asyn
   const denial = Object.assign(new Error('denied'), { code: 'EACCES' });
   const usage = new DiskUsage({ ...files, list: () => Promise.reject(denial) });
   expect(await measureKept([raft], usage)).toMatchObject([{ path: copy, neededBecause: 'ahead' }]);
+});
+
+test('calls a file damaged only if nothing writes to it', async () => {
+  const raft = await unpack('boltdb-nomad-1.11-killed');
+  const log = await open(join(raft, 'raft.db'), 'r+');
+  onTestFinished(() => log.close());
+  // Both meta pages stay, and point at pages that are no longer theirs.
+  await log.write(Buffer.alloc((await log.stat()).size - 8192, 0xff), 0, undefined, 8192);
+  expect(await said(raft)).toContain('data.corrupt');
+
+  let [isWriting, seconds] = [true, 1];
+  const write = (): void => {
+    if (!isWriting) return;
+    futimesSync(log.fd, 0, (seconds += 1));
+    setImmediate(write);
+  };
+  write();
+  const text = await said(raft).finally(() => (isWriting = false));
+  expect(text).toMatch(/^0 (?!.*(damaged|corrupt|nothing to do)).*during each read/s);
 });
 
 test('names the disk as a cause if a data directory has no log', async () => {

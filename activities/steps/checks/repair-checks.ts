@@ -5,7 +5,7 @@
 import { fail, type QuorumshiftError } from '../../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../../core/ids.ts';
 import { onMachine } from '../../../core/text/advice.ts';
-import { quoted } from '../../../core/text/shell-word.ts';
+import { printedWord } from '../../../core/text/shell-word.ts';
 import { ownPaths } from '../../../storage/binding/fences/parking.ts';
 import { isFile, pendingRecovery } from '../../../storage/binding/locations/changed-storage.ts';
 import { readMarking, unlessFailing } from '../../../storage/binding/locations/location-marker.ts';
@@ -29,7 +29,9 @@ export function adoptionOffer({ context, migration }: Inspection): string {
 }
 
 function adoptCommand({ config }: AgentContext, replica: ReplicaName): string {
-  const command = onMachine(`adopt ${replicaText(replica)} --state-dir ${quoted(config.stateDir)}`);
+  const command = onMachine(
+    `adopt ${replicaText(replica)} --state-dir ${printedWord(config.stateDir)}`,
+  );
   return `${command[ownReader()]} on machine ${config.host}`;
 }
 

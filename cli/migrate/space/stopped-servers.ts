@@ -6,6 +6,7 @@ import type { Log } from '../../../core/log.ts';
 import { hasVaultApi, type ProgramName } from '../../../core/raft/programs.ts';
 import { bytesText } from '../../../core/text/amount-text.ts';
 import { oneLine } from '../../../core/text/one-line.ts';
+import { printedWord } from '../../../core/text/shell-word.ts';
 import type { Job } from '../../../remote/contract.ts';
 import type { DiskQuestion, FullDisk } from '../../../remote/full-disk.ts';
 import type { Link } from '../../../remote/link.ts';
@@ -227,6 +228,6 @@ function nextStep(disk: FullDisk): string {
   if (!isWorthTrim(disk)) return 'free some space there, or enlarge the disk';
   const again = 'run this command with "--allow trim-source" to trim and start it';
   return disk.isRunning
-    ? `if it no longer serves, run "systemctl stop ${oneLine(disk.unit)}" there, and then ${again}`
+    ? `if it no longer serves, run "systemctl stop ${printedWord(disk.unit)}" there, and then ${again}`
     : again;
 }
