@@ -41,6 +41,8 @@ export interface RunAnswers {
   readonly reported?: Account | undefined;
   /** Null if the store does not know the run. */
   readonly stored?: StoredFacts | null | 'silent' | undefined;
+  /** The holds that the store keeps for it, because no workflow took them. */
+  readonly kept?: readonly Hold[] | undefined;
   /** A migration's machine. */
   readonly record?: RecordedFacts | 'silent' | undefined;
 }

@@ -2,37 +2,18 @@
  * The situation of a run, its parents and its parts (OPS-16). Every status, `orphans`, the answer
  * to `resume`, the API's check of the role and the notifications take it from here. Pure.
  */
-import { holdId, isInherited, type Authored, type Hold } from '../migration/holds.ts';
-import {
-  abandonOf,
-  answered,
-  causeOf,
-  isLeftBy,
-  isRunning,
-  type Account,
-  type Cause,
-  type RunAnswers,
-} from './answers.ts';
-import { resumeCommand, subjectText, type ResumeForm } from './commands.ts';
+import { answered, type Account, type Cause, type RunAnswers } from './answers.ts';
+import { subjectText } from './commands.ts';
+import { continuesByItself, nextResume, whyApproval, type NextResume } from './next-resume.ts';
+import { isAbove, treeOf, type Run, type StandingHold } from './run-tree.ts';
+
+export { isAbove, type NextResume, type StandingHold };
 
 export interface Answers {
   /** The workflow id of the run that was asked about. */
   readonly subject: string;
   /** That run, and those of one rollout that are above, below or beside it. */
   readonly runs: readonly RunAnswers[];
-}
-
-export interface StandingHold extends Authored {
-  readonly subject: string;
-  readonly kind: Hold['kind'] | 'abandoned';
-  readonly id: string;
-}
-
-export interface NextResume extends ResumeForm {
-  readonly subject: string;
-  readonly command: string;
-  /** Why it needs the role `approve`; null if `operate` is enough (AUTH-1). */
-  readonly approval: string | null;
 }
 
 export interface Situation {
@@ -69,28 +50,24 @@ export interface Resumed extends Pick<Situation, 'holds' | 'down' | 'unchecked' 
   readonly lifted: readonly StandingHold[];
 }
 
-export function situationOf({ subject, runs: given }: Answers): Situation {
-  const runs = given.toSorted((a, b) => depthOf(a.subject) - depthOf(b.subject));
-  const run = runs.find((one) => one.subject === subject) ?? { subject };
-  const parts = runs.filter((one) => isAbove(subject, one.subject));
-  const above = runs.filter((one) => isAbove(one.subject, subject));
-  const [own, shown] = [
-    [run, ...parts],
-    [...above, run, ...parts],
-  ];
-  const names = (holds: (one: RunAnswers) => boolean): string[] =>
-    own.filter(holds).map((one) => subjectText(one.subject));
+export function situationOf({ subject, runs }: Answers): Situation {
+  const run = treeOf(subject, runs);
+  const withParts = [run, ...run.parts];
+  const fromTop = [...run.parents, ...withParts];
   return {
     subject,
-    runs: [run, ...above, ...parts].flatMap(stateOf),
-    startedMs: startedMsOf(run),
-    down: names(isDown),
-    unchecked: names((one) => isUnchecked(runs, one)),
-    store: shown.map(doubtOfStore).find((doubt) => doubt !== null) ?? null,
-    holds: [...shown.flatMap(standingAbandon), ...shown.flatMap((one) => holdsOf(runs, one))],
-    automatic: own.flatMap((one) => automaticOf(runs, one)),
-    next: resumeOf(runs, run) ?? resumeOfPart(runs, run, parts),
-    approval: approvalOf(runs, run),
+    runs: [run, ...run.parents, ...run.parts].flatMap(stateOf),
+    startedMs: startedMsOf(run.answers),
+    down: withParts.filter(isDown).map(nameOf),
+    unchecked: withParts.filter(isUnchecked).map(nameOf),
+    store: fromTop.map(doubtOfStore).find((doubt) => doubt !== null) ?? null,
+    holds: [
+      ...fromTop.flatMap(({ abandon }) => abandon ?? []),
+      ...fromTop.flatMap(({ holds }) => holds),
+    ],
+    automatic: withParts.flatMap(automaticOf),
+    next: nextResume(run),
+    approval: whyApproval(run),
   };
 }
 
@@ -101,41 +78,21 @@ export function ownSituation([own = { subject: '' }, ...parts]: readonly Account
   return situationOf({ subject, runs: [{ subject, own }, ...reported] });
 }
 
-type Runs = readonly RunAnswers[];
-
-function depthOf(subject: string): number {
-  return ['fleet', 'cluster', 'replica'].indexOf(subject.slice(0, subject.indexOf('/')));
+function nameOf({ subject }: Run): string {
+  return subjectText(subject);
 }
 
-/** Whether the second of two runs of one rollout is a part of the first. */
-export function isAbove(parent: string, part: string): boolean {
-  if (parent.startsWith('fleet/')) return part !== parent;
-  return parent.startsWith('cluster/') && part.startsWith(`replica/${parent.slice(8)}/`);
+function isMigration({ subject }: Run): boolean {
+  return subject.startsWith('replica/');
 }
 
-/** The run, and then each rollout above it that still steers it. */
-function lineOf(runs: Runs, run: RunAnswers): RunAnswers[] {
-  const parent = runs.findLast((one) => isAbove(one.subject, run.subject));
-  if (parent === undefined) return [run];
-  const cause = causeOf(parent);
-  const steers = isRunning(parent) || (cause !== null && !isLeftBy(cause, run));
-  return steers ? [run, ...lineOf(runs, parent)] : [run];
-}
-
-/** The outermost run that gets a workflow when this one continues, and its running parent. */
-function continuedWith(runs: Runs, run: RunAnswers): [RunAnswers, RunAnswers | undefined] {
-  const line = lineOf(runs, run);
-  const at = line.findIndex(isRunning);
-  return [(at === -1 ? line.at(-1) : line[at - 1]) ?? run, line[at]];
-}
-
-function stateOf(run: RunAnswers): Situation['runs'] {
-  const { subject, workflow, record } = run;
-  const cause = causeOf(run);
+/** Empty for a run that no source knows, such as a member that has not begun. */
+function stateOf({ subject, cause, isRunning, answers }: Run): Situation['runs'] {
   if (cause !== null) return [{ subject, state: 'interrupted', cause }];
-  const isUnknown = workflow === null && answered(record)?.migration !== 'ended';
-  if (isUnknown && answered(run.stored) === undefined) return [];
-  return [{ subject, state: isRunning(run) ? 'running' : 'ended', cause }];
+  const { workflow, record, stored } = answers;
+  const isKnown =
+    workflow !== null || answered(record)?.migration === 'ended' || answered(stored) !== undefined;
+  return isKnown ? [{ subject, state: isRunning ? 'running' : 'ended', cause }] : [];
 }
 
 function startedMsOf({ own, stored, record, reported }: RunAnswers): number | null {
@@ -143,111 +100,43 @@ function startedMsOf({ own, stored, record, reported }: RunAnswers): number | nu
   return own?.startedMs ?? first ?? reported?.startedMs ?? null;
 }
 
-function isDown(run: RunAnswers): boolean {
-  const said = isRunning(run) ? (run.own ?? run.reported) : undefined;
-  return (answered(run.record) ?? said)?.isDown === true;
+/** The machine knows best. A workflow's account counts only while that workflow runs. */
+function isDown({ isRunning, answers: { record, own, reported } }: Run): boolean {
+  const account = isRunning ? (own ?? reported) : undefined;
+  return (answered(record) ?? account)?.isDown === true;
 }
 
-function isUnchecked(runs: Runs, run: RunAnswers): boolean {
-  const { subject, record, stored, own, reported, workflow } = run;
-  if (subject.startsWith('replica/')) return record === 'silent';
-  if (runs.some((one) => isAbove(subject, one.subject))) return false;
-  if (workflow === undefined) return (own ?? reported)?.holds === undefined;
-  return causeOf(run) !== null && answered(stored) === undefined;
+/** A migration whose agent has not answered, or a rollout whose members no source has named. */
+function isUnchecked(run: Run): boolean {
+  const { record, stored, own, reported, workflow } = run.answers;
+  if (isMigration(run)) return record === 'silent';
+  if (run.parts.length > 0) return false;
+  const isOnlyReported = workflow === undefined;
+  if (isOnlyReported) return (own ?? reported)?.holds === undefined;
+  return run.cause !== null && answered(stored) === undefined;
 }
 
-/** A migration's pause is stored on its machine. */
-function doubtOfStore(run: RunAnswers): Situation['store'] {
-  const { subject, stored } = run;
-  if (subject.startsWith('replica/') || causeOf(run) === null) return null;
-  if (stored === 'silent') return stored;
+/** Only an interrupted rollout depends on the store. A migration's pause is on its machine. */
+function doubtOfStore(run: Run): Situation['store'] {
+  if (isMigration(run) || run.cause === null) return null;
+  const { stored } = run.answers;
+  if (stored === 'silent') return 'silent';
   return stored === null || stored?.isRestored === true ? 'restored' : null;
 }
 
-function standingAbandon(run: RunAnswers): StandingHold[] {
-  const abandon = abandonOf(run);
-  return abandon === undefined ? [] : [standing(run, { ...abandon, kind: 'abandoned' })];
+function automaticOf(run: Run): Situation['automatic'] {
+  const { subject, cause, answers } = run;
+  if (continuesByItself(run)) return [{ subject, action: 'continue' }];
+  if (awaitsRescue(run)) return [{ subject, action: 'rescue' }];
+  const { start } = answers.own ?? answers.reported ?? {};
+  const hasFailedToStart = cause === null && start !== undefined && isDown(run);
+  return hasFailedToStart ? [{ subject, action: `start-${start}` }] : [];
 }
 
-function standing(run: RunAnswers, hold: Omit<StandingHold, 'subject' | 'id'>): StandingHold {
-  return { ...hold, subject: run.subject, id: holdId(hold) };
-}
-
-function knownHolds(run: RunAnswers): readonly Hold[] {
-  if (!isRunning(run) && causeOf(run) === null) return [];
-  const [recorded, stored] = [answered(run.record)?.holds, answered(run.stored)?.holds];
-  const said = run.own?.holds ?? (run.workflow === undefined ? run.reported?.holds : undefined);
-  // A single migration comes back with a pause that either of the two has.
-  if (said === undefined && recorded?.length === 0) return stored ?? [];
-  return said ?? recorded ?? stored ?? run.reported?.holds ?? [];
-}
-
-/** A pause that a rollout has passed on counts as the run's own once that rollout is gone. */
-function holdsOf(runs: Runs, run: RunAnswers): StandingHold[] {
-  return knownHolds(run)
-    .filter((hold) => !isInherited(hold) || lineOf(runs, run).length === 1)
-    .map((hold) => standing(run, hold));
-}
-
-function automaticOf(runs: Runs, run: RunAnswers): Situation['automatic'] {
-  const { subject, own, reported } = run;
-  const isInterrupted = causeOf(run) !== null;
-  if (isInterrupted && resumeOf(runs, run) === null) return [{ subject, action: 'continue' }];
-  const steering = isInterrupted ? run : lineOf(runs, run)[1];
-  const cause = steering === undefined ? null : causeOf(steering);
+/** A stopped node starts again if its migration or its rollout has no workflow (AVAIL-6). */
+function awaitsRescue({ cause, steeredBy, answers }: Run): boolean {
+  const ofRollout = steeredBy?.cause ?? null;
   // A running member of an abandoned rollout waits for its own operators instead.
-  const isAlone = isInterrupted || (cause !== null && cause !== 'abandoned');
-  if (isAlone && answered(run.record)?.awaitsRescue) return [{ subject, action: 'rescue' }];
-  if (isInterrupted) return [];
-  const { start } = own ?? reported ?? {};
-  return start !== undefined && isDown(run) ? [{ subject, action: `start-${start}` }] : [];
-}
-
-/** The resume that the run itself waits for. */
-function resumeOf(runs: Runs, run: RunAnswers): NextResume | null {
-  const line = lineOf(runs, run);
-  if (causeOf(run) !== null) {
-    const [outermost, parent] = continuedWith(runs, run);
-    const isAsked = parent === undefined || outermost.reported?.hasFailed === true;
-    const own = isAsked ? resume(runs, run, { ifInterrupted: true }) : null;
-    return (parent && resumeOf(runs, parent)) ?? own;
-  }
-  const held = line.findLast((one) => holdsOf(runs, one).length > 0);
-  // Its rollout is not held, but has not taken back the pause that it passed on.
-  const next = held ?? line[line.findIndex((one) => knownHolds(one).length === 0)];
-  if (next === undefined || (next === run && held === undefined)) return null;
-  if (!isRunning(next)) return resumeOf(runs, next);
-  return resume(runs, next, { lift: holdsOf(runs, next).map(({ id }) => id) });
-}
-
-/** A failure that nobody holds comes before the pause of another part. */
-function resumeOfPart(runs: Runs, run: RunAnswers, parts: Runs): NextResume | null {
-  const stuck = parts.find((one) => causeOf(one) !== null && resumeOf(runs, one) !== null);
-  if (stuck !== undefined) return resumeOf(runs, stuck);
-  const held = parts.filter((one) => holdsOf(runs, one).length > 0);
-  const isFree = ({ subject }: RunAnswers): boolean =>
-    held.every(
-      ({ subject: other }) =>
-        other !== subject && !isAbove(other, subject) && !isAbove(subject, other),
-    );
-  if (held[0] === undefined) return null;
-  const hasFailure = parts.some((one) => one.reported?.hasFailed === true && isFree(one));
-  return hasFailure ? resume(runs, run, { lift: [] }) : resumeOf(runs, held[0]);
-}
-
-function resume(runs: Runs, run: RunAnswers, form: ResumeForm): NextResume {
-  const { subject } = run;
-  const command = resumeCommand(subject, form);
-  return { subject, ...form, command, approval: approvalOf(runs, run) };
-}
-
-/** Any resume starts the abandoned parts of its run again. */
-function approvalOf(runs: Runs, run: RunAnswers): string | null {
-  const [outermost] = continuedWith(runs, run);
-  if (abandonOf(outermost) !== undefined || abandonOf(run) !== undefined) return 'it was abandoned';
-  const parts = runs.filter((one) => isAbove(outermost.subject, one.subject));
-  if (parts.some((one) => abandonOf(one) !== undefined)) return 'a part of it was abandoned';
-  const stored = answered(outermost.stored);
-  const isKnown = causeOf(outermost) === null || (stored !== undefined && !stored.isRestored);
-  return isKnown ? null : 'the control store does not show that nobody abandoned it';
+  const isAlone = cause !== null || (ofRollout !== null && ofRollout !== 'abandoned');
+  return isAlone && answered(answers.record)?.awaitsRescue === true;
 }

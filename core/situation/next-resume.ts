@@ -1,0 +1,102 @@
+/**
+ * Chooses the resume that a run needs, and the role for it. Each function is one case of
+ * docs/operate/resume.md. Pure.
+ */
+import { answered } from './answers.ts';
+import { resumeCommand, type ResumeForm } from './commands.ts';
+import type { Run } from './run-tree.ts';
+
+export interface NextResume extends ResumeForm {
+  readonly subject: string;
+  readonly command: string;
+  /** Why it needs the role `approve`; null if `operate` is enough (AUTH-1). */
+  readonly approval: string | null;
+}
+
+/** A resume, and the run that it is sent to. */
+interface Resume extends ResumeForm {
+  readonly run: Run;
+}
+
+/** What the run itself waits for comes before what its parts wait for. */
+export function nextResume(run: Run): NextResume | null {
+  const found = resumeFor(run) ?? resumeForPart(run);
+  if (found === null) return null;
+  const { run: target, ...form } = found;
+  const { subject } = target;
+  return { subject, ...form, command: resumeCommand(subject, form), approval: whyApproval(target) };
+}
+
+/** Whether an interrupted run gets a new workflow from its running parent, without a request. */
+export function continuesByItself(run: Run): boolean {
+  return run.cause !== null && resumeFor(run) === null;
+}
+
+function resumeFor(run: Run): Resume | null {
+  return run.cause === null ? toLift(run) : toContinue(run);
+}
+
+/** An interrupted run continues together with its interrupted parents. */
+function toContinue(run: Run): Resume | null {
+  const continueIt = { run, ifInterrupted: true };
+  const outermost = outermostInterrupted(run);
+  const runningParent = outermost.steeredBy;
+  if (runningParent === null) return continueIt;
+  // A parent that is held starts no part again.
+  const ofParent = resumeFor(runningParent);
+  if (ofParent !== null) return ofParent;
+  // A running parent starts a lost part again by itself, but a failed part only on request.
+  return outermost.answers.reported?.hasFailed === true ? continueIt : null;
+}
+
+/** The run for which a workflow is started when this one continues. */
+function outermostInterrupted(run: Run): Run {
+  const parent = run.steeredBy;
+  return run.isRunning || parent === null || parent.isRunning ? run : outermostInterrupted(parent);
+}
+
+/** A pause or a stop is lifted where it was requested, and the outermost one first. */
+function toLift(run: Run): Resume | null {
+  const target = outermostHeld(run) ?? parentWithLeftoverPause(run);
+  if (target === null) return null;
+  // Only a workflow can lift a hold, so an interrupted run continues first.
+  if (!target.isRunning) return resumeFor(target);
+  return { run: target, lift: target.holds.map(({ id }) => id) };
+}
+
+function outermostHeld(run: Run): Run | null {
+  const above = run.steeredBy && outermostHeld(run.steeredBy);
+  return above ?? (run.holds.length > 0 ? run : null);
+}
+
+/** A parent that is no longer paused, but has not taken back the pause that it passed on. */
+function parentWithLeftoverPause({ isPaused, steeredBy: parent }: Run): Run | null {
+  if (!isPaused || parent === null) return null;
+  return parent.isPaused ? parentWithLeftoverPause(parent) : parent;
+}
+
+/** An interrupted part comes first, then a failure that nobody holds, and then a part's pause. */
+function resumeForPart(run: Run): Resume | null {
+  const stuck = run.parts.find((part) => part.cause !== null && !continuesByItself(part));
+  if (stuck !== undefined) return resumeFor(stuck);
+  const held = run.parts.filter(({ holds }) => holds.length > 0);
+  if (held[0] === undefined) return null;
+  return hasFailureBesides(run, held) ? { run, lift: [] } : resumeFor(held[0]);
+}
+
+/** Whether a part has failed that is neither held, nor above or below a part that is. */
+function hasFailureBesides(run: Run, held: readonly Run[]): boolean {
+  const affected = new Set(held.flatMap((part) => [...part.parents, part, ...part.parts]));
+  return run.parts.some((part) => part.answers.reported?.hasFailed === true && !affected.has(part));
+}
+
+/** Any resume starts the abandoned parts of its run again, which needs the role `approve`. */
+export function whyApproval(run: Run): string | null {
+  const outermost = outermostInterrupted(run);
+  if (outermost.abandon !== null || run.abandon !== null) return 'it was abandoned';
+  if (outermost.parts.some(({ abandon }) => abandon !== null)) return 'a part of it was abandoned';
+  if (outermost.cause === null) return null;
+  const stored = answered(outermost.answers.stored);
+  const knowsEveryAbandon = stored !== undefined && stored.isRestored !== true;
+  return knowsEveryAbandon ? null : 'the control store does not show that nobody abandoned it';
+}
