@@ -48,7 +48,16 @@ import {
 const histories = resolve('test/histories');
 const releasedHistories = join(histories, 'released');
 /** The commits whose histories today's code must replay. Each has a folder. */
-const releases = ['c969efc', '0764423', 'c10f6d8', '8c2715e', '3cb28c4', '30e71aa', 'ed9a809'];
+const releases = [
+  'c969efc',
+  '0764423',
+  'c10f6d8',
+  '8c2715e',
+  '3cb28c4',
+  '30e71aa',
+  'ed9a809',
+  '6556c2c',
+];
 const update = process.env['QUORUMSHIFT_UPDATE_GOLDEN'] === '1' && !missing('temporal');
 
 /** How each recorded migration goes. */
@@ -233,7 +242,9 @@ describe('the workflow of today', () => {
 
   test.each(releases)('replays the histories that %s wrote', async (release) => {
     const types = await replay(historiesIn(join(histories, release)), await workflowBundle());
-    expect(types.size).toBe({ '3cb28c4': 15, '30e71aa': 15, ed9a809: 17 }[release] ?? 14);
+    expect(types.size).toBe(
+      { '3cb28c4': 15, '30e71aa': 15, ed9a809: 17, '6556c2c': 17 }[release] ?? 14,
+    );
   });
 
   test('replays a choice of rollback with all its reasons and remedies reworded', async () => {

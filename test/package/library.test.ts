@@ -92,19 +92,22 @@ describe('an installed package', () => {
     expect(await installed.run(['moved.js'])).toEqual({ code: 0, output: `${moved.length}\n` });
   });
 
-  test('has every function, class and constant of 0.12.0 at its path', async () => {
-    const released: Record<string, string[]> = JSON.parse(
-      gunzipSync(await readFile('test/golden/exports-ed9a809.json.gz')).toString('utf8'),
-    );
-    const lines = Object.entries(released).map(([path, names], i) => {
-      const renamed = names.map((name) => `${name} as ${name}_${i}`);
-      return `export { ${renamed.join()} } from 'quorumshift/dist/${path}.js';`;
-    });
-    const ofRocksDb = 'node_modules/quorumshift/dist/storage/families/rocksdb';
-    const errors = await installed.compile('released', lines.join('\n'));
-    // The types of RocksDB's binding are ours, and are not installed.
-    expect(errors.filter((error) => !error.startsWith(`${ofRocksDb}/`))).toEqual([]);
-  });
+  test.for(['ed9a809', '6556c2c'])(
+    'has every function, class and constant of %s at its path',
+    async (release) => {
+      const released: Record<string, string[]> = JSON.parse(
+        gunzipSync(await readFile(`test/golden/exports-${release}.json.gz`)).toString('utf8'),
+      );
+      const lines = Object.entries(released).map(([path, names], i) => {
+        const renamed = names.map((name) => `${name} as ${name}_${i}`);
+        return `export { ${renamed.join()} } from 'quorumshift/dist/${path}.js';`;
+      });
+      const ofRocksDb = 'node_modules/quorumshift/dist/storage/families/rocksdb';
+      const errors = await installed.compile('released', lines.join('\n'));
+      // The types of RocksDB's binding are ours, and are not installed.
+      expect(errors.filter((error) => !error.startsWith(`${ofRocksDb}/`))).toEqual([]);
+    },
+  );
 
   test('runs a program that is started by its path in an earlier release', async () => {
     const directory = join(installed.root, 'digested');

@@ -1,6 +1,7 @@
 /**
- * The workflows of 30e71aa (1) and ed9a809 (2) wrote these states in the simulator, each with the
- * action that it then chose. They hold one for each action and stage that was reached.
+ * The workflows of 30e71aa (1), ed9a809 (2) and 6556c2c (3) wrote these states in the simulator,
+ * each with the action that it then chose. They hold one for each action and stage that was
+ * reached.
  */
 import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
@@ -26,10 +27,14 @@ interface Written {
   readonly action: object;
 }
 
-const written = [1, 2]
-  .map((version) => gunzipSync(readFileSync(`test/golden/workflows/state-${version}.jsonl.gz`)))
-  .flatMap((bytes) => bytes.toString().trim().split('\n'))
-  .map((line) => JSON.parse(line) as Written);
+function writtenAs(version: number): Written[] {
+  const bytes = gunzipSync(readFileSync(`test/golden/workflows/state-${version}.jsonl.gz`));
+  const lines = bytes.toString().trim().split('\n');
+  return lines.map((line) => JSON.parse(line) as Written);
+}
+
+/** These have no `ruleSets` yet. */
+const written = [1, 2].flatMap(writtenAs);
 
 function expectSameDecisions<State extends { readonly ruleSets: object }>(
   kind: string,
@@ -39,12 +44,14 @@ function expectSameDecisions<State extends { readonly ruleSets: object }>(
     readonly invariants: Invariants<State>;
   },
 ): void {
-  const rows = written.filter((row) => row.kind === kind);
+  const rows = [...written, ...writtenAs(3)].filter((row) => row.kind === kind);
   expect(rows.length).toBeGreaterThan(10);
   for (const { state, nowMs, action } of rows) {
     const converted = given.convert(state, nowMs);
     // As while that release's history is replayed.
-    const later = { '0.12.0': Reflect.get(state, 'isUnattended') === true, '0.13.0': false };
+    const own = Reflect.get(state, 'ruleSets') as object | undefined;
+    const isUnattended = Reflect.get(state, 'isUnattended') === true;
+    const later = { '0.12.0': isUnattended, '0.13.0': false, '0.14.0': false, ...own };
     const present = { ...converted, ruleSets: { '0.6.0': true, ...converted.ruleSets, ...later } };
     expect(present).toMatchObject({ version: kind === 'replica' ? 2 : 3 });
     expect(brokenInvariants(given.invariants, present)).toEqual([]);

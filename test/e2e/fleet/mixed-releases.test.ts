@@ -23,12 +23,19 @@ describe.skipIf(missing('temporal') || !isLong)('by QUORUMSHIFT_LONG=1: two rele
   afterEach(async () => environment?.close());
 
   test.each(
-    ['d4c7126', '0764423', 'c10f6d8', '8c2715e', '3cb28c4', '30e71aa', 'ed9a809'].flatMap(
-      (release) => [
-        { release, old: 'agents', upgraded: ['control', 'cli'] },
-        { release, old: 'a control worker', upgraded: machines },
-      ],
-    ),
+    [
+      'd4c7126',
+      '0764423',
+      'c10f6d8',
+      '8c2715e',
+      '3cb28c4',
+      '30e71aa',
+      'ed9a809',
+      '6556c2c',
+    ].flatMap((release) => [
+      { release, old: 'agents', upgraded: ['control', 'cli'] },
+      { release, old: 'a control worker', upgraded: machines },
+    ]),
   )('$old of $release: a migration, a cluster and a fleet', long, async ({ release, upgraded }) => {
     const earlier = await earlierRelease(release);
     const today = new Set<string>();
