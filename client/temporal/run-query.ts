@@ -18,10 +18,10 @@ const mostFailures = 3;
 /** The pause before a query is repeated. */
 const pauseMs = 100;
 
-/** The argument of a query to a closed run, whose last events will never get a workflow task. */
+/** Tells a control worker before 0.14.0 that the run's last events will never get a task. */
 export const runIsClosed = 'run-is-closed';
 
-/** Whether workflows/shared/early-events.ts has failed the query, so that it should be repeated. */
+/** Whether worker/temporal/early-queries.ts has failed the query, so that it should be repeated. */
 export function isEarlyQuery(message: string): boolean {
   return message.includes(markers.earlyQuery);
 }

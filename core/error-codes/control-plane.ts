@@ -14,6 +14,12 @@ export const controlPlaneErrors = {
     remedy:
       'Start it ("quorumshift dev"), or set TEMPORAL_ADDRESS and TEMPORAL_NAMESPACE. "quorumshift status --local <replica>" works without Temporal.',
   },
+  'worker.failed': {
+    ...away,
+    message: 'The worker of {queue} has stopped: {reason}',
+    remedy:
+      'Check that Temporal has the namespace and accepts the credentials ("quorumshift doctor"). An agent then reconnects, and a unit restarts its process. Start any other process again.',
+  },
   'demo.failed': {
     ...refused,
     message: 'The demo cannot continue: {reason}',

@@ -12,15 +12,19 @@ import { replicaWorkflowId } from '../../core/ids.ts';
 import { quiet } from '../../core/log.ts';
 import { releasedWorkflows } from '../../worker/control/released-workflows.ts';
 import { workflowBundle } from '../../worker/control/workflow-bundle.ts';
+import { createWorker } from '../../worker/temporal/create-worker.ts';
 import { connectClient } from '../../worker/temporal/temporal-connection.ts';
 import { installRuntime } from '../../worker/temporal/temporal-runtime.ts';
 import type { LeaseStatus } from '../../workflows/messages.ts';
+import { eventually } from '../e2e/support/eventually.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { missing } from '../setup/toolchain.ts';
 import { PollGate } from './poll-gate.ts';
 
 /** The test delivers each task by hand, which a busy machine drags past a client's usual limit. */
 const withinMs = 60_000;
+
+const workflowTaskTimeout = '5s';
 
 /** The lock of a group, which notes the workflow's time when it is granted. */
 async function idleLock(bundle: { readonly code: string }) {
@@ -32,12 +36,17 @@ async function idleLock(bundle: { readonly code: string }) {
   const gate = new PollGate(target.address);
   const connection = await NativeConnection.connect({ address: await gate.listen() });
   const taskQueue = randomUUID();
-  const worker = await Worker.create({ connection, namespace, taskQueue, workflowBundle: bundle });
+  const worker = await createWorker({ connection, namespace, taskQueue, workflowBundle: bundle });
   const running = worker.run();
   const replica = { cluster: taskQueue, member: 'n1' };
   const workflowId = replicaWorkflowId(replica);
   const args = [{ group: 'kv' }];
-  const handle = await client.workflow.start('groupLease', { workflowId, taskQueue, args });
+  const handle = await client.workflow.start('groupLease', {
+    workflowId,
+    taskQueue,
+    args,
+    workflowTaskTimeout,
+  });
   onTestFinished(async () => {
     gate.open();
     worker.shutdown();
@@ -65,7 +74,24 @@ async function idleLock(bundle: { readonly code: string }) {
     gate.open();
   };
   const status = () => queryRun<LeaseStatus>(client, { workflowId, name: 'leaseStatus', withinMs });
-  return { target, replica, handle, overtakeQuery, status };
+  /** The test takes the signal's task, as a worker that freezes would. */
+  const loseTask = async () => void (await poll());
+  const timeTaskOut = async () => {
+    await loseTask();
+    await eventually('the task has timed out', async () => {
+      const { events } = await handle.fetchHistory();
+      return events?.some((event) => event.workflowTaskTimedOutEventAttributes) === true;
+    });
+  };
+  /** When the lock was granted, according to a replay. */
+  const grantedMs = () =>
+    eventually('the task of the signal', async () => {
+      const events = (await handle.fetchHistory()).events ?? [];
+      const completed = events.flatMap((event) => event.workflowTaskCompletedEventAttributes ?? []);
+      const time = events[Number(completed[1]?.startedEventId) - 1]?.eventTime;
+      return time && Number(time.seconds) * 1000 + Math.floor(Number(time.nanos) / 1e6);
+    });
+  return { target, replica, handle, overtakeQuery, status, loseTask, timeTaskOut, grantedMs };
 }
 
 describe.skipIf(missing('temporal'))('a query that brings a signal before its task', () => {
@@ -73,14 +99,20 @@ describe.skipIf(missing('temporal'))('a query that brings a signal before its ta
     ['today', workflowBundle],
     ['earlier releases', releasedWorkflows],
   ])('is repeated, and the code of %s sees the time that a replay sees', async (_, bundle) => {
-    const { handle, overtakeQuery, status } = await idleLock(await bundle());
+    const { overtakeQuery, status, grantedMs } = await idleLock(await bundle());
     const [answer] = await Promise.all([status(), overtakeQuery()]);
-
-    const events = (await handle.fetchHistory()).events ?? [];
-    const time = events.filter((event) => event.workflowTaskStartedEventAttributes)[1]?.eventTime;
-    const startedMs = Number(time?.seconds) * 1000 + Math.floor(Number(time?.nanos) / 1e6);
     expect(answer.unanswered).toBeNull();
-    expect(answer.status?.holders.map(({ sinceMs }) => sinceMs)).toEqual([startedMs]);
+    expect(answer.status?.holders.map(({ sinceMs }) => sinceMs)).toEqual([await grantedMs()]);
+  });
+
+  test.each([
+    ['has timed out', 'timeTaskOut'],
+    ['is running, and times out later', 'loseTask'],
+  ] as const)('leaves no trace if an attempt of that task %s', async (_, fault) => {
+    const lock = await idleLock(await workflowBundle());
+    const [answer] = await Promise.all([lock.status(), lock.overtakeQuery(lock[fault])]);
+    expect(answer.unanswered).toBeNull();
+    expect(answer.status?.holders.map(({ sinceMs }) => sinceMs)).toEqual([await lock.grantedMs()]);
   });
 
   test('is answered if the run was terminated before that task', async () => {
@@ -95,6 +127,46 @@ describe.skipIf(missing('temporal'))('a query that brings a signal before its ta
     expect(report).toBeNull();
   });
 });
+
+test.skipIf(missing('temporal'))(
+  'a new worker answers for a run whose last task had no commands',
+  async () => {
+    installRuntime(quiet);
+    const target = await sharedTemporal();
+    const client = await connectClient(target);
+    const connection = await NativeConnection.connect({ address: target.address });
+    onTestFinished(() =>
+      Promise.all([client.connection.close(), connection.close()]).then(() => {}),
+    );
+    const taskQueue = randomUUID();
+    const options = {
+      connection,
+      namespace: target.namespace,
+      taskQueue,
+      workflowBundle: await workflowBundle(),
+    };
+    const handle = await client.workflow.start('groupLease', {
+      workflowId: taskQueue,
+      taskQueue,
+      args: [{ group: 'kv' }],
+    });
+    await (
+      await createWorker(options)
+    ).runUntil(async () => {
+      await handle.query('leaseStatus');
+      await handle.signal('unknown');
+      await eventually('the history ends with a completed task', async () => {
+        const { events } = await handle.fetchHistory();
+        return Boolean(events?.at(-1)?.workflowTaskCompletedEventAttributes);
+      });
+    });
+    // Without a second try, as Temporal's own tools ask.
+    const status = await (
+      await createWorker(options)
+    ).runUntil(handle.query<LeaseStatus>('leaseStatus'));
+    expect(status.holders).toEqual([]);
+  },
+);
 
 test('a run replays whose tasks have the same time, as after the clock was set back', async () => {
   installRuntime(quiet);

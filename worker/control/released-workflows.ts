@@ -3,8 +3,6 @@ import { readFile } from 'node:fs/promises';
 import { promisify } from 'node:util';
 import { brotliDecompress } from 'node:zlib';
 
-import { interceptors } from '../../workflows/shared/early-events.ts';
-
 /** Stored beside the sources, not in `dist/`, because it is not built. */
 const file = new URL('../../../worker/released/workflows.js.br', import.meta.url);
 
@@ -12,10 +10,7 @@ const file = new URL('../../../worker/released/workflows.js.br', import.meta.url
 const name = 'released-workflows.js';
 
 export async function releasedWorkflows(): Promise<{ readonly code: string }> {
-  const frozen = (await promisify(brotliDecompress)(await readFile(file))).toString();
-  // The file was built without interceptors. The SDK calls this hook for each run.
-  const hook = `() => [{ interceptors: ${interceptors.toString()} }]`;
-  const code = `${frozen}\n__TEMPORAL__.importInterceptors = ${hook};`;
+  const code = (await promisify(brotliDecompress)(await readFile(file))).toString();
   return { code: `${code}\n//# sourceMappingURL=data:application/json;base64,${sourceMap(code)}` };
 }
 

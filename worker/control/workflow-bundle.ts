@@ -50,9 +50,8 @@ async function madeBefore(madeOf: string): Promise<Bundle | null> {
 async function bundle(): Promise<string> {
   const workflowsPath = join(program, 'workflows', 'index.js');
   const preloadModules = [join(program, 'workflows', 'shared', 'no-promise-stacks.js')];
-  const workflowInterceptorModules = [join(program, 'workflows', 'shared', 'early-events.js')];
   const logger = sdkLogger(processLog('build', 'text'));
-  const options = { workflowsPath, preloadModules, workflowInterceptorModules, logger };
+  const options = { workflowsPath, preloadModules, logger };
   return (await bundleWorkflowCode(options)).code;
 }
 
