@@ -1,7 +1,7 @@
-/** Lets a service start before Temporal and PostgreSQL do. */
+/** Lets a service start before Temporal and PostgreSQL do, and outlast them. */
 import { setTimeout as delay } from 'node:timers/promises';
 
-import { hasCode } from '../core/errors.ts';
+import { hasCode, messageOf } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 
 const againMs = 2_000;
@@ -21,4 +21,18 @@ export async function untilAvailable<Started>(
       said = error.message;
     }
   }
+}
+
+/** Repeats `work` after any error, and logs each reason once. @returns false if it was aborted */
+export async function untilDone(
+  { log, signal }: { readonly log: Log; readonly signal: AbortSignal },
+  work: () => Promise<void>,
+): Promise<boolean> {
+  for (let said = ''; await delay(againMs, true, { signal }).catch(() => false);) {
+    const reason = await work().then(() => null, messageOf);
+    if (reason === null) return true;
+    if (reason !== said) log(`waiting: ${reason}`, {}, 'warn');
+    said = reason;
+  }
+  return false;
 }

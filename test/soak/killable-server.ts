@@ -14,12 +14,13 @@ export class KillableServer {
   #server: TemporalServer;
   #databases = 0;
 
-  static async start(bin: string): Promise<KillableServer> {
+  static async start(bin: string, namespace = 'default'): Promise<KillableServer> {
     const directory = await makeServerDirectory();
     const server = await startTemporalServer({
       bin,
       dbFile: join(directory, 'temporal-0.db'),
       port: await freePort(),
+      namespace,
     });
     return new KillableServer({ bin, directory, server });
   }
@@ -32,19 +33,26 @@ export class KillableServer {
     this.namespace = given.server.namespace;
   }
 
+  get pid(): number {
+    return this.#server.pid;
+  }
+
   /** kill -9, then waits for the end. */
   async kill(): Promise<void> {
     await this.#server.kill();
   }
 
   /** On the same port; with an emptied database it knows nothing of what was. */
-  async restart(options: { readonly emptied: boolean }): Promise<void> {
+  async restart(options: {
+    readonly emptied: boolean;
+    readonly namespace?: string;
+  }): Promise<void> {
     if (options.emptied) this.#databases += 1;
     this.#server = await startTemporalServer({
       bin: this.#bin,
       dbFile: join(this.#directory, `temporal-${this.#databases}.db`),
       port: Number(this.address.split(':').at(-1)),
-      namespace: this.namespace,
+      namespace: options.namespace ?? this.namespace,
     });
   }
 

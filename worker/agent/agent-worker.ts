@@ -8,7 +8,7 @@ import { agentPoller, hostControlTaskQueue, hostTaskQueue } from '../../core/ids
 import { createWorker } from '../temporal/create-worker.ts';
 import { drain } from '../temporal/drain.ts';
 import { connectClient } from '../temporal/temporal-connection.ts';
-import { runWorker } from '../temporal/worker-connection.ts';
+import { runWorkers } from '../temporal/worker-connection.ts';
 import { guardedControlActivities, guardedHostActivities } from './orders/guarded-activities.ts';
 import { failOrphanedAttempts } from './report-orphans.ts';
 
@@ -43,8 +43,11 @@ export async function createAgentWorkers(options: {
 }): Promise<AgentWorkers> {
   const { connection, namespace, context } = options;
   const client = await connectClient(options);
-  await failOrphanedAttempts(client, context.config.stateDir, options.endedBefore);
-  await client.connection.close();
+  try {
+    await failOrphanedAttempts(client, context.config.stateDir, options.endedBefore);
+  } finally {
+    await client.connection.close();
+  }
   const shared = {
     connection,
     namespace,
@@ -68,11 +71,14 @@ export async function createAgentWorkers(options: {
     taskQueue: hostControlTaskQueue(context.config.host),
     activities: guardedControlActivities(context),
     maxConcurrentActivityTaskExecutions: concurrentControl,
+  }).catch((error: unknown) => {
+    // Only a worker that has run releases its connection.
+    work.run().catch(() => {});
+    drain(work);
+    throw error;
   });
   return {
-    run: async () => {
-      await Promise.all([runWorker(work), runWorker(control)]);
-    },
+    run: () => runWorkers([work, control]),
     shutdown: () => {
       drain(work);
       drain(control);

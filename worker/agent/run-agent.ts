@@ -1,4 +1,7 @@
 /** The agent as a process: its workers, from the first connection to the last step. */
+import type { NativeConnection } from '@temporalio/worker';
+
+import { messageOf } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
 import { markers } from '../../core/text/frozen-texts.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
@@ -6,7 +9,7 @@ import { serveHealth, type Listen } from '../health-server.ts';
 import { watchForSilence } from '../recovery/rescue-watch.ts';
 import type { TemporalTarget } from '../temporal/temporal-connection.ts';
 import { connectWorker } from '../temporal/worker-connection.ts';
-import { untilAvailable } from '../until-available.ts';
+import { untilAvailable, untilDone } from '../until-available.ts';
 import { agentMetrics } from './agent-metrics.ts';
 import { createAgentWorkers } from './agent-worker.ts';
 import { agentContext } from './configured-agent.ts';
@@ -31,7 +34,7 @@ export interface AgentRun {
 }
 
 /**
- * Resolves once it has drained.
+ * Resolves once it has drained. If a worker fails, it reconnects for as long as that takes.
  * @param onReady is called when the agent is ready, with a function that stops it
  */
 export async function runAgent(run: AgentRun, onReady: (stop: () => void) => void): Promise<void> {
@@ -44,22 +47,43 @@ export async function runAgent(run: AgentRun, onReady: (stop: () => void) => voi
   void watchForSilence(context);
   const endRenewal = run.borrowsToken === true ? null : renewTokens(config, log);
   const health = await serveHealth(run);
-  const connection = await untilAvailable(run, () => connectWorker(target, log, health?.sdkPort));
+  let connection = await untilAvailable(run, () => connectWorker(target, log, health?.sdkPort));
   const ends = await beginRun(stateDir);
   const many = ends < manyEnds ? null : endsText(host, ends, run.endedBefore ?? 'see its log');
   if (many !== null && run.endedBefore === undefined) log(many, {}, 'error');
-  const workers = await createAgentWorkers({
-    ...target,
-    connection,
-    context,
-    ...(many !== null && { endedBefore: many }),
-  });
-  health?.watch({ connection, namespace: target.namespace, metrics: () => agentMetrics(context) });
+  const workersOn = async (made: NativeConnection, endedBefore: string | null) => {
+    const given = { ...target, connection: made, context };
+    const created = await createAgentWorkers({ ...given, ...(endedBefore && { endedBefore }) });
+    health?.watch({ ...given, metrics: () => agentMetrics(context) });
+    return created;
+  };
+  let workers = await workersOn(connection, many);
+  const stopped = new AbortController();
+  const { signal } = stopped;
+  /** The old connection is closed last, or the SDK would give up the port of its metrics. */
+  const reconnect = async (): Promise<void> => {
+    const old = connection;
+    connection = await connectWorker(target, log);
+    // A worker that could not drain still holds it.
+    await old.close().catch(() => {});
+    workers = await workersOn(connection, 'the agent has reconnected');
+    log('the agent has reconnected');
+  };
   log(`agent ${context.agentId} of machine ${host}${markers.ready}`);
-  onReady(() => workers.shutdown());
-  await workers.run();
+  onReady(() => {
+    stopped.abort();
+    workers.shutdown();
+  });
+  // A restart would begin the wait for each rescue again (AVAIL-6).
+  do {
+    const running = workers.run();
+    if (signal.aborted) workers.shutdown();
+    const failure = await running.then(() => null, messageOf);
+    if (failure === null) break;
+    log(`${failure}; reconnecting`, { code: 'worker.failed' }, 'error');
+  } while (await untilDone({ log, signal }, reconnect));
   endRenewal?.();
   health?.close();
-  await connection.close();
+  await connection.close().catch(() => {});
   await endRun(stateDir);
 }

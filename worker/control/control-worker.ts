@@ -17,7 +17,7 @@ import type { Log } from '../../core/log.ts';
 import { createWorker } from '../temporal/create-worker.ts';
 import { drain } from '../temporal/drain.ts';
 import { connectClient } from '../temporal/temporal-connection.ts';
-import { runWorker } from '../temporal/worker-connection.ts';
+import { runWorkers } from '../temporal/worker-connection.ts';
 import { moveSchedules } from './move-schedules.ts';
 import { releasedWorkflows } from './released-workflows.ts';
 import { workflowBundle } from './workflow-bundle.ts';
@@ -101,15 +101,12 @@ export async function createControlWorker(options: {
   const shutdown = () => workers.forEach(drain);
   return {
     run: async () => {
-      const runs = workers.map(runWorker);
+      const running = runWorkers(workers);
       const stopMoving = moveSchedules(options);
       try {
-        await Promise.all(runs);
+        await running;
       } finally {
-        // If one worker fails, the other is stopped too.
-        shutdown();
         stopMoving();
-        await Promise.allSettled(runs);
         await client?.connection.close();
       }
     },

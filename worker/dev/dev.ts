@@ -99,7 +99,8 @@ async function startWorkers(server: RunningServer, options: DevOptions): Promise
     log,
   });
   const agent = options.agent === false ? null : await startAgent(server, options);
-  const ended = Promise.all([control.run(), store.run()]).then(() => {});
+  const runs = [control.run(), store.run()];
+  const ended = Promise.all(runs).then(() => {});
   const endedOrFailed = Promise.race([ended, server.failed]);
   // Its user may have something else to start first.
   endedOrFailed.catch(() => {});
@@ -113,8 +114,9 @@ async function startWorkers(server: RunningServer, options: DevOptions): Promise
       control.shutdown();
       store.shutdown();
       await agent?.stop();
-      await ended.catch(() => {});
-      await connection.close();
+      await Promise.allSettled(runs);
+      // A worker that could not drain still holds it.
+      await connection.close().catch(() => {});
     },
   };
 }

@@ -7,8 +7,11 @@ import { NativeConnection, type Worker } from '@temporalio/worker';
 
 import { messageOf } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
+import { withTimeLimit } from '../../core/time/time-limit.ts';
 import { presentCertificates } from './certificates.ts';
 import { connectConfig } from './connect-config.ts';
+import { drainWithinMs } from './create-worker.ts';
+import { drain } from './drain.ts';
 import { requireListening } from './require-listening.ts';
 import { connectClient, unavailable, type TemporalTarget } from './temporal-connection.ts';
 import { installRuntime } from './temporal-runtime.ts';
@@ -66,7 +69,23 @@ export async function runWorker(worker: Worker): Promise<void> {
     await worker.run();
   } finally {
     ended.abort();
-    await (await followed)?.close();
+    // A worker that could not drain still holds it.
+    await (await followed)?.close().catch(() => {});
+  }
+}
+
+/**
+ * Runs the workers until all have drained. If one fails, the others are stopped too.
+ * @throws `worker.failed`
+ */
+export async function runWorkers(workers: readonly Worker[]): Promise<void> {
+  const runs = workers.map(runWorker);
+  try {
+    await Promise.all(runs);
+  } catch (error) {
+    workers.forEach(drain);
+    await withTimeLimit(Promise.allSettled(runs), drainWithinMs, () => null);
+    throw error;
   }
 }
 

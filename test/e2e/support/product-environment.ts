@@ -72,12 +72,21 @@ export abstract class ProductEnvironment {
     await this.#processes.kill(name);
   }
 
+  signal(name: string, signal: NodeJS.Signals): void {
+    this.#processes.signal(name, signal);
+  }
+
+  /** Null while the process runs. */
+  exitCode(name: string): number | null {
+    return this.#processes.exitCode(name);
+  }
+
   /** Kills all launched processes at once. */
   async killAll(): Promise<void> {
     await this.#processes.killAll();
   }
 
-  protected hasPrinted(text: string): boolean {
+  hasPrinted(text: string): boolean {
     return this.#processes.hasPrinted(text);
   }
 

@@ -50,6 +50,11 @@ export class ReadyProcesses {
     this.#processes.get(name)?.kill(signal);
   }
 
+  /** Null while it runs. */
+  exitCode(name: string): number | null {
+    return this.#processes.get(name)?.exitCode ?? null;
+  }
+
   async killAll(): Promise<void> {
     await Promise.all([...this.#processes.keys()].map((name) => this.kill(name)));
   }
