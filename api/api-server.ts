@@ -43,6 +43,8 @@ export interface ApiServerOptions {
   readonly perMinute: number;
   /** Has the key with which the server signs the starts and decisions that it has authorized. */
   readonly keyDir?: string | undefined;
+  /** Receives its log, in a command whose standard output is for people. */
+  readonly logFile?: string | undefined;
 }
 
 /** A route of the server, as listed for the test of roles. */
@@ -61,7 +63,7 @@ export interface ApiServer {
 export async function createApiServer(options: ApiServerOptions): Promise<ApiServer> {
   const { temporal, address, store } = options;
   const app: ApiApp = fastify({
-    logger: { level: 'warn', base: null },
+    logger: { level: 'warn', base: null, ...(options.logFile && { file: options.logFile }) },
     genReqId: () => randomUUID(),
     requestIdHeader: false,
     exposeHeadRoutes: true,

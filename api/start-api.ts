@@ -28,6 +28,7 @@ export async function startApi(options: {
   readonly store: ControlStore;
   readonly config: ApiConfig;
   readonly keyDir?: string | undefined;
+  readonly logFile?: string | undefined;
 }): Promise<RunningApi> {
   const { target, store, config, keyDir } = options;
   const { authentication, listen, proxy, requestsPerMinute: perMinute } = config;
@@ -54,6 +55,7 @@ export async function startApi(options: {
     proxy,
     perMinute,
     keyDir,
+    logFile: options.logFile,
   });
   const close = async (): Promise<void> => {
     await app.close();

@@ -64,7 +64,10 @@ interface ServedApi extends RunningApi {
   readonly store: ControlStore;
 }
 
-/** Opens its own store, which is closed with the API. */
+/**
+ * Opens its own store, which is closed with the API.
+ * @param logFile by default, it logs to standard output
+ */
 export async function serveApi(
   target: TemporalTarget,
   {
@@ -73,10 +76,11 @@ export async function serveApi(
     api: config,
     keyDir,
   }: Pick<ControlConfig, 'controlDir' | 'postgres' | 'api' | 'keyDir'>,
+  logFile?: string,
 ): Promise<ServedApi> {
   const store = await openControlStore({ controlDir, postgres });
   try {
-    const running = await startApi({ target, store, config, keyDir });
+    const running = await startApi({ target, store, config, keyDir, logFile });
     return {
       url: running.url,
       store,

@@ -40,6 +40,7 @@ export async function demo(options: { readonly apiPort?: number }): Promise<void
   const visit = new Visit();
   const system = await DemoSystem.create();
   let code: number = interruptedCode;
+  let keepsFiles = false;
   try {
     say(`Starting Temporal, a control worker, and ${machines.length} machines …`);
     const apiPort = options.apiPort ?? ((await isFreePort(usualPort)) ? usualPort : 0);
@@ -49,12 +50,15 @@ export async function demo(options: { readonly apiPort?: number }): Promise<void
       say(welcomeText(place, system.layout));
       await visit.attend(system, new ApiConnection(place));
       say('\nStopping the nodes, killing the storage hosts, and reading back from disk …');
+      keepsFiles = true;
       code = report(await system.readBack());
+      keepsFiles = code !== exitCodes.ok;
     }
   } finally {
-    await system.close();
+    await system.close({ keepsFiles });
+    if (keepsFiles) say(`The replicas and logs are kept in ${system.layout.root}.`);
   }
-  say(`Removed ${system.layout.root}.`);
+  if (!keepsFiles) say(`Removed ${system.layout.root}.`);
   // The API is still listening.
   process.exit(code);
 }
@@ -171,10 +175,11 @@ function stateText({ headline, waves, unanswered }: FleetView): string {
 
 /** @returns the exit code */
 function report(checked: readonly CheckedReplica[]): number {
-  const damaged = checked.filter(({ acknowledged, intact }) => intact < acknowledged);
-  for (const { replica, acknowledged, intact, problem } of damaged) {
-    const why = problem === null ? '' : `: ${problem}`;
-    say(pc.red(`${replica}: read back only ${intact} of ${acknowledged} writes${why}`));
+  const damaged = checked.filter((one) => one.problem !== null || one.intact < one.acknowledged);
+  for (const { replica, acknowledged, intact, problem, isLoss } of damaged) {
+    const found = problem ?? `read back only ${intact} of ${acknowledged}`;
+    if (problem === null || isLoss === true) say(pc.red(`${replica}: writes are lost: ${found}`));
+    else say(pc.yellow(`${replica}: could not be read, so its writes are not checked: ${found}`));
   }
   if (damaged.length > 0) return exitCodes.unexpected;
   const writes = checked.reduce((sum, { intact }) => sum + intact, 0n).toLocaleString('en-US');

@@ -3,9 +3,12 @@
  * time, so the members agree without talking to each other, and every entry can be checked later.
  */
 import { createHash } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
 
 import { credentials } from '@grpc/grpc-js';
 
+import { hasCode, messageOf } from '../../core/errors.ts';
+import { fromGrpcError } from '../../host/protocol/grpc-errors.ts';
 import { StorageHostClient, type ReadResponse } from '../../host/proto/gen/storage_host.ts';
 import { entryAt, EntryType, parseCanonicalRun, type LogEntry } from '../../storage/entry-batch.ts';
 
@@ -19,6 +22,10 @@ const entriesPerSecond = 10;
 
 /** The rate swings by 30 % in a cycle of about a minute. */
 const swing = { entries: 30, seconds: 10 };
+
+/** A storage host is ready before it has opened its slow replicas. */
+const openWithinMs = 120_000;
+const askAgainMs = 250;
 
 export const term = 1n;
 
@@ -72,4 +79,47 @@ export async function intactEntries(
     }
   }
   return intact;
+}
+
+export interface CheckedReplica {
+  readonly replica: string;
+  readonly acknowledged: bigint;
+  /** Means nothing if there is a problem. */
+  readonly intact: bigint;
+  /** Why it could not be read; null if it could. */
+  readonly problem: string | null;
+  /** The problem is that the storage host has missed acknowledged writes itself. */
+  readonly isLoss?: boolean;
+}
+
+/** @param last by cluster, the index that the storage host acknowledged last */
+export async function checkLogs(
+  socket: string,
+  member: string,
+  last: Readonly<Record<string, string>>,
+): Promise<CheckedReplica[]> {
+  const client = connectHost(socket);
+  const untilMs = performance.now() + openWithinMs;
+  const read = async (cluster: string, acknowledged: bigint) => {
+    for (; ; await delay(askAgainMs)) {
+      try {
+        const intact = await intactEntries(client, { cluster, member }, acknowledged);
+        return { intact, problem: null };
+      } catch (thrown) {
+        const error = fromGrpcError(thrown, socket);
+        const isLoss = hasCode(error, 'pair.below-watermark');
+        const isEarly = hasCode(error, 'replica.opening') || hasCode(error, 'host.unreachable');
+        if (!isEarly || performance.now() > untilMs)
+          return { intact: 0n, problem: messageOf(error), isLoss };
+      }
+    }
+  };
+  const checked: CheckedReplica[] = [];
+  for (const [cluster, index] of Object.entries(last)) {
+    const acknowledged = BigInt(index);
+    const found = await read(cluster, acknowledged);
+    checked.push({ replica: `${cluster}/${member}`, acknowledged, ...found });
+  }
+  client.close();
+  return checked;
 }

@@ -7,7 +7,7 @@ import { mkdir, mkdtemp, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
-import { fail, messageOf } from '../../core/errors.ts';
+import { fail } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
 import { controlConfigSchema } from '../../schemas/control-config.ts';
 import { useOnlyOwnServers } from '../../worker/dev/own-servers.ts';
@@ -16,7 +16,7 @@ import { startTemporalServer, type TemporalServer } from '../../worker/dev/tempo
 import { serveApi } from '../commands/api.ts';
 import { processToken } from '../commands/token.ts';
 import { clusters, DemoLayout, machines, memberOn, type Machine } from './demo-layout.ts';
-import { connectHost, intactEntries } from './demo-log.ts';
+import { checkLogs, type CheckedReplica } from './demo-log.ts';
 import { DemoProcess } from './demo-process.ts';
 import type { Acknowledged, NodesOrder, NodesReady } from './nodes-child.ts';
 
@@ -25,13 +25,7 @@ export type Daemon =
   | { readonly command: 'control' }
   | { readonly command: 'agent' | 'host'; readonly machine: Machine };
 
-export interface CheckedReplica {
-  readonly replica: string;
-  readonly acknowledged: bigint;
-  readonly intact: bigint;
-  /** Why it could not be read; null if it could. */
-  readonly problem: string | null;
-}
+export type { CheckedReplica };
 
 export function daemonText(daemon: Daemon): string {
   if (daemon.command === 'control') return 'the control worker';
@@ -81,7 +75,11 @@ export class DemoSystem {
     const listen = `127.0.0.1:${apiPort}`;
     const control = { controlDir: this.#path('control'), api: { listen }, fleetCheckSeconds: 20 };
     await this.#configure({ command: 'control' }, control);
-    const { url, store } = await serveApi(server, controlConfigSchema.parse(control));
+    const { url, store } = await serveApi(
+      server,
+      controlConfigSchema.parse(control),
+      this.#path('api.log'),
+    );
     const { secret } = await processToken(store, {
       name: 'visitor',
       role: 'admin',
@@ -131,19 +129,19 @@ export class DemoSystem {
       const acknowledged = await this.#nodes.get(machine)?.ask<Acknowledged>({});
       await this.kill({ command: 'host', machine });
       await this.run({ command: 'host', machine });
-      return this.#check(machine, acknowledged ?? {});
+      return checkLogs(this.layout.socket(machine), memberOn(machine), acknowledged ?? {});
     });
     await this.kill({ command: 'control' });
     return (await Promise.all(checked)).flat();
   }
 
   /** Kills every process and removes the directory. The API ends with this process. */
-  async close(): Promise<void> {
+  async close({ keepsFiles = false }: { readonly keepsFiles?: boolean } = {}): Promise<void> {
     this.#isClosed = true;
     const all = [...this.#daemons.values(), ...this.#nodes.values()];
     await Promise.all(all.map((one) => one.kill()));
     await (await this.#server?.catch(() => null))?.kill();
-    rmSync(this.layout.root, { recursive: true, force: true, maxRetries: 5 });
+    if (!keepsFiles) rmSync(this.layout.root, { recursive: true, force: true, maxRetries: 5 });
     await this.#sweeper?.kill();
   }
 
@@ -176,22 +174,6 @@ export class DemoSystem {
     const { url } = await nodes.ask<NodesReady>(order);
     await this.#configure({ command: 'agent', machine }, layout.agentConfig(machine, url));
     await this.run({ command: 'agent', machine });
-  }
-
-  async #check(machine: Machine, last: Acknowledged): Promise<CheckedReplica[]> {
-    const client = connectHost(this.layout.socket(machine));
-    const member = memberOn(machine);
-    const checked: CheckedReplica[] = [];
-    for (const [cluster, index] of Object.entries(last)) {
-      const acknowledged = BigInt(index);
-      const found = await intactEntries(client, { cluster, member }, acknowledged).then(
-        (intact) => ({ intact, problem: null }),
-        (error: unknown) => ({ intact: 0n, problem: messageOf(error) }),
-      );
-      checked.push({ replica: `${cluster}/${member}`, acknowledged, ...found });
-    }
-    client.close();
-    return checked;
   }
 
   #configure(daemon: Daemon, config: object): Promise<void> {

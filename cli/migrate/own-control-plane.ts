@@ -80,7 +80,7 @@ export async function startControlPlane(machines: Machines, directory: string, s
   });
   const client = await connectClient(dev);
   const [api] = await Promise.all([
-    serveApi(dev, control),
+    serveApi(dev, control, join(directory, 'log')),
     machines.each((link, host) => link.admitAgent(temporalGateway(client, host), dev.namespace)),
   ]);
   const reason = 'for the web page, while migrate runs';

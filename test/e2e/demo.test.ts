@@ -1,5 +1,5 @@
 import { execFile } from 'node:child_process';
-import { readdir, readFile, stat, truncate } from 'node:fs/promises';
+import { readdir, rename, readFile, stat, truncate } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
@@ -63,19 +63,29 @@ describe.skipIf(missing('temporal'))('the demo', { timeout: timeLimits.journey }
     expect(await leftIn(demo.parent)).toEqual([]);
   });
 
-  test.runIf(isExhaustive)('reports writes that are gone from the disk', async () => {
-    const demo = await startDemo();
-    demo.type('host m2');
-    await demo.said(/Killed the storage host of m2/);
-    const [root = ''] = await readdir(demo.parent);
-    const log = join(demo.parent, root, 'm2', 'data', 'sandbox', 'local', 'log');
-    const segment = (await readdir(log)).find((name) => name.startsWith('log_inprogress')) ?? '';
-    expect((await stat(join(log, segment))).size).toBeGreaterThan(1024 * 1024);
-    await truncate(join(log, segment), 1024 * 1024);
-    demo.type('quit');
-    expect(await demo.ended).toBe(1);
-    expect(demo.output().match(/\S+: read back only/g)).toEqual(['sandbox/n2: read back only']);
-  });
+  test.runIf(isExhaustive)(
+    'tells writes that are gone from a replica that it cannot read, and keeps the files',
+    async () => {
+      const demo = await startDemo();
+      demo.type('host m2');
+      await demo.said(/Killed the storage host of m2/);
+      const [root = ''] = await readdir(demo.parent);
+      const log = join(demo.parent, root, 'm2', 'data', 'sandbox', 'local', 'log');
+      const segment = (await readdir(log)).find((name) => name.startsWith('log_inprogress')) ?? '';
+      expect((await stat(join(log, segment))).size).toBeGreaterThan(1024 * 1024);
+      await truncate(join(log, segment), 1024 * 1024);
+      const orders = join(demo.parent, root, 'm2', 'data', 'orders');
+      await rename(orders, `${orders}-unmounted`);
+      demo.type('quit');
+      expect(await demo.ended).toBe(1);
+      expect(demo.output().match(/\S+: writes are lost/g)).toEqual(['sandbox/n2: writes are lost']);
+      expect(demo.output().match(/\S+: could not be read/g)).toEqual([
+        'orders/n2: could not be read',
+      ]);
+      expect(demo.output()).toContain(`are kept in ${join(demo.parent, root)}.`);
+      expect(await leftIn(demo.parent)).toEqual([root]);
+    },
+  );
 
   test('leaves nothing after kill -9', async () => {
     const demo = await spawnDemo();
