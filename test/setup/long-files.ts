@@ -226,6 +226,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'e2e/failures/kill kills in the phases, and the simulator at random',
   'e2e/failures/machine-down.test.ts':
     'Waits out absences in real time. e2e/replica/operator has an absent agent',
+  'e2e/failures/starved.test.ts':
+    'Freezes processes for minutes. workflows/early-events has the tasks that time out',
   'e2e/fleet/audit-trail.test.ts': 'control/audit and control/audit-chain test the log',
   'e2e/fleet/changed-members.test.ts': 'workflows/cluster-amendment has the rules',
   'e2e/fleet/cloned-machine.test.ts': 'workflows/second-agent and the simulator clone machines too',
@@ -248,6 +250,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'Soaks in real time. e2e/replica/continued-as-new continues a run too',
   'e2e/fleet/lost-databases.test.ts':
     'control/store-copies restores the store, and package/examples resumes from a record',
+  'e2e/fleet/lost-namespace.test.ts':
+    'Waits the minute for which the SDK repeats a refused poll. e2e/failures/process-start starts the workers',
   'e2e/fleet/mixed-releases.test.ts': 'Needs QUORUMSHIFT_LONG=1, and builds an earlier release',
   'e2e/fleet/production-temporal.test.ts': 'Needs QUORUMSHIFT_LONG=1, and builds a Temporal server',
   'e2e/fleet/request-timing.test.ts':

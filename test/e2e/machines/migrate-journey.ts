@@ -130,6 +130,7 @@ export function started(words: string, [program, ...args]: [string, ...string[]]
       }),
     );
   return {
+    pid: child.pid,
     said,
     ended,
     kill,

@@ -15,7 +15,7 @@ export const slotCount = 7;
 const weights: readonly (readonly [RegExp, number])[] = [
   // These need an idle machine, or keep a whole one busy.
   [/^(control\/machines-down|e2e\/fleet\/fleet-simulation)/, slotCount],
-  [/^(e2e\/machines\/|e2e\/cluster\/five-nodes|integrations\/braft\/)/, 3],
+  [/^(e2e\/machines\/|e2e\/failures\/starved|e2e\/cluster\/five-nodes|integrations\/braft\/)/, 3],
   // Clusters and fleets, with an agent for each machine.
   [/^e2e\/(cluster|fleet|hashicorp|signing|demo|failures\/kill|replica\/adopt)/, 2],
   [/^(docs\/.*tutorial|soak\/live-soak|web\/(starting|steering))/, 2],
