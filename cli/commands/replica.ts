@@ -116,10 +116,15 @@ export async function promote(
     output,
     reason,
     side,
-  }: ReplicaOptions & { readonly reason: string; readonly side: 'primary' | 'mirror' },
+    acceptLoss,
+  }: ReplicaOptions & {
+    readonly reason: string;
+    readonly side: 'primary' | 'mirror';
+    readonly acceptLoss?: boolean;
+  },
 ): Promise<void> {
   const primaryLogUri = await asked(socket, (client) =>
-    client.promote({ ...byHand(name), reason, side }),
+    client.promote({ ...byHand(name), reason, side, acceptsLoss: acceptLoss }),
   );
   print(output, { replica: name, primaryLogUri }, () =>
     [

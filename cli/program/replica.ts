@@ -59,6 +59,7 @@ export function addCommands(program: Command): void {
         .choices(['mirror', 'primary'])
         .default('mirror'),
     )
+    .option('--accept-loss', 'even if the other side is newer, whose later writes are then lost')
     .action(run(({ promote }) => promote));
   named('drop', 'detach and delete the mirror, or the remains of a failed one')
     .option('--lost', lostHelp)

@@ -23,13 +23,20 @@ export const hostErrors = {
     ...refused,
     message: 'Cannot resume dual write: "{primary}" and "{mirror}" have diverged ({actual})',
     remedy:
-      'Nothing was undone. Compare them with "quorumshift verify". Then continue from the correct one alone with "quorumshift replica promote <replica> --reason …". Add "--side primary" if the primary is correct.',
+      'Nothing was undone. "quorumshift replica show <replica>" names the newer side, and the command that continues from it alone.',
   },
   'promotion.refused': {
     ...refused,
     message: 'Cannot promote the {side} of {replica}: {actual}',
     remedy:
       'Nothing was changed. "quorumshift replica show <replica>" shows its state. If neither side can be repaired or promoted, replace the member through Raft’s membership change.',
+  },
+  'promotion.older-side': {
+    ...refused,
+    message:
+      'Cannot promote the {side} of {replica}, because the other side is newer and may hold acknowledged writes: {states}',
+    remedy:
+      'Nothing was changed. Promote the other side with "--side", after repairing it if necessary. To give up what only that side holds, add "--accept-loss". Replacing the member through Raft’s membership change loses nothing.',
   },
   'pair.mirror-failed': {
     ...refused,

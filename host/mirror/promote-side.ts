@@ -2,11 +2,12 @@
  * Continues a replica from only one side of its pair (DUAL-5, CUT-5). An operator decides this when
  * the primary is gone or damaged, or when recovery refuses to make both sides equal.
  *
- * It is safe without a comparison, for three reasons:
+ * It compares no entries, but checks these:
  *
  * - The record says that the side was in dual write until the end, so nothing was acknowledged
  *   without it.
- * - The side holds everything up to the watermark.
+ * - The side holds everything up to the watermark, which may lag.
+ * - The other side cannot be read or is not newer, unless the operator accepts that loss.
  * - Its stamp says that it is the instance that the record means.
  *
  * The other side is not touched, and never becomes the primary again. The record names it as
@@ -34,6 +35,7 @@ import { Watermark, type WatermarkState } from '../../storage/replication/recove
 import { requireStartable } from '../../storage/state-judge.ts';
 import { lockReplica } from '../replicas/replica-record.ts';
 import type { ServedReplicaOptions } from '../replicas/served-replica-options.ts';
+import { newerSide } from './newer-side.ts';
 
 export interface Promotion {
   readonly side: Side;
@@ -42,6 +44,10 @@ export interface Promotion {
   readonly reason: string;
   /** The step of an operator's rollback that needs it. Its migration then continues. */
   readonly claim?: StepClaim;
+  /** The operator gives up what only the other side holds. */
+  readonly acceptsLoss?: boolean;
+  /** Both sides were open until now, so what only one of them holds was never acknowledged. */
+  readonly wasServed?: boolean;
 }
 
 /**
@@ -58,7 +64,7 @@ const mostBehind = 2;
 
  * @returns the location of the new primary
 
- * @throws `promotion.refused`, `pair.below-watermark`, `record.stamp-newer`, `state.unsound` and
+ * @throws `promotion.refused`, `promotion.older-side`, `pair.below-watermark`, `record.stamp-newer`, `state.unsound` and
  *   errors from opening the side, all before any change; `instance.locked`
  */
 export async function promoteSide(
@@ -74,12 +80,13 @@ export async function promoteSide(
     if (promotion.claim) requireRollback(store, promotion, before);
     const sides = sidesOf(store, promotion, before);
     const held = await requireHolds(store, options, { ...sides, promotion });
+    const lost = await requireNotOlder(store, options, { ...sides, promotion });
     const written = await store.locked(async ({ record, write }) => {
       if (record?.revision !== sides.record.revision) {
         throw refused(store, promotion, 'its record changed meanwhile');
       }
       const { side, by, reason } = promotion;
-      const details = { side, reason, left: sides.other.uris, watermark: textOf(held) };
+      const details = { side, reason, left: sides.other.uris, watermark: textOf(held), ...lost };
       const ended = endedWith(record, { promotion, at: store.now() });
       const next = promoted({ ...record, ...ended.record }, { ...sides, promotion });
       return write({
@@ -179,6 +186,20 @@ async function requireHolds(
     await instance.close();
   }
   return state;
+}
+
+/** @returns the accepted loss, for the journal @throws `promotion.older-side` */
+async function requireNotOlder(
+  store: RecordStore,
+  options: ServedReplicaOptions,
+  { record, promotion }: Sides & { readonly promotion: Promotion },
+): Promise<{ readonly accepted?: string }> {
+  const { side, claim, wasServed, acceptsLoss } = promotion;
+  const newer = claim !== undefined || wasServed === true ? null : await newerSide(options, record);
+  if (newer === null || newer.side === side) return {};
+  const { states } = newer;
+  if (acceptsLoss === true) return { accepted: `the ${newer.side} was newer: ${states}` };
+  throw fail('promotion.older-side', { replica: replicaText(store.replica), side, states });
 }
 
 function promoted(

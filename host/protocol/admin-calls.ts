@@ -110,11 +110,17 @@ export function storageHostAdminCalls({
       const options = { deletes, parks, lost };
       return { retired: await mirror.inTurn(() => mirror.finalize(options, callerOf(caller))) };
     }),
-    promote: answered(async ({ replica, caller, reason, primary }) => {
+    promote: answered(async ({ replica, caller, reason, primary, acceptsLoss = false }) => {
       const { by, claim } = callerOf(caller);
       if (claim === null) operatorOf(caller, reason, 'a side is promoted');
       const side = primary ? 'primary' : 'mirror';
-      const { uris } = await hosted.promote(replica, { side, by, reason, ...(claim && { claim }) });
+      const { uris } = await hosted.promote(replica, {
+        side,
+        by,
+        reason,
+        acceptsLoss,
+        ...(claim && { claim }),
+      });
       return { primaryLogUri: uris.log };
     }),
     delete: answered(async ({ replica, caller, reason }) => {

@@ -154,10 +154,14 @@ export class AdminClient {
    * @returns the location of the new primary
    */
   async promote(
-    asked: Asked & { readonly reason: string; readonly side: 'primary' | 'mirror' },
+    asked: Asked & {
+      readonly reason: string;
+      readonly side: 'primary' | 'mirror';
+      readonly acceptsLoss?: boolean | undefined;
+    },
   ): Promise<string> {
-    const { replica, caller, reason, side } = asked;
-    const request = { replica, caller, reason, primary: side === 'primary' };
+    const { replica, caller, reason, side, acceptsLoss } = asked;
+    const request = { replica, caller, reason, acceptsLoss, primary: side === 'primary' };
     const { primaryLogUri } = await this.#asked<PromoteResponse>((answer) =>
       this.#client.promote(request, answer),
     );

@@ -16,6 +16,7 @@ import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { isLoss } from '../disk-checks/lost-state.ts';
 import { explainDenial } from '../foreign-files.ts';
 import { whyInUse } from '../handover/handover.ts';
+import { newerSide, type NewerSide } from '../mirror/newer-side.ts';
 import { promoteSide, requireRollback, type Promotion } from '../mirror/promote-side.ts';
 import {
   deleteReplica,
@@ -30,7 +31,7 @@ import type { ServedReplicas } from './find-replica.ts';
 import { NamingBatches } from './first-record-batches.ts';
 import { parallelWithTimeout, type Patience } from './parallel-with-timeout.ts';
 import { releaseRegistration, writeRegistration, type Registration } from './registration.ts';
-import { adviceFor } from './replica-advice.ts';
+import { adviceFor, advisesPromotion } from './replica-advice.ts';
 import { prepareTaking, underReplicaLock } from './replica-record.ts';
 import type { ServedReplicaOptions } from './served-replica-options.ts';
 import { ServedReplica } from './served-replica.ts';
@@ -70,6 +71,7 @@ export class HostedReplicas {
   readonly #options: HostedReplicasOptions;
   readonly #replicas: Map<string, HostedReplica>;
   readonly #all = new Map<string, ServedReplica | Error>();
+  readonly #newerSides = new WeakMap<Error, NewerSide>();
   readonly #patience: Patience;
   /** Each resolves when its replica has been opened or refused. */
   readonly #starting = new Map<string, Promise<void>>();
@@ -201,7 +203,8 @@ export class HostedReplicas {
         await found.close().catch(() => {});
       }
       try {
-        return await promoteSide(options(), promotion);
+        const wasServed = found instanceof ServedReplica && found.refusal === null;
+        return await promoteSide(options(), { ...promotion, wasServed });
       } finally {
         await this.#start(name);
       }
@@ -400,6 +403,21 @@ export class HostedReplicas {
     return [store.directory.root, ...sides.flatMap((uris) => ownPaths(families, uris))];
   }
 
+  /** Reads them now, because a status that opened them could collide with a promotion. */
+  async #compareSides(name: string, refusal: Error): Promise<void> {
+    if (!advisesPromotion(refusal)) return;
+    const record = await this.recordOf(name)
+      .read()
+      .catch(() => null);
+    const newer = record && (await newerSide(this.#options, record).catch(() => null));
+    if (newer !== null) this.#newerSides.set(refusal, newer);
+  }
+
+  /** The newer side of the pair when it was refused; undefined if there was none. */
+  newerSideOf(refusal: Error): NewerSide | undefined {
+    return this.#newerSides.get(refusal);
+  }
+
   async #startNow(name: string, how: Start): Promise<void> {
     const { log } = this.#options;
     const { options } = this.#find(name);
@@ -408,6 +426,7 @@ export class HostedReplicas {
     } catch (error) {
       const thrown = error instanceof Error ? error : new Error(String(error));
       const cause = await explainDenial(thrown, () => this.#pathsOf(name)).catch(() => thrown);
+      await this.#compareSides(name, cause);
       this.#all.set(name, cause);
       if (hasCode(cause, 'replica.with-process')) {
         log(`${name} is owned by its process`, { replica: name });
@@ -421,7 +440,8 @@ export class HostedReplicas {
       const record = await this.recordOf(name)
         .read()
         .catch(() => null);
-      const { next } = adviceFor({ name, record, refusal: cause, holdsProof: false });
+      const newer = this.newerSideOf(cause);
+      const { next } = adviceFor({ name, record, refusal: cause, holdsProof: false, newer });
       for (const command of next) log(`${name}: next: ${command}`, parts, 'error');
     }
   }

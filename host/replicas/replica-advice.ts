@@ -12,6 +12,7 @@ import {
 } from '../../schemas/binding-record.ts';
 import { isOutOfSpace } from '../../storage/files/system-errors.ts';
 import { isLoss } from '../disk-checks/lost-state.ts';
+import type { NewerSide } from '../mirror/newer-side.ts';
 
 export interface Advised {
   /** `<cluster>/<member>` */
@@ -34,6 +35,8 @@ export interface Advised {
   readonly hasTombstone?: boolean;
   /** Whether its process wanted to delete it during a migration. */
   readonly isUnwanted?: boolean;
+  /** Of a refused pair, if both sides could be read. */
+  readonly newer?: NewerSide | undefined;
 }
 
 export interface Advice {
@@ -211,6 +214,18 @@ function left(advised: Advised, former: NonNullable<BindingRecord['former']>): T
   };
 }
 
+/** Whether the refusal may concern one side of a pair, and not the replica as a whole. */
+export function advisesPromotion(refusal: Error): boolean {
+  const elsewhere = [
+    'instance.locked',
+    'record.stamp-newer',
+    'replica.opening',
+    'family.missing',
+    'replica.with-process',
+  ];
+  return refusal instanceof QuorumshiftError && !elsewhere.includes(refusal.code);
+}
+
 function refusedAdvice(advised: Advised, refusal: Error): Told {
   const { record } = advised;
   if (hasCode(refusal, 'replica.with-process')) {
@@ -226,18 +241,23 @@ function refusedAdvice(advised: Advised, refusal: Error): Told {
   if (record === null || !(refusal instanceof QuorumshiftError)) return told;
   const { mirror, migration } = record;
   const isOurs = migration === null || migration.mode !== 'stopped';
-  const elsewhere = ['instance.locked', 'record.stamp-newer', 'replica.opening', 'family.missing'];
-  const isElsewhere = elsewhere.includes(refusal.code);
   if (mirror?.stage !== 'dual' && isOurs && isLoss(refusal) && refusal.code !== 'state.unsound') {
     return {
       situation: `It is not served: its state is missing or damaged. ${withoutMirror}`,
       next: [],
     };
   }
-  if (mirror?.stage !== 'dual' || !isOurs || isElsewhere) return told;
+  if (mirror?.stage !== 'dual' || !isOurs || !advisesPromotion(refusal)) return told;
   const [primary, second] = [record.primary.uris.log, mirror.ref.uris.log];
   const promote = (side: string) =>
     command(advised, 'promote', `--reason "…"${side === 'primary' ? ' --side primary' : ''}`);
+  const { newer } = advised;
+  if (refusal.code === 'pair.diverged' && newer !== undefined) {
+    return {
+      situation: `It is not served, and nothing was undone: ${newer.states}. Continue from the newer ${newer.side === 'primary' ? primary : second} alone.`,
+      next: [promote(newer.side)],
+    };
+  }
   if (refusal.code === 'pair.diverged') {
     return {
       situation: `It is not served, and nothing was undone: ${primary} and ${second} differ. Compare them, then continue from the correct one alone.`,
@@ -250,6 +270,12 @@ function refusedAdvice(advised: Advised, refusal: Error): Told {
   }
   const isMirror = concerns(refusal, mirror.ref);
   const [bad, good] = isMirror ? [second, primary] : [primary, second];
+  if (newer?.side === (isMirror ? 'mirror' : 'primary')) {
+    return {
+      situation: `It is not served, and nothing was undone: ${bad} is not usable, but it is the newer side: ${newer.states}. Repair it and restart the storage host, or replace the member. Promoting ${good} needs "--accept-loss".`,
+      next: [],
+    };
+  }
   return {
     situation: `It is not served, and nothing was undone: ${bad} is not usable. Repair it and restart the storage host, or continue from ${good} alone, which received every write.`,
     next: [promote(isMirror ? 'primary' : 'mirror')],

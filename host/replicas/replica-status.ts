@@ -52,7 +52,8 @@ async function refusedStatus(
   const record = await store.read().catch(() => null);
   const log = (record?.primary.uris ?? (await knownLocation(store).catch(() => null)))?.log;
   const hasTombstone = await isHalfDeleted(store).catch(() => false);
-  const advice = adviceFor({ name, record, refusal, holdsProof: false, hasTombstone });
+  const newer = hosted.newerSideOf(refusal);
+  const advice = adviceFor({ name, record, refusal, holdsProof: false, hasTombstone, newer });
   const named = record === null ? {} : recordParts(record);
   const withProcess = hasCode(refusal, 'replica.with-process');
   return {

@@ -106,6 +106,15 @@ const liveEvents: Events<LiveMachine> = {
   drop: (m) => m.served.mirror.drop(),
   'drop as lost': (m) => m.served.mirror.drop(undefined, { lost: true }),
   'promote the mirror': (m) => promote(m, 'mirror'),
+  'promote the mirror at a loss': async (m) => {
+    await m.stop();
+    await promoteSide(m.options, {
+      side: 'mirror',
+      by: 'operator',
+      reason: 'a test',
+      acceptsLoss: true,
+    });
+  },
   'promote the primary': (m) => promote(m, 'primary'),
   'its rollback promotes the mirror': (m) => promote(m, 'mirror', m.record?.migration?.phase),
   'its rollback promotes the primary': (m) => promote(m, 'primary', m.record?.migration?.phase),

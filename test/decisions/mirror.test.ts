@@ -226,6 +226,14 @@ stories('only a side that has every acknowledged write is promoted [DUAL-5] [CUT
     keepsBoth('state.unsound'),
   'dual write, node writes, host stops, target loses an entry, promote the mirror':
     keepsBoth('pair.below-watermark'),
+  [`${down}, source is written, promote the mirror`]: keepsBoth('promotion.older-side', '1..12'),
+  [`${down}, target is written, promote the primary`]: keepsBoth('promotion.older-side'),
+  [`${down}, target is written, promote the mirror`]: runsOn('target'),
+  [`${down}, source is cut by a new leader, promote the mirror`]: keepsBoth('promotion.older-side'),
+  [`${down}, source is written, source is unreadable, promote the mirror`]: runsOn('target'),
+  [`${down}, source is written, promote the mirror at a loss`]: journals({
+    accepted: expect.stringContaining('the primary was newer'),
+  }),
   [`${detached}, host stops, promote the mirror`]: refuses('promotion.refused', 'no mirror'),
   [`${differs}, host stops, promote the mirror`]: refuses(
     'promotion.refused',

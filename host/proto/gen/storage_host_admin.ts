@@ -291,6 +291,8 @@ export interface PromoteRequest {
   reason: string;
   /** The primary goes on; otherwise the mirror. */
   primary: boolean;
+  /** Promotes it even if the other side is newer. A host before 0.14.0 does not compare them. */
+  acceptsLoss?: boolean | undefined;
 }
 
 export interface PromoteResponse {
@@ -2328,7 +2330,7 @@ export const FinalizeResponse: MessageFns<FinalizeResponse> = {
 };
 
 function createBasePromoteRequest(): PromoteRequest {
-  return { replica: "", caller: undefined, reason: "", primary: false };
+  return { replica: "", caller: undefined, reason: "", primary: false, acceptsLoss: undefined };
 }
 
 export const PromoteRequest: MessageFns<PromoteRequest> = {
@@ -2344,6 +2346,9 @@ export const PromoteRequest: MessageFns<PromoteRequest> = {
     }
     if (message.primary !== false) {
       writer.uint32(32).bool(message.primary);
+    }
+    if (message.acceptsLoss !== undefined) {
+      writer.uint32(40).bool(message.acceptsLoss);
     }
     return writer;
   },
@@ -2391,6 +2396,14 @@ export const PromoteRequest: MessageFns<PromoteRequest> = {
             }
 
             message.primary = reader.bool();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.acceptsLoss = reader.bool();
             continue;
           }
         }

@@ -94,6 +94,15 @@ export function isAhead(now: StateOutline, before: StateOutline): boolean {
   return hasMore && regression(now, before) === null;
 }
 
+/** Raft's rule: the later last term wins, then the longer log. The term and vote break a tie. */
+export function isNewerLog(one: StateOutline, other: StateOutline): boolean {
+  // A log that is empty beside an external snapshot shows no term.
+  const haveTerms = one.lastTerm > 0n && other.lastTerm > 0n;
+  if (haveTerms && one.lastTerm !== other.lastTerm) return one.lastTerm > other.lastTerm;
+  if (endOf(one) !== endOf(other)) return endOf(one) > endOf(other);
+  return one.term === other.term ? one.vote !== null && other.vote === null : one.term > other.term;
+}
+
 /**
  * A node may empty its log when it receives a snapshot. If it keeps that elsewhere, it counts only
  * for a log that has been emptied since `before`, because it also advances beside a parked copy.

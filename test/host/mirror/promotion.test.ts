@@ -5,7 +5,10 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 
 import type { BindingRecord } from '../../../schemas/binding-record.ts';
-import { entriesOf } from '../../../storage/testing/conformance-env.ts';
+import { defaultFamilies } from '../../../storage/families/registry.ts';
+import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
+import { appendOf, entriesOf } from '../../../storage/testing/conformance-env.ts';
+import { applyToInstance } from '../../../storage/testing/state-model.ts';
 import { runCli } from '../../cli/run-cli.ts';
 import { makeHostPlace, type HostPlace, type HostProcess } from '../support/host-process.ts';
 import {
@@ -193,6 +196,30 @@ describe('a promotion is refused, and nothing changes', () => {
 });
 
 describe('a mirror that is not what it was', () => {
+  test('above the watermark: only the newer side is advised, and the older one needs the loss accepted [CUT-5]', async () => {
+    const place = await makeHostPlace({ n1: 'local' });
+    await (await inDualWrite(place)).end('SIGTERM');
+    // The mirror has a longer log, which a new leader has replaced on the primary.
+    const families = defaultFamilies();
+    for (const [uri, count, term] of [
+      [mirrorOf(place), 2, 8n],
+      [`local://${place.directory}/n1`, 1, 9n],
+    ] as const) {
+      const side = await families.open(families.expand(uri), 'read-write', {
+        files: nodeFileLayer,
+      });
+      await applyToInstance(side, { ...appendOf(30n, count, term), meta: { term } });
+      await side.close();
+    }
+    await started(place);
+    const shown = (await replica(place, 'show', 'kv/n1')).answer;
+    expect(shown['next']).toEqual([`${promoteCommand} --side primary`]);
+    const args = ['promote', 'kv/n1', '--reason', 'they differ'];
+    expect((await replica(place, ...args)).stderr).toContain('the other side is newer');
+    expect((await replica(place, ...args, '--accept-loss')).code).toBe(0);
+    expect((await lastJournalLine(place))['accepted']).toContain('the primary was newer');
+  });
+
   test('below the watermark: the primary is offered, and goes on alone; the mirror is deleted by drop [DUAL-5] [DUAL-8]', async () => {
     const place = await makeHostPlace({ n1: 'local' });
     const host = await started(place);
