@@ -116,7 +116,7 @@ function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClu
     ...(hasPause(state) && { paused: true }),
     accounts: accountsOf(state),
     ...attentionOf(state),
-    ...(outcomeOf(state) !== null && clusterEffect(state)),
+    ...clusterEffect(state),
     ...(rules.notifiesOnce(state) && { notifiesItself: true }),
     ...(isBlocked(state) && { isBlocked: true }),
     ...(state.earlyEnd.reason !== undefined && { hasGivenUp: true }),

@@ -269,6 +269,7 @@ async function readPage(
     passPosition(state, position);
     countEnded(state, result.outcome);
     noteEnded(state, position, result);
+    if (result.outcome !== 'skipped') state.lacksDowntimes = true;
     return false;
   });
   return { clusters, next: page.next };

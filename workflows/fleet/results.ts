@@ -80,6 +80,10 @@ export function receiveReport(state: FleetState, report: SentClusterReport, nowM
   const hadFailed = member.standing === 'failed';
   if (!takeReport(member, report, nowMs)) return;
   state.news += 1;
+  // The space counts when a cluster ends, but a downtime has happened however it ends.
+  const { downtimeMs } = report.effect ?? {};
+  if (downtimeMs !== undefined)
+    Object.assign(state, totalEffect([state, { effect: { downtimeMs } }]));
   const hasSoaked = member.standing === 'soaked' || report.outcome === 'finalized';
   if (member.isDeleted) state.hasSeenDeletion = true;
   else if (hasSoaked && report.moved > 0) state.hasSoaked = true;

@@ -135,6 +135,8 @@ export class FleetState extends ReplayedRules {
   wasFinalizeRefused?: true;
   /** Of the clusters that have ended. */
   effect?: Effect;
+  /** Clusters have ended under an earlier workflow, and the store does not keep their downtime. */
+  lacksDowntimes?: true;
   /** Skipped by name before they began. */
   skip: readonly string[] = [];
   /** The number of waves that may begin, and of those whose beginning is in the audit log. */

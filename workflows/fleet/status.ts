@@ -1,4 +1,5 @@
 /** Builds a fleet rollout's status: its state, and why it waits. Pure. */
+import { totalEffect, type WithEffect } from '../../core/migration/compaction.ts';
 import type { PlannedWave } from '../../core/migration/fleet-plan.ts';
 import { listText } from '../../core/situation/sentences.ts';
 import { countText } from '../../core/text/amount-text.ts';
@@ -50,7 +51,7 @@ export function fleetStatus(state: FleetState, nowMs: number): FleetStatus {
     stage: stageOf(state),
     waves: waves.map((wave, number) => waveStatus(state, wave, number)),
     counts: countsOf(state),
-    ...(state.effect && { effect: state.effect }),
+    ...knownEffect(state),
     clusters: clusters
       .toSorted((a, b) => rank(a) - rank(b) || a.position - b.position)
       .slice(0, namedClusters)
@@ -269,4 +270,10 @@ function actionsOf(state: FleetState): string[] {
     'throttle',
     'abandon',
   ];
+}
+
+/** The longest downtime of some clusters would pass for that of all. */
+export function knownEffect({ effect = {}, lacksDowntimes }: FleetState): WithEffect {
+  const { downtimeMs: _ofSome, ...space } = effect;
+  return totalEffect([{ effect: lacksDowntimes ? space : effect }]);
 }

@@ -57,7 +57,7 @@ import {
   waveNumber,
   wavesOf,
 } from './state.ts';
-import { stageOf, waitingOf } from './status.ts';
+import { stageOf, waitingOf, knownEffect } from './status.ts';
 import { storedFleet } from './stored-run.ts';
 
 /**
@@ -114,7 +114,10 @@ async function migrate(
   const { rolloutId } = state.request;
   const key = workflowInfo().runId;
   log.add(fleetLine(state, { action: 'end', reason: outcome, key }));
-  const end = [`the rollout ${rolloutId} has ended: ${outcome}`, totalEffectText(state.effect)];
+  const end = [
+    `the rollout ${rolloutId} has ended: ${outcome}`,
+    totalEffectText(knownEffect(state).effect),
+  ];
   notify(state, 'ended', end.filter(Boolean).join('; '));
   const isQuiet = () => log.isWritten && state.notices.length === 0 && isShown();
   await condition(() => isQuiet() && rollouts.areDelivered && isStored() && areAnswered(state));
