@@ -26,6 +26,7 @@ import type {
   ControlRequest,
   DecisionRequest,
   FinalizeCheckRequest,
+  KeepAliveAnswer,
   KeepAliveRequest,
   Marked,
   OwnActivityRequest,
@@ -83,7 +84,8 @@ export interface ControlActivities {
   readLatency(request: LatencyRequest): Promise<ReplicaLatency | null>;
   readBinding(request: BindingRequest): Promise<BindingAnswer | null>;
   setControl(request: ControlRequest): Promise<void>;
-  keepAlive(request: KeepAliveRequest): Promise<void>;
+  /** Agents before 0.14.0 answer nothing. */
+  keepAlive(request: KeepAliveRequest): Promise<KeepAliveAnswer | void>;
   /** Queries the member itself, through the adapter of the agent's configuration. */
   readMember(request: MemberRequest): Promise<MemberAnswer>;
   /**

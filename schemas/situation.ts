@@ -69,6 +69,16 @@ export const situationSchema = z
     ),
     startedMs: z.number().nullable(),
     ...factFields,
+    machines: z
+      .array(
+        z.object({
+          subject,
+          localPause: authoredSchema.extend({ command: z.string() }).exactOptional(),
+          failedRescue: z.object({ reason: z.string(), isRepeated: z.boolean() }).exactOptional(),
+        }),
+      )
+      .exactOptional()
+      .describe('the local pauses and the failed rescues that the machines report'),
     automatic: z.array(
       z.object({
         subject,

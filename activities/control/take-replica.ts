@@ -6,8 +6,21 @@ import { hasStoppedNode } from '../../core/migration/step-facts.ts';
 import type { MigrationState } from '../../schemas/binding-record.ts';
 import { inputDigest } from '../../schemas/input-digest.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
-import { recoveryOf, wasRescued } from '../../storage/binding/migration/operator-recovery.ts';
+import { readLocalPause } from '../../storage/binding/migration/local-pause.ts';
+import {
+  lastRescue,
+  recoveredBy,
+  recoveryOf,
+  wasRescued,
+} from '../../storage/binding/migration/operator-recovery.ts';
 import { firstLease, ownReplica } from '../../storage/binding/migration/replica-lease.ts';
+import {
+  awaitedRescue,
+  forgetEndedHold,
+  machineNotes,
+  readContact,
+  writeContact,
+} from '../../storage/binding/migration/rescue-terms.ts';
 import { readControl, readHolds } from '../../storage/binding/record/control-file.ts';
 import { requireNotNewer } from '../../storage/binding/record/generation-stamp.ts';
 import { journaledOf } from '../../storage/binding/record/journal-times.ts';
@@ -26,6 +39,7 @@ import {
 import type {
   BindingAnswer,
   BindingRequest,
+  BindingView,
   RequestedControl,
   OwnActivityRequest,
   OwnAnswer,
@@ -34,7 +48,6 @@ import { hooksOf } from '../hooks/hook-step.ts';
 import { includedVaultDb } from '../preflight/compaction-checks.ts';
 import { alarmsOf } from '../steps/live/host-reports.ts';
 import { modeOf, sharedStatus } from '../steps/live/storage-host-calls.ts';
-import { awaitedRescue, keepAlive } from './keep-alive.ts';
 
 /**
  * Makes the record name this migration, or takes it over from an earlier run.
@@ -57,6 +70,9 @@ export async function own(context: AgentContext, request: OwnActivityRequest): P
   const record = await store.read();
   requireFamilies(families, record);
   await requireNotNewer({ files, families, replica, record, named: [source, target] });
+  const { failedRescue } = record === null ? {} : await machineNotes(store, record);
+  const isRecovery = recoveredBy(request.claim) !== null;
+  if (isRecovery && record !== null) await forgetEndedHold(store, record);
   const owned = await ownReplica(store, {
     ...request,
     families,
@@ -76,23 +92,45 @@ export async function own(context: AgentContext, request: OwnActivityRequest): P
     wasRescued(store, migrationId);
   const isAgain = owned.kind === 'ended' || record?.migration?.id === migrationId;
   const journaled = isAgain ? await journaledOf(store, migrationId) : null;
+  const past = isAgain ? await lastRescue(store, migrationId) : null;
+  const rescue = past && {
+    rescue: { ...past, ...(failedRescue && { reason: failedRescue.reason }) },
+  };
   if (owned.kind === 'ended') {
     const rescued =
       (await isRescued(owned.result === 'rolled-back')) && ({ isRescued: true } as const);
-    return { ...owned, ...rescued, ...(journaled && { journaled }) };
+    return { ...owned, ...rescued, ...rescue, ...(journaled && { journaled }) };
   }
   const view = viewOf(owned.record, migrationId);
-  // Later phases have had their keep-alives, and a full disk must not refuse a takeover.
-  if (rescues && view.phase === 'stop')
-    await keepAlive(context, { ...input, agentId, holds: false, rescues });
+  if (!isRecovery) await followOwner(store, view, { request, rescues });
+  const localPause = await readLocalPause(store, owned.record);
   return {
     kind: 'owned',
     view,
     control: await controlOf(store, migrationId),
     ...(journaled && { journaled }),
+    ...rescue,
+    ...(localPause && { localPause }),
     ...(request.rescues && !rescues && { declinesRescue: true }),
     ...((await isRescued(view.rollingBack)) && { isRescued: true }),
   };
+}
+
+/** Replaces what an earlier workflow has said about a rescue, even if this one never calls. */
+async function followOwner(
+  store: RecordStore,
+  { phase, lease, step }: BindingView,
+  { request, rescues }: { readonly request: OwnActivityRequest; readonly rescues: boolean },
+): Promise<void> {
+  const { migrationId } = request.input;
+  if (!rescues && (await readContact(store, migrationId).catch(() => null)) === null) return;
+  const holds = request.holds === true;
+  await writeContact(store, { migrationId, holds, rescues, lease, step }).catch(
+    (error: unknown) => {
+      // No node is stopped without its rescue, but a full disk must not refuse a takeover.
+      if (rescues && phase === 'stop') throw error;
+    },
+  );
 }
 
 /** `migrate` rescues and retries by itself, and without a hook only a person starts the node. */
@@ -125,7 +163,7 @@ async function holdsAndStart(
   const { paused, holds = paused ? [{ kind: 'paused', ...unknownAuthor } as const] : [] } =
     (await controlOf(store, migrationId)) ?? {};
   const journaled = await journaledOf(store, migrationId);
-  const rescue = (await awaitedRescue(store)) && { awaitsRescue: true };
+  const rescue = (await awaitedRescue(store))?.failed === null && { awaitsRescue: true };
   const unstopped = !hasStoppedNode(results) && { isUnstopped: true };
   return { holds, ...rescue, ...unstopped, ...(journaled && { startedMs: journaled.startedMs }) };
 }
@@ -157,6 +195,7 @@ export async function readBinding(
   return {
     ...presentView(record),
     ...(recovery && { recovery }),
+    ...(await machineNotes(store, record)),
     ...alarms,
     ...(input && { input }),
     ...(request.withHolds && record.migration && (await holdsAndStart(store, record.migration))),

@@ -5,6 +5,7 @@
 import { fail } from '../../core/errors.ts';
 import { requireWanted } from '../../host/replicas/deletion-request.ts';
 import type { BindingRecord, MigrationState } from '../../schemas/binding-record.ts';
+import { requireUnpaused } from '../../storage/binding/migration/local-pause.ts';
 import {
   checkAddressee,
   contextOf,
@@ -33,7 +34,9 @@ export async function checkSoak(
 ): Promise<SoakAnswer> {
   checkAddressee(context, request);
   const store = recordStore(context, request);
-  const migration = soaking(await store.read(), request);
+  const record = await store.read();
+  const migration = soaking(record, request);
+  if (record !== null) await requireUnpaused(store, record);
   // Not a failed probe, which would lead to a rollback.
   await requireWanted(store);
   const found = await signOfRepair(inspectionOf(contextOf(context, migration), migration));

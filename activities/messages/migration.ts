@@ -5,6 +5,7 @@ import type { Space } from '../../core/migration/compaction.ts';
 import type { Downtime } from '../../core/migration/downtime.ts';
 import type { Hold } from '../../core/migration/holds.ts';
 import type { Loss } from '../../core/migration/losses.ts';
+import type { MachineNotes } from '../../core/migration/machine-notes.ts';
 import type { WithSiteTerms } from '../../core/migration/overrides.ts';
 import type { TightSpace } from '../../core/migration/space-budget.ts';
 import type { CheckCodes } from '../../core/migration/warnings.ts';
@@ -12,7 +13,10 @@ import type { Direction, MigrationMode, Phase } from '../../core/phases.ts';
 import type { Signed } from '../../core/signed-orders.ts';
 import type { StepResult } from '../../schemas/binding-record.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
-import type { OperatorRecovery } from '../../storage/binding/migration/operator-recovery.ts';
+import type {
+  OperatorRecovery,
+  PastRescue,
+} from '../../storage/binding/migration/operator-recovery.ts';
 import type { JournalMark } from '../../storage/binding/record/journal-mark.ts';
 
 /** A message that names the last step which a workflow has seen (CUT-20). Absent before 0.8.0. */
@@ -102,6 +106,8 @@ export interface OwnActivityRequest extends Signed, Marked, WithSiteTerms {
   readonly isApproved?: true;
   /** Arms the default rescue before any step stops the node (AVAIL-6). */
   readonly rescues?: true;
+  /** As in {@link KeepAliveRequest}. */
+  readonly holds?: true;
 }
 
 /** What an operator approves: a proof's digest, and the generation that it was made for. */
@@ -149,7 +155,7 @@ export interface BindingRequest extends Addressee {
   readonly withHolds?: true;
 }
 
-export interface BindingAnswer extends BindingView, Pick<SoakAnswer, 'alarms'> {
+export interface BindingAnswer extends BindingView, MachineNotes, Pick<SoakAnswer, 'alarms'> {
   /** The input of the open migration, if it was requested. */
   readonly input?: MigrationInput;
   readonly holds?: readonly Hold[];
@@ -173,7 +179,17 @@ export interface Journaled extends Downtime {
   readonly startedMs: number;
 }
 
-export type OwnAnswer = Ownership & { readonly journaled?: Journaled };
+/** A rescue that a workflow finds when it takes the replica back. Absent before 0.14.0. */
+export interface FoundRescue extends PastRescue {
+  /** Why it has failed, if that is known. */
+  readonly reason?: string;
+}
+
+export type OwnAnswer = Ownership &
+  Pick<MachineNotes, 'localPause'> & {
+    readonly journaled?: Journaled;
+    readonly rescue?: FoundRescue;
+  };
 
 type Ownership =
   | {
@@ -283,6 +299,14 @@ export interface KeepAliveRequest extends Addressee {
   readonly holds: boolean;
   /** The default rescue applies. */
   readonly rescues?: boolean;
+  /** The workflow's lease, and the last step that it has requested. A later step ends the hold. */
+  readonly lease?: number;
+  readonly step?: number;
+}
+
+export interface KeepAliveAnswer extends Pick<MachineNotes, 'localPause'> {
+  /** A rescue has taken the replica, or the migration has ended under another owner. */
+  readonly isTaken?: true;
 }
 
 /** Heartbeat details of bulk steps; what `status` shows as progress. */

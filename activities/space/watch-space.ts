@@ -9,6 +9,7 @@ import { bytesText } from '../../core/text/amount-text.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
 import { innerPaths } from '../../storage/binding/fences/in-place.ts';
 import { urisNow } from '../../storage/binding/fences/parking.ts';
+import { requireUnpaused } from '../../storage/binding/migration/local-pause.ts';
 import { copiesOf, type Migration } from '../../storage/binding/migration/copies.ts';
 import { resultsOf } from '../../storage/binding/migration/migration-history.ts';
 import type { OwnedRecord } from '../../storage/binding/migration/step-guard.ts';
@@ -118,12 +119,13 @@ export async function watchSpace(
 ): Promise<SpaceAnswer> {
   checkAddressee(agent, request);
   const store = recordStore(agent, request);
-  const { migration } = onTarget(await store.read(), request);
+  const { record: present, migration } = onTarget(await store.read(), request);
   const found = await spaceOf(agent, migration);
   if (!request.trims || found.space?.low?.mayTrim !== true) return found;
   if (!isTrimAllowed(migration, request))
     return { ...found, trimFailure: 'the machine has no valid order for "trim-source"' };
   try {
+    await requireUnpaused(store, present);
     const paths = await parkedBoltFiles(contextOf(agent, migration), migration);
     const trimmed = await trimmingOf(agent.families).trimFiles(agent.files, paths, {
       areOldCopies: true,

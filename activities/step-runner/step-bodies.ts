@@ -23,6 +23,7 @@ import {
   readWholeSource,
   ifSourceIsThere,
   ifSourceIsWhole,
+  thenRecordSource,
 } from '../steps/checks/source-checks.ts';
 import {
   checkWayBack,
@@ -109,10 +110,11 @@ const stopped: Table = {
   stop: {
     before: [unlessRecovering, notingDependents, ifStillAbsent],
     run: hookOn('stop', 'original'),
+    after: [thenRecordSource],
   },
-  fence: { before: [unlessRecovering, parkVaultDb], run: fence },
+  fence: { before: [unlessRecovering, parkVaultDb], run: fence, after: [thenRecordSource] },
   'stop-again': { run: hookOn('stop', 'original') },
-  look: { run: lookAtSource },
+  look: { run: lookAtSource, after: [thenRecordSource] },
   copy: { before: [makeRoomForCopy, writeNewVaultDb], run: copyForward },
   publish: { run: publish },
   validate: { run: validateCopy },

@@ -20,6 +20,7 @@ import { underControl } from '../step-runner/bulk-work.ts';
 import { retagged, sourceAside } from '../step-runner/copy-changes.ts';
 import { byDirection, type Step, type StepBody } from '../step-runner/step.ts';
 import { openWhole } from './checks/read-copy.ts';
+import { requireNoLoss } from './checks/source-checks.ts';
 import { withdraw } from './discard.ts';
 import { pointFences } from './fence.ts';
 import { beginCopyCheck, type CopyCheck } from './checks/checked-copy.ts';
@@ -27,6 +28,7 @@ import { beginCopyCheck, type CopyCheck } from './checks/checked-copy.ts';
 export const copyForward: StepBody = (step) =>
   copyAfter(step, async (opened) => {
     const { uris } = copiesOf(step.guard.migration).new;
+    requireNoLoss(step, await outlineOf(opened));
     requireContinuable(opened, step.context.families.familyOf(uris));
     return { check: await beginCopyCheck(step, opened) };
   });

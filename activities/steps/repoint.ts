@@ -80,6 +80,8 @@ async function writtenEarlier(step: Step, left: Copy): Promise<string | null> {
 }
 
 async function writtenSince(step: Step, copy: Copy): Promise<string | null> {
+  // Before that, nothing at the target's paths can be a continuation of the source.
+  if (resultsOf(step.guard.migration, 'copy').length === 0) return null;
   const reading = await readOutline(step.context, copy);
   const expected = await expectedOutline(
     inspect(step),

@@ -24,6 +24,7 @@ interface OperateOptions extends ConnectionOptions, WaitOptions, ResumeForm {
   readonly yes?: boolean;
   readonly allow?: readonly Override[];
   readonly fromRecord?: boolean;
+  readonly local?: boolean;
   readonly cancel?: boolean;
   readonly stateDir: string;
   readonly limit: number;
@@ -106,6 +107,7 @@ export async function list(options: OperateOptions): Promise<void> {
 }
 
 export async function resume(text: string, options: OperateOptions): Promise<void> {
+  if (options.local === true) return (await import('./local-pause.ts')).resumeHere(text, options);
   const { allow } = options;
   if (options.fromRecord !== true) {
     const call: Steering = (client, replica) =>
@@ -186,7 +188,11 @@ export async function finalize(text: string, options: OperateOptions): Promise<v
 /** The name in earlier releases. @public */
 export const complete: typeof finalize = (...args) => finalize(...args);
 
-export const pause = steer((client, replica, { reason }) => client.pause(replica, { reason }));
+export async function pause(text: string, options: OperateOptions): Promise<void> {
+  if (options.local === true) return (await import('./local-pause.ts')).pauseHere(text, options);
+  await steer((client, replica, { reason }) => client.pause(replica, { reason }))(text, options);
+}
+
 export const abandon = steer((client, replica, options) =>
   client.abandon(replica, abandonReason(options)),
 );

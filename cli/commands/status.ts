@@ -9,6 +9,7 @@ import {
   type ConnectionOptions,
 } from '../connection/connection.ts';
 import {
+  configuredPlaces,
   localRecord,
   lookAtMachine,
   storeOf,
@@ -52,9 +53,11 @@ async function localStatus(replica: ReplicaName, options: StatusOptions): Promis
     return;
   }
   const record = await localRecord(replica, stateDir);
-  const { served } = await lookAtMachine(replica, options);
+  const { served, notes } = await lookAtMachine(replica, options);
   const shown = await withoutDeletedCopies(record);
-  print(output, { ...record, served }, () => forOutput(localText(shown, { ...options, served })));
+  print(output, { ...record, served, ...notes }, () =>
+    forOutput(localText(shown, { ...options, served, notes })),
+  );
 }
 
 /** For a replica that only its process has ever owned. The storage host has no record of it yet. */
@@ -63,14 +66,6 @@ async function withoutRecord(replica: ReplicaName, stateDir: string): Promise<Ho
   if ((await store.read()) !== null) return null;
   const holder = await readHolder(store.files, store.directory.holder);
   return holder?.by === 'process' ? holder : null;
-}
-
-async function configuredPlaces(file?: string): Promise<Partial<MachinePlaces>> {
-  if (file === undefined) return {};
-  // A status without it loads no schemas, and answers sooner.
-  const { readAgentConfig } = await import('../../worker/agent/agent-configuration.ts');
-  const { stateDir, hostAdminSocket: socket } = await readAgentConfig(file);
-  return { stateDir, socket };
 }
 
 export function watchReplica(

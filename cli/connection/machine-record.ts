@@ -1,6 +1,7 @@
 /** Reads a replica's binding record, if its agent's state directory is on this machine. */
 import { fail, messageOf } from '../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
+import { notesIn, type MachineNotes } from '../../core/migration/machine-notes.ts';
 import type { ReplicaStatus } from '../../host/proto/gen/storage_host_admin.ts';
 import { AdminClient } from '../../host/protocol/admin-client.ts';
 import type { BindingRecord, LeftAside } from '../../schemas/binding-record.ts';
@@ -70,6 +71,7 @@ export interface MachineLook {
   readonly problem: string | null;
   /** The replica as this machine's storage host reports it; null if no storage host responds. */
   readonly served: ReplicaStatus | null;
+  readonly notes?: MachineNotes;
 }
 
 /**
@@ -85,6 +87,15 @@ export interface MachinePlaces {
   readonly socket: string;
 }
 
+/** @param file the agent's configuration, which names both paths */
+export async function configuredPlaces(file?: string): Promise<Partial<MachinePlaces>> {
+  if (file === undefined) return {};
+  // A status without it loads no schemas, and answers sooner.
+  const { readAgentConfig } = await import('../../worker/agent/agent-configuration.ts');
+  const { stateDir, hostAdminSocket: socket } = await readAgentConfig(file);
+  return { stateDir, socket };
+}
+
 export async function lookAtMachine(
   replica: ReplicaName,
   { stateDir, socket }: MachinePlaces,
@@ -95,11 +106,21 @@ export async function lookAtMachine(
     // Only a storage host creates this lock.
     const isServed = (await store.files.stat(store.directory.lock)) !== null;
     const served = record !== null && isServed ? await askHost(replica, socket) : null;
-    return { record, problem: null, served };
+    const notes = record && (await notesOf(store, record));
+    return { record, problem: null, served, ...(notes && { notes }) };
   } catch (error) {
     const problem = messageOf(error);
     return { record: null, problem, served: null };
   }
+}
+
+/** Few replicas have either file, and a status without them loads no schemas. */
+async function notesOf(store: RecordStore, record: BindingRecord): Promise<MachineNotes | null> {
+  const { localPause, failedRescue } = store.directory;
+  const found = (await store.files.stat(localPause)) ?? (await store.files.stat(failedRescue));
+  if (found === null) return null;
+  const { machineNotes } = await import('../../storage/binding/migration/rescue-terms.ts');
+  return notesIn(await machineNotes(store, record));
 }
 
 async function askHost(replica: ReplicaName, socket: string): Promise<ReplicaStatus | null> {

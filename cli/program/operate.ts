@@ -13,6 +13,13 @@ import { addSteering, reasonOption } from './steering.ts';
 const load = () => import('../commands/operate.ts');
 const run = onDemand(load);
 
+function configOption(): Option {
+  return new Option(
+    '--config <file>',
+    "for --local, the agent's configuration file instead of --state-dir",
+  );
+}
+
 export function addCommands(program: Command): void {
   const command = (name: string, description: string, example = '') =>
     addConnectionOptions(program.command(name).description(description))
@@ -44,7 +51,16 @@ export function addCommands(program: Command): void {
     states: replicaStates,
     load,
     options: {
+      pause: [
+        new Option('--local', 'pause it on this machine, without Temporal, until "resume --local"'),
+        stateDirOption(),
+        configOption(),
+      ],
       resume: [
+        new Option('--local', 'lift the pause that "pause --local" gave on this machine').conflicts(
+          ['lift', 'ifInterrupted', 'fromRecord', 'allow', 'wait'],
+        ),
+        configOption(),
         new Option(
           '--from-record',
           'start a new workflow that continues from the record on this machine; needs Temporal',

@@ -2,6 +2,7 @@
 import pc from 'picocolors';
 
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
+import { noteTexts, type MachineNotes } from '../../core/migration/machine-notes.ts';
 import {
   phaseDescription,
   type Direction,
@@ -51,10 +52,20 @@ export function localText(
   options: TextOptions & {
     readonly served: ReplicaStatus | null;
     readonly config?: string | undefined;
+    readonly notes?: MachineNotes | undefined;
   },
 ): string {
-  const { served, config } = options;
-  return [...recordLines(record, served, options), ...adviceLines(record, config)].join('\n');
+  const { served, config, notes } = options;
+  return [
+    ...recordLines(record, served, options),
+    ...noteLines(record.replica, notes),
+    ...adviceLines(record, config),
+  ].join('\n');
+}
+
+export function noteLines(replica: ReplicaName, notes: MachineNotes = {}): string[] {
+  const texts = noteTexts(replicaText(replica), notes);
+  return texts.map((text) => `${pc.yellow('note')}     ${oneLine(text)}`);
 }
 
 export function recordLines(

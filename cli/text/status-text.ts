@@ -5,6 +5,7 @@ import type { MigrationReport } from '../../client/migrations.ts';
 import { replicaText } from '../../core/ids.ts';
 import { alarmCheck } from '../../core/migration/host-alarms.ts';
 import { writesCheck } from '../../core/migration/live-remedies.ts';
+import { pausedLocally } from '../../core/migration/machine-notes.ts';
 import { isWarning } from '../../core/migration/warnings.ts';
 import type { MigrationMode } from '../../core/phases.ts';
 import { attemptView } from '../../core/view/attempt-view.ts';
@@ -17,7 +18,7 @@ import type { StepResult } from '../../schemas/binding-record.ts';
 import type { MigrationStatus } from '../../workflows/messages.ts';
 import type { MachineLook } from '../connection/machine-record.ts';
 import { durationText, oneLine } from './output.ts';
-import { msText, phaseText, placeText, recordText, servedLines } from './record-text.ts';
+import { localText, msText, noteLines, phaseText, placeText, servedLines } from './record-text.ts';
 import {
   aimLines,
   closingLines,
@@ -61,6 +62,7 @@ export function reportText(report: MergedReport, { verbose = false }: TextOption
     ...warningLines(status, view),
     ...failed,
     ...(status.reason == null || failure !== null ? [] : [`because  ${oneLine(status.reason)}`]),
+    ...unsaidNotes(report, view),
     ...closingLines(view),
     ...ownedLines(report),
   ].join('\n');
@@ -76,10 +78,16 @@ function withoutStatus(report: MergedReport, view: ReplicaView): string[] {
   const { machine, replica } = report;
   const lines = [...unansweredLines(view), ...attemptLines(report), ...progressLines(report)];
   if (machine.record !== null) {
-    return [...lines, 'its machine reports:', recordText(machine.record, machine.served)];
+    return [...lines, 'its machine reports:', localText(machine.record, machine)];
   }
   const local = `on its machine, run: quorumshift status --local ${replicaText(replica)}`;
   return [...lines, local, ...problemLines(machine)];
+}
+
+/** What this machine knows, and the workflow or the situation has not reported yet. */
+function unsaidNotes({ replica, machine, situation }: MergedReport, view: ReplicaView): string[] {
+  const isSaid = view.waiting?.code === pausedLocally || situation?.machines !== undefined;
+  return isSaid ? [] : noteLines(replica, machine.notes);
 }
 
 function primaryLines(report: MergedReport, verbose: boolean): string[] {

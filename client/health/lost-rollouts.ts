@@ -3,8 +3,10 @@ import type { Notice } from '../../activities/contract.ts';
 import { openRollouts } from '../../control/runs/recall-run.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { fleetWorkflowId } from '../../core/ids.ts';
+import { failedRescueText } from '../../core/migration/machine-notes.ts';
 import { subjectText } from '../../core/situation/commands.ts';
 import { situationTexts } from '../../core/situation/sentences.ts';
+import type { Situation } from '../../core/situation/situation.ts';
 import { findInterrupted, type InterruptedRun } from '../resume/find-interrupted.ts';
 import { readSituation } from '../resume/read-situation.ts';
 import type { RunSources } from '../resume/run-sources.ts';
@@ -25,27 +27,47 @@ export async function lostRollouts(
   return lost;
 }
 
+/** `watched`: it was notified, and a rescue of one of its nodes may still fail. */
+type Seen = 'found' | 'watched' | 'settled';
+
 /** Notifies in the second round that finds a rollout, because a restart by hand takes a moment. */
 export class LostRolloutWatch {
-  #seen = new Map<string, 'found' | 'notified'>();
+  #seen = new Map<string, Seen>();
 
   async look(sources: RunSources, store: ControlStore): Promise<void> {
-    const seen = new Map<string, 'found' | 'notified'>();
+    const seen = new Map<string, Seen>();
     for (const run of await lostRollouts(sources, store)) {
       // Other workers, and this one after a restart, arrive at the same id.
       const id = `${run.workflowId}/${run.id}/interrupted/${run.startedMs ?? 0}`;
       const before = this.#seen.get(id);
-      if (before === 'found') await store.notices.put({ ...(await noticeOf(sources, run)), id });
-      seen.set(id, before === undefined ? 'found' : 'notified');
+      seen.set(id, before ?? 'found');
+      if (before === undefined || before === 'settled') continue;
+      const situation = await readSituation(sources, run);
+      // A failed rescue is news too, and so is the end of its repetition (AVAIL-6).
+      const failures = (situation.machines ?? []).flatMap(({ subject, failedRescue }) =>
+        failedRescue ? [[subject, failedRescue] as const] : [],
+      );
+      const machines = (situation.machines ?? []).filter((one) => !one.failedRescue);
+      if (before === 'found')
+        await store.notices.put({ ...noticeOf(run, { ...situation, machines }), id });
+      for (const [subject, failedRescue] of failures) {
+        const suffix = `${subject}/${failedRescue.isRepeated ? 'repeated' : 'given-up'}`;
+        const text = `${subjectText(subject)} is down, and ${failedRescueText(subjectText(subject), failedRescue)}.${adviceOf(situation)}`;
+        await store.notices.put({ id: `${id}/${suffix}`, kind: 'failed', subject, text });
+      }
+      const mayFail = situation.down.length + situation.unchecked.length > 0;
+      seen.set(id, mayFail ? 'watched' : 'settled');
     }
     this.#seen = seen;
   }
 }
 
-async function noticeOf(sources: RunSources, run: InterruptedRun): Promise<Notice> {
-  const situation = await readSituation(sources, run);
-  const advice = situation.next === null ? '' : ` Run "${situation.next.command}".`;
+function adviceOf({ next }: Situation): string {
+  return next === null ? '' : ` Run "${next.command}".`;
+}
+
+function noticeOf(run: InterruptedRun, situation: Situation): Notice {
   const head = `The rollout ${run.id} of ${subjectText(run.workflowId)} is interrupted`;
-  const text = `${head}: ${situationTexts(situation).join('; ')}.${advice}`;
+  const text = `${head}: ${situationTexts(situation).join('; ')}.${adviceOf(situation)}`;
   return { kind: 'failed', subject: run.workflowId, text };
 }

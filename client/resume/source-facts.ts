@@ -1,6 +1,7 @@
 /** Converts the answers of the store and the agents, of any release, for core/situation/. Pure. */
 import type { Recalled } from '../../activities/contract.ts';
 import { rolloutIdOf } from '../../core/ids.ts';
+import { notesIn } from '../../core/migration/machine-notes.ts';
 import { isInTransition, isNodeDown, isStartPhase } from '../../core/phases.ts';
 import type { Account, RunAnswers } from '../../core/situation/answers.ts';
 import type { PlacedRecord } from '../../workflows/questions/recall-runs.ts';
@@ -28,7 +29,9 @@ export function recordedFacts(
   const { mode = 'stopped', phase, holds, startedMs } = record;
   // From its stop to its start, a node has no storage to serve from, whatever its adapter says.
   const serves = hasProcess === true && (isStartPhase(phase) || record.isUnstopped === true);
+  const notes = notesIn(record);
   return {
+    ...(notes && { notes }),
     migration: isInTransition(phase) ? 'in-transition' : 'open',
     isDown: hasProcess === false || (isNodeDown(mode, phase) && !serves),
     ...(record.awaitsRescue && !hasProcess && isNodeDown(mode, phase) && { awaitsRescue: true }),

@@ -137,6 +137,18 @@ export const migrationErrors = {
     message: 'The node of {replica} was not started again, because {actual}',
     ...advising('Finish the repair, then ', retry('resume'), '.'),
   },
+  'replica.paused-locally': {
+    ...needsOperator,
+    message: 'No step of {replica} begins, because {by} has paused it on its machine',
+    remedy:
+      'When the work on that machine is done, run "quorumshift resume --local <replica>" there.',
+  },
+  'local-pause.refused': {
+    ...refused,
+    message: 'Cannot pause {replica} on this machine: {actual}',
+    remedy:
+      'Nothing was changed. Pause its run without "--local". If Temporal is unavailable, stop the agent on this machine, which then begins no step and no rescue.',
+  },
   'migration.no-copy': {
     ...needsOperator,
     message: 'Cannot start {replica}, because no copy of its state is readable: {found}',

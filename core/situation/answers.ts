@@ -1,5 +1,6 @@
 /** What Temporal, the store and the agents answer about one run, and what that means. Pure. */
 import { unknownAuthor, type Authored, type Hold } from '../migration/holds.ts';
+import type { MachineNotes } from '../migration/machine-notes.ts';
 import type { RunState } from '../temporal/run-state.ts';
 
 export const interruptionCauses = ['terminated', 'abandoned', 'failed', 'lost'] as const;
@@ -69,6 +70,7 @@ export interface RecordedFacts extends Pick<Account, 'holds' | 'isDown' | 'start
   readonly migration: 'unbegun' | 'in-transition' | 'open' | 'ended';
   /** Its stopped node starts again, unless the run continues first (AVAIL-6). */
   readonly awaitsRescue?: true;
+  readonly notes?: MachineNotes;
 }
 
 export function answered<Facts>(answer: Facts | 'silent' | null | undefined): Facts | undefined {

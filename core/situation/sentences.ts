@@ -1,5 +1,6 @@
 /** A situation in words, the same for every interface and for notifications. Pure. */
 import { holdText } from '../migration/holds.ts';
+import { noteTexts } from '../migration/machine-notes.ts';
 import type { Cause } from './answers.ts';
 import { subjectText } from './commands.ts';
 import type { Resumed, Situation, StandingHold } from './situation.ts';
@@ -57,7 +58,7 @@ export function automaticText({ subject, action }: Situation['automatic'][number
 
 /** One clause for each fact. An abandon comes first, because a resume would undo it. */
 export function situationTexts(situation: Situation): string[] {
-  const { subject, runs, holds, automatic, next } = situation;
+  const { subject, runs, holds, machines = [], automatic, next } = situation;
   const { cause = null } = runs.find((one) => one.subject === subject) ?? {};
   const said = (isAbandon: boolean): string[] =>
     holds
@@ -74,6 +75,7 @@ export function situationTexts(situation: Situation): string[] {
       : [causeTexts[cause]]),
     ...(cause === null && names.length > 0 ? [`no workflow runs for ${listText(names)}`] : []),
     ...said(false),
+    ...machines.slice(0, shownNames).flatMap((one) => noteTexts(subjectText(one.subject), one)),
     ...storeText(situation),
     ...automatic.slice(0, shownNames).map(automaticText),
     ...(next?.approval ? [`a resume needs the role approve, because ${next.approval}`] : []),

@@ -2,6 +2,7 @@
  * The situation of a run, its parents and its parts (OPS-16). Every status, `orphans`, the answer
  * to `resume`, the API's check of the role and the notifications take it from here. Pure.
  */
+import type { MachineNotes } from '../migration/machine-notes.ts';
 import { answered, type Account, type Cause, type RunAnswers } from './answers.ts';
 import { subjectText } from './commands.ts';
 import { continuesByItself, nextResume, whyApproval, type NextResume } from './next-resume.ts';
@@ -33,6 +34,8 @@ export interface Situation {
   readonly store: 'silent' | 'restored' | null;
   /** Abandons come first, and then the holds from the fleet downwards. */
   readonly holds: readonly StandingHold[];
+  /** The local pauses and the failed rescues that the machines report. */
+  readonly machines?: readonly (MachineNotes & { readonly subject: string })[];
   /** What happens without an operator, and what has ceased to. */
   readonly automatic: readonly {
     readonly subject: string;
@@ -54,6 +57,7 @@ export function situationOf({ subject, runs }: Answers): Situation {
   const run = treeOf(subject, runs);
   const withParts = [run, ...run.parts];
   const fromTop = [...run.parents, ...withParts];
+  const machines = withParts.flatMap(notesOf);
   return {
     subject,
     runs: [run, ...run.parents, ...run.parts].flatMap(stateOf),
@@ -65,6 +69,7 @@ export function situationOf({ subject, runs }: Answers): Situation {
       ...fromTop.flatMap(({ abandon }) => abandon ?? []),
       ...fromTop.flatMap(({ holds }) => holds),
     ],
+    ...(machines.length > 0 && { machines }),
     automatic: withParts.flatMap(automaticOf),
     next: nextResume(run),
     approval: whyApproval(run),
@@ -80,6 +85,11 @@ export function ownSituation([own = { subject: '' }, ...parts]: readonly Account
 
 function nameOf({ subject }: Run): string {
   return subjectText(subject);
+}
+
+function notesOf({ subject, answers }: Run): NonNullable<Situation['machines']> {
+  const { notes } = answered(answers.record) ?? {};
+  return notes === undefined ? [] : [{ ...notes, subject }];
 }
 
 function isMigration({ subject }: Run): boolean {

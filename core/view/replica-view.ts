@@ -1,6 +1,7 @@
 /** The view of one replica's migration (run-view.ts). */
 import { replicaText, type ReplicaName } from '../ids.ts';
 import { fullDiskAdvice } from '../migration/live-remedies.ts';
+import { pausedLocally } from '../migration/machine-notes.ts';
 import { isNodeDown, type Direction, type MigrationMode, type Phase } from '../phases.ts';
 import { instanceText, type Places } from '../text/instance-text.ts';
 import { headlineOf } from './headlines.ts';
@@ -162,6 +163,7 @@ function ownWait(status: ReplicaStatus): Wait | null {
     ['soak', 'finalize', 'cancelled'].includes(waiting?.kind ?? '')
   )
     return null;
+  if (waiting?.code === pausedLocally) return waiting;
   if (status.waiting?.kind === 'paused' && stageOf(status) === 'rolling-back')
     return heldRollback(waiting ?? status.waiting);
   const full = fullDiskAdvice(status.findings ?? []);
@@ -188,6 +190,8 @@ function nextCommand(
   { waiting, actions }: Pick<RunView, 'waiting' | 'actions'>,
 ): string | null {
   const kind = waiting?.kind;
+  // Its command works only on the machine, so the wait names it.
+  if (waiting?.code === pausedLocally) return null;
   if (kind === 'host-unreachable') return `quorumshift doctor --host ${input.host}`;
   const full = fullDiskAdvice(findings);
   if (full?.canRollBack && actions.includes('rollback'))

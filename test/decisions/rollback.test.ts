@@ -56,7 +56,7 @@ stories('a rollback before the cutover deletes the copy only if the source is wh
   'at validate, source loses an entry, target loses an entry, validate, rollback, discard':
     looksAgain(/gone backwards/),
   'at copy, rollback, source is unmounted, discard': refuses('location.missing'),
-  'at copy, rollback, at unfence, source is deleted, unfence': refuses('fence.unexpected'),
+  'at copy, rollback, at unfence, source is deleted, unfence': refuses('migration.no-copy'),
   'at copy, rollback, at unfence, unfence, source is emptied, start-back':
     refuses('migration.no-copy'),
   'at fence, rollback, stop is broken, at ended': [holds('source', 9n), leaves('old')],

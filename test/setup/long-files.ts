@@ -256,6 +256,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/fleet/production-temporal.test.ts': 'Needs QUORUMSHIFT_LONG=1, and builds a Temporal server',
   'e2e/fleet/request-timing.test.ts':
     'workflows/early-events and simulation/rollout send requests at such moments',
+  'e2e/fleet/local-pause.test.ts':
+    'Waits for rescues. decisions/rescue and simulation/scripted/machine-view have the rules',
   'e2e/fleet/shared-store.test.ts': 'Waits for failovers. control/ tests the store on PostgreSQL',
   'e2e/fleet/unattended.test.ts':
     'workflows/fleet-next-action and simulation/rollout have deadlines and blocked clusters',

@@ -19,7 +19,7 @@ const lastingMs = 300_000;
 /** An answer may cross the notification of a failure, and then still ends that problem. */
 const underwayMs = 1_000;
 
-const ofServers = /^\S+ (is down|is sealed|does not answer|serves again|is no longer)/;
+const ofServers = /^\S+ (is down|was down|is sealed|does not answer|serves again|is no longer)/;
 const ofRun = /(?:^|\. )The (?:rollout|migration) of (\S+) (?:has stopped|waits|is overdue)/;
 const ofOthers =
   /^(the (rollout|migration) \S+ (has ended|was refused)|The fleet |\S+ (failed|was skipped))/;

@@ -7,6 +7,7 @@ import { join } from 'node:path';
 
 import { z } from 'zod';
 
+import { launcherVariable } from '../../core/migrate-launcher.ts';
 import { readWhole, writeDurably } from '../../storage/files/durable-files.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
 
@@ -24,22 +25,38 @@ const agentRunSchema = z.object({
   running: z.boolean(),
   /** In milliseconds since 1970. */
   ends: z.array(z.number()),
+  /** An earlier release drops this when it writes the file. */
+  obeysLocalPause: z.boolean().optional(),
 });
 
 /**
  * Records that an agent is running, and returns the number of unexpected exits in the last minute.
  */
 export async function beginRun(stateDir: string): Promise<number> {
-  const { running, ends } = await readRun(stateDir);
   const now = Date.now();
-  const recent = [...ends, ...(running ? [now] : [])].filter((ms) => now - ms < windowMs);
-  await writeRun(stateDir, { running: true, ends: recent });
-  return recent.length;
+  const written = await changeRun(stateDir, ({ running, ends }) => ({
+    running: true,
+    ends: [...ends, ...(running ? [now] : [])].filter((ms) => now - ms < windowMs),
+  }));
+  return written.ends.length;
 }
 
 /** Records a clean shutdown. */
 export async function endRun(stateDir: string): Promise<void> {
-  await writeRun(stateDir, { ...(await readRun(stateDir)), running: false });
+  await changeRun(stateDir, () => ({ running: false }));
+}
+
+/** Records whether this agent obeys `pause --local` (OPS-19), even if Temporal is down. */
+export async function announceLocalPause(stateDir: string): Promise<void> {
+  // `migrate` decides by itself when its servers continue.
+  await changeRun(stateDir, () => ({
+    obeysLocalPause: process.env[launcherVariable] === undefined,
+  }));
+}
+
+/** Whether the agent that has started last does. */
+export async function agentObeysLocalPause(stateDir: string): Promise<boolean> {
+  return (await readRun(stateDir)).obeysLocalPause === true;
 }
 
 /** `the agent of m1 has ended 5 times in a minute: …` */
@@ -59,9 +76,22 @@ async function readRun(stateDir: string): Promise<AgentRun> {
   }
 }
 
-function writeRun(stateDir: string, run: AgentRun): Promise<void> {
-  const text = JSON.stringify({ format: 'quorumshift-agent-run/1', ...run });
-  return writeDurably(nodeFileLayer, fileOf(stateDir), Buffer.from(`${text}\n`));
+/** The changes of one process follow each other. */
+let lastChange: Promise<unknown> = Promise.resolve();
+
+function changeRun(
+  stateDir: string,
+  change: (run: AgentRun) => Partial<AgentRun>,
+): Promise<AgentRun> {
+  const changed = lastChange.then(async () => {
+    const before = await readRun(stateDir);
+    const run = { ...before, ...change(before) };
+    const text = JSON.stringify({ format: 'quorumshift-agent-run/1', ...run });
+    await writeDurably(nodeFileLayer, fileOf(stateDir), Buffer.from(`${text}\n`));
+    return run;
+  });
+  lastChange = changed.catch(() => {});
+  return changed;
 }
 
 function fileOf(stateDir: string): string {

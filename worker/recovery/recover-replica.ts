@@ -58,6 +58,8 @@ export interface RecoveryRun {
   readonly onProgress: (progress: StepProgress) => void;
   /** Ends the recovery before a step, by throwing. */
   readonly beforeStep?: (phase: StepPhase) => Promise<void>;
+  /** A probe that finds no process starts the node again. */
+  readonly startsAgain?: boolean;
 }
 
 /**
@@ -111,6 +113,7 @@ class Recovery {
   readonly #state: ReplicaState;
   /** The losses that the operator has accepted, but that no step has asked about yet. */
   readonly #unused: Set<Loss>;
+  #lastError: unknown;
 
   constructor(given: Given) {
     const { order, migration } = given;
@@ -218,9 +221,10 @@ class Recovery {
   }
 
   #runPhase(phase: StepPhase, request: StepRequest, attempt: Attempt): Promise<StepAnswer> {
-    const { context, order } = this.#given;
+    const { context, order, run } = this.#given;
+    const again = run.startsAgain === true && ({ startsAgain: true } as const);
     const decidedBy = phase === 'swap' && request.approved ? { decidedBy: order.by } : {};
-    return loggedStep(context, { phase, request: { ...request, ...decidedBy }, attempt });
+    return loggedStep(context, { phase, request: { ...request, ...decidedBy, ...again }, attempt });
   }
 
   /**
@@ -238,6 +242,7 @@ class Recovery {
     } catch (error) {
       run.signal.throwIfAborted();
       if (hasCode(error, 'record.superseded') || hasCode(error, 'host.unreachable')) throw error;
+      this.#lastError = error;
       takeView(state, presentView(await presentRecord(store)), Date.now());
       const known = error instanceof QuorumshiftError ? error : null;
       const remedy = known?.definition.remedy ?? '';
@@ -273,7 +278,11 @@ class Recovery {
     if (kind === 'approval') {
       return fail('recovery.needs-approval', { replica, digest: view?.proof?.digest ?? '' });
     }
-    return fail('recovery.stopped', { replica, phase: view?.phase ?? '', reason });
+    return fail(
+      'recovery.stopped',
+      { replica, phase: view?.phase ?? '', reason },
+      { cause: this.#lastError },
+    );
   }
 }
 

@@ -2,14 +2,25 @@
  * An agent that has lost its control plane brings a stopped node back (AVAIL-6). It is a recovery
  * without an operator, so it has no approval, accepts no loss, and leaves a running node alone.
  */
-import { recordStore, type AgentContext } from '../../activities/agent-context.ts';
+import { contextOf, recordStore, type AgentContext } from '../../activities/agent-context.ts';
 import { Sealed } from '../../activities/members/adapters/member-adapter.ts';
 import { interruptSteps } from '../../activities/step-runner/running-steps.ts';
+import { fingerprintOf } from '../../activities/steps/checks/repeated-start.ts';
+import { fail, hasCode, messageOf } from '../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
-import { isBeforeCutover, phases, type Phase, type Position } from '../../core/phases.ts';
+import {
+  isBeforeCutover,
+  isStartPhase,
+  phases,
+  type Phase,
+  type Position,
+} from '../../core/phases.ts';
+import { withoutOutput } from '../../core/text/without-output.ts';
+import type { BindingRecord } from '../../schemas/binding-record.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
 import { pendingRecovery } from '../../storage/binding/locations/changed-storage.ts';
 import { rescuer } from '../../storage/binding/migration/operator-recovery.ts';
+import type { FailedAttempt } from '../../storage/binding/migration/rescue-terms.ts';
 import { recoverReplica } from './recover-replica.ts';
 import { recoverySteps } from './recovery-plan.ts';
 
@@ -37,8 +48,23 @@ export function rescueOf(position: Position, isRunning: boolean): 'roll-back' | 
   return isRunning && !isUnfenced ? null : 'roll-back';
 }
 
-/** Does nothing unless the node needs it. @throws as {@link recoverReplica} */
-export async function rescueReplica(context: AgentContext, replica: ReplicaName): Promise<void> {
+/** The terms of an installed agent. That of `migrate` has none. */
+export interface RescueTerms {
+  /** The previous attempt. */
+  readonly failed?: FailedAttempt | null;
+  /** Is asked before the replica is taken and before each step, because a hold may arrive. */
+  readonly isAllowed?: () => Promise<boolean>;
+}
+
+/**
+ * Does nothing unless the node needs it.
+ * @throws as {@link recoverReplica}; `start.not-repeated`
+ */
+export async function rescueReplica(
+  context: AgentContext,
+  replica: ReplicaName,
+  { failed = null, isAllowed = async () => true }: RescueTerms = {},
+): Promise<void> {
   const record = await recordStore(context, { replica }).read();
   if (record?.migration == null || phases[record.migration.phase].node === 'settled') return;
   const { id, source, target } = record.migration;
@@ -46,12 +72,17 @@ export async function rescueReplica(context: AgentContext, replica: ReplicaName)
   const isRunning = async () =>
     (await answerOf(context, replica)) !== null ||
     (await context.findHolders(paths, { mayNotLook: 'pass-over', inUse: true })).length > 0;
-  const rescue = rescueOf(record.migration, await isRunning());
-  if (rescue === null) return;
+  const name = replicaText(replica);
+  const wasRunning = await isRunning();
+  if (failed?.isRepeated === false && !(wasRunning && isStartPhase(record.migration.phase))) return;
+  const startsAgain = failed?.files !== undefined && !wasRunning;
+  if (startsAgain && (await filesOf(context, record)) !== failed.files)
+    throw fail('start.not-repeated', { replica: name, actual: 'its files have changed' });
+  const rescue = startsAgain ? 'finish' : rescueOf(record.migration, wasRunning);
+  if (rescue === null || !(await isAllowed())) return;
   const repair = await pendingRecovery(context, record.primary.uris);
   if (repair !== null) throw new Error(repair);
 
-  const name = replicaText(replica);
   const isBack = rescue === 'roll-back';
   const stops = recoverySteps(record, { isBack }).includes('rollback-stop');
   const standalone = stops ? 'the node is down already' : null;
@@ -62,8 +93,10 @@ export async function rescueReplica(context: AgentContext, replica: ReplicaName)
     {
       signal: new AbortController().signal,
       onProgress: () => {},
+      startsAgain,
       beforeStep: async (phase) => {
         interruptSteps(replica, id);
+        if (!(await isAllowed())) throw new Error(`an operator has held it before ${phase}`);
         if (stopping.has(phase) && (await isRunning()))
           throw new Error(`${name} is running, so only an operator may continue with ${phase}`);
       },
@@ -71,6 +104,33 @@ export async function rescueReplica(context: AgentContext, replica: ReplicaName)
   );
   const isSealed = (await answerOf(context, replica)) === 'sealed';
   context.log(`${name} is running again${isSealed ? ', but is sealed: unseal it' : ''}`);
+}
+
+/** In characters, because every status repeats it. */
+const longestReason = 500;
+
+/** Describes the error of {@link rescueReplica}, and decides whether the rescue is repeated. */
+export async function failedAttempt(
+  context: AgentContext,
+  { replica, thrown }: { readonly replica: ReplicaName; readonly thrown: unknown },
+): Promise<FailedAttempt> {
+  const error = (hasCode(thrown, 'recovery.stopped') && thrown.cause) || thrown;
+  // A repetition could find files that somebody is still restoring (CUT-12).
+  const isLoss =
+    hasCode(error, 'migration.needs-choice') ||
+    hasCode(error, 'migration.no-copy') ||
+    hasCode(error, 'target.damaged');
+  const said = isLoss ? String(error.details['found']) : withoutOutput(messageOf(error));
+  const reason = said.slice(0, longestReason);
+  if (isLoss || hasCode(error, 'start.not-repeated')) return { reason, isRepeated: false };
+  const record = await recordStore(context, { replica }).read();
+  const isStart = record !== null && isStartPhase(record.migration?.phase ?? null);
+  const files = isStart && hasCode(error, 'hook.failed') && (await filesOf(context, record));
+  return { reason, isRepeated: true, ...(files && { files }) };
+}
+
+function filesOf(context: AgentContext, record: BindingRecord): Promise<string> {
+  return fingerprintOf(contextOf(context, record.migration), record).catch(() => 'unreadable');
 }
 
 async function answerOf(

@@ -1,5 +1,6 @@
 /** A rollout's view of its members, each from the newest report of its migration. Pure. */
 import { totalEffect, type WithEffect } from '../../core/migration/compaction.ts';
+import { pausedLocally } from '../../core/migration/machine-notes.ts';
 import { isInherited } from '../../core/migration/holds.ts';
 import { isNodeDown } from '../../core/phases.ts';
 import type { Candidate } from '../../core/raft/quorum.ts';
@@ -91,6 +92,8 @@ export function isBeginning({ stage, migrationId }: Member): boolean {
  * Whether it was paused by anyone, including its own operators or an earlier run of the rollout.
  */
 export function isWaitingPaused({ report, details: { pausedSeq } }: Member): boolean {
+  // No resume of the rollout lifts a pause that was given on the machine.
+  if (report?.waiting?.code === pausedLocally) return false;
   return report?.waiting?.kind === 'paused' || (report !== null && report.seq === pausedSeq);
 }
 

@@ -15,7 +15,9 @@ export function replicaAccount(state: ReplicaState): Account {
   const isUnfenced =
     isNodeStopped(mode, phase) &&
     (mayServe(mode, phase) || phase === 'start-back' || mayBeUnstopped === true);
-  const isInDoubt = abandon !== null || ((hasFailed || paused) && isUnfenced);
+  // Another wait hides a local pause, so the status takes that from the machine.
+  const hidesPause = state.localPause !== undefined && (hasFailed || paused);
+  const isInDoubt = abandon !== null || hidesPause || ((hasFailed || paused) && isUnfenced);
   return {
     subject: replicaWorkflowId(input.replica),
     ...(rollout.coordinator !== null && { parent: rollout.coordinator }),
@@ -25,6 +27,8 @@ export function replicaAccount(state: ReplicaState): Account {
     ...(startedMs !== undefined && { startedMs }),
     isDown: restart !== undefined || isNodeDown(mode, phase),
     ...(isInDoubt && { ask: input.host }),
-    ...(restart && !paused && { start: restart.isGivenUp ? 'given-up' : 'repeated' }),
+    ...(restart &&
+      !paused &&
+      !state.localPause && { start: restart.isGivenUp ? 'given-up' : 'repeated' }),
   };
 }

@@ -21,6 +21,10 @@ export interface ReplicaActions {
   'read-node': object;
   /** Finds out whether an operator has adopted the storage, and so ended the migration. */
   'find-adoption': object;
+  /** Finds out whether the pause on its machine was lifted. */
+  'read-local-pause': object;
+  /** Gives up the record as it was last seen, because a rescue has changed it. */
+  'forget-record': object;
   /** Starts a node again that its rollback could not start. */
   'repeat-start': object;
   /** Drops a request to roll back that the record does not have. */

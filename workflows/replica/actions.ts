@@ -3,6 +3,7 @@ import { CancellationScope, condition, isCancellation, workflowInfo } from '@tem
 
 import { replicaText } from '../../core/ids.ts';
 import { addOverrides, addOverrideOnce, hasOverride } from '../../core/migration/overrides.ts';
+import { withoutNotes } from '../../core/migration/machine-notes.ts';
 import { waitingMember } from '../../core/migration/rescue.ts';
 import { phases, type StepPhase } from '../../core/phases.ts';
 import { carryOut, type ActionTable } from '../shared/actions.ts';
@@ -20,6 +21,7 @@ import { untilNews } from '../shared/wait-for-event.ts';
 import { probeUnlessSkipped } from './excused-probe.ts';
 import { findGroups, releaseLocks, requestLock, type LockRun } from './group-locks.ts';
 import { expectAlarms, noteAlarms, noteAlarmsOfStep } from './host-alarms.ts';
+import { noteLocalPause, noteRefusedStep } from './local-pause.ts';
 import { nextAction, type ReplicaAction, type ReplicaActions } from './next-action.ts';
 import { checkStop, readNode } from './node-checks.ts';
 import { forgetRecord, foundRecord, isContested, isOwned } from './ownership.ts';
@@ -76,7 +78,11 @@ export async function attempt(
   } catch (error) {
     const failure = failureOf(error);
     if (failure.kind === 'cancelled' || afterSilence(state, failure, Date.now())) return null;
-    if (failure.kind === 'other-computer') afterOtherComputer(state);
+    if (noteRefusedStep(state, error)) {
+      // The step has not begun, even if it is the finalize.
+      state.view = view;
+      machine.away = null;
+    } else if (failure.kind === 'other-computer') afterOtherComputer(state);
     else if (isOfReversion(state, failure)) afterReversion(state, failure);
     else if (failure.kind === 'serves-again') delete state.node.verdict;
     else if (failure.kind === 'superseded') {
@@ -194,9 +200,22 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       return null;
     });
     state.recordReadMs = Date.now();
+    if (found !== null) noteLocalPause(state, found);
     if (found?.lastEnded !== state.input.migrationId) return;
     state.machine.ownership = { is: 'read', isContested: true, found };
     state.problem = null;
+  },
+
+  async 'read-local-pause'({ state, calls }) {
+    const found = await calls.ask.readBinding(addresseeOf(state));
+    noteLocalPause(state, found ?? {});
+    // `recover` and `adopt` work during the pause.
+    if (found?.lease !== state.view?.lease) forgetRecord(state.machine);
+  },
+
+  'forget-record': ({ state }) => {
+    delete state.machine.lostLease;
+    forgetRecord(state.machine);
   },
 
   'withdraw-rollback': ({ state }) => {
@@ -234,6 +253,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
         : { lastSeen: state.lastSeen }),
       ...(state.node.roster && machine.mode === 'stopped' && { isApproved: true }),
       ...(state.rescues && { rescues: true }),
+      ...(state.paused && { holds: true }),
       ...signedOf(state),
     });
     if (answer.journaled !== undefined) {
@@ -241,6 +261,10 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       state.startedMs = Math.min(startedMs, state.startedMs ?? startedMs);
       state.journaled = { ...downtime, atMs: Date.now() };
     }
+    noteLocalPause(state, answer);
+    // The operator who resumes an interrupted run is shown its nodes.
+    if (answer.rescue && state.view !== null && rules.followsRescue(state))
+      state.rescue = answer.rescue;
     if (answer.kind === 'owned') {
       if (answer.declinesRescue) delete state.rescues;
       if (answer.isRescued && state.rescues) state.isRescued = true;
@@ -343,7 +367,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     } catch (error) {
       if (isCancellation(error)) throw error;
       const { kind, reason } = failureOn(input.host, error);
-      if (kind === 'other-computer') {
+      if (kind === 'other-computer' || noteRefusedStep(state, error)) {
         soak.probedMs = probedMs;
         throw error;
       }
@@ -382,7 +406,9 @@ async function readAgain(
   { state, calls }: ReplicaRun,
   before: ReplicaState['view'],
 ): Promise<void> {
-  const view = await calls.ask.readBinding(addresseeOf(state)).catch(() => null);
+  const found = await calls.ask.readBinding(addresseeOf(state)).catch(() => null);
+  if (found !== null) noteLocalPause(state, found);
+  const view = found && withoutNotes(found);
   // A refused finalize has not begun, so a rollback is offered. The machine has the last word.
   if (view === null && before?.phase !== state.view?.phase && rules.offersRollbackUnread())
     state.view = before;

@@ -4,27 +4,40 @@
  */
 import { condition } from '@temporalio/workflow';
 
+import type { KeepAliveAnswer } from '../../activities/contract.ts';
 import { defaultRescueSeconds } from '../../core/migration/rescue.ts';
 import { isInTransition } from '../../core/phases.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
+import { noteLocalPause } from './local-pause.ts';
+import { rules } from './rules.ts';
 import { modeOf, phaseOf, type ReplicaState } from './state.ts';
 import { addresseeOf } from './step-request.ts';
 
 /** Several calls in a row must be lost before the agent acts. */
 const callsPerPeriod = 4;
+/** A lost call is repeated after this time, which doubles with each further one. */
+const firstAgainMs = 1_000;
+const lastCalls = 3;
 
 /** Runs until the workflow ends, which does not wait for it. */
 export async function keepAlive(state: ReplicaState): Promise<void> {
   const { host, policy } = state.input;
   if (!hasRescue(state)) return;
   const everyMs = ((policy.rescueAfterSeconds ?? defaultRescueSeconds) * 1000) / callsPerPeriod;
-  for (;;) {
+  for (let lost = 0; ;) {
     await condition(() => mayBeRescued(state));
     const holds = isMeantToWait(state);
-    if (!(await tellAgent(state))) await untilOneIsBack([host]);
+    const { step } = state.machine;
+    lost = (await tellAgent(state)) ? 0 : lost + 1;
+    if (lost > 0) await untilOneIsBack([host]);
+    const follows = rules.followsRescue(state);
+    const againMs = follows && lost > 0 ? firstAgainMs * 2 ** (lost - 1) : Infinity;
+    // A step ends a hold on the machine, but a repeated start or a decision does not end the wait.
+    const isOutdated = (): boolean =>
+      isMeantToWait(state) !== holds || (follows && holds && state.machine.step !== step);
     // A hold is repeated too, because a machine that is reverted forgets it.
-    await condition(() => isMeantToWait(state) !== holds, everyMs);
+    await condition(isOutdated, Math.min(everyMs, againMs));
   }
 }
 
@@ -48,13 +61,32 @@ function isMeantToWait(state: ReplicaState): boolean {
 
 /** @returns whether the agent has answered */
 export async function tellAgent(state: ReplicaState): Promise<boolean> {
-  const { host, migrationId } = state.input;
+  const { input, view, machine } = state;
+  const { host, migrationId } = input;
   const terms = { holds: isMeantToWait(state), ...(state.rescues && { rescues: true }) };
-  const request = { ...addresseeOf(state), migrationId, ...terms };
+  const token = view && { lease: view.lease, step: machine.step };
+  const request = { ...addresseeOf(state), migrationId, ...terms, ...token };
   return agentCalls(host)
     .ask.keepAlive(request)
     .then(
-      () => true,
+      (answer) => {
+        if (answer && token && rules.followsRescue(state)) takeAnswer(state, answer, token.lease);
+        return true;
+      },
       () => false,
     );
+}
+
+/** A workflow that waits would not notice by itself what has happened on its machine. */
+function takeAnswer(state: ReplicaState, answer: KeepAliveAnswer, lease: number): void {
+  const isPauseNew = answer.localPause !== undefined && state.localPause === undefined;
+  if (isPauseNew) noteLocalPause(state, answer);
+  if (answer.isTaken) state.machine.lostLease = lease;
+  if (isPauseNew || answer.isTaken) state.news += 1;
+}
+
+/** No later call follows, so a lost one is repeated, unless the agent is known to be down. */
+export async function tellOfAbandon(state: ReplicaState): Promise<void> {
+  const calls = rules.followsRescue(state) && state.machine.away === null ? lastCalls : 1;
+  for (let call = 0; call < calls; call += 1) if (await tellAgent(state)) return;
 }

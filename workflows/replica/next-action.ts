@@ -36,6 +36,7 @@ import {
 } from '../../core/phases.ts';
 import { waitFor, waitingSince } from '../shared/actions.ts';
 import type { ReplicaAction } from './action.ts';
+import { whilePausedLocally } from './local-pause.ts';
 import type { ReadRecord } from './ownership.ts';
 import { whileReverted } from './reversion.ts';
 import { rules } from './rules.ts';
@@ -74,9 +75,8 @@ export function nextAction(state: ReplicaState, nowMs: number): ReplicaAction {
   if (unreachable !== null) return unreachable;
   const { ownership } = machine;
   if (ownership.is === 'read') return toOwn(state, ownership, nowMs);
-  return ownership.is === 'owned' && view !== null
-    ? toMove(state, view, nowMs)
-    : { do: 'read-record' };
+  if (ownership.is !== 'owned' || view === null) return { do: 'read-record' };
+  return machine.lostLease === view.lease ? { do: 'forget-record' } : toMove(state, view, nowMs);
 }
 
 function untilRepaired(state: ReplicaState, problem: Problem, nowMs: number): ReplicaAction {
@@ -214,6 +214,8 @@ function toMove(state: ReplicaState, view: BindingView, nowMs: number): ReplicaA
   if (state.paused) {
     return waitFor({ kind: 'paused', reason: 'an operator paused it', remedy: 'resume' });
   }
+  const local = whilePausedLocally(state, nowMs);
+  if (local !== null) return local;
   if (isSoaking(state)) return toSoak(state, nowMs);
   if (!isStepPhase(phase)) throw new Error(`no step is called ${phase}`);
   return (

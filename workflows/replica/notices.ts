@@ -1,10 +1,12 @@
-/** What a migration notifies. In a running rollout, only a low disk and alarms. */
+/** What a migration notifies. In a running rollout, only a low disk, alarms and a rescue. */
 import { condition } from '@temporalio/workflow';
 
 import { replicaText, replicaWorkflowId } from '../../core/ids.ts';
 import { effectText } from '../../core/migration/compaction.ts';
+import { pausedLocally } from '../../core/migration/machine-notes.ts';
 import { defaultPlannedStopSeconds } from '../../core/migration/migration-defaults.ts';
 import { isNodeDown, isNodeStopped } from '../../core/phases.ts';
+import { minuteText } from '../../core/situation/sentences.ts';
 import { withNames } from '../../core/text/advice.ts';
 import { withoutOutput } from '../../core/text/without-output.ts';
 import { outageIn, type Outage } from '../../core/view/outage-view.ts';
@@ -49,7 +51,12 @@ export function notifyAbout(state: ReplicaState): () => Promise<unknown> {
     look: () => lookAtNode(state),
     subject: () => subject,
   });
-  const areTold = () => isTold() && isAlarmTold();
+  const isRescueTold = keepNotifying(notified, {
+    topic: 'rescue',
+    subject,
+    event: () => rescueEvent(state),
+  });
+  const areTold = () => isTold() && isAlarmTold() && isRescueTold();
   return async () => areTold() || condition(areTold, lastNoticeMs);
 }
 
@@ -61,6 +68,19 @@ function runEvent(state: ReplicaState): NoticeEvent | null {
   const end = `the migration ${input.migrationId} ${how}${reason === null ? '' : ` (${withoutOutput(reason)})`}`;
   const text = [end, effectText(effectOf(state).effect)].filter(Boolean).join('; ');
   return { key: 'ended', kind: outcome === null ? 'failed' : 'ended', text };
+}
+
+/** Nobody could be notified while the agent was alone (AVAIL-6). */
+function rescueEvent(state: ReplicaState): NoticeEvent | null {
+  const { rescue, input } = state;
+  if (rescue === undefined) return null;
+  const { beganMs, hasSucceeded, reason = 'see the agent’s log' } = rescue;
+  const name = replicaText(input.replica);
+  const cause = `${name} was down while its workflow was silent, so its agent began a rescue at ${minuteText(beganMs)}`;
+  const key = `rescue ${beganMs}`;
+  if (hasSucceeded) return { key, kind: 'ended', text: `${cause}, and the node serves again` };
+  const text = `${cause}, which has not succeeded: ${reason}. The migration has taken over again; see "quorumshift status ${name}".`;
+  return { key, kind: 'failed', text };
 }
 
 function problemOf(state: ReplicaState): RunProblem | null {
@@ -76,7 +96,9 @@ function problemOf(state: ReplicaState): RunProblem | null {
     // An approval needs the proof, and a failure may offer other choices.
     const command = isFailure || answer === 'approve' ? 'status' : commandName(answer);
     const account = rules.givesAccount(state) ? replicaAccount(state) : undefined;
-    const pause = account && waiting.kind === 'paused' ? pauseAdvice([account]) : undefined;
+    const isLocal = state.waiting?.code === pausedLocally;
+    const pause =
+      account && waiting.kind === 'paused' && !isLocal ? pauseAdvice([account]) : undefined;
     return {
       account,
       kind: event.kind,

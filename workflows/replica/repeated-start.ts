@@ -5,9 +5,11 @@
  */
 import { isStartPhase } from '../../core/phases.ts';
 import { addOverrides } from '../../core/migration/overrides.ts';
+import { firstRepeatMs, nextRepeatMs } from '../../core/migration/rescue.ts';
 import { failureOf, filesAfterStart, hasFailedWith } from '../shared/failures.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import type { LockRun } from './group-locks.ts';
+import { noteRefusedStep } from './local-pause.ts';
 import { readNode } from './node-checks.ts';
 import { afterStep } from './results.ts';
 import { rules } from './rules.ts';
@@ -15,14 +17,11 @@ import { phaseOf, type ReplicaState, type Restart } from './state.ts';
 import { nextStepRequest } from './step-request.ts';
 import { noteBeginning, noteEnd } from './timeline.ts';
 
-const firstPauseMs = 15_000;
-const longestPauseMs = 5 * 60_000;
-
 /** Plans the first repetition, if this error has stopped the migration and allows one. */
 export function noteFailedStart(state: ReplicaState, error: unknown): void {
   const files = filesAfterStart(error);
   if (files === null || state.problem === null || !rules.repeatsStart(state)) return;
-  state.restart = { files, pauseMs: firstPauseMs, atMs: Date.now() + firstPauseMs };
+  state.restart = { files, pauseMs: firstRepeatMs, atMs: Date.now() + firstRepeatMs };
 }
 
 export async function repeatStart(run: LockRun): Promise<void> {
@@ -34,11 +33,13 @@ export async function repeatStart(run: LockRun): Promise<void> {
     const { absence, raft } = await readNode(run, { withPeers: true });
     isUp = (raft !== null || absence === 'sealed') && rules.probesStartedNode(state);
     const isDue = isUp || (absence === 'no-process' && !restart.isGivenUp);
-    if (isDue && !state.paused) await startAndProbe(run, restart, isUp);
+    if (isDue && !state.paused && state.localPause === undefined)
+      await startAndProbe(run, restart, isUp);
   } catch (error) {
     const files = filesAfterStart(error);
     // The failure of the start stays the reason for the wait.
     const isTouched = hasFailedWith(error, ['start.not-repeated']);
+    if (noteRefusedStep(state, error)) return;
     if (files !== null) restart.files = isUp ? restart.files : files;
     else if (isTouched && rules.probesStartedNode(state)) restart.isGivenUp = true;
     else if (failureOf(error).kind !== 'agent-away') {
@@ -46,7 +47,7 @@ export async function repeatStart(run: LockRun): Promise<void> {
       if (!isTouched) throw error;
     }
   } finally {
-    restart.pauseMs = Math.min(longestPauseMs, restart.pauseMs * 2);
+    restart.pauseMs = nextRepeatMs(restart.pauseMs);
     restart.atMs = Date.now() + restart.pauseMs;
   }
 }

@@ -4,7 +4,7 @@
  */
 import { patched } from '@temporalio/workflow';
 
-const releases = ['0.6.0', '0.12.0', '0.13.0'] as const;
+const releases = ['0.6.0', '0.12.0', '0.13.0', '0.14.0'] as const;
 
 /** Whether the rules of each release hold. */
 export type RuleSets = Readonly<Partial<Record<(typeof releases)[number], boolean>>>;
@@ -47,6 +47,10 @@ export const rules = {
   givesAccount: since('0.13.0'),
   /** Before 0.13.0, a node that somebody had started after a failed start was not probed. */
   probesStartedNode: since('0.13.0'),
+  /** Before 0.14.0, a step that a local pause had refused counted as failed. */
+  obeysLocalPause: since('0.14.0'),
+  /** Before 0.14.0, a lost keep-alive was not repeated at once, and a rescue was not notified. */
+  followsRescue: since('0.14.0'),
 
   /** Before 0.13.0, only `rescueAfterSeconds` led to a rescue. */
   rescuesByDefault: (): boolean => patched('nodes-come-back'),
@@ -98,5 +102,6 @@ export function chooseRules(state: Whole): void {
     '0.6.0': patched('availability'),
     '0.12.0': patched('unattended'),
     '0.13.0': patched('nodes-come-back'),
+    '0.14.0': patched('machine-view'),
   };
 }

@@ -3,10 +3,17 @@
  * so that a run that continues as new can hand over all of it. The class only provides initial
  * values.
  */
-import type { BindingView, Finding, Marked, ProofName } from '../../activities/contract.ts';
+import type {
+  BindingView,
+  Finding,
+  FoundRescue,
+  Marked,
+  ProofName,
+} from '../../activities/contract.ts';
 import type { Downtime } from '../../core/migration/downtime.ts';
 import type { Hold } from '../../core/migration/holds.ts';
 import type { Loss } from '../../core/migration/losses.ts';
+import type { LocalPause } from '../../core/migration/machine-notes.ts';
 import { addOverrides, type SiteTerms } from '../../core/migration/overrides.ts';
 import type { TightSpace } from '../../core/migration/space-budget.ts';
 import {
@@ -54,6 +61,8 @@ export class ReplicaState extends ReplayedRules {
   rescues?: true;
   /** Its rollback is a rescue. */
   isRescued?: true;
+  /** The last rescue that this workflow has found when it took its replica back. */
+  rescue?: FoundRescue;
   /** See {@link MigrateReplicaRequest}. */
   readonly holdsForWindow?: boolean | undefined;
   /** The wait that the status shows. */
@@ -104,6 +113,8 @@ export class ReplicaState extends ReplayedRules {
   /** The pause that an earlier workflow has left, until it is lifted. */
   heldBy?: Hold;
   holds?: readonly Hold[];
+  /** The pause on its machine, when it was first seen, and when last (local-pause.ts). */
+  localPause?: { readonly pause: LocalPause; readonly sinceMs: number; readonly readMs: number };
   /** An operator has lifted a pause, which the machine may still have. */
   hasLifted?: true;
   /** When the migration first began. Absent before 0.13.0. */
@@ -190,6 +201,8 @@ export class MachineState {
   away: { readonly what: 'agent' | 'storage host'; readonly retryAtMs: number | null } | null =
     null;
   ownership: Ownership = { is: 'unread', isContested: false };
+  /** The lease that a rescue has ended, as a keep-alive has found. */
+  lostLease?: number;
   isChecked = false;
   /** When the preflight ended. */
   checkedMs?: number;

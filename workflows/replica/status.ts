@@ -1,5 +1,6 @@
 /** Builds a migration's status: its state, and the requests that an operator may send now. */
 import type { Finding } from '../../activities/contract.ts';
+import { pausedLocally } from '../../core/migration/machine-notes.ts';
 import { commonFactsOf, factsOf } from '../../core/migration/step-facts.ts';
 import { rollbackPlan } from '../../core/phases.ts';
 import type { StepResult } from '../../schemas/binding-record.ts';
@@ -99,7 +100,8 @@ function actionsOf(state: ReplicaState): string[] {
   const asks = waiting?.kind === 'approval' && isOperators;
   // Without a proof it asks whether it may be stopped.
   const isToStop = asks && view?.proof == null;
-  const stands = waiting !== null && endedByResume.includes(waiting.kind);
+  const stands =
+    waiting !== null && endedByResume.includes(waiting.kind) && waiting.code !== pausedLocally;
   const isPossible = (stage === 'running' && canRollBack(state)) || canRollBackUnowned(state);
   const canBegin = state.rollback === null && isPossible;
   return [

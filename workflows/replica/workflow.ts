@@ -21,7 +21,7 @@ import { keepControlled } from './control.ts';
 import { presentReplicaState, type FirstReplicaState } from './earlier-state.ts';
 import { keepLocks, releaseLocks } from './group-locks.ts';
 import { keepAlarmsRead } from './host-alarms.ts';
-import { keepAlive, mayBeRescued, tellAgent } from './keep-alive.ts';
+import { keepAlive, mayBeRescued, tellOfAbandon } from './keep-alive.ts';
 import { nextAction, type ReplicaAction } from './next-action.ts';
 import { notifyAbout } from './notices.ts';
 import { reportToRollout } from './reports.ts';
@@ -86,7 +86,7 @@ async function migrate(state: ReplicaState, log: MigrationLog): Promise<MigrateR
   state.reason = refusal === null ? (state.reason ?? reasonOf(state)) : failureOf(refusal).reason;
   Object.assign(state, { stage: 'ended', waiting: null });
   log.ended();
-  if (state.abandon !== null && mayBeRescued(state)) await tellAgent(state);
+  if (state.abandon !== null && mayBeRescued(state)) await tellOfAbandon(state);
   // In transition it keeps its locks. If another migration requests one, this machine is checked.
   if (state.outcome !== 'superseded' && !isInTransition(phaseOf(state))) await releaseLocks(run);
   if (!log.isWritten) await log.untilWritten();
@@ -105,6 +105,7 @@ const queries: readonly ReplicaAction['do'][] = [
   'check-stop',
   'read-node',
   'find-adoption',
+  'read-local-pause',
   'repeat-start',
 ];
 

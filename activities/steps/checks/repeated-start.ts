@@ -7,7 +7,9 @@ import { createHash } from 'node:crypto';
 import { fail, hasCode, QuorumshiftError } from '../../../core/errors.ts';
 import { replicaText } from '../../../core/ids.ts';
 import { isStartPhase } from '../../../core/phases.ts';
+import type { BindingRecord } from '../../../schemas/binding-record.ts';
 import { ownPaths } from '../../../storage/binding/fences/parking.ts';
+import type { AgentContext } from '../../agent-context.ts';
 import { readMember } from '../../members/read-member.ts';
 import type { Step, StepBody } from '../../step-runner/step.ts';
 import { statsBelow } from './file-fingerprint.ts';
@@ -19,7 +21,9 @@ export function repeatable(body: StepBody): StepBody {
     if (rollback === null || mode === 'live' || !isStartPhase(step.phase)) return body(step);
     if (step.request.onlyIfFiles !== undefined) await requireUntouched(step);
     return body(step).catch(async (error: unknown) => {
-      const files = hasCode(error, 'hook.failed') && (await fingerprintOf(step).catch(() => null));
+      const files =
+        hasCode(error, 'hook.failed') &&
+        (await fingerprintOf(step.context, step.guard.record).catch(() => null));
       if (!files) throw error;
       throw new QuorumshiftError(error.code, { ...error.details, files }, { cause: error.cause });
     });
@@ -32,11 +36,12 @@ async function requireUntouched(step: Step): Promise<void> {
   const { absence } = await readMember(context, { ...request, withPeers: true });
   if (absence !== 'no-process')
     throw fail('start.not-repeated', { replica, actual: 'it may have a process' });
-  if ((await fingerprintOf(step)) !== request.onlyIfFiles)
+  if ((await fingerprintOf(context, step.guard.record)) !== request.onlyIfFiles)
     throw fail('start.not-repeated', { replica, actual: 'its files have changed' });
 }
 
-async function fingerprintOf({ context, guard: { record } }: Step): Promise<string> {
+/** Changes whenever a file of the node's storage does. */
+export async function fingerprintOf(context: AgentContext, record: BindingRecord): Promise<string> {
   const { files, families, config } = context;
   const vaultDb = config.replicas[replicaText(record.replica)]?.vaultDb;
   const hash = createHash('sha256');

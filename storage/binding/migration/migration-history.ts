@@ -39,7 +39,7 @@ export function firstValidation(migration: Migration): ResultOf<'validate'> | un
 
 /**
  * The state that a step last read from this side and continued with. The target begins with the
- * source's state. Null before the copy has ended, and if an earlier release made it.
+ * state that was copied. Null before the first read, and if an earlier release made it.
  */
 export function recordedOutline(migration: Migration, side: Side): StateOutline | null {
   const own = migration.results.flatMap((result) => commonFactsOf(result)[`${side}State`] ?? []);

@@ -10,7 +10,8 @@ import { replicaText } from '../../../core/ids.ts';
 import { waitingMember } from '../../../core/migration/rescue.ts';
 import type { BindingRecord } from '../../../schemas/binding-record.ts';
 import type { PathLock } from '../../files/file-layer.ts';
-import { readJournal } from '../record/journal.ts';
+import { readJournal, type JournalLine } from '../record/journal.ts';
+import { migrationOfLine } from '../record/journal-times.ts';
 import { lockPatiently } from '../record/lock-with-timeout.ts';
 import type { RecordStore } from '../record/record-store.ts';
 
@@ -33,6 +34,11 @@ export function recoveryClaim(by: string): string {
 /** Who took the replica by this claim; null for a workflow's. */
 export function recoveredBy(claim: string): string | null {
   return claim.startsWith(prefix) ? claim.slice(prefix.length, claim.lastIndexOf(' ')) : null;
+}
+
+/** Whether a person has taken the replica, with `quorumshift recover`. */
+export function isOperatorsClaim(claim: string): boolean {
+  return (recoveredBy(claim) ?? rescuer) !== rescuer;
 }
 
 /** @throws `instance.locked`, naming the process of another recovery */
@@ -68,4 +74,27 @@ export async function wasRescued({ files, directory }: RecordStore, id: string):
     ({ event, migration }) => event === 'decide-rollback' && migration === id,
   );
   return decided?.['by'] === rescuer || decided?.['by'] === waitingMember;
+}
+
+/** An agent's attempts to bring a node back, between two owners. */
+export interface PastRescue {
+  readonly beganMs: number;
+  /** The node has passed its probe. */
+  readonly hasSucceeded: boolean;
+}
+
+/** The rescue after which nobody else has begun a step; null if none, or if it only probed. */
+export async function lastRescue(
+  { files, directory }: RecordStore,
+  id: string,
+): Promise<PastRescue | null> {
+  const all = await readJournal(files, directory.journal).catch(() => []);
+  const lines = all.filter((line) => migrationOfLine(line) === id);
+  const isOwn = ({ by }: JournalLine): boolean => recoveredBy(String(by)) === rescuer;
+  const from = lines.findLastIndex((line) => line['event'] === 'begin' && !isOwn(line));
+  const own = lines.slice(from + 1).filter(isOwn);
+  const isProbe = ({ step }: JournalLine): boolean => step === 'probe' || step === 'probe-back';
+  if (!own.some((line) => line['event'] === 'begin' && !isProbe(line))) return null;
+  const hasSucceeded = own.some((line) => isProbe(line) && line['outcome'] === 'done');
+  return { beganMs: Date.parse(String(own[0]?.['at'])), hasSucceeded };
 }

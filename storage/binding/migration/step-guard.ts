@@ -22,6 +22,8 @@ import type {
   StepToken,
 } from '../../../schemas/binding-record.ts';
 import type { AuditNote, RecordStore } from '../record/record-store.ts';
+import { requireUnpaused } from './local-pause.ts';
+import { isOperatorsClaim } from './operator-recovery.ts';
 import type { EndResult } from './replica-lease.ts';
 
 /** An attempt of a step, as identified by its activity's input. */
@@ -67,7 +69,8 @@ export interface StepEnding {
 
 /**
  * Begins an attempt of a step, durably, or returns the result that the step already has.
- * @throws `record.superseded` when a newer attempt, step or lease exists
+ * @throws `record.superseded` when a newer attempt, step or lease exists;
+ *   `replica.paused-locally`, except in an operator's recovery
  */
 export async function beginStep(
   store: RecordStore,
@@ -85,6 +88,7 @@ export async function beginStep(
     if (!mayBegin(claim.phase, phase)) {
       throw late(claim, `the record is in phase ${phase}, not ${claim.phase}`);
     }
+    if (!isOperatorsClaim(current.migration.claim)) await requireUnpaused(store, current.record);
     const migration = { ...current.migration, phase: claim.phase };
     const begun = await write({
       next: { ...current.record, token: claim.token, migration },

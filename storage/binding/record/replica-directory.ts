@@ -33,6 +33,10 @@ export interface ReplicaDirectory {
   readonly holds: string;
   /** The workflow's last sign of life, if its policy asks for a rescue. */
   readonly contact: string;
+  /** Why the last attempt of a rescue has failed. */
+  readonly failedRescue: string;
+  /** The pause of `pause --local`. */
+  readonly localPause: string;
   /** Process groups of hooks. */
   readonly hooks: string;
   readonly proofs: string;
@@ -59,6 +63,8 @@ export function replicaDirectory(stateDir: string, replica: ReplicaName): Replic
     control: join(root, 'control.json'),
     holds: join(root, 'holds.json'),
     contact: join(root, 'contact.json'),
+    failedRescue: join(root, 'failed-rescue.json'),
+    localPause: join(root, 'local-pause.json'),
     hooks: join(root, 'hooks.json'),
     proofs: join(root, 'proofs'),
     attempt: join(root, 'attempt'),

@@ -94,7 +94,10 @@ describe.skipIf(missing('temporal'))('without attention', { timeout: timeLimits.
     await fleet.run(['control']);
     expect(await fleet.outcome('f')).toBe('partly');
     expect(await ended()).toMatchObject({ id: 'weekly-s2', result: 'finalized' });
-    expect((await fleet.notices()).join()).not.toMatch(/b failed|of b has stopped/);
+    await fleet.untilNotified(/^replica\/b\/n2 ended: b\/n2 was down .* serves again$/);
+    const notices = await fleet.notices();
+    expect(notices.join()).not.toMatch(/b failed|of b has stopped/);
+    expect(notices.filter((one) => / (is|was) down/.test(one))).toHaveLength(1);
   });
 
   test('a cluster that an earlier run has touched is not skipped [ROLL-7]', async () => {

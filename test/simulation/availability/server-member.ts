@@ -137,13 +137,19 @@ export class ServerMember extends Member {
     );
   }
 
-  /** `quorumshift adopt` on its machine. */
-  async adopt(): Promise<void> {
+  /** As a command on its machine opens it. */
+  openStore(): RecordStore {
     const site = { files: new ProcessFiles(this.#disks), stateDir: '/state' };
     const replica = { cluster: this.cluster, member: this.member };
-    const store = new RecordStore({ ...site, replica, now: () => new Date() });
+    return new RecordStore({ ...site, replica, now: () => new Date() });
+  }
+
+  /** `quorumshift adopt` on its machine. */
+  async adopt(): Promise<void> {
+    const store = this.openStore();
     await adoptStorage(store, {
-      ...site,
+      files: store.files,
+      stateDir: '/state',
       families: raftFamilies,
       by: 'operator',
       reason: 'repaired',

@@ -5,6 +5,7 @@
 import { ApplicationFailure } from '@temporalio/common';
 
 import { recordStore, type AgentContext } from '../../../activities/agent-context.ts';
+import type { KeepAliveRequest } from '../../../activities/contract.ts';
 import {
   createControlActivities,
   createHostActivities,
@@ -14,6 +15,7 @@ import { hostControlTaskQueue, hostTaskQueue, type ReplicaName } from '../../../
 import { isInTransition } from '../../../core/phases.ts';
 import { agentConfigSchema } from '../../../schemas/agent-config.ts';
 import type { BindingRecord } from '../../../schemas/binding-record.ts';
+import type { RecordStore } from '../../../storage/binding/record/record-store.ts';
 import { batchOf, EntryType } from '../../../storage/entry-batch.ts';
 import { memoryFamily } from '../../../storage/families/memory/family.ts';
 import { FamilyRegistry } from '../../../storage/family-registry.ts';
@@ -38,6 +40,8 @@ export interface AgentObserver {
   beforeStop(node: RaftNode): void;
   /** A pause, a throttle, the end of one, or a keep-alive reaches the machine. */
   beforeControl?(node: RaftNode, task: ActivityTask): void;
+  /** The agent is about to take the replica from its workflow. */
+  beforeRescue?(node: RaftNode): void;
   /** The agent has tried to bring the node back. */
   afterRescue?(node: RaftNode, isOpen: boolean): void;
 }
@@ -53,6 +57,8 @@ export class Agents {
   readonly brokenUntilMs = new Map<string, number>();
   /** How long the next hook takes; null for a random, short time. */
   hookMs: number | null = null;
+  /** Decides whether this keep-alive is lost on its way to the agent. */
+  losesKeepAlive: (node: RaftNode, request: KeepAliveRequest) => boolean = () => false;
   readonly #server: Server;
   readonly #world: World;
   readonly #groups: ReadonlyMap<string, RaftGroup>;
@@ -101,6 +107,12 @@ export class Agents {
     return context ? recordStore(context, { replica: { cluster, member } }).read() : null;
   }
 
+  storeOf({ cluster, member, host }: RaftNode): RecordStore {
+    const context = this.#contexts.get(host);
+    if (context === undefined) throw new Error(`${host} has no agent`);
+    return recordStore(context, { replica: { cluster, member } });
+  }
+
   nodeOf({ cluster, member }: ReplicaName): RaftNode {
     const node = this.#groups.get(cluster)?.nodes.find((one) => one.member === member);
     if (node === undefined) throw new Error(`there is no node ${cluster}/${member}`);
@@ -132,6 +144,10 @@ export class Agents {
   }
 
   async #logged(line: string): Promise<void> {
+    const rescued = this.#world.nodes.get(
+      /^(\S+) is in .* without an operator/.exec(line)?.[1] ?? '',
+    );
+    if (rescued !== undefined) this.#observer.beforeRescue?.(rescued);
     const [, name = ''] = /^(\S+) (?:is running again|could not be brought back)/.exec(line) ?? [];
     const node = this.#world.nodes.get(name);
     if (node === undefined) return;
@@ -167,7 +183,16 @@ export class Agents {
   #ask(activities: Activities, task: ActivityTask): Promise<unknown> {
     if (task.name === 'setControl' || task.name === 'keepAlive') {
       const { replica } = task.request as { replica: ReplicaName };
-      this.#observer.beforeControl?.(this.nodeOf(replica), task);
+      const node = this.nodeOf(replica);
+      if (
+        task.name === 'keepAlive' &&
+        this.losesKeepAlive(node, task.request as KeepAliveRequest)
+      ) {
+        this.#world.note('fault', `a keep-alive of ${node.name} is lost`);
+        task.loseContact();
+        return Promise.resolve();
+      }
+      this.#observer.beforeControl?.(node, task);
     }
     return runTask(activities, task);
   }

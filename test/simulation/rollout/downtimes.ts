@@ -1,7 +1,9 @@
 /**
- * No node that a rollout has stopped stays down, except for the reasons in AVAIL-6. They are
- * judged by the faults, the operator's requests and what has reached the machine.
+ * No node that a rollout has stopped stays down, except for the reasons in AVAIL-6, and none is
+ * rescued against them or beside its workflow. They are judged by the faults, the operator's
+ * requests and what has reached the machine.
  */
+import { isPhase } from '../../../core/phases.ts';
 import type { RolloutPolicy } from '../../../schemas/rollout-policy.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
 import type { World } from '../world.ts';
@@ -19,7 +21,11 @@ export class Downtimes {
   readonly #holdsForWindow: boolean;
   readonly #paused = new Set<RaftNode>();
   /** A pause has arrived with a keep-alive, which may overtake the pause's own call. */
-  readonly #toldToHold = new Set<RaftNode>();
+  readonly #toldToHoldMs = new Map<RaftNode, number>();
+  /** The workflow that took the replica last has not been terminated, lost or rescued since. */
+  readonly #owned = new Set<RaftNode>();
+  /** Its agent, disk or hook has been out of order since it was stopped. */
+  readonly #wasBroken = new Set<RaftNode>();
   #pauseRequestedMs = -Infinity;
   /** The last request to the machine has failed. */
   readonly #failed = new Set<RaftNode>();
@@ -43,15 +49,37 @@ export class Downtimes {
   startedOrLost(workflowId: string, isStart: boolean): void {
     if (isStart) this.#abandoned.delete(workflowId);
     const node = this.#world.nodes.get(workflowId.replace('replica/', ''));
-    if (node !== undefined) this.#excusedMs.set(node, this.#world.nowMs);
+    if (node === undefined) return;
+    this.#excusedMs.set(node, this.#world.nowMs);
+    this.#owned.delete(node);
+  }
+
+  owned(node: RaftNode): void {
+    this.#owned.add(node);
+  }
+
+  /** A step that was requested after a hold shows that the hold has ended. */
+  began(node: RaftNode, { name, scheduledMs }: ActivityTask): void {
+    const isLater = scheduledMs > (this.#toldToHoldMs.get(node) ?? Infinity);
+    if (isLater && (isPhase(name) || /^own|^decide/.test(name))) this.#toldToHoldMs.delete(node);
+  }
+
+  /** @param closing of the member's workflow; null while it runs */
+  rescueBegins(node: RaftNode, closing: { readonly as: string } | null | undefined): void {
+    const world = this.#world;
+    // It completes with a stopped node only after an abandon.
+    const isSteered = this.#owned.delete(node) && (closing === null || closing?.as === 'completed');
+    const wasReachable = node.isStopped && !this.#wasBroken.has(node);
+    if (this.#paused.has(node)) world.violate('a paused node is rescued', node.name);
+    else if (isSteered && wasReachable) world.violate('a node is rescued needlessly', node.name);
   }
 
   controlled(node: RaftNode, { name, request }: ActivityTask): void {
     const { paused = false, holds = false } = request as { paused?: boolean; holds?: boolean };
     const isAsked = this.#paused.has(node) || this.#world.nowMs < this.#pauseRequestedMs + 60_000;
-    const nodes = name === 'keepAlive' ? this.#toldToHold : this.#paused;
-    if (paused || (holds && isAsked)) nodes.add(node);
-    else nodes.delete(node);
+    if (paused) this.#paused.add(node);
+    else if (holds && isAsked) this.#toldToHoldMs.set(node, this.#world.nowMs);
+    else (name === 'keepAlive' ? this.#toldToHoldMs : this.#paused).delete(node);
   }
 
   answered(node: RaftNode, hasFailed: boolean): void {
@@ -64,9 +92,11 @@ export class Downtimes {
     const world = this.#world;
     const stoppedMs = world.nowMs;
     this.#excusedMs.set(node, stoppedMs);
+    this.#wasBroken.delete(node);
     for (;;) {
       await world.sleep(lookEveryMs);
       if (!node.isStopped || node.stoppedMs !== stoppedMs) return;
+      if (this.isBroken(node)) this.#wasBroken.add(node);
       if (this.#isExcused(node)) this.#excusedMs.set(node, world.nowMs);
       if (world.nowMs > (this.#excusedMs.get(node) ?? 0) + limitMs)
         world.violate('a node stays down without a reason', node.name);
@@ -78,7 +108,7 @@ export class Downtimes {
     return (
       this.#holdsForWindow ||
       this.#paused.has(node) ||
-      this.#toldToHold.has(node) ||
+      this.#toldToHoldMs.has(node) ||
       this.#failed.has(node) ||
       runs.some((workflowId) => this.#abandoned.has(workflowId)) ||
       this.isBroken(node)

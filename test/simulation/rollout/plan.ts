@@ -54,6 +54,8 @@ export interface Plan {
   readonly machines: number;
   /** One in so many messages takes seconds. */
   readonly slowOneIn: number;
+  /** One in so many keep-alives does not reach its agent, but never three in a row. */
+  readonly losesKeepAliveOneIn?: number;
   /** So many step-downs of each group end with the same leader. */
   readonly futileStepDowns?: number;
   /** The operator has no files, and continues an interrupted run by `resume` alone. */
@@ -142,6 +144,7 @@ export function planOf(seed: number, scope: Scope): Plan {
     machines,
     slowOneIn,
     futileStepDowns,
+    ...(seed % 2 === 0 && { losesKeepAliveOneIn: 2 }),
     ...operator,
     policy,
     faults,

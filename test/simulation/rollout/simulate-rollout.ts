@@ -53,6 +53,13 @@ class RolloutSimulation implements AgentObserver {
     this.#control = control;
     this.#resuming = new Resuming(server, control);
     model.isStoreUp = () => world.nowMs >= control.storeDownUntilMs;
+    const lost = new Map<RaftNode, number>();
+    agents.losesKeepAlive = (node) => {
+      const { losesKeepAliveOneIn: oneIn } = plan;
+      const isLost = oneIn !== undefined && (lost.get(node) ?? 0) < 2 && world.oneIn(oneIn);
+      lost.set(node, isLost ? (lost.get(node) ?? 0) + 1 : 0);
+      return isLost;
+    };
     model.downtimes.isBroken = (node) => agents.isHindered(node);
     this.#world = world;
     this.#server = server;
@@ -114,6 +121,7 @@ class RolloutSimulation implements AgentObserver {
   beforeTask(node: RaftNode, task: ActivityTask): void {
     const { name } = task;
     this.#model.beforeTask(node, task);
+    this.#model.downtimes.began(node, task);
     if (isForward(name) && !name.endsWith('-again')) this.#faults.reach('step', node);
     else if (isRollback(name)) this.#faults.reach('rollback step', node);
     else if (name === 'finalize') this.#faults.reach('finalize', node);
@@ -122,6 +130,7 @@ class RolloutSimulation implements AgentObserver {
   afterTask(node: RaftNode, task: ActivityTask, answer: unknown): void {
     const { name } = task;
     this.#model.afterTask(node, task, answer);
+    if (name === 'own' && answer !== null) this.#model.downtimes.owned(node);
     if (answer === null) this.#faults.reach('failure', node);
     if (answer === null) this.#world.note('agent', `${node.name}: ${name} fails`);
     else if (shownSteps.test(name)) this.#world.note('agent', `${node.name}: ${name}`);
@@ -133,6 +142,10 @@ class RolloutSimulation implements AgentObserver {
 
   beforeControl(node: RaftNode, task: ActivityTask): void {
     this.#model.downtimes.controlled(node, task);
+  }
+
+  beforeRescue(node: RaftNode): void {
+    this.#model.downtimes.rescueBegins(node, this.#server.runOf(`replica/${node.name}`)?.closing);
   }
 
   afterRescue(node: RaftNode, isOpen: boolean): void {

@@ -1,0 +1,52 @@
+/**
+ * A migration waits while an operator has paused it on its machine (OPS-19). The machine enforces
+ * that. The workflow only learns of it from an answer or a refusal, and asks until it is lifted.
+ */
+import { ActivityFailure, ApplicationFailure } from '@temporalio/workflow';
+
+import {
+  liftText,
+  localPauseText,
+  pausedLocally,
+  type LocalPause,
+  type MachineNotes,
+} from '../../core/migration/machine-notes.ts';
+import { waitFor } from '../shared/actions.ts';
+import type { ReplicaAction } from './action.ts';
+import { rules } from './rules.ts';
+import type { ReplicaState } from './state.ts';
+import { askAgainMs } from './stop-rules.ts';
+
+/** Takes the pause, or its end, from an answer of the machine. */
+export function noteLocalPause(state: ReplicaState, { localPause }: MachineNotes): void {
+  if (!rules.obeysLocalPause(state)) return;
+  const { sinceMs = Date.now() } = state.localPause ?? {};
+  if (localPause === undefined) delete state.localPause;
+  else state.localPause = { pause: localPause, sinceMs, readMs: Date.now() };
+}
+
+/** @returns whether the machine has refused the call because of a local pause */
+export function noteRefusedStep(state: ReplicaState, error: unknown): boolean {
+  const cause = error instanceof ActivityFailure ? error.cause : error;
+  const isRefusal = cause instanceof ApplicationFailure && cause.type === pausedLocally;
+  if (!isRefusal || !rules.obeysLocalPause(state)) return false;
+  const [{ by, reason, command }] = cause.details as [LocalPause];
+  noteLocalPause(state, { localPause: { by, reason, command } });
+  return true;
+}
+
+export function whilePausedLocally(
+  { localPause }: ReplicaState,
+  nowMs: number,
+): ReplicaAction | null {
+  if (localPause === undefined) return null;
+  const { pause, sinceMs, readMs } = localPause;
+  const againMs = askAgainMs(readMs, sinceMs);
+  const waiting = {
+    kind: 'paused',
+    code: pausedLocally,
+    reason: localPauseText(pause),
+    remedy: liftText(pause),
+  } as const;
+  return nowMs >= againMs ? { do: 'read-local-pause' } : waitFor(waiting, againMs);
+}
