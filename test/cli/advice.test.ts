@@ -166,6 +166,7 @@ test('a finalize that is refused is repeated, and not resumed [CUT-19]', () => {
     'order.refused',
     'record.conflict',
     'record.reverted',
+    'replica.paused-locally',
     'rollback.refused',
     'rollout.conflict',
     'run.interrupted',
