@@ -21,6 +21,8 @@ import { awaitedRescue } from '../../storage/binding/migration/rescue-terms.ts';
 import { trimmingOf } from '../../storage/trimming.ts';
 import { recoverReplica } from '../../worker/recovery/recover-replica.ts';
 import { RescueWatch } from '../../worker/recovery/rescue-watch.ts';
+import { isMeantToWait } from '../../workflows/replica/keep-alive.ts';
+import { ReplicaState } from '../../workflows/replica/state.ts';
 import { replica } from '../activities/steps/machine-driver.ts';
 import { events, put } from './events.ts';
 import { Machine, type Setting } from './machine.ts';
@@ -61,12 +63,19 @@ function takeOver(
   return own(context, { ...claim, input, inputDigest: inputDigest(input), ...more });
 }
 
+/** The keep-alive of a workflow in this state. */
+function report(m: Machine, given: Partial<ReplicaState>): Promise<unknown> {
+  const state = Object.assign(new ReplicaState({ input: m.input, inputDigest: '' }, 0), given);
+  return keepAlive(m.context, { ...call(m), holds: isMeantToWait(state), rescues: true });
+}
+
 const starts = (m: Machine): number => readFileSync(`${m.root}/starts`).length;
 
 const rescueEvents: Events = {
   armed: (m) => keepAlive(m.context, { ...call(m), holds: false, rescues: true }),
-  // As after an abandon, or a failure that needs an operator.
-  'workflow holds': (m) => keepAlive(m.context, { ...call(m), holds: true, rescues: true }),
+  'workflow is abandoned': (m) => report(m, { abandon: { by: 'ann', reason: '' } }),
+  'workflow has failed': (m) => report(m, { problem: { kind: 'failed', reason: '', remedy: '' } }),
+  'workflow works': (m) => report(m, {}),
   'workflow pauses': (m) =>
     setControl(m.context, {
       ...call(m),
@@ -146,9 +155,11 @@ stories('a rescue follows the workflow that owns the replica [AVAIL-6]', {
   'at copy, armed, silence': rollsBack,
   'at copy, armed, workflow pauses, silence': isLeftAlone,
   'at copy, armed, workflow pauses, a workflow takes over, silence': isLeftAlone,
-  'at copy, armed, workflow holds, silence': isLeftAlone,
-  'at copy, armed, workflow holds, copy, silence': rollsBack,
-  'at copy, armed, workflow holds, a workflow takes over, silence': rollsBack,
+  'at copy, armed, workflow is abandoned, silence': isLeftAlone,
+  'at copy, armed, workflow has failed, silence': isLeftAlone,
+  'at copy, armed, workflow has failed, workflow works, silence': rollsBack,
+  'at copy, armed, workflow has failed, copy, silence': rollsBack,
+  'at copy, armed, workflow has failed, a workflow takes over, silence': rollsBack,
   'at copy, armed, a paused workflow takes over, silence': isLeftAlone,
   'at copy, armed, a workflow without a rescue takes over, silence': isLeftAlone,
   // The second call is a late one of the first workflow.

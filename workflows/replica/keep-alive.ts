@@ -52,7 +52,7 @@ export function mayBeRescued(state: ReplicaState): boolean {
 }
 
 /** Whether an operator has asked for the wait (AVAIL-5), or has to decide how it ends. */
-function isMeantToWait(state: ReplicaState): boolean {
+export function isMeantToWait(state: ReplicaState): boolean {
   const { paused, problem, reversion, abandon, waiting, rollout } = state;
   if (paused || problem !== null || reversion !== undefined || abandon !== null) return true;
   if (waiting?.kind !== 'approval') return false;
