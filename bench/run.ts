@@ -24,7 +24,8 @@ import { findTemporalBinary } from '../worker/dev/temporal-server-source.ts';
 import { writeBraftDirectory } from './braft-directory.ts';
 import { parseByteSize } from './byte-size.ts';
 import { benchmarkCases, quorumshift, type BenchmarkCase, type Workplace } from './cases.ts';
-import { measureFleet, type FleetResult } from './fleet.ts';
+import { measureFleet } from './fleet.ts';
+import { measureLostFleet } from './lost-fleet.ts';
 import { measureHashicorp } from './hashicorp.ts';
 import { bash, machineText, measure, type Measurement } from './measure.ts';
 import { measureMemory } from './memory.ts';
@@ -76,7 +77,9 @@ try {
       print(memoryTable(await measureMemory({ ...workload, kind, work })));
   }
   if (isWanted('hashicorp') && hasGo) print(await measureHashicorp({ work, pairs }));
-  if (isWanted('fleet')) print(fleetTable(await runFleet()));
+  if (isWanted('fleet rollout'))
+    print(fleetTable(await measureFleet({ bin: await temporal(), pairs, log })));
+  if (isWanted('lost fleet')) print(await measureLostFleet({ bin: await temporal(), work }));
 } finally {
   rmSync(work, { recursive: true, force: true });
 }
@@ -85,10 +88,12 @@ function print(block: string): void {
   console.log(`\n${block.trimEnd()}\n`);
 }
 
-async function runFleet(): Promise<FleetResult> {
-  const log = (line: string) => console.log(line);
-  const { binary: bin } = await findTemporalBinary({ env: process.env, install: true, log });
-  return measureFleet({ bin, pairs, log });
+function log(line: string): void {
+  console.log(line);
+}
+
+async function temporal(): Promise<string> {
+  return (await findTemporalBinary({ env: process.env, install: true, log })).binary;
 }
 
 function kindsOf(text: string): PayloadKind[] {

@@ -36,6 +36,7 @@ export async function orphanedRuns(
     findInterrupted(sources, { workflowId }),
   );
   const runs = found.filter((run) => run !== null);
+  const bySubject = new Map(runs.map((run) => [run.workflowId, run]));
   const rollouts = new Map(runs.map(outermost).map((run) => [run.workflowId, run]));
   const listed = await inParallel([...rollouts.values()], askedAtOnce, (run) =>
     listing(sources, run),
@@ -45,11 +46,9 @@ export async function orphanedRuns(
     askedAtOnce,
     async ({ input: _input, ...orphan }) => {
       const { replica, migrationId, host } = orphan;
-      const own = runs.find(
-        ({ workflowId, id }) =>
-          workflowId === clusterWorkflowId(replica.cluster) && id === rolloutIdOf(migrationId),
-      );
-      if (own !== undefined) return { ...orphan, rollout: outermost(own).workflowId };
+      const own = bySubject.get(clusterWorkflowId(replica.cluster));
+      if (own?.id === rolloutIdOf(migrationId))
+        return { ...orphan, rollout: outermost(own).workflowId };
       const run = await findInterrupted(sources, { workflowId: replicaWorkflowId(replica), host });
       return {
         ...orphan,
