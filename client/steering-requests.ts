@@ -3,6 +3,7 @@
  * are both made from these tables. The help loads them, so they only name their bodies' schemas.
  */
 import type { Role } from '../control/store/token-table.ts';
+import type { Hold } from '../core/migration/holds.ts';
 import { overrideNames, standingNames, type Override } from '../core/migration/overrides.ts';
 import { formOf } from '../core/situation/commands.ts';
 import type { BodyName, BodyOf } from '../schemas/http/steering.ts';
@@ -19,6 +20,8 @@ export interface SteeringCommand {
   readonly example?: string;
   /** It has an optional `--reason`. */
   readonly explains?: true;
+  /** It holds the run, so it has the options of the control store, which may have to keep it. */
+  readonly holds?: Hold['kind'];
   /** It has `--wait`. */
   readonly waits?: true;
   /** It asks for confirmation, unless `--yes` is given. */
@@ -64,6 +67,8 @@ export const allowRequest = {
     [allow.join(', '), reason].filter(Boolean).join(': '),
 } as const;
 
+const resumeCommand = { waits: true, example: '--if-interrupted' } as const;
+
 const throttleRequest = {
   role: 'operate',
   description: 'limit the rate of copies and comparisons',
@@ -81,7 +86,7 @@ export const migrationRequests = {
     role: 'operate',
     body: 'plain',
     description: 'stop before the next step, and suspend copies immediately',
-    command: { explains: true },
+    command: { explains: true, holds: 'paused' },
     send: ({ migrations }, replica, { reason }, options) =>
       migrations.pause(replica, { ...options, reason }),
   },
@@ -89,7 +94,7 @@ export const migrationRequests = {
     role: 'operate',
     body: 'resume',
     description: 'continue an interrupted migration, lift a pause, or retry a failed step',
-    command: { waits: true, overrides: overrideNames },
+    command: { ...resumeCommand, overrides: overrideNames },
     send: ({ migrations }, replica, body, options) =>
       migrations.resume(replica, { ...options, ...formOf(body) }),
   },
@@ -161,7 +166,7 @@ export const clusterRequests = {
     body: 'plain',
     description: 'start no further member or cutover, and suspend copies',
     summary: 'Start no further step, and suspend copies immediately',
-    command: { explains: true },
+    command: { explains: true, holds: 'paused' },
     send: ({ clusters }, cluster, { reason }, options) =>
       clusters.pause(cluster, { ...options, reason }),
   },
@@ -169,7 +174,7 @@ export const clusterRequests = {
     role: 'operate',
     body: 'resume',
     description: 'continue an interrupted rollout, lift a pause, or retry what failed',
-    command: { waits: true, overrides: overrideNames },
+    command: { ...resumeCommand, overrides: overrideNames },
     send: ({ clusters }, cluster, body, options) =>
       clusters.resume(cluster, { ...options, ...formOf(body) }),
   },
@@ -232,14 +237,14 @@ export const fleetRequests = {
     body: 'plain',
     description: 'start no further cluster, and pause those in progress',
     summary: 'Start no further step, and suspend copies immediately',
-    command: { explains: true },
+    command: { explains: true, holds: 'paused' },
     send: ({ fleets }, fleet, { reason }, options) => fleets.pause(fleet, { ...options, reason }),
   },
   resume: {
     role: 'operate',
     body: 'resume',
     description: 'continue an interrupted rollout, lift a pause or stop, or retry what failed',
-    command: { waits: true, overrides: standingNames },
+    command: { ...resumeCommand, overrides: standingNames },
     send: ({ fleets }, fleet, body, options) =>
       fleets.resume(fleet, { ...options, ...formOf(body) }),
   },
@@ -266,7 +271,7 @@ export const fleetRequests = {
     body: 'reason',
     description: 'emergency stop: start nothing and pause everything',
     summary: 'Emergency stop: start nothing and pause everything until resume',
-    command: { example: '--reason "outage"' },
+    command: { example: '--reason "outage"', holds: 'stopped' },
     send: ({ fleets }, fleet, { reason }, options) => fleets.stop(fleet, reason, options),
   },
   skip: {

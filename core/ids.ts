@@ -143,3 +143,14 @@ export const inPlaceContractVersion = 2;
 export function rolloutIdOf(migrationId: string): string | null {
   return /^(.+)-[sb]\d{1,6}$/.exec(migrationId)?.[1] ?? null;
 }
+
+/** The id under which the store keeps a run's holds. A member's migrations share their rollout's. */
+export function runIdOf({
+  subject,
+  id,
+}: {
+  readonly subject: string;
+  readonly id: string;
+}): string {
+  return (subject.startsWith('replica/') ? rolloutIdOf(id) : null) ?? id;
+}

@@ -25,6 +25,8 @@ const exitMeanings = {
     'the watched rollout skipped or rolled back some members or clusters, or `enroll` stopped midway',
   timedOut: '`--timeout` has expired; the watched run continues',
   missed: 'the watched run ended without reaching the `--until` state',
+  holdKept: 'a pause or a stop is not in effect yet, but the control store keeps it',
+  holdNotOnMachine: 'the same, and it has not reached a machine whose node may be stopped',
 };
 
 function exitCodeRows() {

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from 'preact';
 
 import { timeText } from './clock.ts';
-import { connection, updatedAt } from './live.ts';
+import { connection, unansweredSince, updatedAt } from './live.ts';
 import { Audit } from './pages/audit.tsx';
 import { Cluster } from './pages/cluster.tsx';
 import { Fleet } from './pages/fleet.tsx';
@@ -125,7 +125,15 @@ const connections = {
 function ConnectionState() {
   const state = connection.value;
   const since = updatedAt.value;
+  const silent = unansweredSince.value;
   if (state === 'none') return null;
+  if (state === 'live' && silent !== null) {
+    return (
+      <span class="connection connection-lost" role="status">
+        No new status since {timeText(silent)}
+      </span>
+    );
+  }
   return (
     <span class={`connection connection-${state}`} role="status">
       {connections[state]}

@@ -9,6 +9,7 @@ import { isEventStream, isProblem, isRunReport } from '../client/http/own-respon
 import { serverSentEvents } from '../client/http/server-sent-events.ts';
 import { applyPatch, type JsonPatch } from '../core/text/json-patch.ts';
 import { Refusal, request } from './api.ts';
+import { isUnanswered, LastStatus } from './last-status.ts';
 
 /** Before another connection. */
 const retryMs = 2_000;
@@ -23,6 +24,9 @@ export const connection = signal<Connection>('none');
 
 /** When the state that is shown arrived. */
 export const updatedAt = signal<number | null>(null);
+
+/** Since when the run's workflow has not answered; null if it has. */
+export const unansweredSince = signal<number | null>(null);
 
 /** Raised to open a stream again that has ended, because a resume has continued its run. */
 const openings = signal(0);
@@ -45,6 +49,7 @@ export function useLive<State>(path: string): Live<State> {
     const end = new AbortController();
     setLive({ state: null, refusal: null });
     updatedAt.value = null;
+    unansweredSince.value = null;
     connection.value = 'connecting';
     const stream = new LiveStream<State>(path, end.signal, setLive);
     void stream.follow();
@@ -60,6 +65,7 @@ class LiveStream<State> {
   readonly #path: string;
   readonly #end: AbortSignal;
   readonly #tell: (news: Live<State>) => void;
+  readonly #lastStatus = new LastStatus();
   /** The newest state and its id. */
   #last: { readonly id: string | null; readonly state: State } | null = null;
 
@@ -127,7 +133,9 @@ class LiveStream<State> {
       const state = isPatch ? applyPatch(this.#last?.state, news as JsonPatch) : news;
       this.#last = { id, state: state as State };
       updatedAt.value = Date.now();
-      this.#tell({ state: this.#last.state, refusal: null });
+      const shown = this.#lastStatus.shown(state);
+      unansweredSince.value = isUnanswered(state) ? (unansweredSince.value ?? Date.now()) : null;
+      this.#tell({ state: shown as State, refusal: null });
     }
     clearTimeout(timer);
   }

@@ -6,6 +6,7 @@ export { migrateReplica } from './replica/workflow.ts';
 export { planCluster } from './cluster/plan-cluster.ts';
 export { planReplica } from './replica/plan-replica.ts';
 export { checkPinned } from './questions/check-pinned.ts';
+export { keepHold, pauseOnMachines } from './questions/keep-hold.ts';
 export {
   listMachineReplicas,
   listReplicaJournal,

@@ -8,7 +8,7 @@ import { defineQuery, defineSignal } from '@temporalio/workflow';
 import type { Marked, ProofName } from '../activities/contract.ts';
 import type { ReplicaName } from '../core/ids.ts';
 import type { WithEffect } from '../core/migration/compaction.ts';
-import type { Hold } from '../core/migration/holds.ts';
+import type { Hold, KeptHold } from '../core/migration/holds.ts';
 import type { Override, WithSiteTerms } from '../core/migration/overrides.ts';
 import type { Signed } from '../core/signed-orders.ts';
 import type { Account } from '../core/situation/answers.ts';
@@ -51,6 +51,8 @@ export interface Operation extends Signed {
   readonly by: string;
   /** For the audit log. Some requests require it. */
   readonly reason?: string;
+  /** When a hold was requested, if the control store has kept it since. */
+  readonly atMs?: number;
 }
 
 /** Who decided something, and why. */
@@ -99,6 +101,15 @@ export interface Accepted extends WithAccounts {
 export interface Resuming {
   readonly resume?: Pick<Operation, 'operationId' | 'by'>;
 }
+
+export interface SentHold {
+  /** The id of the run; for a member, that of its rollout. */
+  readonly id: string;
+  readonly hold: KeptHold;
+}
+
+/** A pause or a stop that the control store keeps. Unlike an update, it waits for a worker. */
+export const keptHoldSignal = defineSignal<[SentHold]>('keptHold');
 
 /** A repeated start gives a running rollout its order, signed anew. */
 export const signedOrdersSignal = defineSignal<[Signed]>('signedOrders');

@@ -4,6 +4,7 @@ import { ScheduleNotFoundError, type Client, type ScheduleDescription } from '@t
 
 import { lossAction, restoreAction } from '../../control/audit/audit-chain.ts';
 import { windowAt } from '../../control/rollouts/windows.ts';
+import { keepHold } from '../../control/runs/kept-holds.ts';
 import { openRollouts, recallRun } from '../../control/runs/recall-run.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { fail } from '../../core/errors.ts';
@@ -49,6 +50,7 @@ export function createStoreActivities(context: StoreContext): StoreActivities {
     describeRuns: asActivity((request) => describeRuns(context, request)),
     recallRun: asActivity((request) => recallRun(store, request)),
     keepRun: asActivity((request) => store.runs.put(request)),
+    keepHold: asActivity((request) => keepHold(store, request)),
     openRollouts: () => asActivity(() => openRollouts(store))(null),
   };
 }

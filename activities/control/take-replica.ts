@@ -159,13 +159,23 @@ async function controlOf(
 async function holdsAndStart(
   store: RecordStore,
   { id: migrationId, results }: MigrationState,
-): Promise<Pick<BindingAnswer, 'holds' | 'startedMs' | 'awaitsRescue' | 'isUnstopped'>> {
+): Promise<
+  Pick<BindingAnswer, 'holds' | 'bytesPerSecond' | 'startedMs' | 'awaitsRescue' | 'isUnstopped'>
+> {
+  const control = await controlOf(store, migrationId);
   const { paused, holds = paused ? [{ kind: 'paused', ...unknownAuthor } as const] : [] } =
-    (await controlOf(store, migrationId)) ?? {};
+    control ?? {};
+  const throttle = control && { bytesPerSecond: control.bytesPerSecond };
   const journaled = await journaledOf(store, migrationId);
   const rescue = (await awaitedRescue(store))?.failed === null && { awaitsRescue: true };
   const unstopped = !hasStoppedNode(results) && { isUnstopped: true };
-  return { holds, ...rescue, ...unstopped, ...(journaled && { startedMs: journaled.startedMs }) };
+  return {
+    holds,
+    ...throttle,
+    ...rescue,
+    ...unstopped,
+    ...(journaled && { startedMs: journaled.startedMs }),
+  };
 }
 
 /**

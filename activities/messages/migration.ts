@@ -159,6 +159,8 @@ export interface BindingAnswer extends BindingView, MachineNotes, Pick<SoakAnswe
   /** The input of the open migration, if it was requested. */
   readonly input?: MigrationInput;
   readonly holds?: readonly Hold[];
+  /** The throttle on the machine, if one was sent. Absent from agents before 0.14.0. */
+  readonly bytesPerSecond?: number | null;
   readonly startedMs?: number;
   /** The agent starts the node if its workflow stays silent (AVAIL-6). */
   readonly awaitsRescue?: boolean;

@@ -1,6 +1,7 @@
 /** The activities of the control store, and their messages. */
 import type { FleetCluster, FleetPage } from '../../control/rollouts/fleet-page.ts';
 import type { ClusterResult } from '../../control/rollouts/rollout-table.ts';
+import type { KeepAnswer, KeepRequest } from '../../control/runs/kept-holds.ts';
 import type { KeptVersion } from '../../control/runs/kept-run-table.ts';
 import type {
   OpenRollouts,
@@ -12,7 +13,7 @@ import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { MaintenanceWindow } from '../../schemas/rollout-policy.ts';
 
 export type { ClusterResult, FleetCluster, FleetPage };
-export type { OpenRollouts, PlacedReplica, Recalled, RecallRequest };
+export type { KeepAnswer, KeepRequest, OpenRollouts, PlacedReplica, Recalled, RecallRequest };
 
 /** A line of the audit log, written before the change that it describes (I18). */
 export interface AuditEntry {
@@ -138,5 +139,7 @@ export interface StoreActivities {
   recallRun(request: RecallRequest): Promise<Recalled>;
   /** Durably stores a rollout's input and decisions, unless a later version is stored. */
   keepRun(request: KeptVersion): Promise<void>;
+  /** Durably keeps a pause or a stop that no workflow has taken (OPS-20). */
+  keepHold(request: KeepRequest): Promise<KeepAnswer>;
   openRollouts(): Promise<OpenRollouts>;
 }

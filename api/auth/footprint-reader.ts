@@ -19,6 +19,8 @@ import {
   rolloutIdOf,
 } from '../../core/ids.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
+import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
+import type { KeptRun } from '../../schemas/kept-run.ts';
 import type { RolloutPolicy } from '../../schemas/rollout-policy.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import type { ClusterStatus, MigrationStatus } from '../../workflows/messages.ts';
@@ -102,6 +104,7 @@ export class FootprintReader {
     if (change.kind === 'start-rollout') return this.#newRollout(change);
     const interrupted = change.request === 'resume' ? await this.#interruptedRun(change) : null;
     if (interrupted !== null) return interrupted;
+    if (change.request === 'pause') return this.#pausedRun(change);
     if (change.kind === 'steer-rollout') return this.#runningRollout(change);
     if (change.request === 'resume-from-record') return this.#recordedMigration(change);
     return this.#runningMigration(change);
@@ -186,19 +189,41 @@ export class FootprintReader {
     }
     const revival = await revivalOf(this.#sources, run);
     if (revival.type === 'migrateFleet') return { doubt: 'it continues through its fleet' };
-    const { kept } = run.recalled ?? {};
-    const skipped = kept?.kind === 'cluster' ? kept.skipped.map(({ member }) => member) : [];
-    const { members, policy } = revival.input;
-    const touched = members
-      .filter(({ member }) => !skipped.includes(member))
-      .map(({ member, host, source, target }) => ({
-        replica: { cluster, member },
-        host,
-        source,
-        target: target ?? source,
-        mode: modeIn(policy, null),
-      }));
-    return { touched, rolloutId: run.id };
+    return { touched: touchedBy(revival.input, run.recalled?.kept), rolloutId: run.id };
+  }
+
+  /** The store keeps a pause that no workflow takes, so then the stored input counts (OPS-20). */
+  async #pausedRun(change: MigrationSteering | RolloutSteering): Promise<Found> {
+    const { cluster } = change;
+    const isRollout = change.kind === 'steer-rollout';
+    const running = await (isRollout
+      ? this.#runningRollout(change)
+      : this.#runningMigration(change));
+    if (running.touched !== undefined) return running;
+    const workflowId = isRollout ? clusterWorkflowId(cluster) : replicaWorkflowId(change);
+    const [latest, interrupted] = await Promise.all([
+      this.#sources.latest(workflowId),
+      findInterrupted(this.#sources, { workflowId }),
+    ]);
+    const id = interrupted?.id ?? latest?.id ?? undefined;
+    if (!isRollout) {
+      const last =
+        latest === null ? undefined : inputIn(await this.#sources.argumentOf(workflowId));
+      const input = [interrupted?.placed?.record?.input, last].find(
+        (one) => one?.migrationId === id,
+      );
+      if (input !== undefined)
+        return { touched: [input], rolloutId: rolloutIdOf(input.migrationId) };
+    }
+    const rolloutId = isRollout || id === undefined ? id : (rolloutIdOf(id) ?? id);
+    const { kept } =
+      (await this.#sources.recall({ subject: clusterWorkflowId(cluster), id: rolloutId })) ?? {};
+    if (kept?.kind !== 'cluster')
+      return interrupted === null ? running : { ...silentRun, doubt: 'its input is not stored' };
+    const touched = touchedBy(kept.input, kept).filter(
+      ({ replica }) => isRollout || replica.member === change.member,
+    );
+    return { touched, rolloutId: kept.input.rolloutId };
   }
 
   async #runningRollout({ cluster, request, body }: RolloutSteering): Promise<Found> {
@@ -291,6 +316,19 @@ export class FootprintReader {
     this.#answers.set(question, answer);
     return answer as Promise<Answer>;
   }
+}
+
+function touchedBy({ cluster, members, policy }: ClusterRollout, kept?: KeptRun | null): Touched[] {
+  const skipped = kept?.kind === 'cluster' ? kept.skipped.map(({ member }) => member) : [];
+  return members
+    .filter(({ member }) => !skipped.includes(member))
+    .map(({ member, host, source, target }) => ({
+      replica: { cluster, member },
+      host,
+      source,
+      target: target ?? source,
+      mode: modeIn(policy, null),
+    }));
 }
 
 /** An upgrade of the program stops even a node whose storage is migrated live. */

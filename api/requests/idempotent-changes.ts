@@ -15,6 +15,7 @@ import type { ControlStore } from '../../control/store/control-store.ts';
 import { leaseMs } from '../../control/store/operation-table.ts';
 import type { Role } from '../../control/store/token-table.ts';
 import { fail, hasCode } from '../../core/errors.ts';
+import { isKeptCode } from '../../core/migration/holds.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { withTimeLimit } from '../../core/time/time-limit.ts';
 import type { OperationAnswer } from '../../schemas/http/operation.ts';
@@ -231,7 +232,7 @@ export class Changes {
     const operation = { id, action, subject, by, createdAt, endedAt, ...ended };
     const { problem } = ended;
     if (digests !== null) {
-      const outcome = problem === null ? 'done' : `failed: ${problem.code}`;
+      const outcome = outcomeText(problem);
       // Each attempt writes its own line. The change is valid even if this line is missing.
       const fact = { id: `${id}/${randomUUID()}`, ...line, digests, outcome };
       await throughOutage(() => this.#store.audit.append(fact)).catch((error: unknown) =>
@@ -243,6 +244,12 @@ export class Changes {
     await throughOutage(() => this.#store.operations.finish(name, response));
     return operation;
   }
+}
+
+/** A hold that the store keeps has neither failed nor taken effect yet (OPS-20). */
+function outcomeText(problem: Problem | null): string {
+  if (problem === null) return 'done';
+  return `${isKeptCode(problem.code) ? 'kept' : 'failed'}: ${problem.code}`;
 }
 
 async function throughOutage<Result>(write: () => Promise<Result>): Promise<Result> {

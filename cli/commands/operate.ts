@@ -1,6 +1,6 @@
 /** Steering: `list`, `pause`, `resume`, `approve`, `throttle`, `rollback`, … */
 import type { Migrations } from '../../client/migrations.ts';
-import { idIn } from '../../client/run-names.ts';
+import { idIn, migrationSubject } from '../../client/run-names.ts';
 import { parseReplica, replicaText, type ReplicaName } from '../../core/ids.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import type { Override } from '../../core/migration/overrides.ts';
@@ -9,6 +9,7 @@ import { formOf, type ResumeForm } from '../../core/situation/commands.ts';
 import type { Accepted, MigrationStatus } from '../../workflows/messages.ts';
 import { withMigrations, type ConnectionOptions } from '../connection/connection.ts';
 import { identity } from '../connection/identity.ts';
+import { keepWithoutTemporal } from '../connection/local-store.ts';
 import { storeOf } from '../connection/machine-record.ts';
 import { confirmName } from '../options/confirm-name.ts';
 import { defaultHostSocket, print } from '../text/output.ts';
@@ -190,7 +191,13 @@ export const complete: typeof finalize = (...args) => finalize(...args);
 
 export async function pause(text: string, options: OperateOptions): Promise<void> {
   if (options.local === true) return (await import('./local-pause.ts')).pauseHere(text, options);
-  await steer((client, replica, { reason }) => client.pause(replica, { reason }))(text, options);
+  await steer((client, replica, { reason }) => client.pause(replica, { reason }))(
+    text,
+    options,
+  ).catch((failure: unknown) => {
+    const subject = migrationSubject(parseReplica(text));
+    return keepWithoutTemporal(failure, { subject, kind: 'paused' }, options);
+  });
 }
 
 export const abandon = steer((client, replica, options) =>

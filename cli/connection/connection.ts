@@ -10,7 +10,7 @@ import type { ReplicaName } from '../../core/ids.ts';
 import type { ControlStoreOptions } from '../options/control-store-options.ts';
 import type { TemporalOptions } from '../options/temporal-address.ts';
 
-export interface ConnectionOptions extends TemporalOptions {
+export interface ConnectionOptions extends TemporalOptions, ControlStoreOptions {
   readonly api?: string;
 }
 

@@ -4,13 +4,15 @@ import { devBeside } from '../../worker/dev/dev-discovery.ts';
 import { requireListening } from '../../worker/temporal/require-listening.ts';
 import { connectClient, temporalFailure } from '../../worker/temporal/temporal-connection.ts';
 import { identity } from '../connection/identity.ts';
+import { localStore } from '../connection/local-store.ts';
+import type { ControlStoreOptions } from './control-store-options.ts';
 import { leftMs, targetOf, type TemporalOptions } from './temporal-address.ts';
 
 export type { TemporalOptions };
 
 /** Runs `work` with the connection settings for clients. @throws `temporal.unavailable` */
 export async function withTemporal<T>(
-  options: TemporalOptions,
+  options: TemporalOptions & ControlStoreOptions,
   work: (given: ClientOptions) => Promise<T>,
 ): Promise<T> {
   const target = targetOf(options);
@@ -19,7 +21,13 @@ export async function withTemporal<T>(
   try {
     const knownHosts = async () => [devBeside(target.address)?.host ?? []].flat();
     const keyDir = process.env['QUORUMSHIFT_KEY_DIR'] || undefined;
-    return await work({ client, identity: identity(), knownHosts, keyDir });
+    return await work({
+      client,
+      identity: identity(),
+      knownHosts,
+      keyDir,
+      openStore: localStore(options),
+    });
   } catch (error) {
     throw temporalFailure(target, error);
   } finally {

@@ -14,15 +14,15 @@ Compact or migrate one cluster, without a control plane:
 Schedule a fleet of clusters, with an installed control plane:
   setup     install the control plane and its API, once
   enroll    add a cluster to the fleet, over SSH
-  schedule  compact or migrate the fleet at set times
-  fleet     start, watch, stop or roll back a run of many clusters
-  cluster   the same for one enrolled cluster
+  schedule  compact or migrate the fleet at set times, by a policy file such as
+            compaction.yaml, which you copy from docs/operate/schedule-fleet.md
+  fleet     start, watch, stop or roll back many clusters; "cluster" for one
     $ quorumshift schedule create weekly --fleet prod --cron "0 3 * * sun" \\
         --policy compaction.yaml --control-config /etc/quorumshift/control.yaml
 
 Resume an interrupted migration (if "migrate" began it, repeat that command):
   status    show what happened to a node, and the command to run next
-  resume    continue an interrupted run; also "cluster resume", "fleet resume"
+  resume    continue a run after Temporal lost it, or somebody terminated it
   orphans   list the interrupted runs, if you do not know the name
     $ quorumshift resume kv/n2 --if-interrupted
 

@@ -6,7 +6,7 @@ import { lossNames } from '../../core/migration/losses.ts';
 import type { BodyName } from '../../schemas/http/steering.ts';
 import { parseLimit } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
-import { addWatchOptions, allowOption } from './shared-options.ts';
+import { addControlStoreOptions, addWatchOptions, allowOption } from './shared-options.ts';
 
 type CommandName<Requests> = {
   [Name in keyof Requests]: Requests[Name] extends { readonly command: null } ? never : Name;
@@ -83,12 +83,13 @@ export function addSteering<Requests extends SteeringRequests<never>>(
   for (const [key, request] of Object.entries(requests)) {
     if (request.command === null) continue;
     const name = key as CommandName<Requests>;
-    const { example, explains, waits, confirms, overrides } = request.command ?? {};
+    const { example, explains, holds, waits, confirms, overrides } = request.command ?? {};
     const own = options?.[name] ?? [];
     const command = declare(key, request.description, example);
     if (request.formerName !== undefined) command.alias(request.formerName);
     if (waits) addWatchOptions(command, { flags: '--wait', states });
     if (explains) command.addOption(reasonOption());
+    if (holds) addControlStoreOptions(command);
     if (overrides) command.addOption(allowOption(overrides));
     for (const input of inputs[request.body]) {
       if (input instanceof Argument) command.addArgument(input);

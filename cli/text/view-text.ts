@@ -95,7 +95,8 @@ export function closingLines(view: RunView): string[] {
 export function unansweredLines(view: RunView): string[] {
   const { unanswered, outcome, waiting } = view;
   if (waiting !== null) return [...waitingLines(waiting), ...closingLines(view)];
-  if (outcome === null) return [`${pc.yellow('unknown')}  ${unanswered ?? ''}`];
+  if (outcome === null)
+    return [`${pc.yellow('unknown')}  ${unanswered ?? ''}`, ...closingLines(view)];
   return [`outcome  ${outcome}`, pc.dim(`details  not available, because ${unanswered ?? ''}`)];
 }
 

@@ -1,8 +1,11 @@
 /** Sends a request to the rollout of a cluster or a fleet, prints the answer, and follows it. */
 import type { ControlPlane } from '../../client/control-plane.ts';
+import { clusterSubject, fleetSubject } from '../../client/run-names.ts';
+import type { SteeringCommand } from '../../client/steering-requests.ts';
 import type { Override } from '../../core/migration/overrides.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import { withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
+import { keepWithoutTemporal } from '../connection/local-store.ts';
 import { print } from '../text/output.ts';
 import { acceptedText, pausedText } from '../text/request-text.ts';
 import { untilRunning, untilTakenUp, type Goal, type WaitOptions } from './after-request.ts';
@@ -31,6 +34,7 @@ interface SteeredRollout {
 /** Makes a command's action. The request's body is taken from the action's options. */
 type Steer = <Body>(
   request: {
+    readonly command?: SteeringCommand;
     send(plane: ControlPlane, name: string, body: Body, options: undefined): Promise<Accepted>;
   },
   goal?: Goal,
@@ -45,6 +49,11 @@ export function rolloutSteering({ kind, look, watch }: SteeredRollout): Steer {
         isInterrupted: async () => (await client.status(name)).interruption !== undefined,
         send: () => request.send(plane, name, options, undefined),
       });
+    }).catch((failure: unknown) => {
+      const { holds } = request.command ?? {};
+      if (holds === undefined) throw failure;
+      const subject = kind === 'fleet' ? fleetSubject(name) : clusterSubject(name);
+      return keepWithoutTemporal(failure, { subject, kind: holds }, options);
     });
     const paused =
       accepted.paused === true && !accepted.continued ? `; ${pausedText(name, kind)}` : '';

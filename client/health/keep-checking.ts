@@ -9,6 +9,7 @@ import type { Log } from '../../core/log.ts';
 import { dayMs } from '../../core/time/time-zone.ts';
 import type { ControlConfig } from '../../schemas/control-config.ts';
 import { connectClient } from '../../worker/temporal/temporal-connection.ts';
+import { HoldDelivery } from '../resume/deliver-holds.ts';
 import { storeReader } from '../resume/store-reader.ts';
 import { TemporalSources } from '../temporal/temporal-sources.ts';
 import { checkFleet } from './check-fleet.ts';
@@ -20,6 +21,9 @@ const roundMs = 5 * 60_000;
 
 /** The pause between two searches for rollouts that have no workflow. */
 const watchMs = 60_000;
+
+/** The pause between two searches for holds that were kept while Temporal was down. */
+const holdsMs = 10_000;
 
 /** So many rounds must fail in a row, so that a restart of Temporal sends no notification. */
 const notifiedFailures = 3;
@@ -41,7 +45,11 @@ interface Checker {
 
 /** Checks the fleet and its rollouts repeatedly until `signal` is aborted. It never rejects. */
 export async function keepChecking(given: Checker): Promise<void> {
-  await Promise.all([keepCheckingFleet(given), keepWatchingRollouts(given)]);
+  await Promise.all([
+    keepCheckingFleet(given),
+    keepWatchingRollouts(given),
+    keepDeliveringHolds(given),
+  ]);
 }
 
 async function connected(
@@ -72,6 +80,25 @@ async function keepWatchingRollouts(given: Checker): Promise<void> {
       if (!signal.aborted)
         log(`the rollouts could not be checked: ${messageOf(error)}`, {}, 'warn');
     });
+  }
+}
+
+async function keepDeliveringHolds(given: Checker): Promise<void> {
+  const { log, signal } = given;
+  const delivery = new HoldDelivery();
+  let hasFailed = false;
+  while (await delay(holdsMs, true, { signal, ref: false }).catch(() => false)) {
+    try {
+      await connected(given, async (client, store) => {
+        const sources = new TemporalSources({ client });
+        do await delivery.deliver(store, (to, sent) => sources.signalHold(to, sent));
+        while (await delay(holdsMs, true, { signal, ref: false }).catch(() => false));
+      });
+    } catch (error) {
+      if (!signal.aborted && !hasFailed)
+        log(`kept holds could not be delivered: ${messageOf(error)}`, {}, 'warn');
+      hasFailed = true;
+    }
   }
 }
 

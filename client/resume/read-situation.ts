@@ -11,7 +11,7 @@ import { situationOf, type Answers, type Situation } from '../../core/situation/
 import { inParallel } from '../in-parallel.ts';
 import { outermost, parentOf, type InterruptedRun } from './find-interrupted.ts';
 import type { RunSources } from './run-sources.ts';
-import { belongsTo, recordedFacts, storedFacts } from './source-facts.ts';
+import { belongsTo, ownKeptHolds, recordedFacts, shownHold, storedFacts } from './source-facts.ts';
 
 export interface RunningRun {
   readonly workflowId: string;
@@ -61,8 +61,11 @@ export async function readAnswers(
     if (placed === undefined) await readParts(reading, recalled, replicas);
   } else {
     const [own] = run.accounts ?? [];
-    // A run that is not held has nothing to learn from its parents.
-    if (own?.holds?.length !== 0) await readParents(reading, own?.parent ?? null);
+    const parent = own?.parent ?? null;
+    // A run that is not held has nothing to learn from a parent that is running.
+    const isFree = own?.holds?.length === 0;
+    if (parent !== null && (!isFree || (await sources.latest(parent))?.run !== 'running'))
+      await readParents(reading, parent, subject);
     await readRunning(reading, subject, run.accounts);
     const unknown = run.accounts?.filter(({ holds }) => holds === undefined) ?? [];
     if (isWhole && unknown.length > mostLookedUp) await readStored(reading, subject);
@@ -102,9 +105,11 @@ function addInterrupted(runs: Runs, { answers, recalled }: InterruptedRun): void
 }
 
 function addStored(runs: Runs, subject: string, answer: Recalled | null): void {
-  const { parts, hasAbandonedPart = false } = answer?.details ?? {};
+  const { parts, keptParts = [], hasAbandonedPart = false } = answer?.details ?? {};
   const unnamed = { subject: `replica/${subject.split('/')[1]}/<member>`, abandon: unknownAuthor };
-  add(runs, { subject, stored: storedFacts(answer) });
+  add(runs, { subject, stored: storedFacts(answer), kept: ownKeptHolds(answer) });
+  for (const part of keptParts.filter(({ holds }) => holds.length > 0))
+    add(runs, { subject: part.subject, kept: part.holds.map(shownHold) });
   addReported(runs, parts ?? (hasAbandonedPart ? [unnamed] : []));
 }
 
@@ -117,12 +122,18 @@ async function readStored(
   return answer;
 }
 
-async function readParents(reading: Reading, subject: string | null): Promise<void> {
+/** @param part a running member, whose machine tells whether an interruption leads to a rescue */
+async function readParents(reading: Reading, subject: string | null, part = ''): Promise<void> {
   const { sources, id, runs } = reading;
   const parent = subject === null ? null : await parentOf(sources, subject, id);
   if (parent === null) return;
   if ('cause' in parent) {
     addInterrupted(runs, parent);
+    const { replicas = [] } = parent.recalled?.details ?? {};
+    await readRecords(
+      reading,
+      replicas.filter(({ replica }) => replicaWorkflowId(replica) === part),
+    );
     return readParents(reading, parent.above);
   }
   const [own, ...parts] = (await sources.accounts?.(parent.running)) ?? [];

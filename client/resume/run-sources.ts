@@ -8,6 +8,8 @@ export interface LatestRun extends DescribedWorkflow {
   readonly id: string | null;
   /** The fleet that has started a cluster's workflow. */
   readonly fleet?: string | undefined;
+  /** A migration's phase, or its stage before that, if the namespace has the search attribute. */
+  readonly phase?: string | undefined;
 }
 
 export interface RunSources {

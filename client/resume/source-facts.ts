@@ -1,6 +1,7 @@
 /** Converts the answers of the store and the agents, of any release, for core/situation/. Pure. */
 import type { Recalled } from '../../activities/contract.ts';
 import { rolloutIdOf } from '../../core/ids.ts';
+import { authored, type Hold, type KeptHold } from '../../core/migration/holds.ts';
 import { notesIn } from '../../core/migration/machine-notes.ts';
 import { isInTransition, isNodeDown, isStartPhase } from '../../core/phases.ts';
 import type { Account, RunAnswers } from '../../core/situation/answers.ts';
@@ -16,6 +17,15 @@ export function storedFacts(answer: Recalled | null): RunAnswers['stored'] {
     abandon: abandon ?? (by === null ? undefined : { by, reason: '' }),
     isRestored: answer.details?.isRestored !== false,
   };
+}
+
+export function ownKeptHolds(answer: Recalled | null): Hold[] {
+  return (answer?.keptHolds ?? []).map(shownHold);
+}
+
+/** As the workflow will have it, so that its id stays the same. */
+export function shownHold(kept: KeptHold): Hold {
+  return { kind: kept.kind, ...authored(kept, kept.atMs) };
 }
 
 /** @param id of the migration, or of its rollout */

@@ -1,4 +1,5 @@
 /** Kept apart from its interface, so that other clients do not load the store. */
+import { keepHold } from '../../control/runs/kept-holds.ts';
 import { openRollouts, recallRun } from '../../control/runs/recall-run.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import type { StoreReader } from '../temporal/temporal-sources.ts';
@@ -7,5 +8,6 @@ export function storeReader(store: ControlStore): StoreReader {
   return {
     recall: (request) => recallRun(store, request),
     openRollouts: () => openRollouts(store),
+    keepHold: (request) => keepHold(store, request),
   };
 }

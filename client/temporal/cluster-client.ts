@@ -25,6 +25,7 @@ import { withLiveAccounts } from '../resume/source-facts.ts';
 import type { ClusterRolloutRequest } from '../rollout-request.ts';
 import { clusterSubject, idIn, type CallOptions, type ClusterRun } from '../run-names.ts';
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
+import { Holds } from './holds.ts';
 import { Interruptions, type ResumeOptions } from './interruptions.ts';
 import { MachineClient } from './machine-client.ts';
 import { MigrationClient } from './migration-client.ts';
@@ -95,6 +96,7 @@ export interface SkipOptions extends OperationOptions {
 export class ClusterClient {
   readonly #client: Client;
   readonly #calls: WorkflowCalls;
+  readonly #holds: Holds;
   readonly #interruptions: Interruptions;
   readonly #migrations: MigrationClient;
   readonly #searchAttributes: SearchAttributes;
@@ -102,6 +104,7 @@ export class ClusterClient {
   constructor(options: ClientOptions) {
     this.#client = options.client;
     this.#calls = new WorkflowCalls(options);
+    this.#holds = new Holds(options, this.#calls.identity);
     this.#interruptions = new Interruptions(options, this.#calls);
     this.#migrations = new MigrationClient(options);
     this.#searchAttributes = new SearchAttributes(options.client);
@@ -335,8 +338,11 @@ export class ClusterClient {
     return runResult(this.#client, clusterSubject(cluster), options);
   }
 
+  /** @throws `hold.kept`, `hold.not-on-machine` if only the control store has it so far */
   pause(cluster: ClusterRun, options?: PauseOptions): Promise<Accepted> {
-    return this.#update(cluster, 'pause', { options, extra: { reason: options?.reason } });
+    return this.#holds.request(clusterSubject(cluster), { kind: 'paused', ...options }, (named) =>
+      this.#update(cluster, 'pause', { options: named, extra: { reason: options?.reason } }),
+    );
   }
 
   /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */

@@ -17,6 +17,7 @@ import { requireSameFleet } from '../resume/same-input.ts';
 import type { FleetStart } from '../rollout-request.ts';
 import { fleetSubject, idIn, type CallOptions, type FleetRun } from '../run-names.ts';
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
+import { Holds } from './holds.ts';
 import { Interruptions, type ResumeOptions } from './interruptions.ts';
 import { MachineClient } from './machine-client.ts';
 import { notRunningError, rolloutStanding } from './rollout-runs.ts';
@@ -67,12 +68,14 @@ export interface FleetListing extends ListedRun {
 export class FleetClient {
   readonly #client: Client;
   readonly #calls: WorkflowCalls;
+  readonly #holds: Holds;
   readonly #interruptions: Interruptions;
   readonly #searchAttributes: SearchAttributes;
 
   constructor(options: ClientOptions) {
     this.#client = options.client;
     this.#calls = new WorkflowCalls(options);
+    this.#holds = new Holds(options, this.#calls.identity);
     this.#interruptions = new Interruptions(options, this.#calls);
     this.#searchAttributes = new SearchAttributes(options.client);
   }
@@ -161,8 +164,11 @@ export class FleetClient {
     return runResult(this.#client, fleetSubject(fleet), options);
   }
 
+  /** @throws `hold.kept`, `hold.not-on-machine` if only the control store has it so far */
   pause(fleet: FleetRun, options?: PauseOptions): Promise<Accepted> {
-    return this.#update(fleet, 'pause', options, { reason: options?.reason });
+    return this.#holds.request(fleetSubject(fleet), { kind: 'paused', ...options }, (named) =>
+      this.#update(fleet, 'pause', named, { reason: options?.reason }),
+    );
   }
 
   /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */
@@ -209,9 +215,16 @@ export class FleetClient {
     return this.#update(fleet, 'throttle', options, { bytesPerSecond });
   }
 
-  /** Emergency stop: nothing starts, and everything in progress pauses. `resume` ends it. */
+  /**
+   * Emergency stop: nothing starts, and everything in progress pauses, until it is lifted.
+   * @throws as {@link pause}
+   */
   stop(fleet: FleetRun, reason: string, options?: OperationOptions): Promise<Accepted> {
-    return this.#update(fleet, 'stop', options, { reason });
+    return this.#holds.request(
+      fleetSubject(fleet),
+      { ...options, kind: 'stopped', reason },
+      (named) => this.#update(fleet, 'stop', named, { reason }),
+    );
   }
 
   /** Skips a cluster that has not begun or has failed. @throws `rollout.illegal-action` */

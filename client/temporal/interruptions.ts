@@ -8,6 +8,7 @@ import { fail, hasCode } from '../../core/errors.ts';
 import { controlTaskQueue } from '../../core/ids.ts';
 import type { Account } from '../../core/situation/answers.ts';
 import { subjectText } from '../../core/situation/commands.ts';
+import { situationOf } from '../../core/situation/situation.ts';
 import { interruptionIn, mayBeInterrupted } from '../../core/view/interruption.ts';
 import { sinceFirstStart } from '../../core/view/situation-view.ts';
 import { rolloutDigest } from '../../schemas/input-digest.ts';
@@ -17,7 +18,7 @@ import { readSituation } from '../resume/read-situation.ts';
 import { continueRun, type ResumeRequest } from '../resume/resume-run.ts';
 import type { Revival } from '../resume/rollout-revival.ts';
 import { askingOnce } from '../resume/run-sources.ts';
-import { needsSituation } from '../resume/source-facts.ts';
+import { needsSituation, ownKeptHolds } from '../resume/source-facts.ts';
 import type { RunSubject } from '../run-names.ts';
 import { SearchAttributes } from './search-attributes.ts';
 import { TemporalSources } from './temporal-sources.ts';
@@ -39,11 +40,13 @@ export class Interruptions {
   readonly sources: TemporalSources;
   readonly #calls: WorkflowCalls;
   readonly #keyDir: string | undefined;
+  readonly #store: ClientOptions['runs'];
 
   constructor(options: ClientOptions, calls: WorkflowCalls) {
     this.sources = new TemporalSources(options);
     this.#calls = calls;
     this.#keyDir = options.keyDir;
+    this.#store = options.runs;
   }
 
   /**
@@ -72,6 +75,8 @@ export class Interruptions {
     const id = isMissing ? subject.id : (report as Record<string, unknown>)[idName];
     const accounts = isMissing ? undefined : given.accounts?.(report);
     if (!isMissing && !mayBeInterrupted(report)) {
+      if (report.run === 'running' && report.status === null)
+        return { ...report, ...(await this.#keptHolds(workflowId, String(id))) };
       if (accounts === undefined || !needsSituation(accounts, report.status)) return report;
       if (report.run !== 'running') return sinceFirstStart(report, accounts[0]?.startedMs);
       const situation = await readSituation(sources, { workflowId, id: String(id), accounts });
@@ -95,6 +100,16 @@ export class Interruptions {
       failure: null,
     };
     return given.lost({ id: run.id, run: 'other', startedAt, ...nothing, ...known });
+  }
+
+  /** Of a workflow that does not answer, only the holds that wait for it are known (OPS-20). */
+  async #keptHolds(subject: string, id: string): Promise<Pick<RunReport<never>, 'situation'>> {
+    // Without the store in this process, the question would wait for the same worker.
+    const answer = await this.#store?.recall({ subject, id, onlyHolds: true }).catch(() => null);
+    const kept = ownKeptHolds(answer ?? null);
+    if (kept.length === 0) return {};
+    const workflow = { run: 'running', outcome: null, startedMs: 0 } as const;
+    return { situation: situationOf({ subject, runs: [{ subject, workflow, kept }] }) };
   }
 
   /**

@@ -23,6 +23,7 @@ import { resumeRunning } from '../resume/resume-run.ts';
 import { idIn, migrationSubject, type CallOptions, type MigrationRun } from '../run-names.ts';
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
 import { missingAgent } from './connected-machines.ts';
+import { Holds } from './holds.ts';
 import { Interruptions, type ResumeOptions } from './interruptions.ts';
 import { MigrationStarter, type StartOptions } from './migration-starter.ts';
 import { recordedInput } from './orphaned-migrations.ts';
@@ -47,6 +48,7 @@ const workflowIdPrefix = 'replica/';
 export class MigrationClient implements Migrations {
   readonly #client: Client;
   readonly #calls: WorkflowCalls;
+  readonly #holds: Holds;
   readonly #interruptions: Interruptions;
   readonly #starter: MigrationStarter;
   readonly #knownHosts: ClientOptions['knownHosts'];
@@ -55,6 +57,7 @@ export class MigrationClient implements Migrations {
     this.#client = options.client;
     this.#knownHosts = options.knownHosts;
     this.#calls = new WorkflowCalls(options);
+    this.#holds = new Holds(options, this.#calls.identity);
     this.#interruptions = new Interruptions(options, this.#calls);
     this.#starter = new MigrationStarter(options.client, this.#calls, this.#interruptions.sources);
   }
@@ -157,8 +160,11 @@ export class MigrationClient implements Migrations {
     return runResult(this.#client, migrationSubject(replica), options);
   }
 
+  /** @throws `hold.kept`, `hold.not-on-machine` if only the control store has it so far */
   pause(replica: MigrationRun, options?: PauseOptions): Promise<Accepted> {
-    return this.#update(replica, 'pause', options, { reason: options?.reason });
+    return this.#holds.request(migrationSubject(replica), { kind: 'paused', ...options }, (named) =>
+      this.#update(replica, 'pause', named, { reason: options?.reason }),
+    );
   }
 
   /** Overrides these refusals from now on. It retries nothing, so a resume usually follows. */

@@ -1,9 +1,11 @@
 /** Reads Temporal directly, and the store and the machines through a control worker. */
 import { randomUUID } from 'node:crypto';
 
-import { WorkflowFailedError, type Client } from '@temporalio/client';
+import { WorkflowFailedError, WorkflowNotFoundError, type Client } from '@temporalio/client';
 
 import type {
+  KeepAnswer,
+  KeepRequest,
   OpenRollouts,
   PlacedReplica,
   Recalled,
@@ -13,6 +15,8 @@ import { describeWorkflow, payloadValue } from '../../activities/control/describ
 import { controlTaskQueue } from '../../core/ids.ts';
 import type { Account } from '../../core/situation/answers.ts';
 import { runState } from '../../core/temporal/run-state.ts';
+import type { SentHold } from '../../workflows/messages.ts';
+import type { MachinePause } from '../../workflows/questions/keep-hold.ts';
 import type { PlacedRecord } from '../../workflows/questions/recall-runs.ts';
 import type { LatestRun, RunSources } from '../resume/run-sources.ts';
 import { idIn } from '../run-names.ts';
@@ -29,7 +33,11 @@ const agentMs = 2_000;
 export interface StoreReader {
   recall(request: RecallRequest): Promise<Recalled>;
   openRollouts(): Promise<OpenRollouts>;
+  keepHold?(request: KeepRequest): Promise<KeepAnswer>;
 }
+
+/** Resolves to null if this machine has no store that the caller may open. */
+export type OpenStore = () => Promise<(StoreReader & { close(): Promise<void> }) | null>;
 
 export class TemporalSources implements RunSources {
   readonly #client: Client;
@@ -51,12 +59,15 @@ export class TemporalSources implements RunSources {
     if (found === null) return null;
     const run = runState(found.status.name);
     const fleet = found.memo?.['fleet'];
+    const listed = found.raw.workflowExecutionInfo?.searchAttributes?.indexedFields;
+    const phase = payloadValue(listed?.['QuorumshiftPhase']);
     return {
       id: idIn(found.memo),
       run,
       outcome: run === 'completed' ? await outcomeOfRun(this.#client, found) : null,
       startedMs: found.startTime.getTime(),
       fleet: typeof fleet === 'string' ? fleet : undefined,
+      phase: typeof phase === 'string' ? phase : undefined,
     };
   }
 
@@ -95,6 +106,26 @@ export class TemporalSources implements RunSources {
         ...replicas,
       ]
     );
+  }
+
+  /** Null if there is no store, or if it does not answer soon. */
+  async keep(request: KeepRequest): Promise<KeepAnswer | null> {
+    if (this.#store?.keepHold) return this.#store.keepHold(request).catch(() => null);
+    return (await hasStore(this.#client)) ? this.#ask('keepHold', request, 2 * answerMs) : null;
+  }
+
+  /** Does nothing if no workflow runs under the id. */
+  async signalHold(workflowId: string, sent: SentHold): Promise<void> {
+    try {
+      await this.#client.workflow.getHandle(workflowId).signal('keptHold', sent);
+    } catch (error) {
+      if (!(error instanceof WorkflowNotFoundError)) throw error;
+    }
+  }
+
+  /** @returns for each pause whether its machine obeys it; empty if no worker answers */
+  async pauseOnMachines(pauses: readonly MachinePause[]): Promise<boolean[]> {
+    return (await this.#ask<boolean[]>('pauseOnMachines', pauses, 4 * answerMs)) ?? [];
   }
 
   async #askStore<Answer>(request: RecallRequest | null): Promise<Answer | null> {

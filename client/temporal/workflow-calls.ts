@@ -34,7 +34,7 @@ import { isRunBehind } from './overload.ts';
 import { recentPollers } from './recent-pollers.ts';
 import { outcomeOfRun, queryRun, timedOut, unanswered, type QueryAnswer } from './run-query.ts';
 import { abortable, resultError, rootCauseOf } from './run-result.ts';
-import type { StoreReader } from './temporal-sources.ts';
+import type { OpenStore, StoreReader } from './temporal-sources.ts';
 
 export { runState, type RunState };
 
@@ -66,6 +66,8 @@ export interface ClientOptions {
   readonly keyDir?: string | undefined;
   /** The control store, if this process has it open. Otherwise a control worker reads it. */
   readonly runs?: StoreReader | undefined;
+  /** Opens this machine's control store, to keep a hold while no control worker answers. */
+  readonly openStore?: OpenStore | undefined;
 }
 
 /** What a request decides. It is signed for the run that it is sent to. */

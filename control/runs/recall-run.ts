@@ -6,7 +6,7 @@ import {
   parseReplica,
   type ReplicaName,
 } from '../../core/ids.ts';
-import { authored, unknownAuthor } from '../../core/migration/holds.ts';
+import { authored, unknownAuthor, withHold, type KeptHold } from '../../core/migration/holds.ts';
 import { firstDifference, rolloutDifference } from '../../core/migration/input-difference.ts';
 import type { Account } from '../../core/situation/answers.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
@@ -17,6 +17,14 @@ import { restoreAction } from '../audit/audit-chain.ts';
 import { pinnedClusters } from '../rollouts/outdated-schedule.ts';
 import { ClusterTree } from '../signing/membership.ts';
 import type { ControlStore } from '../store/control-store.ts';
+import {
+  fleetHoldsToTake,
+  hasKeptAny,
+  holdsToTake,
+  keepActions,
+  readKeptHolds,
+  runOfLine,
+} from './kept-holds.ts';
 import type { RunName } from './kept-run-table.ts';
 import { machineIn, pastActions, policyIn, runPasts, type RunPast } from './run-past.ts';
 
@@ -28,6 +36,10 @@ export interface RecallRequest {
   readonly input?: ClusterRollout | undefined;
   /** Adds {@link Recalled.details}, which a workflow does not need. */
   readonly withDetails?: boolean | undefined;
+  /** The workflow id of a cluster's fleet, whose kept holds apply to it too. */
+  readonly fleet?: string | null | undefined;
+  /** Only {@link Recalled.keptHolds} is wanted. A store worker before 0.14.0 ignores it. */
+  readonly onlyHolds?: boolean | undefined;
 }
 
 export interface PlacedReplica {
@@ -49,7 +61,11 @@ export interface Recalled {
     readonly members: ClusterRollout['members'];
     /** The fleet has recorded the cluster's end, or has skipped it. */
     readonly hasResult: boolean;
+    /** A kept hold of the fleet may have been passed on to the cluster's members. */
+    readonly wasHeld?: boolean;
   } | null;
+  /** The kept holds that the run's workflow has to take. Absent before 0.14.0. */
+  readonly keptHolds?: readonly KeptHold[];
   readonly details?: RunDetails;
 }
 
@@ -58,6 +74,8 @@ export interface RunDetails {
   readonly isRestored: boolean;
   /** The last accounts of the run's parts. Absent from a store worker before 0.13.0. */
   readonly parts?: readonly Account[];
+  /** The pauses that the store keeps for the run's parts. */
+  readonly keptParts?: readonly { readonly subject: string; readonly holds: readonly KeptHold[] }[];
   /** For clients before 0.13.0: one of those has an abandon. */
   readonly hasAbandonedPart: boolean;
   /** The replicas that the run may have stopped, the likely ones first. */
@@ -78,6 +96,10 @@ export const mostRecalledReplicas = 300;
 
 export async function recallRun(store: ControlStore, request: RecallRequest): Promise<Recalled> {
   const { subject, input, withDetails } = request;
+  if (request.onlyHolds === true) {
+    const keptHolds = await keptHoldsOf(store, { ...request, id: request.id ?? '' });
+    return { past: null, kept: null, version: 0, difference: null, fleet: null, keptHolds };
+  }
   const past = await pastOf(store, request);
   const id = request.id ?? past?.id ?? '';
   const { run: kept = null, version = 0 } = (await store.runs.get({ subject, id })) ?? {};
@@ -93,19 +115,41 @@ export async function recallRun(store: ControlStore, request: RecallRequest): Pr
       name: inFleet.name,
       members: inFleet.pinned.members,
       hasResult: inFleet.hasResult,
+      wasHeld: await hasKeptAny(store, { subject: fleetWorkflowId(inFleet.name), id }),
     },
+    keptHolds: await keptHoldsOf(store, { ...request, id }),
     ...(withDetails === true && {
       details: await detailsOf(store, { subject, id, past, kept, version }),
     }),
   };
 }
 
+async function keptHoldsOf(
+  store: ControlStore,
+  { subject, id, fleet }: RunName & Pick<RecallRequest, 'fleet'>,
+): Promise<KeptHold[]> {
+  const own = await holdsToTake(store, { subject, id });
+  const passedOn = fleet == null ? [] : await fleetHoldsToTake(store, { subject, id }, fleet);
+  if (fleet == null || passedOn.length === 0) return own;
+  const clusters = [subject.slice('cluster/'.length)];
+  const asked = { fleet: fleet.slice('fleet/'.length), rolloutId: id, clusters };
+  const isSkipped = (await store.rollouts.results(asked)).length > 0;
+  return isSkipped ? own : [...own, ...passedOn];
+}
+
+/** Its holds include the kept ones that no workflow has taken yet. */
 async function pastOf(
-  { audit }: ControlStore,
+  store: ControlStore,
   { subject, id }: Pick<RecallRequest, 'subject' | 'id'>,
 ): Promise<RunPast | null> {
-  const pasts = runPasts(await audit.latest({ subject, actions: pastActions }));
-  return pasts.find((one) => one.id === (id ?? one.id)) ?? null;
+  const pasts = runPasts(await store.audit.latest({ subject, actions: pastActions }));
+  const past = pasts.find((one) => one.id === (id ?? one.id)) ?? null;
+  if (past === null || past.endedMs !== null) return past;
+  const holds = (await readKeptHolds(store, { subject, id: past.id }))
+    .filter(({ isTaken }) => !isTaken)
+    .map(({ hold }) => ({ kind: hold.kind, ...authored(hold, hold.atMs) }))
+    .reduce(withHold, past.holds ?? []);
+  return { ...past, holds, hold: holds[0] ?? null };
 }
 
 /**
@@ -141,12 +185,38 @@ type Known = RunName & Pick<Recalled, 'past' | 'kept' | 'version'>;
 async function detailsOf(store: ControlStore, known: Known): Promise<RunDetails> {
   const { subject, past } = known;
   const after = past?.startSeq ?? 0;
-  const restores = await store.audit.page({ action: restoreAction, after, limit: 1 });
+  const restores = await store.audit.page({
+    subject: 'store',
+    action: restoreAction,
+    after,
+    limit: 1,
+  });
   const [kind] = subject.split('/');
   const of = kind === 'fleet' ? ofFleet : kind === 'cluster' ? ofCluster : ofReplica;
   const details = await of(store, known);
   const hasAbandonedPart = details.parts?.some(({ abandon }) => abandon) === true;
-  return { isRestored: restores.length > 0, hasAbandonedPart, ...details };
+  const keptParts = kind === 'replica' ? [] : await keptPartsOf(store, known);
+  return { isRestored: restores.length > 0, hasAbandonedPart, keptParts, ...details };
+}
+
+async function keptPartsOf(
+  store: ControlStore,
+  { subject, id, past }: Known,
+): Promise<NonNullable<RunDetails['keptParts']>> {
+  const below = subject.startsWith('cluster/') && {
+    subject: subject.replace('cluster', 'replica'),
+  };
+  const request = { ...below, action: keepActions.paused, after: past?.startSeq ?? 0 };
+  const lines = await store.audit.page({ ...request, limit: mostRecalledReplicas });
+  const held = lines.filter(
+    (line) => runOfLine(line).id === id && !line.subject.startsWith('fleet/'),
+  );
+  const parts = [];
+  for (const part of new Set(held.map((line) => line.subject))) {
+    const standing = await readKeptHolds(store, { subject: part, id });
+    parts.push({ subject: part, holds: standing.map(({ hold }) => hold) });
+  }
+  return parts;
 }
 
 type OwnDetails = Pick<RunDetails, 'parts' | 'replicas' | 'counts' | 'pinned'>;
@@ -210,7 +280,15 @@ async function accountsOf(
   past: RunPast | null,
   clusters: readonly (KeptCluster & { readonly storedMs: number })[],
 ): Promise<Account[]> {
-  const request = { action: 'migration.abandon', after: past?.startSeq ?? 0, limit: 1000 };
+  // The log is indexed by subject. Without one, `orphans` would scan it for each cluster.
+  const [only] = clusters.length === 1 ? clusters : [];
+  const below = only && { subject: `replica/${only.input.cluster}` };
+  const request = {
+    ...below,
+    action: 'migration.abandon',
+    after: past?.startSeq ?? 0,
+    limit: 1000,
+  };
   const lines = (await store.audit.page(request)).filter(({ outcome }) => outcome === 'done');
   const accounts: Account[] = [];
   for (const one of clusters) {

@@ -33,7 +33,7 @@ export const afterCutoverErrors = {
       'Nothing was changed. Make sure that the other members have those writes. To continue, ',
       {
         installed:
-          'run "quorumshift resume <replica> --allow reverted-machine", or for a rollout "quorumshift cluster resume <cluster> --allow reverted-machine"',
+          'run "quorumshift resume <replica> --allow reverted-machine --lift none", or for a rollout "quorumshift cluster resume <cluster> --allow reverted-machine --lift none"',
         migrate: 'resume with "--allow reverted-machine"',
       },
       ', which repeats the checks and the whole soak.',

@@ -8,7 +8,7 @@ export const agentErrors = {
     message: 'The activity is meant for agent {wanted}, but reached agent {actual}',
     ...advising(
       'Two agents use the same machine name. Give each machine its own "host" and "stateDir" in agent.json, restart the agents, and ',
-      retry('run "quorumshift resume <replica>"'),
+      retry('run "quorumshift resume <replica> --lift none"'),
       '. "quorumshift doctor" lists both agents. If the machine was rebuilt, run "quorumshift abandon <replica> --machine-lost <machine>", or in a rollout follow "quorumshift cluster status <cluster>".',
     ),
   },
@@ -48,7 +48,28 @@ export const agentErrors = {
     message:
       'Cannot {action} the migration of {replica}: no control worker answered within {waitedMs} ms',
     remedy:
-      'Start a control worker ("quorumshift control" or "quorumshift dev"). Then check the status, because the request may have arrived.',
+      'Start a control worker ("quorumshift control" or "quorumshift dev"). Then check the status, because the request may have arrived. To hold a node back without a worker, run "quorumshift pause --local <replica>" on its machine.',
+  },
+  'hold.kept': {
+    ...refused,
+    exitCode: exitCodes.holdKept,
+    message: 'The {action} of {subject} is kept for later, because {reason}',
+    remedy:
+      'You need not repeat it. The control store has it, no further node gets permission to stop or cut over, and the run takes it when it continues. A node that has its permission already may still be stopped, and is started again unless you run "quorumshift pause --local <replica>" on its machine.',
+  },
+  'hold.not-on-machine': {
+    ...refused,
+    exitCode: exitCodes.holdNotOnMachine,
+    message:
+      'The {action} of {subject} is kept for later, because {reason}, but it has not reached every machine. To keep a stopped node from being started, run {commands}',
+    remedy:
+      'You need not repeat it. The control store has it, and the run takes it when it continues. Until then, an agent may start its stopped node again, by default after five minutes.',
+  },
+  'hold.not-kept': {
+    ...away,
+    message: 'Cannot {action} {subject}, because {reason}, and the control store does not answer',
+    remedy:
+      'Do not rely on this request. Start the store’s database and "quorumshift control --config <file>", and repeat it. To hold a node back meanwhile, run "quorumshift pause --local <replica>" on its machine.',
   },
   'member.no-adapter': {
     ...refused,

@@ -44,6 +44,8 @@ export const exitCodes = {
   partly: 11,
   timedOut: 12,
   missed: 13,
+  holdKept: 14,
+  holdNotOnMachine: 15,
 } as const;
 
 export const refused = { retryable: false, httpStatus: 409, exitCode: exitCodes.refused } as const;

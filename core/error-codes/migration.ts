@@ -239,7 +239,7 @@ export const migrationErrors = {
     ...refused,
     message: 'The workflow of {subject} has no result, because its state is "{state}"',
     remedy:
-      'Its machines keep their records. Continue it with "resume", "cluster resume" or "fleet resume", and --if-interrupted.',
+      'Its machines keep their records. Continue it with "resume --if-interrupted", which "cluster" and "fleet" have too.',
   },
   'run.not-found': {
     ...refused,
@@ -345,7 +345,7 @@ export const migrationErrors = {
     ...refused,
     message: 'Rollout {rollout} already exists: {actual}',
     remedy:
-      'Use a new id for a new rollout. To continue this one, use "cluster resume" or "fleet resume", or the same inventory and policy. Only "cluster start" accepts added or removed members.',
+      'Use a new id for a new rollout. To continue this one, use "cluster resume --if-interrupted" or "fleet resume --if-interrupted", or the same inventory and policy. Only "cluster start" accepts added or removed members.',
   },
   'rollout.needs-start': {
     ...refused,

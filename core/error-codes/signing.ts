@@ -6,7 +6,7 @@ export const signingErrors = {
     ...refused,
     message: 'Machine {host} refuses to {action} {replica}: {reason}',
     remedy:
-      'Repeat the request through the API, or with a signing key in QUORUMSHIFT_KEY_DIR. A run that waits also needs "resume". See "When an order is refused" in docs/operate/security.md.',
+      'Repeat the request through the API, or with a signing key in QUORUMSHIFT_KEY_DIR. A run that waits also needs the resume that its status prints. See "When an order is refused" in docs/operate/security.md.',
   },
   'key.unusable': {
     ...away,

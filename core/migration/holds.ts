@@ -15,6 +15,17 @@ export interface Hold extends Authored {
   readonly kind: (typeof holdKinds)[number];
 }
 
+/** A hold that the control store keeps, because no workflow took its request (OPS-20). */
+export interface KeptHold extends Hold {
+  readonly atMs: number;
+  readonly operationId: string;
+}
+
+/** Whether an answer with this error code means that the store keeps the hold. */
+export function isKeptCode(code: string | undefined): boolean {
+  return code === 'hold.kept' || code === 'hold.not-on-machine';
+}
+
 export const unknownAuthor: Authored = { by: 'an operator', reason: '' };
 
 /** These bound what a run reports to its parent. The audit log has every request in full. */
@@ -51,5 +62,10 @@ export function holdText(
   { kind, by, reason }: Authored & { readonly kind: string },
   what = 'it',
 ): string {
-  return `${by} ${kind} ${what}${reason === '' ? '' : `: ${reason}`}`;
+  return `${personOf(by)} ${kind} ${what}${reason === '' ? '' : `: ${reason}`}`;
+}
+
+/** The name without how the API has authenticated it, which JSON and the audit log keep. */
+function personOf(by: string): string {
+  return by.replace(/ \((?:token [\w-]+|signed in by the proxy)\)$/, '');
 }

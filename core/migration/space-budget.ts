@@ -93,7 +93,7 @@ export function lowSpaceRemedy(
 ): string {
   if (isSourceElsewhere)
     return `free some space, or return to the source with "quorumshift rollback ${replica}"`;
-  const trim = `trim its old copy with "quorumshift resume ${replica} --allow trim-source", `;
+  const trim = `trim its old copy with "quorumshift resume ${replica} --allow trim-source --lift none", `;
   const finalize = `give up its rollback with "quorumshift finalize ${replica}"`;
   return `free some space, ${mayTrim ? trim : ''}or ${finalize}${deleteSource ? '' : ' and then delete its old copy'}`;
 }

@@ -29,3 +29,13 @@ export function resumeCommand(
   if (ifInterrupted === true) return `${plain} --if-interrupted`;
   return lift === undefined ? plain : `${plain} --lift ${lift.join(',') || 'none'}`;
 }
+
+/**
+ * The command for a request that ends a wait. Its resume retries what failed and lifts no hold,
+ * because somebody may pause the run between the advice and the command.
+ */
+export function answerCommand(workflowId: string, request: string): string {
+  const [kind, ...names] = workflowId.split('/');
+  if (request === 'resume') return resumeCommand(workflowId, { lift: [] });
+  return `quorumshift ${kind === 'replica' ? '' : `${kind} `}${request} ${names.join('/')}`;
+}

@@ -20,7 +20,7 @@ interface Resume extends ResumeForm {
 
 /** What the run itself waits for comes before what its parts wait for. */
 export function nextResume(run: Run): NextResume | null {
-  const found = resumeFor(run) ?? resumeForPart(run);
+  const found = resumeFor(run) ?? toContinueParent(run) ?? resumeForPart(run);
   if (found === null) return null;
   const { run: target, ...form } = found;
   const { subject } = target;
@@ -47,6 +47,12 @@ function toContinue(run: Run): Resume | null {
   if (ofParent !== null) return ofParent;
   // A running parent starts a lost part again by itself, but a failed part only on request.
   return outermost.answers.reported?.hasFailed === true ? continueIt : null;
+}
+
+/** A running part gets no permission while its parent is interrupted, unless that was abandoned. */
+function toContinueParent({ isRunning, steeredBy: parent }: Run): Resume | null {
+  if (!isRunning || parent?.cause == null || parent.cause === 'abandoned') return null;
+  return toContinue(parent);
 }
 
 /** The run for which a workflow is started when this one continues. */

@@ -1,4 +1,4 @@
-/** The runs of one rollout as a tree: a fleet, its clusters, and their members' migrations. Pure. */
+/** The runs of one rollout as a tree: a fleet, its clusters, and their members. Pure. */
 import { holdId, isInherited, type Authored, type Hold } from '../migration/holds.ts';
 import {
   abandonOf,

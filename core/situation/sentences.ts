@@ -18,6 +18,9 @@ const storeTexts = {
     'the control store was restored or lacks this run, so it may have forgotten a pause or a stop',
 } as const;
 
+/** Why a member waits although its policy may need no approval. */
+export const withoutRolloutText = 'its rollout is interrupted, and cannot permit the next step';
+
 const shownNames = 5;
 
 export function listText(names: readonly string[]): string {

@@ -1,4 +1,4 @@
 /** Whether a migration's pending activity is for the control store, and not one of its steps. */
 export function isStoreCall(activity: string | null | undefined): boolean {
-  return activity === 'audit' || activity === 'notify';
+  return ['audit', 'notify', 'recallRun'].includes(activity ?? '');
 }

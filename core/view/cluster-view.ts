@@ -1,4 +1,5 @@
 /** The view of a cluster's rollout (run-view.ts). */
+import { clusterWorkflowId } from '../ids.ts';
 import { isSpared, type Effect, type WithEffect } from '../migration/compaction.ts';
 import { alarmName, alarmsIn } from '../migration/host-alarms.ts';
 import { isNodeDown, type Phase } from '../phases.ts';
@@ -30,7 +31,7 @@ import {
   type RunView,
   type Wait,
 } from './run-view.ts';
-import { withSituation } from './situation-view.ts';
+import { heldWait, withSituation } from './situation-view.ts';
 
 interface ReportedMember {
   readonly member: string;
@@ -97,7 +98,7 @@ export interface ClusterView extends RunView {
 
 export function clusterView(report: ClusterReport): ClusterView {
   if (report.status === null)
-    return { ...bareView(report), members: [], moved: 0, soakEndsMs: null };
+    return { ...bareView(report, ['pause']), members: [], moved: 0, soakEndsMs: null };
   const status = { ...report.status, members: report.status.members.map(asShown) };
   const { rollout, order, stage } = status;
   const { policy } = rollout;
@@ -109,7 +110,7 @@ export function clusterView(report: ClusterReport): ClusterView {
   const { bytesPerSecond = policy.replica.bytesPerSecond } = status;
   const targets = rollout.members.flatMap(({ target }) => target ?? []);
   return {
-    ...bareView(report),
+    ...bareView(report, ['pause']),
     from: familiesText(rollout.members.map(({ source }) => source)),
     to: targetText(policy) ?? familiesText(targets),
     policy: rolloutSettings(policy),
@@ -156,7 +157,7 @@ function withAttention(own: Wait, { kind, reason, remedy }: Attention): Wait {
 function whileOpen(status: ReportedCluster, report: ClusterReport) {
   const { stage, rollout } = status;
   const down = downMembers(report);
-  const own = waitOf(status);
+  const own = heldWait(waitOf(status), clusterWorkflowId(rollout.cluster), report);
   const isHidden = ['member', 'soak', 'finalize'].includes(own?.kind ?? '');
   const attention = isHidden && status.attention?.kind !== own?.kind ? status.attention : undefined;
   const said = own && attention ? withAttention(own, attention) : own;

@@ -1,4 +1,5 @@
 /** The view of a fleet's rollout (run-view.ts): its waves, their clusters, and their members. */
+import { fleetWorkflowId } from '../ids.ts';
 import { giveUpCommand } from '../raft/departure.ts';
 import { countText } from '../text/amount-text.ts';
 import type { Places } from '../text/instance-text.ts';
@@ -20,7 +21,7 @@ import {
   type RunView,
   type Wait,
 } from './run-view.ts';
-import { withSituation } from './situation-view.ts';
+import { heldWait, withSituation } from './situation-view.ts';
 import { waitRuleOf } from './waits.ts';
 import { fleetTally, waveHeadline, type ReportedWaves, type Tally } from './wave-view.ts';
 
@@ -112,18 +113,21 @@ export interface FleetView extends RunView {
   readonly waves: readonly WaveView[];
 }
 
+const holdRequests: readonly string[] = ['pause', 'stop'];
+
 export function fleetView(
   report: ReportedRun<ReportedFleet>,
   details: FleetDetails = {},
 ): FleetView {
   const { status } = report;
-  if (status === null) return { ...bareView(report), total: 0, counts: null, waves: [] };
+  if (status === null)
+    return { ...bareView(report, holdRequests), total: 0, counts: null, waves: [] };
   const { policy } = status;
   const { pinned = [], reports = [] } = details;
   const counts = fleetTally(status);
   const members = [...pinned, ...reports.flatMap((one) => one.status?.rollout ?? [])];
   return {
-    ...bareView(report),
+    ...bareView(report, holdRequests),
     from: familiesText(members.flatMap((one) => one.members.map(({ source }) => source))),
     ...plannedGoal(policy),
     bytesPerSecond:
@@ -133,20 +137,21 @@ export function fleetView(
     total: status.counts.total,
     counts,
     waves: wavesOf(status, details, isOpen(report)),
-    ...(isOpen(report) && withSituation(whileOpen(status, counts, reports), report)),
+    ...(isOpen(report) && withSituation(whileOpen({ ...report, status }, counts, reports), report)),
     // It waits for the store, without which a cluster carries out no resume, or even refuses it.
     ...(status.waiting?.kind === 'host-unreachable' && { next: null }),
   };
 }
 
 function whileOpen(
-  status: ReportedFleet,
+  report: ReportedRun<ReportedFleet> & { readonly status: ReportedFleet },
   { pending, moving, failed, soaking }: Tally,
   reports: readonly ClusterReport[],
 ) {
+  const { status } = report;
   const { fleet, clusters, policy } = status;
   const stage = stageOf(status, pending);
-  const own = waitOf(status);
+  const own = heldWait(waitOf(status), fleetWorkflowId(fleet), report);
   // A stop hides the stage, but a fleet offers the rollback until it has accepted one.
   const isBack =
     stage === 'rolling-back' || (stage === 'stopped' && !status.actions.includes('rollback'));

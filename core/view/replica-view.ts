@@ -1,8 +1,10 @@
 /** The view of one replica's migration (run-view.ts). */
-import { replicaText, type ReplicaName } from '../ids.ts';
+import { replicaText, replicaWorkflowId, type ReplicaName } from '../ids.ts';
 import { fullDiskAdvice } from '../migration/live-remedies.ts';
 import { pausedLocally } from '../migration/machine-notes.ts';
 import { isNodeDown, type Direction, type MigrationMode, type Phase } from '../phases.ts';
+import { resumeCommand } from '../situation/commands.ts';
+import { withoutRolloutText } from '../situation/sentences.ts';
 import { instanceText, type Places } from '../text/instance-text.ts';
 import { headlineOf } from './headlines.ts';
 import { progressView, type ProgressView, type ReportedProgress } from './progress-view.ts';
@@ -26,7 +28,7 @@ import {
   type Setting,
   type Wait,
 } from './run-view.ts';
-import { withSituation } from './situation-view.ts';
+import { heldWait, withSituation } from './situation-view.ts';
 
 interface ReplicaStatus extends ReportedStatus {
   readonly input: {
@@ -76,7 +78,7 @@ export interface ReplicaView extends RunView {
 export function replicaView(report: ReplicaReport): ReplicaView {
   const { status } = report;
   const progress = isOpen(report) && report.progress ? progressView(report.progress) : null;
-  const bare = { ...bareView(report), progress, soakEndsMs: null };
+  const bare = { ...bareView(report, ['pause']), progress, soakEndsMs: null };
   if (status === null) return { ...bare, mode: null, phase: null, steps: [] };
   const { input, view, phase, bytesPerSecond } = status;
   const mode = view === null ? (input.mode ?? null) : (view.mode ?? 'stopped');
@@ -116,7 +118,7 @@ function policyOf({ input: { policy, mode }, coordinator }: ReplicaStatus): Sett
 function whileOpen(report: ReplicaReport, status: ReplicaStatus) {
   const { replica, progress } = report;
   const stage = stageOf(status);
-  const waiting = namedWait(ownWait(status), replica);
+  const waiting = namedWait(ownWait(report, status), replica);
   const isDecided = stage === 'rolling-back' || stage === 'finalizing';
   // Nothing interrupts the last step, but it may have failed or been paused before it began.
   const isEnding = status.phase === 'finalize' && status.waiting === null;
@@ -155,8 +157,8 @@ function stageOf({ view, phase, requested }: ReplicaStatus): string {
  * Chooses the wait to show. A member's migration reports every wait for its rollout as one for
  * approval.
  */
-function ownWait(status: ReplicaStatus): Wait | null {
-  const waiting = waitOf(status);
+function ownWait(report: ReplicaReport, status: ReplicaStatus): Wait | null {
+  const waiting = heldWait(waitOf(status), replicaWorkflowId(report.replica), report);
   // The workflow still reports its soak until the machine has recorded a rollback.
   if (
     status.requested === 'rollback' &&
@@ -171,12 +173,19 @@ function ownWait(status: ReplicaStatus): Wait | null {
     return { ...waiting, remedy: full.remedy, code: 'replica.disk-full' };
   if (waiting?.kind !== 'approval') return waiting;
   const { actions, coordinator } = status;
-  if (actions.includes('approve')) return { ...waiting, remedy: 'approve it, or roll back' };
-  if (coordinator == null) return waiting;
-  const remedy = actions.includes('resume')
-    ? 'its rollout is gone: run "quorumshift cluster resume <cluster> --if-interrupted", or resume this migration if the group can lose this member'
-    : 'see the status of its rollout, which decides for all members';
-  return { ...waiting, kind: 'rollout', remedy };
+  if (coordinator == null)
+    return actions.includes('approve')
+      ? { ...waiting, remedy: 'approve it, or roll back' }
+      : waiting;
+  // It offers these once a report has not reached its rollout.
+  const isAlone = actions.includes('approve') || actions.includes('resume');
+  const rollout = report.situation?.runs.find(({ subject }) => subject === coordinator);
+  if (!isAlone && rollout?.state !== 'interrupted') {
+    const remedy = 'see the status of its rollout, which decides for all members';
+    return { ...waiting, kind: 'rollout', remedy };
+  }
+  const remedy = `run "${resumeCommand(coordinator, { ifInterrupted: true })}"`;
+  return { ...waiting, kind: 'rollout', reason: withoutRolloutText, remedy };
 }
 
 function soakEndsMs({ timeline = [], input }: ReplicaStatus): number | null {
@@ -197,6 +206,8 @@ function nextCommand(
   if (full?.canRollBack && actions.includes('rollback'))
     return `quorumshift rollback ${replicaText(replica)}`;
   if (full !== null && kind === 'finalize') return null;
+  if (waiting?.reason === withoutRolloutText && coordinator != null)
+    return resumeCommand(coordinator, { ifInterrupted: true });
   if (kind === 'rollout' || (kind === 'finalize' && coordinator != null)) {
     return `quorumshift cluster status ${replica.cluster}`;
   }

@@ -6,11 +6,13 @@
  * when the run does. Fields that workflows of earlier releases do not report are optional in the
  * reports, and the view then says less rather than guessing.
  */
-import { replicaText, type ReplicaName } from '../ids.ts';
+import { clusterWorkflowId, replicaText, replicaWorkflowId, type ReplicaName } from '../ids.ts';
 import { effectText, totalEffectText, type WithEffect } from '../migration/compaction.ts';
 import { holdText, type Hold } from '../migration/holds.ts';
 import { lossNames } from '../migration/losses.ts';
-import { situationTexts } from '../situation/sentences.ts';
+import type { Account } from '../situation/answers.ts';
+import { resumeCommand } from '../situation/commands.ts';
+import { situationTexts, standingText } from '../situation/sentences.ts';
 import type { Situation } from '../situation/situation.ts';
 import { withNames } from '../text/advice.ts';
 import { durationText } from '../text/amount-text.ts';
@@ -61,6 +63,8 @@ export interface ReportedStatus extends WithEffect {
   readonly paused: boolean;
   /** The pause of an earlier workflow. */
   readonly heldBy?: Hold | undefined;
+  /** Absent before 0.13.0, whose workflows know only the plain resume. */
+  readonly accounts?: readonly Pick<Account, 'subject' | 'holds'>[] | undefined;
   readonly actions: readonly string[];
   readonly outcome: string | null;
 }
@@ -104,10 +108,20 @@ export function isOpen(report: ReportedRun<ReportedStatus>): boolean {
   return report.run === 'running' && outcomeOf(report) === null;
 }
 
-/** The view of a run that has ended, or of which nothing else is known. */
-export function bareView(report: ReportedRun<ReportedStatus>): RunView {
-  const { run, status, unanswered, interruption } = report;
+/**
+ * The view of a run that has ended, or of which nothing else is known.
+ * @param holds the requests that hold it, which need no answering workflow (OPS-20)
+ */
+export function bareView(
+  report: ReportedRun<ReportedStatus>,
+  holds: readonly string[] = [],
+): RunView {
+  const { run, status, unanswered, interruption, situation } = report;
   const outcome = outcomeOf(report);
+  const isSilent = run === 'running' && status === null;
+  const kept = (isSilent && situation?.holds) || [];
+  const interrupted = interruption && whileInterrupted(interruption, report);
+  const possible = isSilent || interrupted ? holds.filter((one) => !hasOwnHold(report, one)) : [];
   return {
     headline: headlineOf(outcome ?? (run === 'running' ? 'unknown' : run)),
     outcome,
@@ -117,11 +131,24 @@ export function bareView(report: ReportedRun<ReportedStatus>): RunView {
     policy: [],
     bytesPerSecond: null,
     waiting: null,
-    actions: [],
     next: null,
+    ...(kept.length > 0 && {
+      notes: kept.map((hold) => `kept for later: ${standingText(hold, situation?.subject)}`),
+    }),
     ...(status?.effect && { effect: status.effect }),
-    ...(interruption && whileInterrupted(interruption, report)),
+    ...interrupted,
+    actions: [...(interrupted?.actions ?? []), ...possible],
   };
+}
+
+function hasOwnHold(
+  { situation }: Pick<ReportedRun<unknown>, 'situation'>,
+  request: string,
+): boolean {
+  const kind = request === 'stop' ? 'stopped' : 'paused';
+  return (situation?.holds ?? []).some(
+    (one) => one.kind === kind && one.subject === situation?.subject,
+  );
 }
 
 /** Waits that an operator must see even while the run is paused or rolls back. */
@@ -213,9 +240,10 @@ export function choiceCommand(
 ): string | null {
   for (const { replica, status } of migrations.filter(isOpen)) {
     if (status?.actions.includes('resume --allow reverted-machine')) {
-      const resume =
-        of === 'replica' ? `resume ${replicaText(replica)}` : `cluster resume ${replica.cluster}`;
-      return `quorumshift ${resume} --allow reverted-machine`;
+      const run =
+        of === 'replica' ? replicaWorkflowId(replica) : clusterWorkflowId(replica.cluster);
+      const form = status.accounts === undefined ? {} : { lift: [] };
+      return `${resumeCommand(run, form)} --allow reverted-machine`;
     }
     const choices = lossNames.filter((loss) => status?.actions.includes(`accept ${loss}`));
     // Even a single loss is in brackets, so that nobody accepts it by pasting the line.

@@ -1,23 +1,43 @@
 /** Adds a run's situation to its view: the facts that its wait omits, and the safe resume. */
-import { resumeCommand } from '../situation/commands.ts';
-import { situationTexts } from '../situation/sentences.ts';
+import { answerCommand } from '../situation/commands.ts';
+import { situationTexts, standingText } from '../situation/sentences.ts';
 import type { Situation } from '../situation/situation.ts';
-import type { ReportedRun, RunView } from './run-view.ts';
+import type { ReportedRun, ReportedStatus, RunView, Wait } from './run-view.ts';
 
-type Known = Pick<ReportedRun<unknown>, 'situation'>;
+type Known = Pick<ReportedRun<Pick<ReportedStatus, 'accounts'>>, 'situation'> &
+  Partial<Pick<ReportedRun<Pick<ReportedStatus, 'accounts'>>, 'status'>>;
 
 /** @param view of an open run */
 export function withSituation<View extends Pick<RunView, 'headline' | 'waiting' | 'next'>>(
   view: View,
-  { situation }: Known,
+  { situation, status }: Known,
 ): View {
-  if (situation === undefined) return view;
+  if (situation === undefined) return { ...view, next: withoutSituation(view.next, status) };
   const { waiting } = view;
   // A stop that is only part of the work is no news.
   const isAtWork = waiting === null || waiting.kind === 'member';
   const isPlanned = isAtWork && situation.next === null;
-  const notes = situationTexts({ ...situation, ...(isPlanned && { down: [] }) });
+  const isInWait = (text: string): boolean => waiting?.reason.includes(text) === true;
+  const holds = situation.holds.filter((hold) => !isInWait(standingText(hold, situation.subject)));
+  const notes = situationTexts({ ...situation, holds, ...(isPlanned && { down: [] }) });
   return { ...view, next: safeCommand(view, situation), ...(notes.length > 0 && { notes }) };
+}
+
+/**
+ * Names the holds that stand in the wait for a pause or an emergency stop. The workflow's own text
+ * knows no author, and outlasts a resume for a moment.
+ * @param subject the run whose wait it is, which may be a part of the situation's
+ */
+export function heldWait(waiting: Wait | null, subject: string, { situation }: Known): Wait | null {
+  const isStop = waiting?.kind === 'stopped' && subject.startsWith('fleet/');
+  // A pause with a code is one on the machine, which names itself.
+  const isHold = isStop || (waiting?.kind === 'paused' && waiting.code === undefined);
+  if (waiting === null || situation === undefined || !isHold) return waiting;
+  const holds = situation.holds.filter(({ kind }) => kind !== 'abandoned');
+  if (holds.length === 0 && situation.machines === undefined)
+    return { ...waiting, reason: 'nobody holds it any more, but it has not continued yet' };
+  if (holds.length === 0 || subject !== situation.subject) return waiting;
+  return { ...waiting, reason: holds.map((hold) => standingText(hold, subject)).join('; ') };
 }
 
 /** A plain resume would lift whatever hold it finds. Any other command stays. */
@@ -25,11 +45,27 @@ function safeCommand(
   { next, waiting }: Pick<RunView, 'next' | 'waiting'>,
   situation: Situation,
 ): string | null {
-  const isPlain = next === resumeCommand(situation.subject);
+  const isRetry = withoutLifting(next) === answerCommand(situation.subject, 'resume');
   const isHeld = waiting?.kind === 'paused' || waiting?.kind === 'stopped';
-  if (situation.next !== null && (isPlain || isHeld || next === null))
+  if (situation.next !== null && (isRetry || isHeld || next === null))
     return situation.next.command;
-  return isPlain && isHeld ? resumeCommand(situation.subject, { lift: [] }) : next;
+  return withoutLifting(next);
+}
+
+function withoutSituation(next: string | null, status: Known['status']): string | null {
+  const [own] = status?.accounts ?? [];
+  if (own === undefined) return next;
+  const safe = withoutLifting(next);
+  // A cluster refuses `--lift` until it has read its holds from the store.
+  const isReading = own.holds === undefined && own.subject.startsWith('cluster/');
+  return isReading && safe?.endsWith(' --lift none') ? null : safe;
+}
+
+/** A view's own resume is plain, because a workflow before 0.13.0 knows no other. */
+function withoutLifting(command: string | null): string | null {
+  const [, kind = 'replica', name] =
+    /^quorumshift (?:(\w+) )?resume (\S+)$/.exec(command ?? '') ?? [];
+  return name === undefined ? command : answerCommand(`${kind}/${name}`, 'resume');
 }
 
 /** Temporal gives the start of the run's last workflow. */

@@ -150,7 +150,8 @@ function damaged(advised: Advised, found = 'Its primary is missing or damaged on
   return {
     situation: `${found} Repair it and restart the storage host, or continue from ${record.mirror.ref.uris.log} alone, which received every write.`,
     // A waiting migration detects the promotion only then.
-    next: record.migration === null ? [promote] : [promote, `quorumshift resume ${name}`],
+    next:
+      record.migration === null ? [promote] : [promote, `quorumshift resume ${name} --lift none`],
   };
 }
 

@@ -192,17 +192,14 @@ describe.skipIf(missing('temporal'))('changes through the API', () => {
     const late = await patient;
     expect([409, 503]).toContain(late.status);
     expect(late.headers.get('preference-applied')).toBe('wait=60');
-    const ended = await eventually('the wish to be taken', async () => {
-      const operation = await api.ended(taken.body.id);
-      if (operation.state === 'done') return operation;
-      expect(operation.problem?.code).toBe('control.unreachable');
-      await api.change('POST', path, { key });
-      return null;
-    });
-    expect(ended.state).toBe('done');
-    const status = await statusOf(environment.client, environment.replica);
-    expect(status.paused).toBe(true);
-    expect(await updatesNamed('pause')).toBe(1);
+    // If the worker has taken over 15 s to start, the store has kept the pause instead.
+    const { state, problem } = await api.ended(taken.body.id);
+    expect(problem?.code ?? state).toMatch(/^(done|hold\.not-on-machine)$/);
+    await eventually(
+      'the pause',
+      async () => (await statusOf(environment.client, environment.replica)).paused,
+    );
+    expect(await updatesNamed('pause')).toBeOneOf(state === 'done' ? [1] : [0, 1]);
     expect((await api.get('/v1/audit/verification')).body).toMatchObject({ whole: true });
   });
 

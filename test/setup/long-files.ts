@@ -242,6 +242,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/fleet/gone-workflows.test.ts': 'simulation/rollout terminates runs too',
   'e2e/fleet/hand-over.test.ts':
     'e2e/replica/continued-as-new continues a run too, and e2e/replay has the histories',
+  'e2e/fleet/holds-in-outages.test.ts':
+    'Waits for time-outs and a rescue. simulation/scripted/kept-holds has the rules',
   'e2e/fleet/last-report.test.ts': 'simulation/rollout delays reports too',
   'e2e/fleet/late-orders.test.ts':
     'Waits for the time-outs of lost orders, which simulation/rollout loses too',

@@ -10,6 +10,7 @@ import { replicaView } from '../../core/view/replica-view.ts';
 import type { RunView, Wait } from '../../core/view/run-view.ts';
 import type { ClusterStatus, FleetStatus, MigrationStatus } from '../../workflows/messages.ts';
 import { parseCommand } from '../cli/command-parser.ts';
+import { plainResumes } from '../setup/plain-resumes.ts';
 import type { Server } from './temporal/server.ts';
 import type { Message } from './temporal/workflow-run.ts';
 
@@ -26,8 +27,9 @@ export function checkNextSteps(server: Server, workflowId: string, status: Statu
   // It is recording its end.
   if (status.actions.length === 0) return;
   const { view, ofMembers } = printed(server, status);
-  if (status.accounts?.[0]?.holds?.length && /resume \S+$/.test(view.next ?? ''))
-    server.world.violate('the status of a held run prints a plain resume', `${view.next}`);
+  const advice = [view.next, ...[view.waiting, ...ofMembers].map((wait) => wait?.remedy)];
+  for (const command of plainResumes(advice.join('\n')))
+    server.world.violate('a status advises a plain resume', command);
   const [, kind = '', subject] = /^(?:replica|(\w+))\/(.*)/.exec(workflowId) ?? [];
   const remedies = [view.waiting, ...ofMembers].map(unconditionalRemedy).join('\n');
   const quoted = [...`"${view.next}" ${remedies}`.matchAll(/"quorumshift ([^"]+)"/g)];
@@ -99,6 +101,8 @@ export function validate(server: Server, line: string): void {
   try {
     for (const message of messages) server.runOf(workflowId)?.validate(message);
   } catch (error) {
+    // It has just ended, and its last report is on its way.
+    if (messageOf(error).includes('it is recording its outcome')) return;
     // That is its purpose, if the hold has changed since the run's last report.
     const isOvertaken = error instanceof ApplicationFailure && error.type === 'run.held';
     if (!isOvertaken || server.world.nowMs > server.heldMs + 600_000) throw error;

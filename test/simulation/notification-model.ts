@@ -5,6 +5,7 @@
 import type { AuditEntry, Notice } from '../../activities/contract.ts';
 import { messageOf } from '../../core/errors.ts';
 import type { MigrationStatus } from '../../workflows/messages.ts';
+import { plainResumes } from '../setup/plain-resumes.ts';
 import { hookOutput } from './boundaries/hooks.ts';
 import { validate } from './next-steps.ts';
 import type { ActivityTask } from './temporal/activity-queues.ts';
@@ -59,11 +60,17 @@ export class NotificationModel {
     this.#known.set(id, this.#answersBefore(kind === 'failed' ? nowMs - underwayMs : Infinity));
   }
 
+  /** No worker runs until then, so whatever it sends next is old. */
+  noteOutage(untilMs: number): void {
+    this.#storeDownMs = untilMs;
+  }
+
   check(notice: Notice): void {
     const { world } = this.#server;
     const { kind, subject, text } = notice;
     world.note('notified', `${subject} ${kind}: ${text}`);
     if (text.includes(hookOutput)) world.violate('a notification quotes a log', text);
+    if (plainResumes(text).length > 0) world.violate('a notification advises a plain resume', text);
     this.#checkCommands(text);
     this.#checkPromise(text);
     const found = ofRun.exec(text);

@@ -24,7 +24,7 @@ test('a paused cluster is in the headline and in one notification, across runs [
     expect(state.notices).toHaveLength(notices);
     expect(fleetView({ run: 'running', status: fleetStatus(state, nowMs) })).toMatchObject({
       headline: { state: 'waiting-paused', text: '1 cluster needs attention' },
-      next: 'quorumshift fleet resume f',
+      next: 'quorumshift fleet resume f --lift none',
     });
   }
 });
@@ -100,7 +100,10 @@ test('a failed cluster needs attention until it is retried [OPS-14]', () => {
   const state = fleet({}, (one) => begin(one, 'under-way'));
   receiveReport(state, report(0, { stage: 'failed', reason: 'n1 failed' }), nowMs);
   const needs = () => fleetStatus(state, nowMs).clusters[0]?.attention;
-  expect(needs()).toMatchObject({ reason: 'n1 failed', next: 'quorumshift fleet resume f' });
+  expect(needs()).toMatchObject({
+    reason: 'n1 failed',
+    next: 'quorumshift fleet resume f --lift none',
+  });
   fleetRequests.resume.apply(state, { by: 'test', operationId: '1' });
   expect(needs()).toBeUndefined();
 });

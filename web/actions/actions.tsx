@@ -3,8 +3,9 @@ import { useEffect, useState } from 'preact/hooks';
 
 import { roles } from '../../core/roles.ts';
 import { useAnswer } from '../answer.ts';
-import { answered, calls } from '../api.ts';
+import { answered, calls, type Refusal } from '../api.ts';
 import { followAgain } from '../live.ts';
+import { Refused } from '../parts/refused.tsx';
 import { announce } from '../parts/toast.tsx';
 import { grantsText, identity, mayUse } from '../session.ts';
 import { actionOf, isDangerous, routeOf, type Action, type ActionContext } from './definitions.ts';
@@ -12,6 +13,7 @@ import { ActionDialog } from './dialog.tsx';
 
 export function Actions(context: ActionContext & { readonly onDone?: () => void }) {
   const [open, setOpen] = useState<string | null>(null);
+  const [kept, setKept] = useState<Refusal | null>(null);
   const { subject, allowed, parts, hasMoreParts = false, next, onDone } = context;
   const known = allowed.flatMap((name) => {
     const action = actionOf(subject, name);
@@ -28,7 +30,10 @@ export function Actions(context: ActionContext & { readonly onDone?: () => void 
   useEffect(() => {
     if (chosen === undefined) setOpen(null);
   }, [chosen?.name]);
-  if (known.length === 0) return null;
+  // A run that can be resumed has taken the hold, or shows it among its facts.
+  const canResume = allowed.includes('resume');
+  useEffect(() => setKept(null), [canResume]);
+  if (known.length === 0 && kept === null) return null;
   return (
     <div class="actions">
       <div class="buttons">
@@ -47,6 +52,7 @@ export function Actions(context: ActionContext & { readonly onDone?: () => void 
       {missing.length > 0 && permitted !== null && (
         <small>{missingText(missing.map(({ action }) => action))}</small>
       )}
+      {kept !== null && <Refused refusal={kept} />}
       {chosen !== undefined && (
         <ActionDialog
           {...context}
@@ -54,6 +60,7 @@ export function Actions(context: ActionContext & { readonly onDone?: () => void 
           name={chosen.name}
           action={chosen.action}
           close={() => setOpen(null)}
+          kept={setKept}
           done={(answer) => {
             announce(`${chosen.action.label}: ${answer}`);
             if (chosen.name === 'resume') followAgain();

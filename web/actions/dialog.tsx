@@ -1,10 +1,12 @@
 /** Says what an action does and to what, asks for what it needs, and shows the same command. */
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
 
+import { isKeptCode } from '../../core/migration/holds.ts';
 import { resumedTexts } from '../../core/situation/sentences.ts';
 import type { Resumed } from '../../core/situation/situation.ts';
 import { bytesOf } from '../../core/text/written-amounts.ts';
 import { useChange, useTask } from '../answer.ts';
+import { Refusal } from '../api.ts';
 import { SelectField, TextField } from '../parts/field.tsx';
 import { Goal, rateText } from '../parts/goal.tsx';
 import { Refused } from '../parts/refused.tsx';
@@ -26,10 +28,12 @@ interface DialogOptions extends ActionContext {
   readonly close: () => void;
   /** The server has accepted the request. */
   readonly done: (answer: string) => void;
+  /** No workflow has taken the hold, but the control store keeps it. */
+  readonly kept: (answer: Refusal) => void;
 }
 
 export function ActionDialog(options: DialogOptions) {
-  const { subject, name, action, goal, concerns, loses, close, done } = options;
+  const { subject, name, action, goal, concerns, loses, close, done, kept } = options;
   const dialog = useRef<HTMLDialogElement>(null);
   const title = useId();
   const send = useChange();
@@ -57,9 +61,15 @@ export function ActionDialog(options: DialogOptions) {
     event.preventDefault();
     if (!isWhole || sending.isRunning) return;
     sending.run(async () => {
-      const { resumed } = ((await send(request)).result ?? {}) as { resumed?: Resumed };
-      close();
-      done(resumed ? resumedTexts(resumed, 'accepted').join('; ') : 'accepted');
+      try {
+        const { resumed } = ((await send(request)).result ?? {}) as { resumed?: Resumed };
+        close();
+        done(resumed ? resumedTexts(resumed, 'accepted').join('; ') : 'accepted');
+      } catch (error) {
+        if (!(error instanceof Refusal) || !isKeptCode(error.problem?.code)) throw error;
+        close();
+        kept(error);
+      }
     });
   };
   const isDecision = (action.role === 'approve' && action.asks !== 'part') || name === 'trigger';

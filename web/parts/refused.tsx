@@ -5,7 +5,10 @@ export function Refused({ refusal }: { readonly refusal: Refusal }) {
   const fields = refusal.problem?.errors ?? [];
   const unsaid = fields.filter(({ detail }) => !refusal.message.includes(detail));
   return (
-    <div class="callout tone-failed" role="alert">
+    <div
+      class={`callout tone-${refusal.problem?.code === 'hold.kept' ? 'held' : 'failed'}`}
+      role="alert"
+    >
       <p>{refusal.message}</p>
       {unsaid.map(({ pointer, detail }) => (
         <p key={pointer}>

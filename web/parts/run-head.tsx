@@ -70,10 +70,14 @@ export function RunHead({
       {report.status === null && <Waiting waiting={summary.waiting} />}
       {unanswered !== null && (
         <p class={`callout tone-${outcome === null ? 'failed' : 'waits'}`}>
-          {outcome === null ? 'Its status is' : 'Its details are'} not available, because{' '}
-          {unanswered}.
+          {missingText(summary, report.status)}, because {unanswered}.
         </p>
       )}
     </>
   );
+}
+
+function missingText({ outcome }: RunView, status: unknown): string {
+  if (outcome !== null) return 'Its details are not available';
+  return status === null ? 'Its status is not available' : 'This status is old';
 }

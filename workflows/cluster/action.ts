@@ -65,7 +65,8 @@ export const paused = waitFor({
 export const withoutSlot = waitFor({
   kind: 'slot',
   reason: 'its next member waits for a slot in its fleet',
-  remedy: 'wait; if its fleet has ended or skipped it, run "quorumshift cluster resume <cluster>"',
+  remedy:
+    'wait; if its fleet has ended or skipped it, run "quorumshift cluster resume <cluster> --lift none"',
 });
 
 export function memberWait({ spec }: Member, says: string, untilMs = Infinity): ClusterAction {

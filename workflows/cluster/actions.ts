@@ -10,6 +10,7 @@ import { agentCalls } from '../shared/agent-calls.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
 import { unlessAbandoned, untilStored } from '../shared/audit-log.ts';
 import { failureOn, hasFailedWith } from '../shared/failures.ts';
+import { rules as sharedRules } from '../shared/rules.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
@@ -29,6 +30,7 @@ import { checkMembers, checkNext } from './check-members.ts';
 import { dropMember, giveUpDeleted } from './departures.ts';
 import { checkBeforeFinalize } from './finalize-check.ts';
 import { checkAgainMs } from './group-risk.ts';
+import { takeKeptHold } from './kept-holds.ts';
 import { askAtOnce, awaitOnlyOutcome, stopAsking } from './member/contact.ts';
 import { markHandled } from './member/failure.ts';
 import { decideFinalize, grantPermission, noteFinalizeSent } from './member/ordered.ts';
@@ -126,6 +128,9 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const by = takeOver(state, recalled);
     const key = workflowInfo().firstExecutionRunId;
     if (by !== null) log.add(clusterLine(state, { by, action: 'resume', reason: '', key }));
+    const { keptHolds = [], difference } = recalled;
+    if (difference === null && keptHolds.length > 0 && sharedRules.takesKeptHolds())
+      for (const hold of keptHolds) takeKeptHold(state, log, hold);
   },
 
   amend({ state }, { members }) {

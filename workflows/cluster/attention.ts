@@ -2,6 +2,8 @@
  * Finds what a rollout needs a person for (OPS-14). Its own wait may not tell, because it only
  * says that members soak or move, while one of them cannot.
  */
+import { clusterWorkflowId } from '../../core/ids.ts';
+import { answerCommand, resumeCommand } from '../../core/situation/commands.ts';
 import { withNames } from '../../core/text/advice.ts';
 import { commandName, waitOf } from '../../core/view/run-view.ts';
 import { lastingMs, waitRuleOf } from '../../core/view/waits.ts';
@@ -66,7 +68,7 @@ export function needBehindWait(state: ClusterState): Need | null {
   if (pause?.kind === 'paused') {
     const { reason, next } = rules.givesAccount(state)
       ? pauseAdvice(clusterAccounts(state))
-      : { reason: pause.reason, next: `quorumshift cluster resume ${cluster}` };
+      : { reason: pause.reason, next: resumeCommand(clusterWorkflowId(cluster)) };
     const need = { kind: 'paused', reason, remedy: `run "${next}"`, next } as const;
     return isFollowed(state) ? null : ifItLasts('paused', need);
   }
@@ -117,7 +119,8 @@ export function needOfWait(state: ClusterState): Need | null {
   if (isFollowed(state) && !ownWaits.includes(waiting.kind)) return null;
   const { answer = 'status' } = waitRuleOf(waiting.kind);
   const next =
-    preflightCommand(state) ?? `quorumshift cluster ${commandName(answer)} ${clusterNameOf(state)}`;
+    preflightCommand(state) ??
+    answerCommand(clusterWorkflowId(clusterNameOf(state)), commandName(answer));
   return { ...waiting, next, notice };
 }
 

@@ -69,12 +69,14 @@ export function requestLine(
   const { by, operationId: key } = request.given;
   const isOfFleet = request.name === 'resume' && request.given.liftsOnlyOwn === true;
   const action = request.name === 'continuePart' ? 'continue-part' : request.name;
-  return clusterLine(state, {
+  const line = clusterLine(state, {
     by,
     action: isOfFleet ? 'lift-fleet-pause' : action,
     reason: reasonOf(state, request),
     key,
   });
+  // The store recognizes by the operation that a kept pause was taken.
+  return action === 'pause' ? { ...line, id: `${line.id}/${key}` } : line;
 }
 
 function reasonOf(state: ClusterState, request: Parameters<typeof requestLine>[1]): string {

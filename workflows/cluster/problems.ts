@@ -4,7 +4,9 @@
  */
 import { workflowInfo } from '@temporalio/workflow';
 
+import { clusterWorkflowId } from '../../core/ids.ts';
 import { allowsNoFailure } from '../../core/migration/fleet-plan.ts';
+import { answerCommand } from '../../core/situation/commands.ts';
 import { withNames } from '../../core/text/advice.ts';
 import { outageIn, type Outage, type SeenServer } from '../../core/view/outage-view.ts';
 import { lastingMs } from '../../core/view/waits.ts';
@@ -88,7 +90,7 @@ function failureOf(state: ClusterState): RunProblem | null {
   const fleet = fleetIdOf(state)?.replace(/^fleet\//, '');
   const isHalted = fleet !== undefined && allowsNoFailure(rolloutOf(state).policy);
   const effect = `The rollout of ${cluster} has stopped${isHalted ? `, and the fleet ${fleet} begins no further cluster` : ''}`;
-  const resume = `quorumshift ${fleet === undefined ? `cluster resume ${cluster}` : `fleet resume ${fleet}`}`;
+  const resume = answerCommand(fleetIdOf(state) ?? clusterWorkflowId(cluster), 'resume');
   const failed = membersAt(state, 'failed', 'rolled-back');
   const member = failed.find(needsRepair) ?? failed[0];
   const isOfPreflight = preflight.is === 'waiting' || preflight.is === 'failed';

@@ -93,9 +93,9 @@ const atOnce: readonly (keyof ClusterRequests)[] = [
 
 export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
   pause: {
-    apply: (state, { by, reason = '' }) => {
+    apply: (state, { by, reason = '', atMs = Date.now() }) => {
       if (!state.controls.paused) sendToAll(state, isUnderWay, { order: 'pause', by });
-      addPause(state, { by, reason });
+      addPause(state, { by, reason, atMs });
       holdRepeatedStarts(state, by);
       checkAgain(state);
     },

@@ -12,6 +12,7 @@ import type { KeptCluster } from '../../schemas/kept-run.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { untilStored } from '../shared/audit-log.ts';
 import { readRecord } from '../shared/read-record.ts';
+import { rules as sharedRules } from '../shared/rules.ts';
 import { restoreSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import { noteRead, wasRequested } from '../shared/stored-run.ts';
@@ -94,7 +95,8 @@ export async function readStored(state: ClusterState): Promise<void> {
   if (state.storing?.stage !== 'reading' || state.takeover.answer !== undefined) return;
   await condition(() => state.rollout !== null);
   const input = rolloutOf(state);
-  const request = { subject: workflowInfo().workflowId, id: input.rolloutId, input };
+  const { coordinator: fleet } = state.fleet;
+  const request = { subject: workflowInfo().workflowId, id: input.rolloutId, input, fleet };
   noteAnswer(state, await untilStored(state, () => storeCalls().recallRun(request)));
   state.news += 1;
 }
@@ -112,7 +114,7 @@ export function takeOver(state: ClusterState, recalled: Recalled): string | null
   dropAnswer(state);
   noteRead(state, {
     version,
-    wasHeld: hold !== null,
+    wasHeld: hold !== null || (fleet?.wasHeld === true && sharedRules.takesKeptHolds()),
     firstStartedMs: isOpenRun ? past.firstStartedMs : undefined,
   });
   // A fleet's pinned configuration replaces an input that somebody has stored under its id.

@@ -23,6 +23,7 @@ import {
 import { carryOut, waitingSince } from '../shared/actions.ts';
 import { keepShown } from '../shared/attributes.ts';
 import { AuditLog } from '../shared/audit-log.ts';
+import { serveKeptHolds } from '../shared/kept-holds.ts';
 import { keepNotifying, waitEvent, type NoticeEvent } from '../shared/notices.ts';
 import { Outbox } from '../shared/outbox.ts';
 import { applyRequest, refuse } from '../shared/requests.ts';
@@ -34,18 +35,20 @@ import {
   keepStored,
   wasStored,
 } from '../shared/stored-run.ts';
+import { untilNews } from '../shared/wait-for-event.ts';
 import type { ClusterAction } from './action.ts';
 import { clusterActions } from './actions.ts';
 import { attentionOf, isFollowed, needBehindWait, ownWaits } from './attention.ts';
 import { clusterLine, startLine } from './audit-lines.ts';
 import { watchDepartures } from './departures.ts';
 import { presentClusterState, type HandedOver } from './earlier-state.ts';
+import { HoldCheck, takeKeptHold } from './kept-holds.ts';
 import { askAtOnce } from './member/contact.ts';
 import { isGone } from './member/removal.ts';
 import { isDown, isOpen, memberStatus } from './members.ts';
 import { readMembership } from './membership.ts';
 import { MemberMigrations } from './migrations.ts';
-import { nextAction } from './next-action.ts';
+import { alarmMs, nextAction } from './next-action.ts';
 import { takeOverCheck } from './parts/checks.ts';
 import { noteWait } from './parts/early-end.ts';
 import { requireSlot } from './parts/fleet-link.ts';
@@ -88,6 +91,10 @@ export async function migrateCluster(
   const { firstExecutionRunId: runId } = workflowInfo();
   if (state.rollout !== null) log.add(startLine(state, runId));
   serveCluster(state, log, isStored);
+  serveKeptHolds(
+    () => (state.rollout ?? unreadRollout(state)).rolloutId,
+    (hold) => takeKeptHold(state, log, hold),
+  );
   CancellationScope.current().cancelRequested.catch(() => cancelCluster(state, log));
   return CancellationScope.nonCancellable(() => migrate(state, log, isStored));
 }
@@ -100,6 +107,7 @@ async function migrate(
   const outbox = new Outbox();
   const migrations = new MemberMigrations(state, outbox);
   const run = { state, migrations, log, isReadingWindow: false };
+  const holdCheck = new HoldCheck(state, log);
   const isReported = reportToFleet(state, outbox);
   const isShown = showCluster(state);
   const isTold = notifyAbout(state);
@@ -125,7 +133,8 @@ async function migrate(
     else if (workflowInfo().continueAsNewSuggested) {
       await condition(() => migrations.areDelivered && areAnswered(state));
       return continueAsNew<typeof migrateCluster>({ state });
-    } else await carryOut(clusterActions, run, action);
+    } else if (holdCheck.delays(action)) await untilNews(state, alarmMs(state, Date.now()));
+    else await carryOut(clusterActions, run, action);
   }
 
   // It ends once that is recorded, even if that takes days. It accepts no more requests meanwhile.

@@ -2,6 +2,7 @@
 import { clusterWorkflowId, fleetWorkflowId } from '../../core/ids.ts';
 import { unknownAuthor } from '../../core/migration/holds.ts';
 import type { Account } from '../../core/situation/answers.ts';
+import { resumeCommand } from '../../core/situation/commands.ts';
 import { holdsOf, noteworthy, pauseAdvice } from '../shared/holds.ts';
 import type { FleetCluster } from './clusters.ts';
 import { rules } from './rules.ts';
@@ -75,6 +76,6 @@ export function holdAdvice(
     return pauseAdvice([ownAccount(state), ...clusters.flatMap(clusterAccounts)]);
   return {
     reason: 'an operator paused it',
-    next: `quorumshift fleet resume ${state.request.fleet}`,
+    next: resumeCommand(fleetWorkflowId(state.request.fleet)),
   };
 }

@@ -10,7 +10,7 @@ import { fleetLine } from './audit-lines.ts';
 import { FleetCluster } from './clusters.ts';
 import { readStored } from './stored-run.ts';
 import type { FleetActions } from './next-action.ts';
-import type { FleetLog } from './requests.ts';
+import { takeKeptHold, type FleetLog } from './requests.ts';
 import { countEnded, endCluster, skipBlocked, startAgain } from './results.ts';
 import type { ClusterRollouts } from './rollouts.ts';
 import { rules } from './rules.ts';
@@ -49,7 +49,8 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
     const { fresh, startedMs } = await untilStored(state, () =>
       storeCalls().openRollout({ fleet, rolloutId, snapshot, dueMs }),
     );
-    if (state.storing !== undefined) await readStored(state);
+    if (state.storing !== undefined)
+      await readStored(state, (hold) => takeKeptHold(state, log, hold));
     // A start line after the end would say that the abandon was undone.
     if (state.storing !== undefined && state.abandon !== undefined) return;
     state.opening = fresh ? { is: 'fresh' } : { is: 'adopting', from: 0 };

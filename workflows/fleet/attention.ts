@@ -2,7 +2,9 @@
  * What a fleet's clusters need a person for (OPS-14). A cluster reports and notifies of its own
  * needs. Only the fleet knows whether a pause is its own, and that another rollout is in its way.
  */
+import { fleetWorkflowId } from '../../core/ids.ts';
 import { allowsNoFailure } from '../../core/migration/fleet-plan.ts';
+import { answerCommand } from '../../core/situation/commands.ts';
 import { commandName } from '../../core/view/run-view.ts';
 import { lastingMs, waitRuleOf } from '../../core/view/waits.ts';
 import type { Attention, RolloutWaiting } from '../messages.ts';
@@ -29,7 +31,7 @@ export function attentionOf(state: FleetState, member: FleetCluster): Attention 
       kind: 'failed',
       reason: member.reason ?? report?.reason ?? report?.waiting?.reason ?? 'a member failed',
       remedy: 'fix the cause and resume, or skip the cluster',
-      next: `quorumshift fleet resume ${fleet}`,
+      next: answerCommand(fleetWorkflowId(fleet), 'resume'),
       sinceMs: report?.waiting?.sinceMs ?? heardMs,
     };
   }
@@ -61,8 +63,8 @@ export function notifyOfWait(state: FleetState, { kind, reason, remedy }: Rollou
     kind === 'budget' ? allowsNoFailure(request.policy) : kind === 'failed' && !isOfStore;
   if (isKnown && rules.notifiesOnce(state)) return;
   const { answer = 'status' } = waitRuleOf(kind);
-  const plain = `quorumshift fleet ${commandName(answer)} ${request.fleet}`;
-  const { advice } = adviceFor(remedy, kind === 'stopped' ? holdAdvice(state).next : plain);
+  const next = answerCommand(fleetWorkflowId(request.fleet), commandName(answer));
+  const { advice } = adviceFor(remedy, kind === 'stopped' ? holdAdvice(state).next : next);
   const effect = kind === 'budget' ? 'begins no further cluster' : 'waits';
   notify(state, 'waiting', `The fleet ${request.fleet} ${effect}: ${reason}${advice}`);
 }

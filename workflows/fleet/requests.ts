@@ -2,13 +2,15 @@
 import { setHandler } from '@temporalio/workflow';
 
 import type { FleetPage } from '../../activities/messages/store.ts';
-import { authored, type Hold } from '../../core/migration/holds.ts';
+import { authored, type Hold, type KeptHold } from '../../core/migration/holds.ts';
 import { addOverrides, isStanding } from '../../core/migration/overrides.ts';
 import { clusterReportSignal, fleetStatusQuery } from '../messages.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
 import { addHold, isSelective, liftHolds, requireNamed } from '../shared/holds.ts';
+import { serveKeptHolds } from '../shared/kept-holds.ts';
 import { untilRequestStored } from '../shared/stored-run.ts';
 import {
+  isNew,
   refuse,
   serveUpdates,
   type PendingRequest,
@@ -40,8 +42,8 @@ export type FleetLog = AuditLog<PendingRequest<FleetRequests>>;
 const atOnce: readonly (keyof FleetRequests)[] = ['pause', 'stop', 'allow', 'throttle', 'abandon'];
 
 export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
-  pause: { apply: (state, { by, reason = '' }) => hold(state, { kind: 'paused', by, reason }) },
-  stop: { apply: (state, { by, reason }) => hold(state, { kind: 'stopped', by, reason }) },
+  pause: { apply: (state, given) => hold(state, { reason: '', ...given, kind: 'paused' }) },
+  stop: { apply: (state, given) => hold(state, { ...given, kind: 'stopped' }) },
   resume: {
     check: (state, given) => requireNamed(ownAccount(state), given),
     apply: (state, given) => {
@@ -177,6 +179,10 @@ export function serveFleet(state: FleetState, log: FleetLog, isStored = () => tr
     }
     receiveReport(state, report, Date.now());
   });
+  serveKeptHolds(
+    () => state.request.rolloutId,
+    (kept) => takeKeptHold(state, log, kept),
+  );
   serveUpdates(state, fleetRequests, {
     check: (name) => {
       if (state.abandon !== undefined) refuseIn(state, name, 'it must not have ended', 'abandoned');
@@ -186,21 +192,28 @@ export function serveFleet(state: FleetState, log: FleetLog, isStored = () => tr
       if (state.candidates.some(({ cluster }) => cluster === given.cluster)) return null;
       return rules.verifiesSkippedName() ? requireListed(state, given.cluster) : null;
     },
-    accept: (request) => {
-      const { name, given } = request;
-      const reason = reasonOf(request);
-      const line = fleetLine(state, {
-        by: given.by,
-        action: name === 'continuePart' ? 'continue-part' : name,
-        reason,
-        key: given.operationId,
-      });
-      log.accept(line, noted(state, request), { isAtOnce: atOnce.includes(name) });
-    },
+    accept: (request) => accept(state, log, request),
     isPaused: () => state.paused,
     accounts: () => fleetAccounts(state),
     settle: (name) => untilRequestStored(state, name, isStored),
   });
+}
+
+function accept(state: FleetState, log: FleetLog, request: PendingRequest<FleetRequests>): void {
+  const { name, given } = request;
+  const line = fleetLine(state, {
+    by: given.by,
+    action: name === 'continuePart' ? 'continue-part' : name,
+    reason: reasonOf(request),
+    key: given.operationId,
+  });
+  log.accept(line, noted(state, request), { isAtOnce: atOnce.includes(name) });
+}
+
+/** Takes the hold like the request that it stands for, so that both count once (OPS-20). */
+export function takeKeptHold(state: FleetState, log: FleetLog, kept: KeptHold): void {
+  if (state.outcome !== null || state.abandon !== undefined || !isNew(state, kept)) return;
+  accept(state, log, { name: kept.kind === 'stopped' ? 'stop' : 'pause', given: kept });
 }
 
 /** Refuses an unknown cluster. Only the store has the names of all clusters. */
@@ -250,10 +263,11 @@ function reasonOf({ name, given }: PendingRequest<FleetRequests>): string {
   return ['pause', 'stop', 'rollback', 'abandon'].includes(name) ? (given.reason ?? '') : '';
 }
 
-function hold(state: FleetState, { kind, ...decision }: Hold): void {
+function hold(state: FleetState, given: Hold): void {
+  const { kind, by, reason } = given;
   const wasHeld = isHeld(state);
-  addHold(state, { kind, ...decision });
-  if (kind === 'stopped') state.stopped = decision;
+  addHold(state, given);
+  if (kind === 'stopped') state.stopped = { by, reason };
   else state.paused = true;
   state.pauses += 1;
   if (wasHeld) return;

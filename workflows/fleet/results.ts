@@ -1,4 +1,6 @@
 /** Applies the news from a fleet's clusters to the rollout's state. */
+import { fleetWorkflowId } from '../../core/ids.ts';
+import { answerCommand } from '../../core/situation/commands.ts';
 import type { ClusterResult } from '../../activities/contract.ts';
 import { totalEffect } from '../../core/migration/compaction.ts';
 import { allowsNoFailure } from '../../core/migration/fleet-plan.ts';
@@ -50,7 +52,7 @@ export function failCluster(state: FleetState, member: FleetCluster, reason: str
 function notifyOfFailure(state: FleetState, { cluster }: FleetCluster, reason: string): void {
   const { fleet, policy } = state.request;
   const halt = allowsNoFailure(policy) ? `, and the fleet ${fleet} begins no further cluster` : '';
-  const advice = `Fix the cause, then run "quorumshift fleet resume ${fleet}".`;
+  const advice = `Fix the cause, then run "${answerCommand(fleetWorkflowId(fleet), 'resume')}".`;
   notify(state, 'failed', `${cluster} failed${halt}: ${withoutOutput(reason)}. ${advice}`);
 }
 

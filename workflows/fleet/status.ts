@@ -1,5 +1,6 @@
 /** Builds a fleet rollout's status: its state, and why it waits. Pure. */
 import { totalEffect, type WithEffect } from '../../core/migration/compaction.ts';
+import { holdText } from '../../core/migration/holds.ts';
 import type { PlannedWave } from '../../core/migration/fleet-plan.ts';
 import { listText } from '../../core/situation/sentences.ts';
 import { countText } from '../../core/text/amount-text.ts';
@@ -135,7 +136,7 @@ export function waitingOf(state: FleetState, nowMs: number): RolloutWaiting | nu
 function reasonOf(state: FleetState, nowMs: number): Reason | null {
   const { stopped, log, rollback } = state;
   if (stopped !== null) {
-    const reason = `${stopped.by} stopped it: ${stopped.reason}`;
+    const reason = holdText({ kind: 'stopped', ...stopped });
     return { kind: 'stopped', reason, remedy: 'resume, or roll back and then resume' };
   }
   if (state.paused) return { kind: 'paused', reason: 'an operator paused it', remedy: 'resume' };

@@ -4,10 +4,12 @@
  */
 import { workflowInfo } from '@temporalio/workflow';
 
+import type { KeptHold } from '../../core/migration/holds.ts';
 import { addOverrides, isStanding } from '../../core/migration/overrides.ts';
 import type { KeptFleet } from '../../schemas/kept-run.ts';
 import { untilStored } from '../shared/audit-log.ts';
 import { restoreHolds } from '../shared/holds.ts';
+import { rules } from '../shared/rules.ts';
 import { noteRead, wasRequested } from '../shared/stored-run.ts';
 import { restoreSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
@@ -32,7 +34,10 @@ export function storedFleet(state: FleetState): { id: string; run: KeptFleet } {
 }
 
 /** This workflow's own requests are newer than the stored ones, and take precedence. */
-export async function readStored(state: FleetState): Promise<void> {
+export async function readStored(
+  state: FleetState,
+  takeKept: (hold: KeptHold) => void = () => {},
+): Promise<void> {
   const { storing, request } = state;
   if (storing?.stage !== 'reading') return;
   const name = { subject: workflowInfo().workflowId, id: request.rolloutId };
@@ -40,14 +45,15 @@ export async function readStored(state: FleetState): Promise<void> {
     past,
     kept: stored,
     version,
+    keptHolds = [],
   } = await untilStored(state, () => storeCalls().recallRun(name));
   const hold = past?.hold ?? null;
   noteRead(state, { version, wasHeld: hold !== null, firstStartedMs: past?.firstStartedMs });
   if (stored?.kind === 'fleet' && past?.endedMs == null) takeDecisions(state, stored);
-  if (hold === null) return;
-  restoreHolds(state, past?.holds ?? [hold]);
-  if (hold.kind === 'stopped') state.stopped ??= { by: hold.by, reason: hold.reason };
-  else Object.assign(state, { paused: true, heldBy: hold });
+  if (hold !== null) restoreHolds(state, past?.holds ?? [hold]);
+  if (hold?.kind === 'stopped') state.stopped ??= { by: hold.by, reason: hold.reason };
+  else if (hold !== null) Object.assign(state, { paused: true, heldBy: hold });
+  if (keptHolds.length > 0 && rules.takesKeptHolds()) for (const kept of keptHolds) takeKept(kept);
 }
 
 function takeDecisions(state: FleetState, stored: KeptFleet): void {

@@ -111,7 +111,9 @@ export class MigrationLog {
     const subject = replicaWorkflowId(input.replica);
     const digests = [inputDigest, ...more];
     const said = sha256Text(canonicalJson([by, action, reason, digests, key])).slice(0, 32);
-    const id = `${subject}/${input.migrationId}/${said}${action === 'start' ? `/${input.host}` : ''}`;
+    // The store finds the machine by the first, and that a kept pause was taken by the second.
+    const suffix = { start: `/${input.host}`, pause: `/${key}` }[action] ?? '';
+    const id = `${subject}/${input.migrationId}/${said}${suffix}`;
     this.#log.add({ id, by, action, subject, reason, digests });
   }
 }

@@ -272,7 +272,7 @@ function untilApproved(state: ReplicaState, nowMs: number): ReplicaAction | null
 }
 
 /** How long a member waits for its rollout to permit the cutover (AVAIL-6). */
-function patienceMs(state: ReplicaState): number {
+export function patienceMs(state: ReplicaState): number {
   const { rescues, rollout, holdsForWindow, input } = state;
   const isHeld = rollout.coordinator === null || holdsForWindow === true;
   if (!rescues || isHeld || modeOf(state) === 'live') return Infinity;

@@ -6,7 +6,8 @@ import { effectText } from '../../core/migration/compaction.ts';
 import { pausedLocally } from '../../core/migration/machine-notes.ts';
 import { defaultPlannedStopSeconds } from '../../core/migration/migration-defaults.ts';
 import { isNodeDown, isNodeStopped } from '../../core/phases.ts';
-import { minuteText } from '../../core/situation/sentences.ts';
+import { answerCommand, resumeCommand } from '../../core/situation/commands.ts';
+import { automaticText, minuteText, withoutRolloutText } from '../../core/situation/sentences.ts';
 import { withNames } from '../../core/text/advice.ts';
 import { withoutOutput } from '../../core/text/without-output.ts';
 import { outageIn, type Outage } from '../../core/view/outage-view.ts';
@@ -19,6 +20,7 @@ import { adviceFor, keepReporting, resumeAdvice, type RunProblem } from '../shar
 import { replicaAccount } from './account.ts';
 import { effectOf } from './effect.ts';
 import { alarmEvent } from './host-alarms.ts';
+import { patienceMs } from './next-action.ts';
 import { isOverdue, outageOf } from './outage.ts';
 import { isPausedInStep } from './reports.ts';
 import { rules } from './rules.ts';
@@ -95,6 +97,7 @@ function problemOf(state: ReplicaState): RunProblem | null {
     const isResumable = state.problem?.code === 'hook.failed' && state.view?.rollingBack;
     // An approval needs the proof, and a failure may offer other choices.
     const command = isFailure || answer === 'approve' ? 'status' : commandName(answer);
+    const subject = replicaWorkflowId(input.replica);
     const account = rules.givesAccount(state) ? replicaAccount(state) : undefined;
     const isLocal = state.waiting?.code === pausedLocally;
     const pause =
@@ -105,11 +108,12 @@ function problemOf(state: ReplicaState): RunProblem | null {
       effect: `The migration of ${name} ${isFailure ? 'has stopped' : 'waits'}`,
       reason: pause?.reason ?? waiting.reason,
       ...(isResumable
-        ? resumeAdvice(`quorumshift resume ${name}`)
+        ? resumeAdvice(answerCommand(subject, 'resume'))
         : adviceFor(
             withNames(waiting.remedy, input.replica),
-            pause?.next ?? `quorumshift ${command} ${name}`,
+            pause?.next ?? answerCommand(subject, command),
           )),
+      ...(waiting.kind === 'approval' && withoutRollout(state)),
       isRoutine: !isFailure && answer !== 'status',
     };
   }
@@ -118,6 +122,17 @@ function problemOf(state: ReplicaState): RunProblem | null {
   const advice = adviceFor('wait, or find out why', `quorumshift status ${name}`);
   const effect = `The migration of ${name} is overdue`;
   return { kind: 'overdue', effect, reason: overdue.text, ...advice };
+}
+
+/** A member's wait for approval is one for its rollout, which has turned out to be gone. */
+function withoutRollout(state: ReplicaState): Pick<RunProblem, 'reason' | 'advice'> | null {
+  const { coordinator } = state.rollout;
+  if (coordinator === null) return null;
+  const subject = replicaWorkflowId(state.input.replica);
+  const isRescued = phaseOf(state) === 'swap' && Number.isFinite(patienceMs(state));
+  const rescue = isRescued ? `; ${automaticText({ subject, action: 'rescue' })}` : '';
+  const advice = `. Run "${resumeCommand(coordinator, { ifInterrupted: true })}".`;
+  return { reason: `${withoutRolloutText}${rescue}`, advice };
 }
 
 /** A single migration knows no other agent, so it names only its own node. */

@@ -3,7 +3,7 @@ import { setHandler } from '@temporalio/workflow';
 
 import type { ProofName } from '../../activities/contract.ts';
 import { clusterWorkflowId, replicaText } from '../../core/ids.ts';
-import { authored } from '../../core/migration/holds.ts';
+import { authored, holdId } from '../../core/migration/holds.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import { addOverrides } from '../../core/migration/overrides.ts';
 import { isBeforeCutover } from '../../core/phases.ts';
@@ -20,7 +20,7 @@ import {
   type MemberOrder,
   type Operation,
 } from '../messages.ts';
-import { addHold, isSelective, liftHolds, requireNamed } from '../shared/holds.ts';
+import { addHold, holdsOf, isSelective, liftHolds, requireNamed } from '../shared/holds.ts';
 import {
   applyRequest,
   isNew,
@@ -289,7 +289,10 @@ function obey(state: ReplicaState, order: MemberOrder): void {
 /** @returns whether no hold is left */
 function lift(state: ReplicaState, given: Lifting): boolean {
   if (!isSelective(given) || (given.lift?.length ?? 0) > 0) state.hasLifted = true;
+  const before = holdsOf(state).map(holdId);
   pause(state, !liftHolds(state, given, state.rollout.coordinator));
+  const { kept } = state;
+  if (kept?.liftedUnread && !state.paused) kept.liftedUnread = [...kept.liftedUnread, ...before];
   return !state.paused;
 }
 

@@ -117,6 +117,8 @@ export class ReplicaState extends ReplayedRules {
   localPause?: { readonly pause: LocalPause; readonly sinceMs: number; readonly readMs: number };
   /** An operator has lifted a pause, which the machine may still have. */
   hasLifted?: true;
+  /** Absent before 0.14.0. */
+  kept?: KeptPauses;
   /** When the migration first began. Absent before 0.13.0. */
   startedMs?: number;
   /** The downtime in the machine's journal when this workflow last took the replica over. */
@@ -177,6 +179,15 @@ export class ReplicaState extends ReplayedRules {
     if (request.notifies === true) this.notified = {};
     this.rollout = new RolloutLink(coordinator, nowMs);
   }
+}
+
+/** What a migration knows of the pauses that the control store keeps for it (kept-holds.ts). */
+export interface KeptPauses {
+  /** The ids of the holds that were lifted while the store had not answered. Null once it has. */
+  liftedUnread: readonly string[] | null;
+  /** The operation of a member's last kept pause, until its lifting is recorded. */
+  standing: string | null;
+  readonly log: LogState<never>;
 }
 
 export class MachineState {

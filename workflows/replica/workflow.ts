@@ -22,6 +22,7 @@ import { presentReplicaState, type FirstReplicaState } from './earlier-state.ts'
 import { keepLocks, releaseLocks } from './group-locks.ts';
 import { keepAlarmsRead } from './host-alarms.ts';
 import { keepAlive, mayBeRescued, tellOfAbandon } from './keep-alive.ts';
+import { KeptHolds } from './kept-holds.ts';
 import { nextAction, type ReplicaAction } from './next-action.ts';
 import { notifyAbout } from './notices.ts';
 import { reportToRollout } from './reports.ts';
@@ -51,12 +52,17 @@ export async function migrateReplica(
   const log = new MigrationLog(state);
   if (isAudited) log.started(request.resumedBy);
   serveReplica(state, log);
+  const kept = new KeptHolds(state, log, 'input' in request && request.notifies === true);
   CancellationScope.current().cancelRequested.catch(() => cancelReplica(state));
   // A cancelled workflow, too, ends with its result: how the replica was left.
-  return CancellationScope.nonCancellable(() => migrate(state, log));
+  return CancellationScope.nonCancellable(() => migrate(state, log, kept));
 }
 
-async function migrate(state: ReplicaState, log: MigrationLog): Promise<MigrateReplicaResult> {
+async function migrate(
+  state: ReplicaState,
+  log: MigrationLog,
+  kept: KeptHolds,
+): Promise<MigrateReplicaResult> {
   const outbox = new Outbox();
   const run = { state, outbox, calls: agentCalls(state.input.host), claims: 0 };
   const isReported = reportToRollout(state, outbox);
@@ -66,6 +72,8 @@ async function migrate(state: ReplicaState, log: MigrationLog): Promise<MigrateR
   void keepAlive(state);
   void keepLocks(run);
   void keepAlarmsRead(state);
+  const untilRead = kept.follow();
+  if (untilRead !== null) await untilRead;
 
   let refusal: unknown = null;
   while (state.outcome === null && refusal === null) {
@@ -90,6 +98,7 @@ async function migrate(state: ReplicaState, log: MigrationLog): Promise<MigrateR
   // In transition it keeps its locks. If another migration requests one, this machine is checked.
   if (state.outcome !== 'superseded' && !isInTransition(phaseOf(state))) await releaseLocks(run);
   if (!log.isWritten) await log.untilWritten();
+  if (!kept.isWritten) await kept.untilWritten();
   await lastNotice();
   await condition(() => outbox.isEmpty && isReported() && isShown());
   if (state.outcome === null) throw refusal;

@@ -42,10 +42,10 @@ export function holdsOf(state: Held, parent: string | null = null): readonly Hol
 /** Call it before the run is marked as paused or stopped. */
 export function addHold(
   state: Held,
-  given: Pick<Hold, 'kind' | 'by'> & { readonly reason?: string },
+  given: Pick<Hold, 'kind' | 'by' | 'atMs'> & { readonly reason?: string },
   parent: string | null = null,
 ): void {
-  const hold = { kind: given.kind, ...authored(given, Date.now()) };
+  const hold = { kind: given.kind, ...authored(given, given.atMs ?? Date.now()) };
   state.holds = withHold(holdsOf(state, parent), hold);
 }
 

@@ -72,12 +72,17 @@ const longestPauseMs = 60 * 60_000;
 /** The advice for a wait, with one command. */
 export function adviceFor(remedy: string, next: string): Pick<RunProblem, 'advice' | 'remedy'> {
   const run = remedy.includes('"quorumshift ') ? '' : `. Run "${next}".`;
-  return { advice: ` (${remedy})${run}`, remedy: `${next} ${remedy}` };
+  return { advice: ` (${remedy})${run}`, remedy: comparable(`${next} ${remedy}`) };
 }
 
 /** The advice for a failure. */
 export function resumeAdvice(resume: string): Pick<RunProblem, 'advice' | 'remedy'> {
-  return { advice: `. Fix the cause, then run "${resume}".`, remedy: resume };
+  return { advice: `. Fix the cause, then run "${resume}".`, remedy: comparable(resume) };
+}
+
+/** A run of 0.13.0 hands its last remedy over without this option, and must not notify again. */
+function comparable(remedy: string): string {
+  return remedy.replaceAll(' --lift none', '');
 }
 
 /** Runs alongside a workflow until it ends. */
@@ -89,6 +94,7 @@ export async function keepReporting(told: Told, source: ProblemSource): Promise<
       ? ''
       : JSON.stringify([remedy, isSettling, progress(), account?.start === 'given-up']);
   };
+  told.remedy = comparable(told.remedy);
   void forgetEnded(told, source);
   if (told.unconfirmed !== undefined) await send(told, told.unconfirmed);
   const nextId = noticeIds('told');

@@ -24,4 +24,6 @@ export const rules = {
   remembersRuns: (): boolean => patched('remembered-runs'),
   /** Before 0.13.0, every resume lifted every hold. */
   liftsSelectively: (): boolean => patched('nodes-come-back'),
+  /** Before 0.14.0, only a running workflow with a worker took a pause or a stop. */
+  takesKeptHolds: (): boolean => patched('kept-holds'),
 };

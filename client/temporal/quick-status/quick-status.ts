@@ -56,10 +56,11 @@ export async function quickStatus(
     ...(authority && { ':authority': authority }),
     'temporal-namespace': namespace,
   };
-  const ask = async (method: string, ...fields: Buffer[]) => {
+  const own = replicaWorkflowId(replica);
+  const ask = async (method: string, workflowId: string, ...fields: Buffer[]) => {
     const message = Buffer.concat([
       textField(1, namespace),
-      bytesField(2, textField(1, replicaWorkflowId(replica))),
+      bytesField(2, textField(1, workflowId)),
       ...fields,
     ]);
     const call = { path: `${service}/${method}`, message, headers, withinMs: answerWithinMs };
@@ -68,10 +69,15 @@ export async function quickStatus(
   };
   try {
     const [run, status] = await Promise.all([
-      ask('DescribeWorkflowExecution'),
-      ask('QueryWorkflow', bytesField(3, textField(1, 'status'))),
+      ask('DescribeWorkflowExecution', own),
+      ask('QueryWorkflow', own, bytesField(3, textField(1, 'status'))),
     ]);
     const report = run && status && reportOf(replica, run, status);
+    const parent = report?.run === 'running' ? report.status?.accounts?.[0]?.parent : undefined;
+    if (parent !== undefined) {
+      const info = (await ask('DescribeWorkflowExecution', parent))?.message(2);
+      if (runStateByNumber(info?.number(5)) !== 'running') return null;
+    }
     return report && withSituation(report);
   } finally {
     session.close();

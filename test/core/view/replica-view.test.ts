@@ -55,8 +55,13 @@ describe('the view of a migration', () => {
   test.each<readonly [ReplicaState, string, string, string | null]>([
     [at('stop', { view: null }), 'preflight', 'pause throttle abandon', null],
     [at('copy'), 'running', usual, null],
-    [at('copy', { paused: true }), 'pausing', held, 'resume kv/n1'],
-    [at('swap', { paused: true, ...waits('paused') }), 'waiting-paused', held, 'resume kv/n1'],
+    [at('copy', { paused: true }), 'pausing', held, 'resume kv/n1 --lift none'],
+    [
+      at('swap', { paused: true, ...waits('paused') }),
+      'waiting-paused',
+      held,
+      'resume kv/n1 --lift none',
+    ],
     [
       at('swap', waits('approval')),
       'waiting-approval',
@@ -64,7 +69,7 @@ describe('the view of a migration', () => {
       'approve kv/n1 --proof d',
     ],
     [member(at('swap', waits('approval'))), 'waiting-rollout', usual, 'cluster status kv'],
-    [at('start', waits('failed')), 'waiting-failed', stands, 'resume kv/n1'],
+    [at('start', waits('failed')), 'waiting-failed', stands, 'resume kv/n1 --lift none'],
     [at('copy', waits('host-unreachable')), 'waiting-host-unreachable', usual, 'doctor --host m1'],
     [at('soak', waits('soak')), 'waiting-soak', soaks, null],
     [at('soak-validate'), 'soaking', soaks, null],

@@ -15,6 +15,8 @@ import { fleetStatus } from '../../../workflows/fleet/status.ts';
 import { asked, asksToCutOver, reports, soaks, waiting } from '../../workflows/cluster-rows.ts';
 import { cluster, edit, names, nowMs, uris } from '../../workflows/situations.ts';
 
+const formOf = (request: string): string => (request === 'resume' ? ' --lift none' : '');
+
 describe('the view of a cluster', () => {
   const allSoak = (state: ClusterState) => names.map((name) => reports(state, name, soaks));
   const rows: readonly (readonly [string, (state: ClusterState) => void, string, string | null])[] =
@@ -78,7 +80,7 @@ describe('the view of a cluster', () => {
     expect([view.headline.state, view.actions.join(' '), view.next]).toEqual([
       headline,
       actions,
-      next && `quorumshift cluster ${next} kv`,
+      next && `quorumshift cluster ${next} kv${formOf(next)}`,
     ]);
     expect(view).toMatchObject({ from: 'local', to: 'rocksdb:///{member}' });
   });
@@ -143,7 +145,7 @@ describe('the view of a fleet', () => {
       expect(viewWith(held).waiting?.reason).not.toContain('rollback');
       expect(viewWith({ ...held, rollback: asked })).toMatchObject({
         waiting: { reason: expect.stringContaining('nothing moves until you resume') },
-        next: 'quorumshift fleet resume f',
+        next: 'quorumshift fleet resume f --lift none',
       });
     },
   );
@@ -214,7 +216,12 @@ describe('the view of a fleet', () => {
       shown.join(' '),
       view.counts && tallyText(view.total, view.counts),
       view.next,
-    ]).toEqual([headline, waves, `3 clusters: ${counts}`, next && `quorumshift fleet ${next} f`]);
+    ]).toEqual([
+      headline,
+      waves,
+      `3 clusters: ${counts}`,
+      next && `quorumshift fleet ${next} f${formOf(next)}`,
+    ]);
   });
 
   test('that was abandoned does not claim that its clusters are as they last reported', () => {

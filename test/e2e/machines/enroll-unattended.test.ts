@@ -79,7 +79,7 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
       console.log(await shell.run('cat notifications'));
     expect(all[1]).toContain(`raft_${letter} serves again`);
     expect((await shell.run('cat notifications')).split('\n')).toEqual(all);
-    await shell.run(/quorumshift fleet resume prod/.exec(all[1] ?? '')?.[0] ?? 'false');
+    await shell.run(/quorumshift fleet resume prod --lift none/.exec(all[1] ?? '')?.[0] ?? 'false');
     await shell.machine.until(
       '. /root/variables; quorumshift fleet status prod | grep -q "1 soaking"',
     );

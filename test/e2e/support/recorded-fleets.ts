@@ -221,6 +221,8 @@ export const othersByType = {
   'read-machines': 'readMachines',
   'read-records': 'readRecords',
   'recall-runs': 'recallRuns',
+  'keep-hold': 'keepHold',
+  'pause-on-machines': 'pauseOnMachines',
   'list-machine-replicas': 'listMachineReplicas',
   'list-replica-proofs': 'listReplicaProofs',
   'read-replica-proof': 'readReplicaProof',
@@ -277,6 +279,15 @@ export async function recordQuestions(environment: FleetEnvironment): Promise<vo
   const sources = new TemporalSources({ client: environment.temporal });
   expect(await sources.recall({ subject: 'cluster/none' })).toMatchObject({ past: null });
   expect(await sources.records([{ replica, host }])).toHaveLength(1);
+  const hold = { kind: 'paused', by: 'test', reason: 'recorded', operationId: 'held' } as const;
+  expect(await sources.keep({ subject: 'cluster/none', id: 'r', hold })).toMatchObject({ hold });
+  const pause = {
+    replica: { cluster: 'none', member: 'n1' },
+    host,
+    lease: 0,
+    bytesPerSecond: null,
+  };
+  expect(await sources.pauseOnMachines([{ ...pause, holds: [hold] }])).toEqual([false]);
   await expect(requirePinned(environment.temporal, '0'.repeat(64))).rejects.toThrow('snapshot');
 }
 

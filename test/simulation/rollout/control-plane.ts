@@ -6,6 +6,7 @@ import { defaultPayloadConverter, WorkflowNotFoundError, type Payload } from '@t
 import type { AuditEntry, ClusterResult, Notice } from '../../../activities/contract.ts';
 import { createSignalActivities } from '../../../activities/control/send-signals.ts';
 import { createStoreActivities } from '../../../activities/control/store-activities.ts';
+import type { AuditPageRequest } from '../../../control/audit/audit-table.ts';
 import type { KeptVersion, RunName } from '../../../control/runs/kept-run-table.ts';
 import type { ControlStore } from '../../../control/store/control-store.ts';
 import { storeTaskQueue } from '../../../core/ids.ts';
@@ -56,12 +57,12 @@ export class ControlPlane {
     const signals: Activities = { ...createSignalActivities(client) };
     const { pollers } = server.activities;
     pollers.set(storeTaskQueue, (task) => {
-      const isDown = server.world.nowMs < this.storeDownUntilMs;
+      const isDown = server.world.nowMs < this.storeDownUntilMs || !server.hasWorker;
       this.model.noteAttempt(task, isDown);
       return isDown ? null : this.#work(store, task);
     });
     // An activity without a queue goes to that of its workflow.
-    pollers.set('', (task) => this.#work(signals, task));
+    pollers.set('', (task) => (server.hasWorker ? this.#work(signals, task) : null));
   }
 
   /** As when the store comes back from a backup that is older than the rollout. */
@@ -138,8 +139,11 @@ function storeOf(rollouts: readonly ClusterRollout[], control: ControlPlane): Co
           });
         control.onAudit(entry);
       },
-      page: async ({ subject, action }: AuditEntry) =>
-        [...lines.values()].filter((line) => line.subject === subject && line.action === action),
+      ends: async () => ({ head: { seq: lines.size } }),
+      page: async ({ subject, action, after = 0 }: AuditPageRequest) =>
+        [...lines.values()]
+          .filter((line) => line.action === action && line.seq > after)
+          .filter((line) => subject === undefined || `${line.subject}/`.startsWith(`${subject}/`)),
       latest: async ({ subject, actions }: { subject: string; actions: string[] }) =>
         [...lines.values()].filter(
           (line) => line.subject === subject && actions.includes(line.action),

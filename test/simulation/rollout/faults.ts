@@ -2,6 +2,7 @@
 import type { Server } from '../temporal/server.ts';
 import type { Agents } from './agents.ts';
 import type { ControlPlane } from './control-plane.ts';
+import type { Holding } from './holding.ts';
 import type { Model } from './model.ts';
 import type { Operator } from './operator.ts';
 import type { Fault, FaultKind } from './plan.ts';
@@ -16,6 +17,7 @@ export interface Targets {
   readonly groups: ReadonlyMap<string, RaftGroup>;
   readonly model: Model;
   readonly operator: Operator;
+  readonly holding: Holding;
   readonly afterFault: () => void;
 }
 
@@ -68,6 +70,7 @@ const strikes: Readonly<Record<FaultKind, (strike: Strike) => unknown>> = {
   },
   'operator pauses, and the run is terminated': async (strike) =>
     terminate(strike, await hold(strike)),
+  'operator holds during an outage': holdDuringOutage,
   'operator steers the member': ({ operator, node: { cluster }, choice }) =>
     operator.doAnything(`replica/${cluster}/n${1 + (choice % 3)}`, { cluster, member: null }),
   'operator steers the cluster': ({ operator, node: { cluster }, choice }) =>
@@ -90,6 +93,65 @@ async function hold({ operator, rootId, node, choice, server }: Strike): Promise
   await operator.request(workflowId, isStop ? 'stop' : 'pause');
   await server.world.sleep(server.world.pick([0, 1_000, 40_000]));
   return workflowId;
+}
+
+const outages: Readonly<Record<string, (strike: Strike) => unknown>> = {
+  'the control worker is down': stopWorker,
+  'Temporal is down': (strike) => {
+    stopWorker(strike);
+    strike.holding.temporalDownUntilMs = strike.untilMs;
+  },
+  'Temporal is lost': loseTemporal,
+  'the rollout is terminated': (strike) => terminate(strike, strike.rootId),
+  'every workflow of the member is terminated': terminateAll,
+  'those are terminated, and its agent is down': (strike) => {
+    terminateAll(strike);
+    return strikes['agent is down for a while'](strike);
+  },
+  'those are terminated, and the store is down': (strike) => {
+    terminateAll(strike);
+    return strikes['store is down for a while'](strike);
+  },
+};
+
+function terminateAll(strike: Strike): void {
+  const { rootId, node } = strike;
+  for (const id of new Set([rootId, `cluster/${node.cluster}`, `replica/${node.name}`]))
+    terminate(strike, id);
+}
+
+/** Each workflow gets its first task at another time afterwards. */
+function stopWorker({ server, control, model, untilMs, choice }: Strike): void {
+  server.workerDownUntilMs = Math.max(server.workerDownUntilMs, untilMs);
+  server.wakesAfterMs = (workflowId) => (workflowId.startsWith('fleet/') ? choice % 5 : 0) * 5_000;
+  control.model.noteOutage(untilMs);
+  model.workerIsDown();
+}
+
+async function holdDuringOutage(strike: Strike): Promise<void> {
+  const { server, operator, holding, model, rootId, node } = strike;
+  const { world } = server;
+  const [name, outage] = world.pick(Object.entries(outages));
+  const workflowId = world.pick([
+    rootId,
+    rootId,
+    `cluster/${node.cluster}`,
+    `replica/${node.name}`,
+  ]);
+  const kind = workflowId.startsWith('fleet/') && world.oneIn(2) ? 'stopped' : 'paused';
+  world.note('fault', name);
+  outage(strike);
+  await world.sleep(world.pick([1, 5_000, 40_000]));
+  const action = kind === 'stopped' ? 'stop' : 'pause';
+  const [{ lifts }, hadWorkflow] = [model.promises, server.isRunning(workflowId)];
+  model.requested(workflowId, action);
+  operator.onRequest(workflowId, action);
+  holding.deliversLateUpdates = world.oneIn(2);
+  const answer = await holding.hold(workflowId, { kind });
+  world.note('operator', `${workflowId}: ${action}: ${answer}`);
+  const isMember = workflowId.startsWith('replica/') && !hadWorkflow;
+  if (model.promises.lifts === lifts)
+    model.promises.answered(workflowId, answer, isMember ? node : null);
 }
 
 function loseTemporal({ server, model }: Targets): void {
@@ -126,7 +188,9 @@ export class Faults {
   }
 
   #strike({ kind, choice }: Fault, node: RaftNode): unknown {
-    const { world } = this.#targets.server;
+    const { world, hasWorker } = this.#targets.server;
+    // Only a hold gets through then.
+    if (!hasWorker && kind.startsWith('operator')) return null;
     const forMs = durationsMs[choice % durationsMs.length] ?? 0;
     const untilMs = world.nowMs + forMs;
     const lasts = kind.endsWith('while') ? `, ${forMs / 1000} s` : '';
@@ -135,7 +199,7 @@ export class Faults {
     if (/terminated|Temporal/.test(kind)) this.interruptedMs ??= world.nowMs;
     if (kind.includes('fails')) this.#targets.model.broken();
     if (kind === 'operator stops the fleet') this.holdUntilMs = untilMs + 60_000;
-    if (kind.startsWith('operator pauses')) this.holdUntilMs = untilMs + 400_000;
+    if (/^operator (pauses|holds)/.test(kind)) this.holdUntilMs = untilMs + 400_000;
     this.#targets.afterFault();
     return strikes[kind]({ ...this.#targets, node, choice, untilMs });
   }

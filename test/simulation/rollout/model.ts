@@ -8,6 +8,7 @@ import type { ActivityTask } from '../temporal/activity-queues.ts';
 import type { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
 import { Downtimes } from './downtimes.ts';
+import { PromisedHolds } from './promised-holds.ts';
 import type { RaftGroup, RaftNode } from './raft-group.ts';
 import { StoredHolds } from './stored-holds.ts';
 
@@ -53,6 +54,7 @@ function isOvertaken({ scheduledMs }: ActivityTask, { task }: Seen): boolean {
 
 export class Model {
   readonly holds: StoredHolds;
+  readonly promises: PromisedHolds;
   readonly downtimes: Downtimes;
   /** The store answers, so that a new workflow can recall. */
   isStoreUp = (): boolean => true;
@@ -83,6 +85,7 @@ export class Model {
 
   constructor(server: Server, policy: RolloutPolicy, groups: ReadonlyMap<string, RaftGroup>) {
     this.holds = new StoredHolds(server, () => this.isStoreUp());
+    this.promises = new PromisedHolds(server.world);
     this.downtimes = new Downtimes(server.world, policy);
     this.#server = server;
     this.#world = server.world;
@@ -90,8 +93,9 @@ export class Model {
     this.#groups = groups;
   }
 
-  /** Before the request is sent. */
-  requested(workflowId: string, action: string): void {
+  /** Before the request is sent. @param isSelective a resume that leaves the holds of the parts */
+  requested(workflowId: string, action: string, isSelective = false): void {
+    this.promises.requested(workflowId, action, isSelective);
     const [kind, cluster = ''] = workflowId.split('/');
     this.holds.requested(workflowId, action);
     this.downtimes.requested(workflowId, action);
@@ -110,8 +114,17 @@ export class Model {
     this.#mayRetry = true;
   }
 
+  /** Agents rescue their nodes meanwhile, and permissions expire. */
+  workerIsDown(): void {
+    for (const { name } of this.#world.nodes.values())
+      this.downtimes.startedOrLost(`replica/${name}`, false);
+    this.#mayRetry = true;
+    this.#mayStop = true;
+  }
+
   /** The node's agent has taken over from a silent workflow. */
   rescued(node: RaftNode, isOpen: boolean): void {
+    this.promises.rescued(node);
     Object.assign(this.#seenOf(node), { moves: null, isOpen });
     if (!node.isStopped) this.#seenOf(node).failedMs = null;
   }
@@ -197,6 +210,7 @@ export class Model {
     const seen = this.#seenOf(node);
     const { name } = task;
     if (name === 'decideRollback') this.#decidesRollback(node, task);
+    this.promises.beforeTask(node, task);
     this.#checkPolicy(node, task);
     if ((!isForward(name) && !isRollback(name)) || isOvertaken(task, seen)) return;
     const isOrdered = isForward(name) || seen.backBy?.startsWith('fleet/') === true;

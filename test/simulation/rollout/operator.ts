@@ -146,7 +146,7 @@ export class Operator {
     if (next === null) return false;
     const { subject, command, lift } = next;
     world.note('operator', command);
-    this.#model.requested(subject, lift === undefined ? 'approve' : 'resume');
+    this.#model.requested(subject, lift === undefined ? 'approve' : 'resume', true);
     if (lift?.length) this.onRequest(subject, 'resume', true);
     // Another hold or an interruption may have overtaken it.
     const send = () =>

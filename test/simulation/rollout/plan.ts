@@ -24,6 +24,7 @@ const weights = {
   'Temporal is lost': [3, 3],
   'operator pauses, and Temporal is lost': [2, 2],
   'operator pauses, and the run is terminated': [2, 2],
+  'operator holds during an outage': [0, 0],
   'operator steers the member': [4, 1],
   'operator steers the cluster': [6, 1],
   'operator steers the fleet': [0, 5],
@@ -111,6 +112,10 @@ export function reachableIn(scope: Scope): string[] {
     'continue-as-new',
     'resumed by name',
     'comes back held',
+    ...['in effect', 'hold.kept', 'hold.not-on-machine'].map(
+      (one) => `a hold in an outage: ${one}`,
+    ),
+    'a server is repaired while it is held',
     ...(scope === 'cluster' ? ['another policy is refused'] : ['rescued by its agent']),
   ];
 }
@@ -149,7 +154,10 @@ export function planOf(seed: number, scope: Scope): Plan {
     policy,
     faults,
   };
-  return scope === 'fleet' && world.oneIn(3) ? atNight(world, plan) : plan;
+  const whole = scope === 'fleet' && world.oneIn(3) ? atNight(world, plan) : plan;
+  if (!world.oneIn(3)) return whole;
+  const held = faultOf(world, { kind: 'operator holds during an outage', steps, before: [] });
+  return { ...whole, faults: [...whole.faults, held] };
 }
 
 /** Adds an early interruption, with windows or a deadline, and often with nobody there. */

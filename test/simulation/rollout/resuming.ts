@@ -30,6 +30,7 @@ export class Resuming {
       recall: async (request) =>
         server.world.nowMs < control.storeDownUntilMs ? null : recallRun(control.store, request),
       records: async (replicas, withInput = false) => {
+        if (!server.hasWorker) return [...replicas];
         const args = [{ replicas, withInput, withNodes: true, waitMs: 2_000 }];
         const workflowId = `ask/${server.newId()}`;
         const closing = await server.start({ type: 'readRecords', workflowId, args });
@@ -97,13 +98,13 @@ export class Resuming {
   }
 }
 
-function subjectOf(workflowId: string): RunSubject {
+export function subjectOf(workflowId: string): RunSubject {
   return { path: null, workflowId, text: subjectText(workflowId), idName: 'rolloutId', id: null };
 }
 
 function accountsOf(server: Server, workflowId: string): WithAccounts['accounts'] {
   const [kind] = workflowId.split('/');
-  if (!server.isRunning(workflowId)) return undefined;
+  if (!server.isRunning(workflowId) || !server.hasWorker) return undefined;
   try {
     const name = kind === 'replica' ? 'status' : `${kind}Status`;
     return (server.runOf(workflowId)?.query(name) as WithAccounts | undefined)?.accounts;
@@ -120,5 +121,6 @@ function latestOf(server: Server, workflowId: string): LatestRun | null {
   const memo = server.memoOf(workflowId) ?? {};
   const outcome = closing?.as === 'completed' ? (closing.result as LatestRun).outcome : null;
   const state = closing === null || closing.as === 'continued' ? 'running' : closing.as;
-  return { id: idIn(memo), run: state, outcome, startedMs, fleet: memo['fleet'] as string };
+  const [fleet, phase] = [memo['fleet'], run.shown['QuorumshiftPhase']] as (string | undefined)[];
+  return { id: idIn(memo), run: state, outcome, startedMs, fleet, phase };
 }

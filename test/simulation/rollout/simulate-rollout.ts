@@ -9,6 +9,7 @@ import type { World } from '../world.ts';
 import { Agents, families, type AgentObserver } from './agents.ts';
 import { ControlPlane } from './control-plane.ts';
 import { Faults } from './faults.ts';
+import { Holding } from './holding.ts';
 import { isForward, isRollback, Model } from './model.ts';
 import { Operator } from './operator.ts';
 import type { Plan } from './plan.ts';
@@ -72,7 +73,18 @@ class RolloutSimulation implements AgentObserver {
     const afterFault = (): void => (plan.readsStatus ? situations.afterFault() : undefined);
     if (plan.readsStatus) operator.onRequest = (...request) => situations.requested(...request);
     if (plan.readsStatus && plan.resumes) operator.client = this.#resuming;
-    const targets = { afterFault, rootId, server, agents, control, groups, model, operator };
+    const holding = new Holding(server, control);
+    const targets = {
+      afterFault,
+      rootId,
+      server,
+      agents,
+      control,
+      groups,
+      model,
+      operator,
+      holding,
+    };
     this.#faults = new Faults(targets, plan.faults);
     const allowStepDowns = (workflowId: string) => {
       const group = groups.get(workflowId.replace('cluster/', ''));
@@ -83,9 +95,11 @@ class RolloutSimulation implements AgentObserver {
       if (['resume', 'lift-fleet-pause'].includes(entry.action)) allowStepDowns(entry.subject);
     };
     server.onSignal = (workflowId, { name, given }) => {
-      if (name !== 'memberOrder' || (given as { order: string }).order !== 'rollback') return;
+      if (name !== 'memberOrder') return;
       const [, cluster = '', member = ''] = workflowId.split('/');
-      model.orderedBack(agents.nodeOf({ cluster, member }));
+      const [node, { order }] = [agents.nodeOf({ cluster, member }), given as { order: string }];
+      if (order === 'rollback') model.orderedBack(node);
+      if (order === 'begin' || order === 'approveCutover') model.promises.permitted(node);
     };
     server.onStart = ({ workflowId }) => {
       allowStepDowns(workflowId);
@@ -156,6 +170,7 @@ class RolloutSimulation implements AgentObserver {
   async #look(): Promise<void> {
     const [world, { workflowId }] = [this.#world, this.#root];
     const closing = this.#server.runOf(workflowId)?.closing;
+    if (this.#server.untilWorkerMs(workflowId) > 0) return;
     this.#operator.look();
     if (closing === undefined) return this.#continue();
     if (closing === null) {

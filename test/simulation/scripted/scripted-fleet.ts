@@ -28,7 +28,7 @@ export interface Setting extends Partial<Plan['policy']> {
 type Status = MigrationStatus | ClusterStatus | FleetStatus;
 
 const longestWaitMs = 3 * 60 * 60_000;
-const searchAttributes = ['QuorumshiftState'];
+const searchAttributes = ['QuorumshiftState', 'QuorumshiftPhase'];
 const queries = ['status', 'clusterStatus', 'fleetStatus'];
 
 export class ScriptedFleet implements AgentObserver {

@@ -33,7 +33,7 @@ describe('a server that its rollback could not start', () => {
       expect(pauses.map(Math.floor)).toEqual([0, 1, 2, 4, 5, 5, 5, 5, 5, 5]);
       expect(servers.texts).toEqual([
         expect.stringMatching(
-          /^n1 is down since 00:00 UTC; c1 has 2 of 3 voters\. .*probe hook .*agent’s log.*"quorumshift pause c1\/n1" before you repair.*"quorumshift fleet resume prod"\.$/,
+          /^n1 is down since 00:00 UTC; c1 has 2 of 3 voters\. .*probe hook .*agent’s log.*"quorumshift pause c1\/n1" before you repair.*"quorumshift fleet resume prod --lift none"\.$/,
         ),
       ]);
 
@@ -81,7 +81,9 @@ describe('a server that its rollback could not start', () => {
     await fleet.pass(30 * minuteMs);
     expect([starts().length, n1.hasProcess]).toEqual([length, false]);
     expect(servers.texts.slice(1)).toEqual([
-      expect.stringMatching(/^n1 is down.*no longer repeated.*"quorumshift fleet resume prod"/),
+      expect.stringMatching(
+        /^n1 is down.*no longer repeated.*"quorumshift fleet resume prod --lift none"/,
+      ),
     ]);
     for (const name of [run, 'cluster/c1', 'replica/c1/n1'])
       expect(ownSituation(fleet.status(name)?.accounts ?? [])).toMatchObject({

@@ -31,6 +31,10 @@ export class Server implements ServerOfRun {
   onStart: (options: StartOptions) => void = () => {};
   /** Called when a signal is sent. */
   onSignal: (workflowId: string, message: Message) => void = () => {};
+  /** Until then no workflow's code runs. */
+  workerDownUntilMs = 0;
+  /** How much later than that a workflow gets its first task. */
+  wakesAfterMs: (workflowId: string) => number = () => 0;
   /** Counts the starts of runs. */
   starts = 0;
   /** The times of the requests with which an operator answers a wait. */
@@ -48,6 +52,15 @@ export class Server implements ServerOfRun {
     this.world = world;
     this.activities = new ActivityQueues(world);
     this.latencyMs = () => (world.oneIn(20) ? world.between(100, 8_000) : world.between(1, 30));
+  }
+
+  get hasWorker(): boolean {
+    return this.world.nowMs >= this.workerDownUntilMs;
+  }
+
+  untilWorkerMs(workflowId: string): number {
+    if (this.workerDownUntilMs === 0) return 0;
+    return Math.max(0, this.workerDownUntilMs + this.wakesAfterMs(workflowId) - this.world.nowMs);
   }
 
   newId(): string {
@@ -131,7 +144,7 @@ export class Server implements ServerOfRun {
         if (run?.closing !== null) return reject(new Error(`${workflowId} is not running`));
         // A parent passes a request on as an order, which may arrive much later.
         const { order = message.name } = (message.given ?? {}) as { order?: unknown };
-        if (/^(pause|stop|resume)$/.test(String(order))) this.heldMs = this.world.nowMs;
+        if (/^(pause|stop|resume|keptHold)$/.test(String(order))) this.heldMs = this.world.nowMs;
         if (answering.test(String(order))) this.answeredMs.push(this.world.nowMs);
         return run.activateNow(() => {
           try {
@@ -139,7 +152,7 @@ export class Server implements ServerOfRun {
           } catch (error) {
             reject(error);
           }
-        });
+        }, true);
       });
     });
   }

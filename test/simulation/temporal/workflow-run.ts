@@ -40,6 +40,8 @@ export interface ActivityCall {
 export interface ServerOfRun {
   readonly world: World;
   readonly activities: { execute(call: ActivityCall): Promise<unknown> };
+  /** How long the run has to wait for a control worker; 0 if one is there. */
+  untilWorkerMs(workflowId: string): number;
   newId(): string;
   signal(workflowId: string, message: Message): Promise<void>;
   startChild(options: StartOptions): Promise<{ result(): Promise<unknown> }>;
@@ -83,6 +85,8 @@ export class WorkflowRun {
   readonly #handlers = new Map<string, Handler>();
   readonly #conditions = new Map<() => void, () => boolean>();
   #buffered: Message[] = [];
+  /** The jobs that wait for a control worker. */
+  #backlog: { readonly job: () => void; readonly isMessage: boolean }[] = [];
   #cancel: (error: Error) => void = () => {};
 
   static get active(): WorkflowRun {
@@ -141,15 +145,33 @@ export class WorkflowRun {
    * Returns an event's activation, which runs `job` and then the workflow's code until all of it
    * waits.
    */
-  activateNow(job: () => void): Activation {
+  activateNow(job: () => void, isMessage = false): Activation {
     return new Activation(async (settle) => {
-      if (this.closing !== null) return;
+      if (this.closing !== null || this.#queues(job, isMessage)) return;
       WorkflowRun.#active = this;
       job();
       do await settle();
       while (this.closing === null && this.#unblock());
       WorkflowRun.#active = null;
     });
+  }
+
+  /** A worker that returns gets all jobs in one activation, and handles the messages first. */
+  #queues(job: () => void, isMessage: boolean): boolean {
+    const waitMs = this.server.untilWorkerMs(this.info.workflowId);
+    if (waitMs === 0 && this.#backlog.length === 0) return false;
+    if (this.#backlog.push({ job, isMessage }) > 1) return true;
+    const wake = (): Activation | undefined => {
+      const leftMs = this.server.untilWorkerMs(this.info.workflowId);
+      if (leftMs > 0) return void this.server.world.after(leftMs, wake);
+      const jobs = this.#backlog.toSorted((a, b) => Number(b.isMessage) - Number(a.isMessage));
+      this.#backlog = [];
+      return this.activateNow(() => {
+        for (const one of jobs) one.job();
+      });
+    };
+    this.server.world.after(waitMs, wake);
+    return true;
   }
 
   /** Makes the server's answer arrive in an activation. */

@@ -1,5 +1,5 @@
 /** What operators and the fleet have requested of the whole rollout. */
-import type { Hold } from '../../../core/migration/holds.ts';
+import type { Authored, Hold } from '../../../core/migration/holds.ts';
 import { addOverrides, type Override, type SiteTerms } from '../../../core/migration/overrides.ts';
 import type { ClusterRollout, RolloutMember } from '../../../schemas/cluster-rollout.ts';
 import type { Decision, Lifting, MigrateClusterRequest } from '../../messages.ts';
@@ -13,6 +13,8 @@ export class Controls {
   heldBy?: Hold;
   /** Raised by each pause: a resume that was requested before one does not end it. */
   pauses = 0;
+  /** Raised by each resume, so that an answer of the store from before it is not used. */
+  resumes?: number;
   bytesPerSecond: number | null;
   /** The last throttle was an operator's, and not its fleet's. */
   isThrottledAlone = false;
@@ -40,7 +42,7 @@ export function takePolicy({ controls }: Whole, { policy, requestedBy }: Cluster
   controls.bytesPerSecond ??= policy.replica.bytesPerSecond;
 }
 
-export function addPause({ controls, fleet }: Whole, decision: Decision): void {
+export function addPause({ controls, fleet }: Whole, decision: Authored): void {
   addHold(controls, { kind: 'paused', ...decision }, fleet.coordinator);
   controls.paused = true;
   controls.pauses += 1;
@@ -58,6 +60,7 @@ export function liftPause(
   given: Lifting & { readonly pauses?: number },
 ): boolean {
   const { pauses = controls.pauses } = given;
+  controls.resumes = (controls.resumes ?? 0) + 1;
   if (controls.pauses !== pauses || !liftHolds(controls, given, fleet.coordinator)) return false;
   controls.paused = false;
   delete controls.heldBy;

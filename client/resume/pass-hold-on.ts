@@ -1,0 +1,111 @@
+/** Passes a hold that the store keeps on to the workflows and machines below its run (OPS-20). */
+import type { PlacedReplica } from '../../activities/contract.ts';
+import { clusterWorkflowId, replicaWorkflowId, runIdOf } from '../../core/ids.ts';
+import { withHold, type KeptHold } from '../../core/migration/holds.ts';
+import { isInTransition, isPhase } from '../../core/phases.ts';
+import type { SentHold } from '../../workflows/messages.ts';
+import type { MachinePause } from '../../workflows/questions/keep-hold.ts';
+import type { PlacedRecord } from '../../workflows/questions/recall-runs.ts';
+import { inParallel } from '../in-parallel.ts';
+import { askingOnce, type LatestRun, type RunSources } from './run-sources.ts';
+import { belongsTo, shownHold } from './source-facts.ts';
+
+export interface Messenger {
+  readonly sources: RunSources;
+  /** Does nothing if no workflow runs under the id. */
+  signal(workflowId: string, sent: SentHold): Promise<void>;
+  /** @returns for each pause whether its machine obeys it */
+  pauseOnMachines(pauses: readonly MachinePause[]): Promise<readonly boolean[]>;
+}
+
+export interface HeldRun {
+  readonly subject: string;
+  readonly id: string;
+  /** It has a workflow, which has not answered. */
+  readonly isRunning: boolean;
+  readonly replicas: readonly PlacedReplica[];
+}
+
+interface Reach {
+  /** It is a migration, and its machine has the hold. */
+  readonly isInEffect: boolean;
+  /** The replicas whose nodes may start although they are held. Null if those are unknown. */
+  readonly unreached: readonly PlacedReplica[] | null;
+}
+
+const askedAtOnce = 16;
+
+/** It never fails, because the hold is kept already, and the store worker signals it too. */
+export function passHoldOn(messenger: Messenger, run: HeldRun, hold: KeptHold): Promise<Reach> {
+  const pass = run.isRunning ? toWorkflow : toParts;
+  return pass(messenger, run, hold).catch(() => ({ isInEffect: false, unreached: null }));
+}
+
+/** The workflow passes it on when it has a worker. Until then, no machine can be reached. */
+async function toWorkflow(messenger: Messenger, run: HeldRun, hold: KeptHold): Promise<Reach> {
+  const { subject, id, replicas } = run;
+  await messenger.signal(subject, { id: runIdOf(run), hold });
+  if (subject.startsWith('replica/'))
+    return { isInEffect: false, unreached: replicas.length === 1 ? replicas : null };
+  const unreached = await inParallel(replicas, askedAtOnce, async (placed) => {
+    const latest = await messenger.sources.latest(replicaWorkflowId(placed.replica));
+    return latest !== null && belongsTo(latest.id, id) && mayHaveStoppedNode(latest)
+      ? [placed]
+      : [];
+  });
+  return { isInEffect: false, unreached: unreached.flat() };
+}
+
+async function toParts(messenger: Messenger, run: HeldRun, hold: KeptHold): Promise<Reach> {
+  const { subject, replicas } = run;
+  const isMigration = subject.startsWith('replica/');
+  const id = runIdOf(run);
+  const passedOnBy = (by: string): KeptHold => ({ ...hold, kind: 'paused', by, reason: '' });
+  // The records come first. If no workflow runs afterwards, their leases belong to closed ones.
+  const records = await messenger.sources.records(replicas, true);
+  const sources = askingOnce(messenger.sources);
+  const ownRun = async (workflowId: string): Promise<LatestRun | null> => {
+    const latest = await sources.latest(workflowId);
+    return belongsTo(latest?.id, id) ? latest : null;
+  };
+  const signals = new Map<string, KeptHold>();
+  const pauses: MachinePause[] = [];
+  const unreached: PlacedReplica[] = [];
+  await inParallel(records, askedAtOnce, async (placed) => {
+    const { replica, host, record } = placed;
+    const [clusterId, memberId] = [clusterWorkflowId(replica.cluster), replicaWorkflowId(replica)];
+    const [cluster, member] = await Promise.all([ownRun(clusterId), ownRun(memberId)]);
+    const isOpen = belongsTo(record?.migrationId, id);
+    const isSilent = record === undefined;
+    // Temporal knows every member that has begun, unless it has lost their rollout too.
+    const mayBeDown = member === null ? cluster === null : mayHaveStoppedNode(member);
+    if (isSilent && (isMigration || mayBeDown)) unreached.push({ replica, host });
+    const own = isMigration ? hold : passedOnBy(clusterId);
+    const isAtRisk = isMigration || isSilent || (isOpen && isInTransition(record?.phase ?? null));
+    if (!isMigration && cluster?.run === 'running')
+      signals.set(clusterId, subject === clusterId ? hold : passedOnBy(subject));
+    else if (member?.run === 'running') {
+      if (isAtRisk && (isMigration || !isSilent || mayBeDown)) signals.set(memberId, own);
+    } else if (isOpen && isAtRisk) pauses.push(...pauseOf(placed, own));
+  });
+  await inParallel([...signals], askedAtOnce, ([to, sent]) =>
+    messenger.signal(to, { id, hold: sent }),
+  );
+  const obeyed = pauses.length === 0 ? [] : await messenger.pauseOnMachines(pauses);
+  unreached.push(...pauses.filter((_, n) => obeyed[n] !== true));
+  return { isInEffect: isMigration && obeyed[0] === true, unreached };
+}
+
+/** Temporal lists a phase some seconds late, so only a soak, which lasts, rules a stop out. */
+function mayHaveStoppedNode({ run, outcome, phase = '' }: LatestRun): boolean {
+  const hasEnded = run === 'completed' && outcome !== 'abandoned';
+  return !hasEnded && (!isPhase(phase) || isInTransition(phase));
+}
+
+function pauseOf({ replica, host, record }: PlacedRecord, hold: KeptHold): MachinePause[] {
+  if (record == null) return [];
+  const { lease, holds = [], input } = record;
+  // An agent before 0.14.0 does not report its throttle.
+  const { bytesPerSecond = input?.policy.bytesPerSecond ?? null } = record;
+  return [{ replica, host, lease, holds: withHold(holds, shownHold(hold)), bytesPerSecond }];
+}

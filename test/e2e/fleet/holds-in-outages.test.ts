@@ -1,0 +1,198 @@
+/** A pause or a stop gets through while workers, workflows or Temporal are down [OPS-20]. */
+import { describe, expect, onTestFinished, test } from 'vitest';
+
+import { openControlStore } from '../../../control/store/control-store.ts';
+import { TwoTeams } from '../../api/two-teams.ts';
+import { timeLimits } from '../../setup/time-limits.ts';
+import { missing } from '../../setup/toolchain.ts';
+import { accessibilityProblems, TestBrowser } from '../../web/browser.ts';
+import { eventually } from '../support/eventually.ts';
+import { FleetEnvironment } from './fleet-environment.ts';
+
+async function open(shape: Parameters<typeof FleetEnvironment.create>[0]) {
+  const fleet = await FleetEnvironment.create(shape);
+  onTestFinished(() => fleet.close());
+  await fleet.run();
+  /** Runs a command that is expected to end with another exit code than 0. */
+  const failing = (...args: string[]): Promise<unknown> =>
+    fleet.cli(...args).catch((error: unknown) => error);
+  /** Runs the last command of a status, or of a notification. */
+  const follow = (text: string): Promise<string> =>
+    fleet.cli(...([...text.matchAll(/quorumshift ([^"\n]+)/g)].at(-1)?.[1] ?? '').split(' '));
+  return { fleet, failing, follow };
+}
+
+describe.skipIf(missing('temporal'))('a hold', { timeout: timeLimits.journey }, () => {
+  test.for(['the control worker', 'Temporal'])(
+    'keeps a fleet from its next node, although %s was down',
+    async (what) => {
+      const { fleet, failing, follow } = await open({
+        machines: 1,
+        clusters: ['kv'],
+        withPrograms: ['kv'],
+      });
+      const stopHook = await fleet.holdStop('kv');
+      await fleet.cli(
+        'fleet',
+        'start',
+        'prod',
+        ...(await fleet.files({ finalize: 'per-cluster' })),
+      );
+      await stopHook.reached();
+      await (what === 'Temporal' ? fleet.killAll() : fleet.kill('control'));
+      expect(await failing('fleet', 'stop', 'prod', '--reason', 'errors')).toMatchObject(
+        what === 'Temporal'
+          ? { code: 14, stderr: expect.stringContaining('Temporal does not answer') }
+          : { code: 15, stderr: expect.stringMatching(/pause\s+--local\s+kv\/n2/) },
+      );
+      await stopHook.release();
+      await (what === 'Temporal' ? fleet.restartAll() : fleet.run(['control']));
+      await fleet.until('prod', 'it is stopped', ({ stage }) => stage === 'stopped');
+      await fleet.untilReplica(
+        { cluster: 'kv', member: 'n2' },
+        'it is paused',
+        ({ waiting }) => waiting?.kind === 'paused',
+      );
+      const status = await fleet.cli('fleet', 'status', 'prod');
+      expect(status.match(/stopped it: errors/g)).toHaveLength(1);
+      expect((await fleet.storeOf('kv', 'n2').read())?.primary.uris.log).toBe(
+        fleet.sources('kv')[1],
+      );
+      expect(await fleet.storeOf('kv', 'n3').read()).toBeNull();
+      await follow(status);
+      expect(await fleet.outcome('prod')).toBe('finalized');
+    },
+  );
+
+  test('keeps the rescue from the member of a terminated cluster [AVAIL-6]', async () => {
+    const clusters = ['held', 'free'];
+    const { fleet, follow } = await open({
+      machines: 1,
+      clusters,
+      withOneLeft: clusters,
+      withPrograms: clusters,
+    });
+    // The held member is interrupted first, so its rescue would be due first too.
+    for (const cluster of clusters) {
+      const stopHook = await fleet.holdStop(cluster);
+      const replica = { probeEverySeconds: null, rescueAfterSeconds: 30 };
+      await fleet.startCluster(cluster, { finalize: 'per-cluster', replica });
+      await stopHook.reached();
+      for (const id of [`cluster/${cluster}`, `replica/${cluster}/n2`])
+        await fleet.workflow(id).terminate('test');
+      await stopHook.release();
+      if (cluster === 'held')
+        expect(await fleet.cli('pause', 'held/n2', '--reason', 'a new disk')).toContain('accepted');
+    }
+    const ended = async (cluster: string) => (await fleet.storeOf(cluster, 'n2').read())?.lastEnded;
+    await eventually('the rescue of the other member', () => ended('free'));
+    expect(await ended('held')).toBeNull();
+    const interrupted = await fleet.cli('status', 'held/n2');
+    expect(interrupted).toContain('paused it: a new disk');
+    await follow(interrupted);
+    await fleet.untilReplica(
+      { cluster: 'held', member: 'n2' },
+      'it is paused',
+      ({ waiting }) => waiting?.kind === 'paused',
+    );
+    await follow(await fleet.cli('status', 'held/n2'));
+    await fleet.untilCluster('held', 'it ends', ({ outcome }) => outcome === 'finalized');
+  });
+
+  test('outlasts the command of a failure’s notification [OPS-18]', async () => {
+    const { fleet, failing, follow } = await open({
+      machines: 1,
+      clusters: ['kv'],
+      withOneLeft: ['kv'],
+      withPrograms: ['kv'],
+    });
+    await fleet.breakProbe('kv');
+    await fleet.startCluster('kv', { onFailure: 'hold' });
+    await fleet.untilNotified(/failed: .*resume/);
+    const notice = (await fleet.notices()).find((one) => /failed: .*resume/.test(one)) ?? '';
+    await fleet.cli('pause', 'kv/n2', '--reason', 'repairing');
+    await fleet.mend('kv');
+    expect(await follow(notice)).toMatch(/still paused: .*repairing/);
+    await fleet.cli('cluster', 'pause', 'kv');
+    expect(await failing('cluster', 'resume', 'kv', '--lift', 'none')).toMatchObject({ code: 3 });
+    expect((await fleet.migrations.status({ cluster: 'kv', member: 'n2' })).status?.paused).toBe(
+      true,
+    );
+  });
+
+  test('of a limited caller is judged by the stored input [AUTH-2]', async () => {
+    const teams = await TwoTeams.start();
+    onTestFinished(() => teams.close());
+    await teams.storeInventory();
+    const [a, admin] = [
+      await teams.token('operate', { team: 'a' }),
+      await teams.token('admin', null),
+    ];
+    await teams.call(admin, 'POST /v1/clusters', { cluster: 'orders', policy: teams.policy });
+    await teams.fleet.untilCluster(
+      'orders',
+      'approval',
+      ({ waiting }) => waiting?.kind === 'approval',
+    );
+    await teams.fleet.workflow('cluster/orders').terminate('test');
+    const pause = (caller: typeof a) => teams.call(caller, 'POST /v1/clusters/orders/pause', {});
+    expect(await pause(await teams.token('operate', { team: 'b' }))).toMatchObject({ status: 403 });
+    expect(await pause(a)).toMatchObject({ status: 409, body: { code: 'hold.kept' } });
+    const lines = await teams.store.audit.page({ action: 'cluster.pause', limit: 10 });
+    expect(lines.at(-1)).toMatchObject({ role: 'operate', outcome: 'kept: hold.kept' });
+    // The stored rollout now has a member that the inventory has moved to another cluster.
+    const kept = await teams.store.runs.get({
+      subject: 'cluster/orders',
+      id: (await teams.fleet.clusters.status('orders')).rolloutId ?? '',
+    });
+    if (kept?.run?.kind !== 'cluster') throw new Error('the rollout is not stored');
+    const members = kept.run.input.members.map((one) => ({ ...one, host: 'elsewhere' }));
+    await teams.store.runs.put({
+      ...kept,
+      version: kept.version + 1,
+      run: { ...kept.run, input: { ...kept.run.input, members } },
+    });
+    expect(await pause(a)).toMatchObject({ status: 403, body: { code: 'auth.cluster' } });
+  });
+
+  test.skipIf(missing('chromium'))('is offered by a page whose status is old', async () => {
+    const { fleet } = await open({ machines: 1, clusters: ['kv'], withOneLeft: ['kv'] });
+    const browser = await TestBrowser.start();
+    onTestFinished(() => browser.close());
+    await fleet.run(['api']);
+    const store = await openControlStore({ controlDir: fleet.controlDir });
+    const { secret } = await store.tokens.create({
+      name: 'ann',
+      role: 'operate',
+      createdBy: 'test',
+      expiresAt: null,
+    });
+    await store.close();
+    await fleet.cli('fleet', 'start', 'prod', ...(await fleet.files({ finalize: 'manual' })));
+    const page = await browser.open(`${fleet.apiUrl}/#token=${secret}`);
+    await page.getByRole('heading', { name: 'Overview' }).waitFor();
+    await page.goto(`${fleet.apiUrl}/#/fleets/prod`);
+    await page.getByRole('button', { name: 'Finalize', exact: true }).waitFor();
+
+    fleet.signal('control', 'SIGSTOP');
+    await page.getByText('No new status since').waitFor();
+    await page.getByText('This status is old').waitFor();
+    expect(await page.locator('.actions > .buttons button').allTextContents()).toEqual([
+      'Pause',
+      'Emergency stop',
+    ]);
+    expect(await accessibilityProblems(page)).toEqual([]);
+    await page.getByRole('button', { name: 'Emergency stop' }).click();
+    const dialog = page.getByRole('dialog');
+    await dialog.getByLabel('Reason').fill('errors');
+    await dialog.getByRole('button', { name: 'Emergency stop' }).click();
+    await page.getByText('kept for later: ann stopped it: errors').waitFor();
+    await page.getByText('The stop of fleet prod is kept for later').waitFor();
+
+    fleet.signal('control', 'SIGCONT');
+    await page.getByText('Live', { exact: true }).waitFor();
+    await page.getByRole('button', { name: 'Resume' }).waitFor();
+    expect(await page.getByText('ann stopped it: errors').count()).toBe(1);
+    expect(await page.locator('main').textContent()).not.toContain('(token ');
+  });
+});

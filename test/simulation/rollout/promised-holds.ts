@@ -1,0 +1,76 @@
+/**
+ * What the answer to a pause or a stop during an outage has promised (OPS-20). It is judged by the
+ * permissions that members get, and by what happens on the machines.
+ */
+import { isAbove } from '../../../core/situation/situation.ts';
+import type { ActivityTask } from '../temporal/activity-queues.ts';
+import type { World } from '../world.ts';
+import type { HoldAnswer } from './holding.ts';
+import type { RaftNode } from './raft-group.ts';
+
+/** A cluster may act on an answer of the store that is 15 s old, and its order may then queue. */
+const answeredMs = 15_000 + 20_000;
+
+export class PromisedHolds {
+  readonly #world: World;
+  /** By rollout, since when none of its members may get a permission. */
+  readonly #keptMs = new Map<string, number>();
+  /** Since when somebody repairs the node, because its machine has confirmed the pause. */
+  readonly #repairedMs = new Map<RaftNode, number>();
+  readonly #permittedMs = new Map<RaftNode, number>();
+  /** Raised by each request that may lift a hold. */
+  lifts = 0;
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  /** @param node the member, if the hold is of a migration that had no workflow */
+  answered(workflowId: string, answer: HoldAnswer, node: RaftNode | null): void {
+    const world = this.#world;
+    world.reached.add(`a hold in an outage: ${answer}`);
+    const isKept = answer === 'hold.kept' || answer === 'hold.not-on-machine';
+    if (isKept && !workflowId.startsWith('replica/')) this.#keptMs.set(workflowId, world.nowMs);
+    if (answer !== 'in effect' || node?.isStopped !== true) return;
+    world.reached.add('a server is repaired while it is held');
+    world.note('operator', `repairs ${node.name}`);
+    this.#repairedMs.set(node, world.nowMs);
+  }
+
+  /** A rollback resumes the members that it concerns. */
+  requested(workflowId: string, action: string, isSelective: boolean): void {
+    if (action !== 'resume' && action !== 'rollback' && action !== 'skip') return;
+    this.lifts += 1;
+    const isMeant = (held: string): boolean =>
+      held === workflowId || (!isSelective && isAbove(workflowId, held));
+    // An operator may also continue or skip one part of a rollout that stays held.
+    for (const held of this.#keptMs.keys())
+      if (isMeant(held) || isAbove(held, workflowId) || action === 'skip')
+        this.#keptMs.delete(held);
+    for (const node of this.#repairedMs.keys())
+      if (isMeant(`replica/${node.name}`)) this.#repairedMs.delete(node);
+  }
+
+  permitted(node: RaftNode): void {
+    this.#permittedMs.set(node, this.#world.nowMs);
+  }
+
+  beforeTask(node: RaftNode, { name, scheduledMs }: ActivityTask): void {
+    const world = this.#world;
+    const permittedMs = this.#permittedMs.get(node) ?? 0;
+    const isAgainstHold = [...this.#keptMs].some(
+      ([held, keptMs]) =>
+        isAbove(held, `replica/${node.name}`) && permittedMs > keptMs + answeredMs,
+    );
+    if ((name === 'stop' || name === 'swap') && isAgainstHold)
+      world.violate('a node is stopped or cut over against a kept hold', `${node.name}: ${name}`);
+    const isStep = ['swap', 'start', 'start-back'].includes(name);
+    if (isStep && scheduledMs > (this.#repairedMs.get(node) ?? Infinity))
+      world.violate('a node is started or cut over during its repair', `${node.name}: ${name}`);
+  }
+
+  rescued(node: RaftNode): void {
+    if (this.#repairedMs.has(node))
+      this.#world.violate('a node is rescued during its repair', node.name);
+  }
+}

@@ -1,0 +1,253 @@
+/** A hold that no workflow takes is kept, and binds as far as its answer says [OPS-20]. */
+import { describe, expect, test } from 'vitest';
+
+import { minuteMs, openFleet } from './open-fleet.ts';
+import type { Setting } from './scripted-fleet.ts';
+
+const { Holding } = await import('../rollout/holding.ts');
+const { Resuming } = await import('../rollout/resuming.ts');
+
+const [run, cluster, member] = ['fleet/prod', 'cluster/c1', 'replica/c1/n1'];
+const stop = { kind: 'stopped', by: 'ann', reason: 'errors' } as const;
+const pause = { kind: 'paused', by: 'bob', reason: 'a new disk' } as const;
+
+/** Runs a fleet until its first member has ended this step. */
+async function fleetAfter(step: string, setting: Setting = {}) {
+  const fleet = await openFleet({ finalize: 'per-cluster', ...setting });
+  const holding = new Holding(fleet.server, fleet.control);
+  const client = new Resuming(fleet.server, fleet.control);
+  fleet.rollOut('fleet');
+  await fleet.after(`c1/n1 ${step}`);
+  const hold = (name: string, given: Parameters<typeof holding.hold>[1]) =>
+    fleet.during(holding.hold(name, given));
+  const authors = async (name = run): Promise<string[] | undefined> =>
+    (await fleet.during(client.situation(name)))?.holds.map(({ by }) => by);
+  /** Runs the command that the status prints. */
+  const follow = async (name = run): Promise<void> => {
+    const { next = null } = (await fleet.during(client.situation(name))) ?? {};
+    if (next === null) throw new Error('no command is printed');
+    await fleet.during(client.send(next.subject, next));
+    await fleet.pass(minuteMs);
+  };
+  const stopWorker = (forMs = 2 * minuteMs): void => {
+    fleet.server.workerDownUntilMs = fleet.world.nowMs + forMs;
+  };
+  return { fleet, holding, client, hold, authors, follow, stopWorker };
+}
+
+describe('while the control worker is down', () => {
+  test.for([false, true])(
+    'a stop holds the next node, counts once, and stays lifted (late update: %s)',
+    async (isLate) => {
+      const { fleet, holding, hold, authors, follow, stopWorker } = await fleetAfter('probe');
+      holding.deliversLateUpdates = isLate;
+      stopWorker();
+      const request = { ...stop, operationId: 'once' };
+      // As far as anybody can tell without a worker, the first node is still down.
+      for (const _ of [1, 2]) expect(await hold(run, request)).toBe('hold.not-on-machine');
+      // The cluster wakes long before its fleet.
+      fleet.server.wakesAfterMs = (workflowId) => (workflowId === run ? 5 * minuteMs : 0);
+      await fleet.pass(15 * minuteMs);
+      expect(fleet.did('stop')).toEqual(['c1/n1']);
+      expect(await authors()).toEqual(['ann']);
+      await follow();
+      fleet.server.loseAll();
+      expect(await authors()).toEqual([]);
+      expect(await hold(run, request)).toBe('lifted already');
+      await follow();
+      expect(await fleet.ends(run)).toBe('finalized');
+    },
+  );
+
+  test('a resume that was accepted before does not lift it', async () => {
+    const { fleet, hold, authors, stopWorker } = await fleetAfter('probe');
+    await fleet.request(cluster, 'pause', { by: 'eve' });
+    fleet.control.storeDownUntilMs = Infinity;
+    await fleet.request(cluster, 'resume');
+    stopWorker();
+    fleet.control.storeDownUntilMs = 0;
+    expect(await hold(cluster, pause)).toMatch(/kept|not-on-machine/);
+    await fleet.pass(5 * minuteMs);
+    fleet.server.loseAll();
+    expect(await authors(cluster)).toEqual(['bob']);
+  });
+
+  test('a member’s pause is not on its machine, and holds once a worker is back', async () => {
+    const { fleet, hold, authors, follow, stopWorker } = await fleetAfter('fence');
+    stopWorker();
+    expect(await hold(member, pause)).toBe('hold.not-on-machine');
+    await fleet.pass(20 * minuteMs);
+    expect([fleet.did('start'), await authors()]).toEqual([[], ['bob']]);
+    await follow();
+    // Its next workflow must not find the pause again.
+    fleet.server.terminate(member);
+    expect(await fleet.ends(run)).toBe('finalized');
+  });
+
+  test('a stop holds up a rollback before its next node', async () => {
+    const { fleet, hold, stopWorker } = await fleetAfter('probe', { finalize: 'manual' });
+    await fleet.waits(cluster, 'finalize');
+    await fleet.request(run, 'rollback');
+    await fleet.until(() => fleet.did('probe-back').length === 1);
+    stopWorker();
+    expect(await hold(run, stop)).toMatch(/kept|not-on-machine/);
+    fleet.server.wakesAfterMs = (workflowId) => (workflowId === run ? 5 * minuteMs : 0);
+    await fleet.pass(15 * minuteMs);
+    expect(fleet.did('rollback-stop')).toHaveLength(1);
+  });
+
+  test('the stop of a fleet whose members all soak names no machine', async () => {
+    const { fleet, hold, stopWorker } = await fleetAfter('probe', { finalize: 'manual' });
+    await fleet.waits(cluster, 'finalize');
+    stopWorker();
+    expect(await hold(run, stop)).toBe('hold.kept');
+  });
+
+  test('nothing is promised without the store', async () => {
+    const { fleet, hold, stopWorker } = await fleetAfter('probe');
+    stopWorker();
+    fleet.control.storeDownUntilMs = Infinity;
+    expect(await hold(run, stop)).toBe('control.unreachable');
+    fleet.server.terminate(run);
+    expect(await hold(run, stop)).toBe('hold.not-kept');
+  });
+});
+
+test.for([run, cluster, member])(
+  'the hold of %s while Temporal is down is taken afterwards',
+  async (name) => {
+    const { fleet, holding, hold, authors, follow, stopWorker } = await fleetAfter('fence');
+    stopWorker();
+    holding.temporalDownUntilMs = fleet.server.workerDownUntilMs;
+    expect(await hold(name, pause)).toBe(name === member ? 'hold.not-on-machine' : 'hold.kept');
+    await fleet.pass(15 * minuteMs);
+    expect(await authors()).toEqual(['bob']);
+    if (name !== member) expect(fleet.did('swap')).toEqual([]);
+    await follow();
+    expect(await fleet.ends(run)).toBe('finalized');
+  },
+);
+
+describe.for(['terminated', 'lost'])('if a fleet with a node down was %s', (cause) => {
+  async function interrupted() {
+    const all = await fleetAfter('fence');
+    const { server } = all.fleet;
+    if (cause === 'lost') server.loseAll();
+    else for (const name of [run, cluster, member]) server.terminate(name);
+    return all;
+  }
+
+  test.for([run, cluster, member])(
+    'a pause of %s keeps the node down until it is lifted [AVAIL-6]',
+    async (name) => {
+      const { fleet, hold, authors, follow } = await interrupted();
+      expect(await hold(name, pause)).toBe(name === member ? 'in effect' : 'hold.kept');
+      await fleet.pass(20 * minuteMs);
+      expect(await authors()).toEqual(['bob']);
+      await follow();
+      await fleet.pass(20 * minuteMs);
+      expect([fleet.node('c1/n1').isStopped, await authors()]).toEqual([true, ['bob']]);
+      await follow();
+      expect(await fleet.ends(run)).toBe('finalized');
+    },
+  );
+
+  test('a pause that misses the machine says so, and the next workflow takes it', async () => {
+    const { fleet, hold, authors, follow } = await interrupted();
+    fleet.break('agent m1');
+    expect(await hold(cluster, { ...pause, by: 'eve' })).toBe('hold.not-on-machine');
+    expect(await hold(member, pause)).toBe('hold.not-on-machine');
+    fleet.repair();
+    expect(await authors()).toEqual(['eve', 'bob']);
+    for (const left of [['eve', 'bob'], ['bob']]) {
+      await follow();
+      expect([await authors(), fleet.did('copy')]).toEqual([left, []]);
+    }
+    await follow();
+    expect(await fleet.ends(run)).toBe('finalized');
+  });
+});
+
+test('a running member of a terminated cluster gets its cluster’s pause [AVAIL-6]', async () => {
+  const { fleet, hold, follow } = await fleetAfter('fence');
+  for (const name of [run, cluster]) fleet.server.terminate(name);
+  expect(await hold(cluster, pause)).toBe('hold.kept');
+  await fleet.pass(20 * minuteMs);
+  expect(fleet.node('c1/n1').isStopped).toBe(true);
+  await follow();
+  await follow();
+  expect(await fleet.ends(run)).toBe('finalized');
+});
+
+test('an operator can continue one cluster of a terminated fleet that stays stopped', async () => {
+  const { fleet, hold } = await fleetAfter('probe');
+  fleet.server.terminate(run);
+  expect(await hold(run, stop)).toBe('hold.kept');
+  await fleet.waits(cluster, 'paused');
+  await fleet.request(cluster, 'resume');
+  expect(await fleet.ends(cluster)).toBe('finalized');
+});
+
+test('a silent store delays no restart of a node that is down [AVAIL-6]', async () => {
+  const { fleet } = await fleetAfter('fence');
+  fleet.control.storeDownUntilMs = Infinity;
+  fleet.server.terminate(member);
+  await fleet.pass(minuteMs);
+  await fleet.request(cluster, 'rollback');
+  await fleet.pass(minuteMs);
+  expect(fleet.node('c1/n1').isStopped).toBe(false);
+});
+
+test('a single migration keeps its throttle, and its pause ends with one lift', async () => {
+  const fleet = await openFleet();
+  const client = new Resuming(fleet.server, fleet.control);
+  fleet.migrate('c1/n1', { finalize: 'auto' });
+  await fleet.waits(member, 'soak');
+  await fleet.request(member, 'throttle', { bytesPerSecond: 1e9 });
+  await fleet.pass(5_000);
+  fleet.server.terminate(member);
+  const holding = new Holding(fleet.server, fleet.control);
+  expect(await fleet.during(holding.hold(member, pause))).toBe('in effect');
+  fleet.migrate('c1/n1', { finalize: 'auto' });
+  await fleet.waits(member, 'paused');
+  expect(fleet.status(member)).toMatchObject({ bytesPerSecond: 1e9 });
+  const { next } = (await fleet.during(client.situation(member))) ?? {};
+  await fleet.during(client.send(member, next ?? {}));
+  await fleet.request(member, 'throttle', { bytesPerSecond: null });
+  await fleet.waits(member, 'soak');
+  fleet.server.terminate(member);
+  fleet.migrate('c1/n1', { finalize: 'auto' });
+  expect(await fleet.ends(member)).toBe('finalized');
+  expect(await fleet.during(holding.hold(member, pause))).toBe('rollout.illegal-action');
+});
+
+describe('advice [OPS-18]', () => {
+  test.for([member, cluster])(
+    'the command of a failure’s notification leaves a later pause of %s',
+    async (name) => {
+      const { fleet, client, authors } = await fleetAfter('fence', { onFailure: 'hold' });
+      fleet.break('start c1/n1');
+      await fleet.until(() => fleet.notified.includes(`${run} failed`));
+      const text = fleet.control.notifications.at(-1)?.text;
+      expect(text).toContain('run "quorumshift fleet resume prod --lift none"');
+      await fleet.request(name, 'pause', pause);
+      fleet.repair();
+      await fleet.during(client.send(run, { lift: [] }));
+      await fleet.pass(20 * minuteMs);
+      expect([fleet.did('start'), await authors()]).toEqual([[], ['bob']]);
+    },
+  );
+
+  test('a member of a terminated rollout names the interruption, the rescue and the resume', async () => {
+    const { fleet, client } = await fleetAfter('fence');
+    for (const name of [run, cluster]) fleet.server.terminate(name);
+    await fleet.until(() => fleet.notified.includes(`${member} waiting`));
+    expect(fleet.control.notifications.at(-1)?.text).toMatch(
+      /its rollout is interrupted.*is started automatically.*cluster resume c1 --if-interrupted/,
+    );
+    expect(await fleet.during(client.situation(member))).toMatchObject({
+      automatic: [{ action: 'rescue' }],
+      next: { command: 'quorumshift cluster resume c1 --if-interrupted' },
+    });
+  });
+});

@@ -1,0 +1,51 @@
+/** Keeps a hold that no workflow has taken, and carries it to machines, for a client (OPS-20). */
+import { proxyActivities } from '@temporalio/workflow';
+
+import type {
+  ControlActivities,
+  KeepAnswer,
+  KeepRequest,
+  PlacedReplica,
+} from '../../activities/contract.ts';
+import { contractVersion, hostControlTaskQueue } from '../../core/ids.ts';
+import { holdId, type Hold } from '../../core/migration/holds.ts';
+import { askAgent } from '../shared/agent-calls.ts';
+import { readRecord } from '../shared/read-record.ts';
+import { storeCalls } from '../shared/store-calls.ts';
+
+export function keepHold(request: KeepRequest): Promise<KeepAnswer> {
+  return storeCalls().keepHold(request);
+}
+
+export interface MachinePause extends PlacedReplica {
+  /** The lease of a workflow that has closed. The next one has a higher lease, and so prevails. */
+  readonly lease: number;
+  /** The new hold, and those that the machine has. */
+  readonly holds: readonly Hold[];
+  readonly bytesPerSecond: number | null;
+}
+
+/** Later than any request of the closed workflow that may still arrive. */
+const lastVersion = 2 ** 31 - 1;
+
+/** Pauses migrations that have no workflow. @returns for each whether its machine obeys */
+export function pauseOnMachines(pauses: readonly MachinePause[]): Promise<boolean[]> {
+  return Promise.all(pauses.map((one) => pauseOnMachine(one).catch(() => false)));
+}
+
+async function pauseOnMachine(pause: MachinePause): Promise<boolean> {
+  const { replica, host, lease, holds, bytesPerSecond } = pause;
+  const agent = proxyActivities<ControlActivities>({
+    ...askAgent,
+    taskQueue: hostControlTaskQueue(host),
+  });
+  const { agentId } = await agent.ping();
+  const order = { lease, version: lastVersion };
+  const control = { order, paused: true, heldBy: holds, bytesPerSecond };
+  await agent.setControl({ contractVersion, agentId, replica, ...control });
+  // A rescue that has begun meanwhile has a higher lease, and ignores the pause.
+  const record = await readRecord(agent, replica, false);
+  const written = record?.holds?.map(holdId) ?? [];
+  const isWritten = holds.every((hold) => written.includes(holdId(hold)));
+  return record?.lease === lease && record.recovery?.isRunning !== true && isWritten;
+}

@@ -1,0 +1,106 @@
+/**
+ * A migration takes the pauses that the control store keeps for it (OPS-20). A member has no audit
+ * log of its own, so it writes only that such a pause was taken, and that it was lifted.
+ */
+import { condition } from '@temporalio/workflow';
+
+import { replicaWorkflowId, runIdOf } from '../../core/ids.ts';
+import { holdId, isInherited, type KeptHold } from '../../core/migration/holds.ts';
+import { AuditLog } from '../shared/audit-log.ts';
+import { holdsOf } from '../shared/holds.ts';
+import { serveKeptHolds } from '../shared/kept-holds.ts';
+import { applyRequest, isNew } from '../shared/requests.ts';
+import { rules } from '../shared/rules.ts';
+import { storeCalls } from '../shared/store-calls.ts';
+import type { MigrationLog } from './audit-lines.ts';
+import { replicaRequests } from './requests.ts';
+import type { KeptPauses, ReplicaState } from './state.ts';
+
+/** A new workflow waits this long for the store, and then continues while it keeps asking. */
+const answerMs = 5_000;
+
+/** How long an ended run waits for a store that is down. It blocks the replica's next run. */
+const lastLinesMs = 30_000;
+
+export class KeptHolds {
+  readonly #state: ReplicaState;
+  readonly #kept: KeptPauses;
+  readonly #migrationLog: MigrationLog;
+  readonly #memberLog: AuditLog<never>;
+
+  /** @param mustRead the workflow has just started, and there is a store */
+  constructor(state: ReplicaState, log: MigrationLog, mustRead: boolean) {
+    const liftedUnread = mustRead && rules.takesKeptHolds() ? [] : null;
+    state.kept ??= { liftedUnread, standing: null, log: { lines: [], problem: null } };
+    this.#state = state;
+    this.#kept = state.kept;
+    this.#migrationLog = log;
+    this.#memberLog = new AuditLog<never>({ news: 0, log: state.kept.log }, () => {});
+    const runId = (): string => runIdOf(this.#run);
+    serveKeptHolds(runId, (hold) => this.#take(hold));
+  }
+
+  get #run(): { subject: string; id: string } {
+    const { replica, migrationId } = this.#state.input;
+    return { subject: replicaWorkflowId(replica), id: migrationId };
+  }
+
+  /** Runs alongside the workflow. @returns the wait before its first decision, if there is one */
+  follow(): Promise<unknown> | null {
+    void this.#recordLifts();
+    if (this.#kept.liftedUnread === null) return null;
+    void this.#read();
+    return condition(() => this.#kept.liftedUnread === null, answerMs);
+  }
+
+  get isWritten(): boolean {
+    return this.#memberLog.isWritten;
+  }
+
+  async untilWritten(): Promise<void> {
+    await condition(() => this.isWritten, lastLinesMs);
+  }
+
+  async #read(): Promise<void> {
+    // A store that refuses the question says so in its own log.
+    const { keptHolds = [] } = await storeCalls()
+      .recallRun({ ...this.#run, onlyHolds: true })
+      .catch(() => ({ keptHolds: [] }));
+    const lifted = this.#kept.liftedUnread ?? [];
+    // The machine had the pause too, so an operator could see it and lift it.
+    for (const hold of keptHolds) this.#take(hold, lifted.includes(holdId(hold)));
+    this.#kept.liftedUnread = null;
+  }
+
+  #take(hold: KeptHold, isLifted = false): void {
+    const state = this.#state;
+    if (state.stage === 'ended') return;
+    const isFresh = isNew(state, hold);
+    if (isFresh && !isLifted) applyRequest(state, replicaRequests, { name: 'pause', given: hold });
+    // An interrupted rollout's pause is recorded and lifted there.
+    if (isInherited(hold)) return;
+    if (state.log !== undefined && !isLifted) {
+      if (isFresh) this.#migrationLog.requested('pause', hold);
+      return;
+    }
+    this.#addLine({ action: 'pause', by: hold.by, reason: hold.reason }, hold.operationId);
+    this.#kept.standing = hold.operationId;
+  }
+
+  async #recordLifts(): Promise<never> {
+    const kept = this.#kept;
+    const isHeld = (): boolean => holdsOf(this.#state).some((hold) => !isInherited(hold));
+    for (;;) {
+      await condition(() => kept.standing !== null && !isHeld());
+      const line = { action: 'resume', by: 'quorumshift', reason: 'its kept pause was lifted' };
+      this.#addLine(line, kept.standing ?? '');
+      kept.standing = null;
+    }
+  }
+
+  #addLine(line: { action: string; by: string; reason: string }, operationId: string): void {
+    const { subject, id } = this.#run;
+    const lineId = `${subject}/${id}/${line.action}/${operationId}`;
+    this.#memberLog.add({ id: lineId, subject, digests: [], ...line });
+  }
+}
