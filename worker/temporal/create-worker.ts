@@ -8,30 +8,49 @@ import { QueryGuardedWorker } from './early-queries.ts';
 /** How long a failure waits for running tasks, which get 5 s before they are cancelled. */
 export const drainWithinMs = 15_000;
 
+/** Workflow code that has not returned after this many seconds of a running process never will. */
+const longestActivation = 120;
+
+/**
+ * The SDK aborts workflow code after 5 s, also if the process was only frozen. The aborted code's
+ * promises then continue in the turn of another run, whose task gets their commands. This option is
+ * missing from the SDK's types, and has its largest value.
+ */
+const neverAborted = { isolateExecutionTimeout: 2 ** 32 - 1 };
+
 /**
  * The SDK retries its own calls. Do not retry around it: a failed attempt keeps its task queue
  * registered on the connection, so the next one fails with an error that hides the cause.
  * @throws `worker.failed`, as does the worker's `run`
  */
 export function createWorker(options: WorkerOptions): Promise<Worker> {
-  return ReportingWorker.create(options).catch((error: unknown) => {
+  return ReportingWorker.create({ ...neverAborted, ...options }).catch((error: unknown) => {
     throw error instanceof TransportError ? workerFailure(options, error) : error;
   });
 }
 
+type Handler = Worker['handleActivation'];
+
 /**
- * The SDK gives a poll up that Temporal has refused for a minute, as in a namespace that is gone.
- * It then waits for ever for the tasks that it no longer reads, and its `run` never settles. This
- * worker drains instead, and its `run` rejects soon after any failure.
+ * After a failure, the SDK waits for tasks that it no longer reads, so its `run` may never settle.
+ * That happens to a poll that Temporal has refused for a minute, as in a namespace that is gone.
+ * This worker drains if it can, and its `run` rejects soon after any failure. It counts the ticks
+ * of a timer, which a frozen process does not get.
  */
 class ReportingWorker extends QueryGuardedWorker {
   #failure: unknown = null;
+  #activations = 0;
+  /** The seconds for which an activation has been running, and none has ended. */
+  #busySeconds = 0;
 
   override async run(): Promise<void> {
+    this.unexpectedErrorSubject.subscribe({ error: (error: unknown) => (this.#failure ??= error) });
     let look: NodeJS.Timeout | undefined;
     const stuck = new Promise<void>((resolve) => {
       let failedMs = 0;
       look = setInterval(() => {
+        if (this.#activations > 0) this.#busySeconds += 1;
+        if (this.#busySeconds > longestActivation) this.#fail('its workflow code does not return');
         if (this.getState() === 'FAILED' || this.#failure !== null) failedMs += 1_000;
         if (failedMs > drainWithinMs) resolve();
       }, 1_000).unref();
@@ -42,6 +61,21 @@ class ReportingWorker extends QueryGuardedWorker {
     if (this.#failure !== null) throw workerFailure(this.options, this.#failure);
   }
 
+  #fail(cause: unknown): void {
+    this.#failure ??= cause;
+    drain(this);
+  }
+
+  protected override async handleActivation(...given: Parameters<Handler>): ReturnType<Handler> {
+    this.#activations += 1;
+    try {
+      return await super.handleActivation(...given);
+    } finally {
+      this.#activations -= 1;
+      this.#busySeconds = 0;
+    }
+  }
+
   protected override pollLoop$<Task>(poll: () => Promise<Task>) {
     return super.pollLoop$(async () => {
       for (;;) {
@@ -49,8 +83,7 @@ class ReportingWorker extends QueryGuardedWorker {
           return await poll();
         } catch (error) {
           if (!(error instanceof TransportError)) throw error;
-          this.#failure ??= error;
-          drain(this);
+          this.#fail(error);
         }
       }
     });

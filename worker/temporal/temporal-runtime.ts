@@ -15,12 +15,17 @@ export function sdkLogger(log: Log): DefaultLogger {
   return new DefaultLogger('WARN', ({ level, message, meta }) => {
     if (needless.test(message)) return;
     // While a server is down, a dozen pollers log the same message at the same time.
-    const line = `temporal ${level}: ${message} ${JSON.stringify(meta ?? {})}`;
+    const line = `temporal ${level}: ${message} ${JSON.stringify(meta ?? {}, withMessages)}`;
     const isRepeated = meta?.['sdkComponent'] === 'core' && line === last;
     last = line;
     if (isRepeated) return;
     log(line, {}, level === 'ERROR' ? 'error' : 'warn');
   });
+}
+
+/** JSON would show an error as `{}`. */
+function withMessages(_key: string, value: unknown): unknown {
+  return value instanceof Error ? value.message : value;
 }
 
 let installed = false;
