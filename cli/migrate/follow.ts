@@ -19,6 +19,7 @@ import {
   type Wish,
 } from './next-move.ts';
 import type { LowDisks } from './space/low-disks.ts';
+import type { StuckWorkflows } from './stuck-workflows.ts';
 import type { Display } from './text/display.ts';
 import { progressEvents, progressTable } from './text/progress-text.ts';
 import { ask } from './text/prompts.ts';
@@ -26,12 +27,16 @@ import { showUnitLogs } from './text/server-output.ts';
 
 const lookEveryMs = 1_000;
 
+/** A machine gets this many looks to connect again, as after this process was frozen. */
+const reconnectLooks = 15;
+
 export interface Followed {
   readonly job: Job;
   readonly client: ClusterClient;
   readonly machines: Machines;
   readonly watch: ServerWatch;
   readonly lowDisks: LowDisks;
+  readonly stuck?: StuckWorkflows;
   readonly display: Display;
   readonly page: string;
   readonly mayAsk: boolean;
@@ -53,8 +58,10 @@ export async function follow(run: Followed, given: Wish): Promise<Ending> {
   const { watch, signal } = run;
   const shownLogs = new Set<string>();
   let hasOverrides = false;
+  let disconnectedLooks = 0;
   for (let wish = given; ; await delay(lookEveryMs, null, { signal })) {
     try {
+      await run.stuck?.attend();
       if (!hasOverrides) await passOverrides(run);
       hasOverrides = true;
       let seen = await look(run);
@@ -65,6 +72,9 @@ export async function follow(run: Followed, given: Wish): Promise<Ending> {
       const move = nextMove(seen, wish);
       show(run, seen);
       await showUnitLogs(run, seen, shownLogs);
+      disconnectedLooks = seen.unreachable.length > 0 ? disconnectedLooks + 1 : 0;
+      const isReconnecting = disconnectedLooks > 0 && disconnectedLooks <= reconnectLooks;
+      if (isReconnecting && move.do === 'ask' && move.question === 'stuck') continue;
       const ending = { decision: wish.decision, report: seen.report };
       if (move.do === 'end') return { ...ending, question: null };
       const room = await run.lowDisks.attend(seen.report);
@@ -85,7 +95,8 @@ export async function follow(run: Followed, given: Wish): Promise<Ending> {
       // The next look shows what has overtaken the request.
       if (hasCode(error, 'rollout.illegal-action')) continue;
       // The command ends by itself if its own Temporal server does.
-      if (!hasCode(error, 'control.unreachable') && !isOverloaded(error)) throw error;
+      const isLate = hasCode(error, 'control.unreachable') || hasCode(error, 'run.store-silent');
+      if (!isLate && !isOverloaded(error)) throw error;
       run.display.say('waiting for the control plane, which is busy');
     }
   }

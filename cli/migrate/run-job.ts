@@ -23,6 +23,7 @@ import { startControlPlane, type OwnControlPlane } from './own-control-plane.ts'
 import { hasRun, keepOnlyLogs, noteError, retireRun, runDirectory } from './run-directory.ts';
 import { LowDisks } from './space/low-disks.ts';
 import { acceptsTrim, planJob } from './space/plan-with-trim.ts';
+import { StuckWorkflows } from './stuck-workflows.ts';
 import type { Display } from './text/display.ts';
 import { machineOf } from './text/progress-text.ts';
 import { ask } from './text/prompts.ts';
@@ -222,6 +223,7 @@ async function followToEnd(
       ...running,
       watch,
       lowDisks,
+      stuck: new StuckWorkflows(plane.clientOptions, job.rollout, running.display.say),
       page: plane.page,
       mayAsk,
       signal,

@@ -2,6 +2,7 @@
  * Sets the search attributes of a migration, but only those that the namespace has. The server
  * would refuse a start with another one. Nothing depends on them.
  */
+import { status } from '@grpc/grpc-js';
 import type { Client } from '@temporalio/client';
 import { defineSearchAttributeKey, type SearchAttributePair } from '@temporalio/common';
 
@@ -10,6 +11,8 @@ import {
   type SearchAttributeName,
 } from '../../core/temporal/search-attributes.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
+import { hasStatus } from '../../worker/temporal/grpc-status.ts';
+import { isOverloaded } from './overload.ts';
 import { presentAttributes } from './search-attribute-types.ts';
 
 /**
@@ -18,7 +21,7 @@ import { presentAttributes } from './search-attribute-types.ts';
  */
 const describeTimeoutMs = 5_000;
 
-/** Queries one namespace, once. */
+/** Queries one namespace, until it has an answer. */
 export class SearchAttributes {
   readonly #client: Client;
   #registered: Promise<ReadonlySet<string>> | null = null;
@@ -53,7 +56,11 @@ export class SearchAttributes {
   }
 
   #known(): Promise<ReadonlySet<string>> {
-    this.#registered ??= registeredKeywords(this.#client).catch(() => new Set<string>());
+    this.#registered ??= registeredKeywords(this.#client).catch((error: unknown) => {
+      // An API that has begun beside a busy server would otherwise never set an attribute.
+      if (isOverloaded(error) || hasStatus(error, status.NOT_FOUND)) this.#registered = null;
+      return new Set<string>();
+    });
     return this.#registered;
   }
 }

@@ -20,6 +20,12 @@ export const controlPlaneErrors = {
     remedy:
       'Check that Temporal has the namespace and accepts the credentials ("quorumshift doctor"). An agent then reconnects, and a unit restarts its process. Start any other process again.',
   },
+  'migrate.workflow-stuck': {
+    ...refused,
+    message: 'The workflow of {subject} is not replaced, because {actual}, but {reason}',
+    remedy:
+      'If the message names a release, run the command again with that release or a later one. Otherwise run it again, which replaces the workflow once more, and report this with the log of the run.',
+  },
   'demo.failed': {
     ...refused,
     message: 'The demo cannot continue: {reason}',

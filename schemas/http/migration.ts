@@ -110,7 +110,11 @@ export const listedFields = {
 export const reportFields = {
   outcome: endedOutcome,
   unanswered: z
-    .object({ kind: z.enum(unansweredKinds), reason: z.string() })
+    .object({
+      kind: z.enum(unansweredKinds),
+      reason: z.string(),
+      remedy: z.string().exactOptional().describe('present if the workflow’s task keeps failing'),
+    })
     .nullable()
     .exactOptional()
     .describe('why `status` is null'),

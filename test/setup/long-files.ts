@@ -235,6 +235,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'api/rollouts and api/http-client send these requests too',
   'e2e/fleet/daily-check.test.ts': 'control/fleet-health has its findings and notifications',
   'e2e/fleet/discovery.test.ts': 'control/discovered-groups assembles the groups',
+  'e2e/fleet/failing-tasks.test.ts':
+    'Waits for the time-outs of failing workflow tasks. e2e/replay keeps the histories replayable',
   'e2e/fleet/fleet-simulation.test.ts':
     'Migrates 24 replicas. simulation/rollout checks the same limits',
   'e2e/fleet/fleet.test.ts':
@@ -290,6 +292,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/machines/migrate-guide.test.ts':
     'e2e/machines/migrate runs these commands with a shorter soak',
   'e2e/machines/migrate-nomad.test.ts': 'Needs machines of its own. remote/first-run has the rules',
+  'e2e/machines/migrate-stuck.test.ts':
+    'Waits for failing workflow tasks. e2e/replay keeps the histories replayable',
   'e2e/machines/migrate-troubles.test.ts':
     'Waits out step-downs and probes. cli/migrate-next-move and the simulator have the rules',
   'e2e/machines/migrate-upgrade.test.ts': 'Builds earlier releases, and boots five clusters',
@@ -344,4 +348,6 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'web/host-alarms.test.ts': 'decisions/mirror and core/view/replica-view have the alarms',
   'web/steering.test.ts': 'web/starting starts and approves runs from the page too',
   'worker/certificate-rotation.test.ts': 'Waits for each process to read its certificates again',
+  'worker/worker-failures.test.ts':
+    'Waits out the limits of the SDK. e2e/failures/process-start starts the workers',
 };

@@ -208,7 +208,9 @@ test.skipIf(missing('machines') || missing('temporal') || missing('consul'))(
       ]);
       const victims = [control, control, temporal, temporal, ...agents];
       await starving(asking(), { random, victims, most, freezes });
-      expect(`${command.said.out}${command.said.text}`).not.toMatch(/"stack"|cannot be replayed/);
+      expect(`${command.said.out}${command.said.text}`).not.toMatch(
+        /"stack"|replacing the workflow/,
+      );
       return (await command.result()).outcome;
     };
     expect(await migrate('--compact --soak 1', 7)).toBe('soaked');

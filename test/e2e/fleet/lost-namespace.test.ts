@@ -5,6 +5,7 @@ import { promisify } from 'node:util';
 
 import { expect, onTestFinished, test } from 'vitest';
 
+import { SearchAttributes } from '../../../client/temporal/search-attributes.ts';
 import { searchAttributeNames } from '../../../core/temporal/search-attributes.ts';
 import { runCli } from '../../cli/run-cli.ts';
 import { freePort } from '../../setup/free-ports.ts';
@@ -38,9 +39,23 @@ test.skipIf(missing('temporal'))(
     const idle = { host: 'idle', stateDir: fleet.path('idle'), roots: [fleet.path('idle')] };
     await writeFile(fleet.path('idle.json'), JSON.stringify(idle));
     await others.start('idle', ['agent', '--config', fleet.path('idle.json')], fleet.env);
+    await writeFile(
+      fleet.path('dev.json'),
+      JSON.stringify({ ...idle, host: 'dev', stateDir: fleet.path('dev') }),
+    );
     const hold = await fleet.holdStop('a');
     await fleet.startCluster('a', { finalize: 'per-cluster' });
     await hold.reached();
+
+    const dev = new ReadyProcesses();
+    onTestFinished(() => dev.killAll());
+    const control = ['--control-config', fleet.path('control.json')];
+    await dev.start(
+      'dev',
+      ['dev', '--config', fleet.path('dev.json'), ...control, '--api-port', '0'],
+      fleet.env,
+    );
+    await eventually('the API of dev', async () => dev.hasPrinted('the API is ready'));
 
     await server.kill();
     await server.restart({ emptied: true, namespace: 'default' });
@@ -61,6 +76,10 @@ test.skipIf(missing('temporal'))(
     expect(fleet.hasPrinted('Check that Temporal has the namespace')).toBe(true);
     const readiness = () => fetch(`${fleet.apiUrl}/readyz`).then(({ status }) => status);
     expect(await readiness()).toBe(503);
+    await eventually('the end of dev', async () => dev.exitCode('dev') !== null);
+    expect(dev.log).toContain('Check that Temporal has the namespace');
+    const known = new SearchAttributes(fleet.temporal);
+    expect(await known.ours()).toEqual([]);
     others.signal('idle', 'SIGTERM');
     await eventually('a clean stop while it waits', async () => others.exitCode('idle') === 0);
     await hold.release();
@@ -84,6 +103,7 @@ test.skipIf(missing('temporal'))(
     await fleet.untilCluster('a', 'its end', ({ outcome }) => outcome === 'finalized');
     expect(await fleet.primaries('a')).toEqual(fleet.targets('a'));
     expect(await readiness()).toBe(200);
+    expect(await known.ours()).toEqual(searchAttributeNames);
     const page = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
     expect(page).toMatch(/^quorumshift_worker_ready 1$[^]*^temporal_activity_execution/m);
   },
