@@ -8,6 +8,7 @@ import type { Unanswered } from '../../core/view/run-view.ts';
 export function silentRollout(run: RunState, member: string, why?: Unanswered | null): string[] {
   if (run !== 'running') return [];
   const local = `${pc.bold('see:')}  quorumshift status --local ${member}  (on its machine)`;
+  if (why?.remedy !== undefined) return [local, never()];
   if (why?.kind !== 'no-worker') {
     return [
       `${pc.bold('safe:')} leave it as it is, and ask again`,

@@ -13,6 +13,7 @@ import { HoldDelivery } from '../resume/deliver-holds.ts';
 import { storeReader } from '../resume/store-reader.ts';
 import { TemporalSources } from '../temporal/temporal-sources.ts';
 import { checkFleet } from './check-fleet.ts';
+import { FailingRunWatch } from './failing-runs.ts';
 import { LostRolloutWatch } from './lost-rollouts.ts';
 import { withOwnSignal } from '../../worker/temporal/own-signal.ts';
 
@@ -73,8 +74,11 @@ async function keepWatchingRollouts(given: Checker): Promise<void> {
   const { config, log, signal } = given;
   if (config.notify === null) return;
   const watch = new LostRolloutWatch();
-  const look = (client: Client, store: ControlStore): Promise<void> =>
-    watch.look(new TemporalSources({ client, runs: storeReader(store) }), store);
+  const failing = new FailingRunWatch();
+  const look = async (client: Client, store: ControlStore): Promise<void> => {
+    await watch.look(new TemporalSources({ client, runs: storeReader(store) }), store);
+    await failing.look(client, store);
+  };
   while (await delay(watchMs, true, { signal, ref: false }).catch(() => false)) {
     await connected(given, look).catch((error: unknown) => {
       if (!signal.aborted)

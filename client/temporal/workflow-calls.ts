@@ -29,6 +29,7 @@ import type { Unanswered } from '../../core/view/run-view.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import { ownIdentity } from '../own-identity.ts';
 import { idIn, type CallOptions, type RunSubject } from '../run-names.ts';
+import { explained } from './failing-task.ts';
 import { findRun } from './find-run.ts';
 import { isRunBehind } from './overload.ts';
 import { recentPollers } from './recent-pollers.ts';
@@ -254,6 +255,8 @@ export class WorkflowCalls {
       startedAt: description.startTime.toISOString(),
       closedAt: description.closeTime?.toISOString() ?? null,
       ...answer,
+      unanswered:
+        answer.unanswered && (await explained(this.client, description, answer.unanswered)),
       outcome,
       failure: ending === 'FAILED' ? await this.failureOf(workflowId, runId) : null,
     };

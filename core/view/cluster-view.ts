@@ -17,6 +17,7 @@ import {
 import {
   answerTo,
   bareView,
+  unansweredText,
   choiceCommand,
   heldRollback,
   isOpen,
@@ -118,8 +119,21 @@ export function clusterView(report: ClusterReport): ClusterView {
     members,
     moved: countAt(status, 'soaking', 'finalized'),
     soakEndsMs: stage === 'soaking' && soakEnds.length > 0 ? Math.max(...soakEnds) : null,
-    ...(isOpen(report) && withSituation(whileOpen(status, report), report)),
+    ...(isOpen(report) && withStuck(withSituation(whileOpen(status, report), report), report)),
   };
+}
+
+/** Adds a note for each member whose workflow's task keeps failing. */
+function withStuck<View extends object>(
+  view: View & Pick<RunView, 'notes'>,
+  { migrations }: ClusterReport,
+): View {
+  const stuck = migrations.flatMap(({ replica, unanswered }) =>
+    unanswered?.remedy
+      ? `${replica.member} does nothing, because ${unansweredText(unanswered)}`
+      : [],
+  );
+  return stuck.length === 0 ? view : { ...view, notes: [...stuck, ...(view.notes ?? [])] };
 }
 
 function asShown(member: ReportedMember): ReportedMember {

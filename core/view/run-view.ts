@@ -26,6 +26,12 @@ export const unansweredKinds = ['no-worker', 'timed-out', 'failed'] as const;
 export interface Unanswered {
   readonly kind: (typeof unansweredKinds)[number];
   readonly reason: string;
+  /** Present if the workflow's task keeps failing, so that waiting does not help. */
+  readonly remedy?: string;
+}
+
+export function unansweredText({ reason, remedy }: Unanswered): string {
+  return remedy === undefined ? reason : `${reason}. ${remedy}`;
 }
 
 /** What the reports of replicas, clusters and fleets have in common. */
@@ -122,10 +128,11 @@ export function bareView(
   const kept = (isSilent && situation?.holds) || [];
   const interrupted = interruption && whileInterrupted(interruption, report);
   const possible = isSilent || interrupted ? holds.filter((one) => !hasOwnHold(report, one)) : [];
+  const why = unanswered ? unansweredText(unanswered) : 'the workflow did not answer';
   return {
     headline: headlineOf(outcome ?? (run === 'running' ? 'unknown' : run)),
     outcome,
-    unanswered: status === null ? (unanswered?.reason ?? 'the workflow did not answer') : null,
+    unanswered: status === null ? why : null,
     from: null,
     to: null,
     policy: [],
