@@ -68,7 +68,7 @@ export class Link {
 
   constructor(destination: Destination, options: LinkOptions) {
     this.name = destination ?? 'this machine';
-    this.#logins = new Logins(destination, options);
+    this.#logins = new Logins(destination, { ...options, shares: true });
     this.#options = options;
     this.#placement = { digest: options.upload.digest, directory: options.directory };
   }
@@ -171,6 +171,9 @@ export class Link {
       if (signal.aborted) return;
       if (failures === 0) say(`${this.name}: disconnected; its agent restarts a stopped server`);
       failures += 1;
+      await this.#logins.disconnect();
+      // This loop has its own pauses.
+      this.#logins.pauses = [];
       // A master may hold the dead connection, but is the only way in once a new login is refused.
       this.#logins.isUnshared = !lastProblem.includes('Permission denied');
       // It may have been rebooted, and its job identifies it.
@@ -205,6 +208,7 @@ export class Link {
     if (this.job === null && this.#overdue.size === 0) await this.call('uninstall').catch(() => {});
     this.#session?.peer.close();
     await this.#session?.ended;
+    await this.#logins.disconnect();
   }
 
   /** @param input precedes the session's messages */

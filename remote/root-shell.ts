@@ -7,6 +7,7 @@
  */
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
+import type { Socket } from 'node:net';
 import { PassThrough, type Readable, type Writable } from 'node:stream';
 import { text as readText } from 'node:stream/consumers';
 
@@ -32,6 +33,10 @@ export interface RootShell {
   readonly problem: Promise<string | null>;
   /** Another attempt could lock the account. */
   lacksPassword(): boolean;
+  /** Resolves once the machine has run something. */
+  readonly loggedIn: Promise<undefined>;
+  /** The connection was refused, so that no login was tried. */
+  isTurnedAway(): boolean;
   /** It was given up before the machine had run anything. */
   isStuckInLogin(): boolean;
   /** It ends with the script, unless the caller ends it earlier. */
@@ -45,6 +50,10 @@ export interface ShellOptions {
   readonly say?: Log;
   /** Does not use the user's `ControlMaster`. */
   readonly isUnshared?: boolean;
+  /** Uses the master at this socket instead. */
+  readonly socket?: string | undefined;
+  /** Becomes that master, and runs no script. It keeps no process from exiting. */
+  readonly isMaster?: boolean;
 }
 
 /**
@@ -103,15 +112,39 @@ export async function hasMaster(destination: Destination): Promise<boolean> {
   );
 }
 
+/** Tells whether the user's own `ControlMaster` runs, or would stay after the first login. */
+export async function sharesItself(destination: string): Promise<boolean> {
+  const [ssh, ...args] = rootCommand(destination, 'true');
+  const { stdout } = await runTool(ssh, ['-G', ...args], { timeout: 10_000 }).catch(() => ({
+    stdout: '',
+  }));
+  if (!/^controlpath /m.test(stdout)) return false;
+  return !/^(controlmaster false|controlpersist no)$/m.test(stdout) || hasMaster(destination);
+}
+
+function commandFor(
+  destination: Destination,
+  { script, mark }: { readonly script: string; readonly mark: string },
+  { isUnshared = false, socket, isMaster = false }: ShellOptions,
+): [string, ...string[]] {
+  const [program, ...args] = rootCommand(destination, script, mark);
+  if (destination === null) return [program, ...args];
+  if (socket === undefined) return [program, ...(isUnshared ? ['-S', 'none'] : []), ...args];
+  const role = ['-o', `ControlMaster=${isMaster ? 'yes' : 'no'}`, '-o', 'ControlPersist=no'];
+  const waits = `sh -c 'echo ${mark}-login >&2; exec cat >/dev/null'`;
+  return [program, '-S', socket, ...role, ...(isMaster ? [...args.slice(0, -1), waits] : args)];
+}
+
 export function startAsRoot(
   destination: Destination,
   script: string,
   password: SudoPassword,
-  { step = shellSteps.inspect, say = () => {}, isUnshared = false }: ShellOptions = {},
+  options: ShellOptions = {},
 ): RootShell {
+  const { step = shellSteps.inspect, say = () => {}, isMaster = false } = options;
   const mark = randomUUID();
-  const [program, ...args] = rootCommand(destination, script, mark);
-  const child = spawn(program, isUnshared && destination !== null ? ['-S', 'none', ...args] : args);
+  const [program, ...args] = commandFor(destination, { script, mark }, options);
+  const child = spawn(program, args);
   const input = new PassThrough();
   /** Since the last mark. */
   let said = '';
@@ -184,6 +217,8 @@ export function startAsRoot(
     if (isRoot) return followScript();
     clearTimeout(unanswered);
     isLoggedIn ||= passes(`${mark}-login`, shellSteps.sudo);
+    if (isLoggedIn) child.emit('login');
+    if (isMaster) return;
     isRoot = passes(`${mark}-root`, step);
     if (isRoot) {
       input.pipe(child.stdin);
@@ -200,9 +235,19 @@ export function startAsRoot(
       kill();
     });
   }).finally(() => wait.end());
+  const loggedIn = new Promise<undefined>((resolve) => {
+    child.once('login', () => {
+      resolve(undefined);
+      if (!isMaster) return;
+      wait.end();
+      for (const handle of [child, ...child.stdio]) (handle as Socket | null)?.unref();
+    });
+  });
+  const isTurnedAway = (): boolean => !isLoggedIn && isRefusedConnection(said);
   const lacksPassword = (): boolean => noPassword !== null;
   const isStuckInLogin = (): boolean => wait.isExpired && !isLoggedIn;
-  return { input, output: child.stdout, problem, lacksPassword, isStuckInLogin, wait, kill };
+  const login = { loggedIn, isTurnedAway, lacksPassword, isStuckInLogin };
+  return { input, output: child.stdout, problem, ...login, wait, kill };
 }
 
 /** Queues the bytes in pieces, so that each one that the machine takes counts as progress. */
@@ -227,6 +272,14 @@ export async function toEnd(
     shell.problem,
   ]);
   return { output, reason };
+}
+
+/** By a firewall, or by sshd's `MaxStartups`. A jump host may have refused a login before that. */
+function isRefusedConnection(said: string): boolean {
+  return (
+    /Connection refused|kex_exchange_identification: read: Connection reset/.test(said) &&
+    !/Permission denied|authentication failures|verification failed/.test(said)
+  );
 }
 
 function lastWords(said: string): string {

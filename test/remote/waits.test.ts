@@ -1,15 +1,16 @@
 /** Machines that hang, behind a stand-in for `ssh`. The tests move the clock of the waits. */
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { dirname, join, resolve } from 'node:path';
 
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 
 import { progressTable, type Progress } from '../../cli/migrate/text/progress-text.ts';
 import { Link, type LinkOptions } from '../../remote/link.ts';
 import { Logins } from '../../remote/logins.ts';
+import { otherMachine } from '../../remote/machine-scripts.ts';
 import { Machines } from '../../remote/machines.ts';
 import { startAsRoot, toEnd } from '../../remote/root-shell.ts';
 import { isPrompting } from '../../remote/ssh-prompt.ts';
@@ -126,6 +127,66 @@ test('a login that hangs in a ControlMaster is repeated without it', async () =>
   pass(shellSteps.login.limitSeconds);
   expect(await ended).toEqual({ output: 'alone\n', reason: null });
 });
+
+/** Notes each new connection, and runs `login` for it. */
+function sshShares(login = ''): () => string[] {
+  sshDoes(`case "$*" in
+    -G*) cat settings 2>/dev/null; exit ;;
+    -O*) exit 255 ;;
+    *ControlMaster=no*) ${asRoot}; [ -e elsewhere ] || exit 0
+      rm elsewhere; echo '${otherMachine}' >&2; exit 1 ;;
+    *ControlMaster=yes*) echo "$2" >>connections; ${login}
+      echo $mark-login >&2; exec cat ;;
+    *) echo theirs >>connections; ${asRoot} ;;
+  esac`);
+  return () => readFileSync(join(directory, 'connections'), 'utf8').trim().split('\n');
+}
+
+function sharedLogins(): { logins: Logins; run: () => Promise<string | null> } {
+  const logins = new Logins('m1', { ...options, shares: true });
+  logins.pauses = [0, 0];
+  onTestFinished(() => logins.disconnect());
+  return { logins, run: async () => (await logins.run('true', shellSteps.inspect)).reason };
+}
+
+test('scripts share a private connection, until it leads to another machine', async () => {
+  const connections = sshShares();
+  const { logins, run } = sharedLogins();
+  expect([await run(), await run(), await run()]).toEqual([null, null, null]);
+  expect(connections().map((socket) => statSync(dirname(socket)).mode & 0o777)).toEqual([0o700]);
+  writeFileSync(join(directory, 'elsewhere'), '');
+  expect(await run()).toBeNull();
+  await logins.disconnect();
+  expect(connections().map((socket) => existsSync(dirname(socket)))).toEqual([false, false]);
+});
+
+test.for([
+  ['controlmaster auto\ncontrolpath /m\ncontrolpersist 600\n', true],
+  ['controlmaster auto\ncontrolpath /m\ncontrolpersist no\n', false],
+] as const)('with %j, the user’s own master is used: %s', async ([settings, isUsed]) => {
+  const connections = sshShares();
+  writeFileSync(join(directory, 'settings'), settings);
+  await sharedLogins().run();
+  expect(connections()[0] === 'theirs').toBe(isUsed);
+});
+
+const closed = 'kex_exchange_identification: Connection closed by remote host';
+
+test.for([
+  [`ssh: connect to host jump port 22: Connection refused ${closed}`, 2, 3, true],
+  ['ssh: connect to host m1 port 22: Connection refused', 9, 3, false],
+  [`admin@jump: Permission denied (publickey). ${closed}`, 9, 1, false],
+  [closed, 9, 1, false],
+] as const)(
+  'after %j, up to %i times, it connects %i times',
+  async ([text, most, count, works]) => {
+    const connections = sshShares(
+      `[ $(wc -l <connections) -gt ${most} ] || { echo '${text}' >&2; exit 255; }`,
+    );
+    expect(await sharedLogins().run()).toBe(works ? null : text);
+    expect(connections()).toHaveLength(count);
+  },
+);
 
 test('a lost session returns through the ControlMaster if a new login is refused', async () => {
   const source = { log: 'wal:///raft', meta: 'wal:///raft', snapshot: 'wal:///raft' };
