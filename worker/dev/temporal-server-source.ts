@@ -50,10 +50,13 @@ export interface ResolveOptions {
   readonly install: boolean;
   /** Receives progress messages for people. */
   readonly log: Log;
+  /** How long a program may take to print its version. */
+  readonly versionSeconds?: number;
 }
 
-/** Printing the version takes milliseconds. A program that hangs for longer is not Temporal. */
-const versionTimeoutMs = 10_000;
+/** Printing the version takes milliseconds, once a busy machine has loaded the program's 100 MB. */
+const usualVersionSeconds = 120;
+const slowMs = 10_000;
 
 /**
  * The first usable server, in the order above.
@@ -79,7 +82,7 @@ export async function findTemporalBinary(
   const { env, install, log } = options;
   const tried: string[] = [];
   for (const { foundBy, path } of present(env)) {
-    const found = await probe(path, foundBy);
+    const found = await probe(path, foundBy, options);
     if (typeof found !== 'string') return found;
     tried.push(found);
     log(found);
@@ -104,11 +107,13 @@ async function installTemporal({
   const target = join(productCache(env), 'bin', 'temporal');
   const turn = await installationTurn(dirname(target), log);
   try {
-    const left = executable(target) ? await probe(target, 'installed by another process') : '';
+    const left = executable(target)
+      ? await probe(target, 'installed by another process', { log })
+      : '';
     if (typeof left !== 'string') return left;
     for (const installer of [downloadTemporal, condaInstallTemporal, goInstallTemporal]) {
       const problem = await installer({ target, env, log });
-      const found = problem ?? (await probe(target, `installed to ${target}`));
+      const found = problem ?? (await probe(target, `installed to ${target}`, { log }));
       if (typeof found !== 'string') return found;
       tried.push(found);
       log(found);
@@ -162,18 +167,31 @@ function executable(path: string): boolean {
   }
 }
 
-/** The program's server version, or a description of its problem. */
-async function probe(path: string, foundBy: string): Promise<ServerBinary | string> {
+/**
+ * The program's server version, or a description of its problem.
+ * @throws `temporal.no-server` if it is too slow, because another one would be no faster
+ */
+async function probe(
+  path: string,
+  foundBy: string,
+  { log, versionSeconds = usualVersionSeconds }: Pick<ResolveOptions, 'log' | 'versionSeconds'>,
+): Promise<ServerBinary | string> {
+  const slow = setTimeout(() => log(`still waiting for "${path} --version"`), slowMs);
   try {
-    const { stdout } = await runTool(path, ['--version'], {
-      timeout: versionTimeoutMs,
-    });
+    const { stdout } = await runTool(path, ['--version'], { timeout: versionSeconds * 1000 });
     const serverVersion = serverVersionOf(stdout);
     if (serverVersion === null) return `${path} (${foundBy}) printed "${stdout.trim()}"`;
     return { kind: 'binary', binary: path, serverVersion, foundBy };
   } catch (error) {
+    const { killed, code } = error as { killed?: boolean; code?: unknown };
+    if (killed === true && typeof code !== 'string') {
+      const tried = `${path} (${foundBy}) has not printed its version within ${versionSeconds} s; if this machine is busy, try again later, and otherwise remove that program`;
+      throw fail('temporal.no-server', { tried }, { cause: error });
+    }
     const reason = error instanceof Error ? error.message.split('\n')[0] : String(error);
     return `${path} (${foundBy}) does not run: ${reason}`;
+  } finally {
+    clearTimeout(slow);
   }
 }
 
