@@ -5,6 +5,7 @@ import { posix } from 'node:path';
 import type { ConfigFlags } from '../activities/server/server-config.ts';
 import { fail } from '../core/errors.ts';
 import { isName } from '../core/ids.ts';
+import { isLocalAddress, socketOf } from '../core/raft/api-address.ts';
 import {
   isAtLeast,
   knowsWal,
@@ -148,8 +149,9 @@ function memberUrls(
 
 /** A loopback address is right on every machine. Any other is replaced by the server's own. */
 function likeAsked(asked: string, { host }: FoundServer): string {
+  if (socketOf(asked) !== undefined) return asked;
   const url = new URL(asked);
-  if (!/^(localhost|127\.[\d.]+|\[::1\])$/.test(url.hostname)) url.hostname = host;
+  if (!isLocalAddress(asked)) url.hostname = host;
   return url.origin;
 }
 

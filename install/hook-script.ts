@@ -1,5 +1,6 @@
 /** The shell script with a server's four hooks and their checks. Operators read and edit it. */
 import type { ConfigFlags } from '../activities/server/server-config.ts';
+import { requestUrl, socketOf } from '../core/raft/api-address.ts';
 import { programs, programNames, type StoreSetting } from '../core/raft/programs.ts';
 import { quoted } from '../core/text/shell-word.ts';
 import type { ServerAccess } from '../schemas/agent-config.ts';
@@ -157,8 +158,9 @@ serves() {
 }
 
 function curl({ url, caFile, certFile, keyFile, serverName }: ServerAccess, path: string): string {
-  const target = new URL(`${url.replace(/\/+$/, '')}/v1/${path}`);
+  const target = requestUrl(url, path);
   const values = {
+    '--unix-socket': socketOf(url),
     '--cacert': caFile,
     '--cert': certFile,
     '--key': keyFile,

@@ -78,9 +78,12 @@ export const serverAccessSchema = z
   .strictObject({
     kind: z.enum(programNames),
     url: z
-      .url({ protocol: /^https?$/ })
+      .url({ protocol: /^(https?|unix)$/ })
       .regex(/^[^@?#]*$/, 'must have no user, password or query')
-      .describe("The address of this machine's server, without /v1. Not a load balancer."),
+      .refine((url) => /^(http|unix:\/\/\/.)/i.test(url), 'must name a socket as unix:///path')
+      .describe(
+        "The address of this machine's server, without /v1, or its socket as unix:///path. Not a load balancer.",
+      ),
     tokenFile: fileSchema.describe('A file with the token. It is read for each request.'),
     caFile: fileSchema.describe("The CA certificates that the server's certificate must match."),
     certFile: fileSchema.describe('A client certificate, if the server requires one.'),

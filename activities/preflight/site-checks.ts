@@ -97,7 +97,7 @@ export function settingCheck(site: Site): SiteCheck {
   return { name: 'setting kept', claim, override: 'reverted-setting', measure };
 }
 
-/** Builds the checks that query the server itself (SITE-5). */
+/** Builds the checks that query the server itself (SITE-5, SITE-12). */
 export function groupChecks(
   { config }: Pick<AgentContext, 'config'>,
   input: MigrationInput,
@@ -112,15 +112,25 @@ export function groupChecks(
     override: 'leaves-cluster',
     measure: () => server.rejoins(new ServerApi(access), manner),
   };
+  const { otherWork } = server;
+  const own = [rejoins];
+  if (otherWork !== undefined) {
+    own.push({
+      name: 'other work',
+      claim: 'the stop ends no other work of the server’s process',
+      override: 'drains-client',
+      measure: () => otherWork(new ServerApi(access), manner),
+    });
+  }
   // Vault's autopilot keeps at least three voters.
-  if (input.standalone !== null || hasVaultApi(access.kind)) return [rejoins];
+  if (input.standalone !== null || hasVaultApi(access.kind)) return own;
   const measure = async () => {
     const shrunken = shrunkenText(await server.adapter(access).view());
     if (shrunken !== null) throw new Obstacle(shrunken, 'bring the missing server back');
     return 'it has not';
   };
   const claim = 'the group has not shrunk below three servers';
-  return [rejoins, { name: 'group complete', claim, override: 'shrunken-group', measure }];
+  return [...own, { name: 'group complete', claim, override: 'shrunken-group', measure }];
 }
 
 async function dependentChecks(site: Site, terms: SiteTerms): Promise<SiteCheck[]> {

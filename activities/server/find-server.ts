@@ -34,6 +34,8 @@ export interface Server {
   readonly running: RunningProcess | null;
   /** The `stop` hook's command and script. */
   readonly stopHook: string;
+  /** The same of the `start` and `probe` hooks. */
+  readonly startHook?: string;
   /** What a `repoint` hook of `init` changes; null for any other hook. */
   readonly edited: { readonly path: string; readonly writesJson: boolean } | null;
 }
@@ -48,7 +50,7 @@ export const isSameFile = (a: Stats, b: Stats): boolean => a.dev === b.dev && a.
 
 export async function findServer(context: AgentContext, node: NodeOnStorage): Promise<Server> {
   const program = serverAccessOf(context.config, node.replica)?.kind ?? null;
-  const { stop, repoint } = hooksOf(context, node.replica);
+  const { stop, repoint, start, probe } = hooksOf(context, node.replica);
   const hasSystemd = existsSync('/run/systemd/system');
   if (stop === 'none' || (program === null && !hasSystemd)) {
     return { program: null, unit: null, running: null, stopHook: '', edited: null };
@@ -63,7 +65,10 @@ export async function findServer(context: AgentContext, node: NodeOnStorage): Pr
   }
   const running = pid === undefined ? null : await runningProcess(pid, unit);
   const script = repoint === 'none' ? '' : await withScripts(repoint.exec);
-  return { program, unit, running, stopHook, edited: editedBy(script) };
+  const startHook = await withScripts(
+    [start, probe].flatMap((one) => (one === 'none' ? [] : one.exec)),
+  );
+  return { program, unit, running, stopHook, startHook, edited: editedBy(script) };
 }
 
 /** An operator may have corrected the script, so it decides, whichever release has written it. */
@@ -139,7 +144,7 @@ async function pidIn(unit: Unit, program: ProgramName | null): Promise<number | 
   return main;
 }
 
-async function holderOf(
+export async function holderOf(
   context: AgentContext,
   { uris }: NodeOnStorage,
   program: ProgramName | null,

@@ -3,28 +3,22 @@ import { hasVaultApi } from '../../core/raft/programs.ts';
 import type { AgentContext } from '../agent-context.ts';
 import { serverAccessOf, serverPrograms } from '../members/adapters/registry.ts';
 import { ServerApi } from '../members/adapters/server-api.ts';
-import { Obstacle, uncheckable, unchecked, type Warning } from '../preflight/findings.ts';
-import { findServer, type Server } from './find-server.ts';
+import { Obstacle, uncheckable } from '../preflight/findings.ts';
+import { findServer, holderOf, type Server } from './find-server.ts';
 import { requireKeyPairs } from './key-pairs.ts';
 import { procText } from './processes.ts';
+import { requireFiles, type Started } from './required-files.ts';
 import { sealCheck } from './seal-check.ts';
-import { allPaths, changedSince, configAt, configOf, type ServerConfig } from './server-config.ts';
+import { configAt, configOf, type ServerConfig } from './server-config.ts';
 import { serverOutputFile } from './server-output.ts';
 import { unitOf } from './server-settings.ts';
 import { examineSetting, requireAccepted, requireLasting } from './setting-checks.ts';
 import type { Change, Dependent, NodeOnStorage, Site, SiteCheck, Sites } from './site.ts';
 import { selectedStore } from './store-setting.ts';
 import { clearStartLimit, startObstacle, startUnits, stoppedWith } from './systemd.ts';
-import {
-  definitions,
-  executableOf,
-  isReplaced,
-  passes,
-  stopManner,
-  unitFiles,
-  unmetRequirements,
-} from './unit-checks.ts';
-import { loadedFiles, requireValid } from './validator.ts';
+import { executableOf, isReplaced, passes, stopManner, unmetRequirements } from './unit-checks.ts';
+import { processesIn, requireOwnUnit } from './unit-processes.ts';
+import { requireValid } from './validator.ts';
 
 export function machineSites(context: AgentContext): Sites {
   return { find: (node) => find(context, node), startUnits };
@@ -48,7 +42,8 @@ async function find(context: AgentContext, node: NodeOnStorage): Promise<Site | 
     stopManner: { ...(await stopManner(server)), lacksJoin: lacksJoin(seen) },
     dependents: () => dependentsOf(server),
     checks: (change) => [
-      ...unitChecks(seen, change),
+      ...processChecks(context, node, server),
+      ...unitChecks({ ...seen, askVersion }, change),
       ...configChecks(seen, change),
       ...(hasVaultApi(access?.kind) ? [sealCheck({ access, config, running })] : []),
     ],
@@ -94,7 +89,7 @@ async function dependentsOf({ unit }: Server): Promise<Dependent[] | null> {
   return found.toSorted((a, b) => (a.name < b.name ? -1 : 1));
 }
 
-function unitChecks(seen: Seen, change: Change): SiteCheck[] {
+function unitChecks(seen: Started, change: Change): SiteCheck[] {
   const { running, executable } = seen;
   const files: SiteCheck = {
     name: 'required files',
@@ -115,79 +110,40 @@ function unitChecks(seen: Seen, change: Change): SiteCheck[] {
   return [files, { name: 'same executable', claim, override: 'replaced-executable', measure }];
 }
 
-async function requireFiles({
-  unit,
-  running,
-  config,
-  executable,
-}: Seen): Promise<string | Warning> {
-  const isConfined = unit !== null && unit.words('RootDirectory', 'RootImage').length > 0;
-  const read = [
-    ...(await configAt(unit === null ? [] : definitions(unit))).files,
-    ...(config?.files ?? []),
-  ];
-  const unseen = read.flatMap(({ path, text }) => (text === null && path !== '' ? path : []));
-  if (isConfined) unseen.push(`the root directory of ${unit.name}`);
-  const look: typeof passes = async (path, test) => {
-    const found = await passes(path, test);
-    // Any other value is optional, or not a path.
-    if (found === null && /^[/%]/.test(path)) unseen.push(path);
-    return found;
+function processChecks(context: AgentContext, node: NodeOnStorage, server: Server): SiteCheck[] {
+  const { program, unit, running } = server;
+  if (unit === null || !unit.isActive) return [];
+  const claim = 'the stop ends no other process';
+  const measure = async () => {
+    const processes = await processesIn(unit);
+    // Only its storage tells an unknown program from the unit's other processes.
+    const holder = program === null ? await holderOf(context, node, null) : undefined;
+    const serverPid = [holder, running?.pid].find((one) =>
+      processes.some(({ pid }) => pid === one),
+    );
+    if (serverPid === undefined)
+      return uncheckable(`whether ${claim}: the server’s process is not found in ${unit.name}`);
+    return requireOwnUnit({ unit, program, serverPid, processes });
   };
-  const missing = unit === null || isConfined ? [] : await unmetRequirements(unit, look);
-  const named = config && running ? [...allPaths(config), ...loadedFiles(config, running)] : [];
-  for (const path of named) {
-    // A unit may have private mounts, and a start may fill the runtime directories again.
-    if ((await passes(`/proc/${running?.pid}/root${path}`)) || (await look(path)) !== false)
-      continue;
-    (/^(\/var)?\/(run|dev)\//.test(path) ? unseen : missing).push(path);
-  }
-  if (missing.length > 0) {
-    throw new Obstacle(
-      `${unit?.name ?? 'the server'} would not start again, because it lacks ${missing.join(', ')}`,
-      'restore that',
-    );
-  }
-  if (running === null) {
-    return unchecked(
-      'whether the server would start: its process is not found',
-      'validate its configuration yourself',
-    );
-  }
-  const files = [
-    ...(unit === null ? [] : unitFiles(unit)),
-    ...(config?.files.map(({ path }) => path) ?? []),
-  ];
-  const lasting = files.filter(
-    (path) => path !== executable && !/^\/run\/(?!systemd\/system\/)/.test(path),
-  );
-  const changed = await changedSince([...new Set(lasting)], running.startedMs);
-  if (changed.length + unseen.length === 0) return 'none is missing or changed';
-  if (changed.length === 0)
-    return uncheckable(
-      `the files that a start requires: the agent cannot examine ${[...new Set(unseen)].join(', ')}`,
-    );
-  return {
-    warning: `${changed.join(', ')} changed since the server started, and the restart may apply that`,
-    remedy: 'review the change, or try a restart of one server first',
-  };
+  return [{ name: 'other processes', claim, override: 'process-manager', measure }];
 }
 
 function configChecks(seen: Seen, change: Change): SiteCheck[] {
   const { program, running, config } = seen;
-  if (program === null || running === null || config === null || config.paths.length === 0)
-    return [];
+  if (program === null || running === null || config === null) return [];
   const server = { ...seen, program, running, config };
   const valid: SiteCheck = {
     name: 'configuration valid',
     claim: 'the server accepts its configuration on disk',
     override: 'invalid-config',
     measure: async () => {
+      if (config.paths.length === 0)
+        return uncheckable('the server’s configuration: it is not found');
       const found = await requireValid(server);
       return (await requireKeyPairs(server)) ?? found;
     },
   };
-  if (change !== 'setting') return [valid];
+  if (change !== 'setting' || config.paths.length === 0) return [valid];
   return [
     valid,
     {

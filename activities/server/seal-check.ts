@@ -9,7 +9,7 @@ import { resolve } from 'node:path';
 
 import { messageOf } from '../../core/errors.ts';
 import { variableInUse, type Variables } from '../../core/raft/client-settings.ts';
-import { actualProgram } from '../../core/raft/programs.ts';
+import { actualProgram, isAtLeast, type Release } from '../../core/raft/programs.ts';
 import type { ServerAccess } from '../../schemas/agent-config.ts';
 import { callMember, StatusError } from '../members/adapters/http-call.ts';
 import { ServerApi } from '../members/adapters/server-api.ts';
@@ -18,7 +18,7 @@ import { isSealHealthy, unsealKeys } from '../members/adapters/vault-seal.ts';
 import { Obstacle, uncheckable, unchecked, type Warning } from '../preflight/findings.ts';
 import { statOf } from './find-server.ts';
 import { environmentOf } from './processes.ts';
-import { keyFilesOf, keySettings, sealsIn, type Seal } from './seal-stanzas.ts';
+import { keyFilesOf, keySettings, sealPlugins, sealsIn, type Seal } from './seal-stanzas.ts';
 import { changedSince, unreadText, type ServerConfig } from './server-config.ts';
 import type { SiteCheck } from './site.ts';
 import { passes } from './unit-checks.ts';
@@ -35,6 +35,8 @@ interface SealedServer {
 
 interface SeenServer extends SealedServer {
   readonly isOpenBao: boolean;
+  /** Since 2.7, OpenBao has only three seals of its own. */
+  readonly needsPlugins: boolean;
   readonly variables: Variables;
 }
 
@@ -56,10 +58,13 @@ const removal = 'remove the disabled seal from its configuration, if the seal mi
 export function sealCheck(server: SealedServer): SiteCheck {
   const measure = async (): Promise<string | Warning> => {
     const { access, running } = server;
-    const release = await vaultProgram.release(new ServerApi(access)).catch(() => ({}));
+    const release: Partial<Release> = await vaultProgram
+      .release(new ServerApi(access))
+      .catch(() => ({}));
     const isOpenBao = actualProgram(access.kind, release) === 'openbao';
+    const needsPlugins = isOpenBao && isAtLeast(release.version ?? [0, 0], [2, 7]);
     const variables = running === null ? {} : await environmentOf(running.pid);
-    return requireSeals({ ...server, isOpenBao, variables });
+    return requireSeals({ ...server, isOpenBao, needsPlugins, variables });
   };
   return { name: 'seal available', claim, override: 'unavailable-seal', measure };
 }
@@ -157,6 +162,10 @@ function nameOf({ isDisabled, type }: Seal): string {
 async function askSeal(seal: Seal, server: SeenServer): Promise<Answer> {
   if (seal.type === 'transit') return askTransit(seal, server);
   if (seal.type === 'static') return findKeys(seal, server);
+  const { config, needsPlugins } = server;
+  const isDeclared = seal.type === 'kmip' || sealPlugins(config?.files ?? []).includes(seal.type);
+  if (needsPlugins && !isDeclared && unreadText(config) === null)
+    return { is: 'unavailable', text: `${nameOf(seal)} has no stanza plugin "kms" "${seal.type}"` };
   return { is: 'untested', text: `the agent does not contact ${nameOf(seal)}` };
 }
 

@@ -2,9 +2,11 @@
 import { lstat, readdir, readFile, stat } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
 
+import { variableInUse, type Variables } from '../../core/raft/client-settings.ts';
 import type { ProgramName } from '../../core/raft/programs.ts';
-import { serverProcesses } from '../../core/raft/server-processes.ts';
+import { runsOpenBao, serverProcesses } from '../../core/raft/server-processes.ts';
 import type { RunningProcess } from './find-server.ts';
+import { environmentOf } from './processes.ts';
 import { flagsOf } from './server-settings.ts';
 
 export interface ConfigFile {
@@ -13,7 +15,7 @@ export interface ConfigFile {
   readonly text: string | null;
 }
 
-/** What only the server's command line tells. */
+/** What only the server's process tells. */
 export interface ConfigFlags {
   /** Its files and directories. */
   readonly paths: readonly string[];
@@ -26,14 +28,23 @@ export interface ServerConfig extends ConfigFlags {
   readonly files: readonly ConfigFile[];
 }
 
-export function configOf(
+/** @param variables by default, those of the process */
+export async function configOf(
   program: ProgramName,
-  { argv, cwd }: Pick<RunningProcess, 'argv' | 'cwd'>,
+  { argv, cwd, pid }: Pick<RunningProcess, 'argv' | 'cwd'> & { readonly pid?: number },
+  variables?: Variables,
 ): Promise<ServerConfig> {
   const flags = flagsOf(argv);
-  const paths = flags.flatMap(([name, path]) =>
-    serverProcesses[program].configFlags.includes(name) ? resolve(cwd, path) : [],
+  const named = flags.flatMap(([name, path]) =>
+    serverProcesses[program].configFlags.includes(name) ? path : [],
   );
+  if (runsOpenBao(program, argv)) {
+    const all = variables ?? (pid === undefined ? {} : await environmentOf(pid));
+    // Its flags add to this list.
+    const list = all[variableInUse('BAO_CONFIG_PATH', all)] ?? '';
+    named.unshift(...list.split(',').flatMap((path) => path.trim() || []));
+  }
+  const paths = named.map((path) => resolve(cwd, path));
   return configAt(paths, new Map(flags).get('-config-format'));
 }
 

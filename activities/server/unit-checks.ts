@@ -51,6 +51,27 @@ export function unitFiles(unit: Unit): string[] {
   return [...definitions(unit), ...environment, ...programs];
 }
 
+/** The variables that the unit would give its next start. */
+export async function unitVariables(unit: Unit): Promise<Record<string, string>> {
+  const lines = unit.words('Environment');
+  for (const text of unit.values('EnvironmentFiles'))
+    lines.push(
+      ...(await readFile(text.replace(/ \(\S+\)$/, ''), 'utf8').catch(() => '')).split('\n'),
+    );
+  return Object.fromEntries(
+    lines.flatMap((line) => {
+      const [, name, , value = ''] = /^\s*(\w+)=(["']?)(.*)\2\s*$/.exec(line) ?? [];
+      return name === undefined ? [] : [[name, value]];
+    }),
+  );
+}
+
+/** Whether the unit sees files at other paths than the machine does, or with other rights. */
+export function hasOwnMounts(unit: Unit | null | undefined): boolean {
+  const mounts = ['BindPaths', 'BindReadOnlyPaths', 'TemporaryFileSystem', 'MountImages'];
+  return unit?.value('DynamicUser') === 'yes' || (unit?.words(...mounts) ?? []).length > 0;
+}
+
 /**
  * The settings of the unit that would keep it from starting, each with its path.
  * @param look tests each path
@@ -139,15 +160,26 @@ export async function isReplaced(
 export async function stopManner({
   unit,
   stopHook,
-}: Pick<Server, 'unit' | 'stopHook'>): Promise<StopManner> {
+  startHook = '',
+}: Pick<Server, 'unit' | 'stopHook' | 'startHook'>): Promise<StopManner> {
   const ofUnit = await commandsText(unit, 'ExecStop', 'ExecStopPost');
   // Only the word is reported, because a command line may hold a token.
   const leaving =
     /(?:(?:consul|\$\{?\w+\}?)["']? +|\/agent\/)(leave)\b|\b(force-leave|remove-peer)\b/;
-  const [command = null] = [
+  const stops = [
     [ofUnit, `the ExecStop of ${unit?.name}`],
     [stopHook, 'the stop hook'],
-  ].flatMap(([text = '', by]) => {
+  ];
+  const [, drainer] =
+    stops.find(([text = '']) => /node[ -]drain\b[^\n;&|]*-enable/.test(text)) ?? [];
+  const undoing = /node[ -](drain\b[^\n;&|]*-disable|eligibility\b[^\n;&|]*-enable)/;
+  const drain = {
+    ...(drainer !== undefined && { drainedBy: `${drainer} runs "node drain"` }),
+    ...(undoing.test(`${await commandsText(unit, 'ExecStart', 'ExecStartPost')}\n${startHook}`) && {
+      undoesDrain: true,
+    }),
+  };
+  const [command = null] = stops.flatMap(([text = '', by]) => {
     const [, leave, word = leave] = leaving.exec(text) ?? [];
     return word === undefined ? [] : `${by} runs "${word}"`;
   });
@@ -155,5 +187,5 @@ export async function stopManner({
   const used = [unit?.value('KillSignal'), ...sent.map(([, signal = 'TERM']) => signal)];
   const isSent = (name: 'INT' | 'TERM') =>
     unit === null || used.includes(name) || used.includes(String(constants.signals[`SIG${name}`]));
-  return { command, interrupts: isSent('INT'), terminates: isSent('TERM') };
+  return { command, interrupts: isSent('INT'), terminates: isSent('TERM'), ...drain };
 }

@@ -5,7 +5,7 @@
  */
 import { chmod, chown, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 
 import { z } from 'zod';
 
@@ -13,12 +13,15 @@ import type { ProgramName } from '../../core/raft/programs.ts';
 import { runCommand } from '../../storage/os/run-command.ts';
 import { commandEnvironment } from '../hooks/command-environment.ts';
 import { Obstacle, uncheckable, unchecked, type Warning } from '../preflight/findings.ts';
-import type { RunningProcess } from './find-server.ts';
+import { isSameFile, statOf, type RunningProcess } from './find-server.ts';
 import { environmentOf, procText } from './processes.ts';
 import { keyFilesOf, sealsIn } from './seal-stanzas.ts';
 import { allPaths, changedSince, unreadText, type ServerConfig } from './server-config.ts';
 import { keepOutput } from './server-output.ts';
-import { blocksOf, faultyLine, flagsOf } from './server-settings.ts';
+import { faultyLine, flagsOf } from './server-settings.ts';
+import { startFiles, type StartFile } from './start-files.ts';
+import type { Unit } from './systemd.ts';
+import { hasOwnMounts } from './unit-checks.ts';
 
 export interface Validated {
   readonly program: ProgramName;
@@ -26,6 +29,7 @@ export interface Validated {
   readonly config: ServerConfig;
   readonly executable: string | null;
   readonly outputFile: string;
+  readonly unit?: Unit | null;
 }
 
 interface Validator {
@@ -87,31 +91,28 @@ const resultSchema = z.object({
   output: z.string(),
 });
 
-/** The certificates, keys and licenses that the server loads when it starts. */
-export function loadedFiles({ files }: ServerConfig, { cwd }: RunningProcess): string[] {
-  const loaded =
-    /^(listener\/tcp\/tls_|tls\/(\w+\/)?)?(cert|key|ca|client_ca)_file$|^(server\/)?license_path$/;
-  const isUnused = ([name, value]: readonly [string, string]) =>
-    (name.endsWith('/tls_disable') && /^(1|t|true)$/i.test(value)) ||
-    (name === 'tls/rpc' && value === 'false');
-  const settings = files
-    .flatMap(({ text }) => blocksOf(text ?? ''))
-    .filter((block) => !block.some(isUnused))
-    .flat()
-    .filter(([name]) => loaded.test(name));
-  // Listeners add up. Any other setting replaces an earlier one.
-  const last = new Map(
-    settings.map(([name, path], i) => [name.startsWith('listener') ? i : name, path]),
-  );
-  return [...new Set(last.values())].filter(Boolean).map((path) => resolve(cwd, path));
+/** The certificates, keys and other files that the server must read when it starts. */
+export function loadedFiles(
+  { files }: ServerConfig,
+  running: RunningProcess,
+  program?: ProgramName,
+): string[] {
+  const named = startFiles({ ...running, program, files });
+  return [...new Set(named.flatMap((one) => (isRead(one) ? one.path : [])))];
 }
+
+/** The server only enters the directories of volumes and plug-ins. */
+const isRead = ({ isRequired, isParent, setting }: StartFile): boolean =>
+  isRequired && isParent !== true && !/^(plugin|client\/)/.test(setting);
 
 /** @throws Obstacle, which names files and quotes none of their text */
 export async function requireValid(given: Validated): Promise<string | Warning> {
   const { program, running, config, executable, outputFile } = given;
   const keys = sealsIn(config.files).flatMap((seal) => keyFilesOf(seal, running.cwd));
-  const paths = [...allPaths(config), ...loadedFiles(config, running), ...keys];
-  const { denied, code, output, isOwnUser } = await validate(given, paths);
+  const paths = [...allPaths(config), ...loadedFiles(config, running, program), ...keys];
+  const isConfined = hasOwnMounts(given.unit);
+  const root = isConfined ? await rootToEnter(given) : '';
+  const { denied, code, output, isOwnUser } = await validate(given, { paths, root });
   const validator = validators[program];
   const command = `"${program} ${validator?.words.join(' ')}"`;
   // Nomad before 1.2 has no validator, and prints its usage.
@@ -140,6 +141,10 @@ export async function requireValid(given: Validated): Promise<string | Warning> 
       ? `${command} accepts it`
       : unchecked(`${claim}: ${command} cannot be run`, 'validate it yourself');
   }
+  if (isConfined && root === '' && syntaxProblems(config).length === 0) {
+    const why = 'the agent cannot validate it with the mounts of its unit';
+    return unchecked(`${claim}: ${why}, and without them ${problem}`, 'validate it yourself');
+  }
   // The server has started with these very files, so the check lacks something that it has.
   if (changed.length === 0 || (denied.length > 0 && !isOwnUser)) {
     return unchecked(`${claim}: ${problem}`, 'make sure that the server would start');
@@ -164,7 +169,38 @@ function syntaxProblems({ files }: ServerConfig): string[] {
   });
 }
 
-async function validate(given: Validated, paths: readonly string[]) {
+/**
+ * The server's root directory, if the validator can run with the server's mounts; otherwise empty.
+ * A file that is mounted by itself keeps its old text there after it has been replaced.
+ */
+async function rootToEnter({ running: { pid }, config }: Validated): Promise<string> {
+  const root = `/proc/${pid}/root`;
+  for (const { path } of config.files) if (!(await isShared(root, path))) return '';
+  return runCommand({
+    exec: [...nodeFor(pid, root), '-v'],
+    env: commandEnvironment({}),
+    timeoutMs,
+  }).then(
+    () => root,
+    () => '',
+  );
+}
+
+async function isShared(root: string, path: string): Promise<boolean> {
+  const [inside, outside] = [await statOf(root + path), await statOf(path)];
+  return inside !== null && outside !== null && isSameFile(inside, outside);
+}
+
+/** The unit may hide Node's own path. */
+function nodeFor(pid: number, root: string): string[] {
+  if (root === '') return [process.execPath];
+  return ['nsenter', '--target', String(pid), '--mount', '--', `/proc/${process.pid}/exe`];
+}
+
+async function validate(
+  given: Validated,
+  { paths, root }: { readonly paths: readonly string[]; readonly root: string },
+) {
   const { pid, cwd } = given.running;
   const status = await procText(pid, 'status');
   const ids = (name: string) =>
@@ -172,13 +208,16 @@ async function validate(given: Validated, paths: readonly string[]) {
   const [[uid], [gid]] = [ids('Uid'), ids('Gid')];
   if (uid === undefined || gid === undefined) throw new Error('the server has just exited');
   const { NOTIFY_SOCKET: _ofUnit, ...env } = await environmentOf(pid);
-  const directory = await mkdtemp(join(tmpdir(), 'quorumshift-flags-'));
+  const parent = (await isShared(root, tmpdir())) ? tmpdir() : `${root}/tmp`;
+  const directory = await mkdtemp(join(parent, 'quorumshift-flags-'));
   try {
     await chmod(directory, 0o711);
-    const exec = await validatorCommand(given, { directory, uid });
+    const exec = (await validatorCommand(given, { directory, uid }))?.map((word) =>
+      word.startsWith(`${root}/`) ? word.slice(root.length) : word,
+    );
     const printed = await runCommand({
-      exec: [process.execPath, '-e', asServer],
-      env: {},
+      exec: [...nodeFor(pid, root), '-e', asServer],
+      env: commandEnvironment({}),
       input: JSON.stringify({
         uid,
         gid,

@@ -4,6 +4,7 @@ import { readFile } from 'node:fs/promises';
 import { isName } from '../../core/ids.ts';
 import { fail, messageOf } from '../../core/errors.ts';
 import type { Override } from '../../core/migration/overrides.ts';
+import { isLocalAddress } from '../../core/raft/api-address.ts';
 import type { LogStore, ProgramName } from '../../core/raft/programs.ts';
 import { overrideNames, secretNames, type Overrides, type Secrets } from '../../remote/contract.ts';
 import type { Destination } from '../../remote/root-shell.ts';
@@ -75,7 +76,7 @@ export function requireOneEach(options: PerMachine): void {
 /** @throws `usage.invalid` if one server would answer for another, which may be stopped */
 export function requireOwnUrls(urls: readonly string[]): void {
   const shared = urls
-    .filter((url) => !/^(localhost|127\.[\d.]+|\[::1\])$/.test(new URL(url).hostname))
+    .filter((url) => !isLocalAddress(url))
     .find((url, i, all) => all.indexOf(url) < i);
   if (shared === undefined) return;
   throw usage(

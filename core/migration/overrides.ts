@@ -18,6 +18,8 @@ export const standingNames = [
   'low-space',
   'stop-leader',
   'trim-source',
+  'process-manager',
+  'drains-client',
 ] as const;
 
 /** Each answers one situation that the operator has seen, and is used up by it (OPS-10). */

@@ -5,7 +5,7 @@ import type { ProgramName } from './programs.ts';
 type Settings = ReadonlyMap<string, string>;
 
 export interface Listener {
-  /** As configured, so it may be empty, a wildcard or a template. */
+  /** As configured, so it may be empty, a wildcard, a template, or several with `unix://` paths. */
   readonly host: string;
   readonly port: number;
   readonly tls?: { readonly caFile: string; readonly certFile: string };
@@ -55,6 +55,14 @@ export const serverProcesses: Readonly<Record<ProgramName, ServerProcess>> = {
   openbao: vaultProcess(/^(bao|openbao)/, 'BAO_RAFT_NODE_ID'),
 };
 
+/** A cluster that is declared as Vault's may run OpenBao. */
+export function runsOpenBao(program: ProgramName | undefined, argv: readonly string[]): boolean {
+  const name = argv[0]?.split('/').at(-1) ?? '';
+  return (
+    program === 'openbao' || (program === 'vault' && serverProcesses.openbao.executable.test(name))
+  );
+}
+
 function vaultProcess(executable: RegExp, idVariable: string): ServerProcess {
   const storages = ['ha_storage', 'ha_backend', 'storage', 'backend'];
   return {
@@ -62,6 +70,8 @@ function vaultProcess(executable: RegExp, idVariable: string): ServerProcess {
     configFlags: ['-config'],
     listeners: (_settings, blocks) =>
       blocks.flatMap((block) => {
+        const socket = first(block, 'listener/unix/address');
+        if (socket !== '') return { host: `unix://${socket}`, port: 0 };
         const get = (key: string) => first(block, `listener/tcp/${key}`);
         const [, host = '', port = 8200] = /^(.*):(\d+)$/.exec(get('address')) ?? [];
         const tls = { caFile: get('tls_client_ca_file'), certFile: get('tls_cert_file') };

@@ -3,7 +3,7 @@
  * log that it has open, its unit, and the configuration on its command line.
  */
 import { readFile, readlink } from 'node:fs/promises';
-import { basename, join, resolve } from 'node:path';
+import { basename, join } from 'node:path';
 
 import { serverPrograms } from '../../activities/members/adapters/registry.ts';
 import { runningProcess } from '../../activities/server/find-server.ts';
@@ -13,11 +13,16 @@ import {
   processes,
   procText,
 } from '../../activities/server/processes.ts';
-import { configAt } from '../../activities/server/server-config.ts';
+import { configAt, configOf } from '../../activities/server/server-config.ts';
 import { blocksOf, flagsOf, unitOf } from '../../activities/server/server-settings.ts';
 import { pathToEdit, settingProblem } from '../../activities/server/setting-checks.ts';
 import { variableInUse } from '../../core/raft/client-settings.ts';
-import { actualProgram, hasVaultApi, programs } from '../../core/raft/programs.ts';
+import {
+  actualProgram,
+  hasVaultApi,
+  programs,
+  type ProgramName,
+} from '../../core/raft/programs.ts';
 import { serverProcesses } from '../../core/raft/server-processes.ts';
 import type { Discovered, Question, Secrets } from '../contract.ts';
 import { storeAt } from '../../install/detect-store.ts';
@@ -35,14 +40,11 @@ export async function discover(
 ): Promise<Discovered> {
   const { program } = given;
   const { pid, argv, unit, raftDir } = await serverProcess(given);
-  const { configFlags, listeners } = serverProcesses[program];
+  const { listeners } = serverProcesses[program];
   const cwd = await readlink(`/proc/${pid}/cwd`);
   const flags = flagsOf(argv);
-  const named = flags.flatMap(([name, path]) =>
-    configFlags.includes(name) ? resolve(cwd, path) : [],
-  );
+  const { paths: named, format } = await configOf(program, { pid, argv, cwd });
   const paths = named.length > 0 ? named : [given.serverConfig ?? programs[program].serverConfig];
-  const format = new Map(flags).get('-config-format');
   const config = await configAt(paths, format);
   const variables = await environmentOf(pid);
   const environment = Object.entries(variables);
@@ -51,6 +53,7 @@ export async function discover(
 
   const serverConfig = given.serverConfig ?? (await pathToEdit(program, config));
   const from = storeAt(raftDir);
+  if (from === undefined && (await isInContainer(pid))) throw new Error(containerText(program));
   if (from === undefined || serverConfig === undefined)
     throw new Error(`${raftDir} has no Raft log; name its directory with --raft-dir`);
 
@@ -107,16 +110,15 @@ export async function serverProcess(given: Question) {
         ? serverProcesses[given.program].executable.test(basename(argv[0] ?? ''))
         : unit === given.unit.replace(/\.service$/, '');
     if (!isMeant || unit === undefined) continue;
-    const logs = (await openPaths(pid)).map((path) =>
-      /^(.+)\/(raft|wal\/wal-meta)\.db$/.exec(path),
-    );
-    const raftDir = logs.find(Boolean)?.[1];
+    const raftDir = await openRaftDir(pid);
     if (raftDir !== undefined) found.push({ pid, argv, unit, raftDir: given.raftDir ?? raftDir });
     else withoutLog.push(pid);
   }
   const [server, other] = found;
   if (server === undefined) {
-    const elsewhere = hasVaultApi(given.program) ? await otherStorageText(withoutLog, title) : null;
+    const elsewhere =
+      (hasVaultApi(given.program) ? await otherStorageText(withoutLog, title) : null) ??
+      (await otherServerText(given));
     if (elsewhere !== null) throw new Error(elsewhere);
     const where = given.unit === undefined ? 'a systemd unit' : `the unit ${given.unit}`;
     throw new Error(
@@ -125,4 +127,35 @@ export async function serverProcess(given: Question) {
   }
   if (other === undefined) return server;
   throw new Error(`${server.unit} and ${other.unit} both run ${title}; choose one with --unit`);
+}
+
+async function openRaftDir(pid: number): Promise<string | undefined> {
+  const logs = (await openPaths(pid)).map((path) => /^(.+)\/(raft|wal\/wal-meta)\.db$/.exec(path));
+  return logs.find(Boolean)?.[1];
+}
+
+const withHooks = 'use --inventory with hooks that stop and start it (docs/integrate/hooks.md)';
+
+function containerText(program: ProgramName): string {
+  return `${programs[program].title} runs in a container, whose files and unit cannot be found from its process; ${withHooks}`;
+}
+
+/** It has another root directory. */
+async function isInContainer(pid: number): Promise<boolean> {
+  return (await runningProcess(pid)) === null && (await procText(pid, 'cmdline')) !== '';
+}
+
+/** Explains a server that runs, but not in the unit that was looked in; null if there is none. */
+async function otherServerText({ program, unit: named }: Question): Promise<string | null> {
+  const { title } = programs[program];
+  for (const { pid, argv } of await processes()) {
+    const runs = serverProcesses[program].executable.test(basename(argv[0] ?? ''));
+    if (!runs || (await openRaftDir(pid)) === undefined) continue;
+    if (await isInContainer(pid)) return containerText(program);
+    const unit = unitOf(await procText(pid, 'cgroup'));
+    return unit === undefined
+      ? `${title} runs outside the system’s units; ${withHooks}`
+      : `no ${title} server with Raft storage runs in the unit ${named}, but one runs in ${unit}; start it, or correct --unit`;
+  }
+  return null;
 }

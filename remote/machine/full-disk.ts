@@ -5,6 +5,7 @@ import { networkInterfaces } from 'node:os';
 import { dirname, resolve } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 
+import { unitVariables } from '../../activities/server/unit-checks.ts';
 import { configOf } from '../../activities/server/server-config.ts';
 import { blocksOf, flagsOf } from '../../activities/server/server-settings.ts';
 import { readUnits, startUnits, type Unit } from '../../activities/server/systemd.ts';
@@ -120,7 +121,7 @@ async function installedServer(
 async function configuredRaftDir(program: ProgramName, unit: Unit): Promise<string> {
   const argv = unit.commands('ExecStart').flatMap(({ line }) => line.split(' '));
   const cwd = /\/.*/.exec(unit.value('WorkingDirectory'))?.[0] ?? '/';
-  const config = await configOf(program, { argv, cwd });
+  const config = await configOf(program, { argv, cwd }, await unitVariables(unit));
   const inFiles = config.files.flatMap(({ text }) => blocksOf(text ?? '').flat());
   const values = new Map([...inFiles, ...flagsOf(argv)]);
   const { settings, raft } = dataDirectories[program];

@@ -36,9 +36,13 @@ export async function keptCopies(
   return [...new Set(found)].filter((path) => !/\.(json|lock)$/.test(path)).toSorted();
 }
 
-/** The tags under which a migration parks a copy, and the names by which it deletes one. */
-const copyName =
-  /\.quorumshift-(retired-[\w-]+|[\w-]+-(source|target|(target|again)-\d+_\d+_\d+|(reversal|found)-\d+_\d+))(\.trash-[\w-]+)?$/;
+/** The tags of the copies that single attempts of a step make. */
+const attemptTags = String.raw`(target|again)-\d+_\d+_\d+|(reversal|found)-\d+_\d+`;
+
+/** The names under which a migration parks, retires or deletes a copy. */
+const copyName = new RegExp(
+  String.raw`\.quorumshift-(retired-[\w-]+|[\w-]+-(source|target|${attemptTags}))(\.trash-[\w-]+)?$`,
+);
 
 /**
  * Measures the copies beside these paths of one replica, and judges them without its record.

@@ -132,7 +132,7 @@ async function filesBehind(paths: readonly string[]): Promise<Set<string>> {
   return found;
 }
 
-/** The files that servers have open. A server keeps its log through a rename, or a private mount. */
+/** The files that servers have open, even after a rename or through a private mount. */
 async function serversFiles(): Promise<Set<string>> {
   const found = new Set<string>();
   for (const { pid, argv } of await processes()) {

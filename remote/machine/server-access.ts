@@ -11,8 +11,9 @@ import { networkInterfaces } from 'node:os';
 import { resolve } from 'node:path';
 
 import { lacksLeader, refusalOf } from '../../activities/members/adapters/http-call.ts';
-import { openPaths } from '../../activities/server/processes.ts';
+import { openPaths, procText } from '../../activities/server/processes.ts';
 import { fail, messageOf } from '../../core/errors.ts';
+import { socketOf } from '../../core/raft/api-address.ts';
 import { clientSettings } from '../../core/raft/client-settings.ts';
 import type { Listener } from '../../core/raft/server-processes.ts';
 import { serverAccessSchema } from '../../schemas/agent-config.ts';
@@ -96,7 +97,7 @@ function obstacleAmong(
   }
   if (refusals.includes(null)) return messageOf(failures[refusals.indexOf(null)]);
   if (failures.length > 0) return `${messageOf(failures[0])}; check --ca-file and --server-name`;
-  return 'the server listens on no TCP port that its configuration names for the API; give the address with --url';
+  return 'the server listens on no port or socket that its configuration names for the API; give the address with --url';
 }
 
 const isHttps = (url: string): boolean => /^https:/i.test(url);
@@ -110,7 +111,21 @@ async function waysTo(given: Question, server: ListeningServer): Promise<Way[]> 
     const own = (await ownHosts(server.pid, listener)).map((host) => `${scheme}://${host}:${port}`);
     ways.push(...(await verified(url === undefined ? own : [url], { given, server, tls })));
   }
-  return ways.length === 0 && url !== undefined ? verified([url], { given, server }) : ways;
+  if (url === undefined) return [...ways, ...(await ownSockets(server))];
+  return ways.length === 0 ? verified([url], { given, server }) : ways;
+}
+
+/** The Unix sockets of its API that this process has bound. */
+async function ownSockets({ pid, cwd, listeners }: ListeningServer): Promise<Way[]> {
+  const links = await openPaths(pid);
+  const bound = [...(await procText(pid, 'net/unix')).matchAll(/^(?:\S+ +){6}(\d+) (.+)$/gm)]
+    .filter(([, inode]) => links.includes(`socket:[${inode}]`))
+    .map(([, , path]) => path);
+  return listeners
+    .flatMap(({ host, tls }) => (tls === undefined ? host.split(/\s+(?=\S+:\/\/|[\d[{])/) : []))
+    .flatMap((address) => socketOf(address) ?? [])
+    .filter((path) => bound.includes(path))
+    .map((path) => ({ url: `unix://${resolve(cwd, path)}` }));
 }
 
 /** The addresses at which a connection to the listener's port reaches this process. */

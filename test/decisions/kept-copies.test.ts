@@ -1,4 +1,4 @@
-/** Whether `inspect` and `migrate` print the command that deletes kept copies, and what it deletes. */
+/** Whether the command that deletes kept copies is printed, and what it deletes. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync } from 'node:fs';

@@ -303,6 +303,10 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/machines/openbao.test.ts':
     'Needs a bao, which no package source has. activities/members/openbao has its recorded answers',
   'e2e/machines/production.test.ts': 'Deploys by hand what e2e/machines/enroll installs',
+  'e2e/machines/shared-machines.test.ts':
+    'Boots six machines, and installs packages. activities/preflight/ and remote/ have the rules',
+  'e2e/hashicorp/start-files.test.ts':
+    'Starts some sixty real servers. activities/preflight/start-files has the same cases',
   'e2e/machines/sites.test.ts':
     'activities/preflight/ and simulation/availability have the checks of a site',
   'e2e/replica/adopt.test.ts':

@@ -11,6 +11,7 @@ import type { ServerAccess } from '../../../schemas/agent-config.ts';
 import { Obstacle, type Warning } from '../../preflight/findings.ts';
 import { StatusError } from './http-call.ts';
 import { CannotTransfer, type MemberAdapter } from './member-adapter.ts';
+import { consulWork, nomadWork } from './machine-work.ts';
 import { checkView } from './parse-view.ts';
 import { withPeerHealth } from './peer-health.ts';
 import { ServerApi } from './server-api.ts';
@@ -184,6 +185,7 @@ export function consulNomadProgram(program: Program): ServerProgram {
     cluster: (api, isEnrolling) => clusterOf(program, api, isEnrolling),
     release: async (api) => ({ version: versionOf((await api.get('agent/self', self)).version) }),
     rejoins: (api, manner) => rejoins(program, api, manner),
+    otherWork: program === 'nomad' ? nomadWork : consulWork,
     mayTransfer,
   };
 }

@@ -10,6 +10,8 @@ const shownCharacters = 300;
 export interface Call {
   readonly method: 'GET' | 'POST' | 'PUT';
   readonly url: URL;
+  /** A Unix socket to connect to, instead of the URL's host. */
+  readonly socketPath?: string | undefined;
   /** The request's body. */
   readonly json?: object;
   /** Another status whose body is returned. */
@@ -77,14 +79,14 @@ export async function callMember(call: Call): Promise<string> {
  * belong to a process that has exited.
  */
 function answerOf(call: Call, signal: AbortSignal): Promise<IncomingMessage> {
-  const { method, url, json, tls, secret } = call;
+  const { method, url, json, tls, secret, socketPath } = call;
   const request = url.protocol === 'https:' ? requestHttps : requestHttp;
   return new Promise((resolve, reject) => {
     const headers = {
       ...(json && { 'content-type': 'application/json' }),
       ...(secret && { [secret.header]: secret.value }),
     };
-    request(url, { ...tls, method, headers, agent: false, signal }, resolve)
+    request(url, { ...tls, socketPath, method, headers, agent: false, signal }, resolve)
       .on('error', reject)
       .end(json && JSON.stringify(json));
   });

@@ -10,6 +10,7 @@ import { readFile } from 'node:fs/promises';
 import type { z } from 'zod';
 
 import { messageOf } from '../../../core/errors.ts';
+import { requestUrl, socketOf } from '../../../core/raft/api-address.ts';
 import { programs, type ProgramName } from '../../../core/raft/programs.ts';
 import type { ServerAccess } from '../../../schemas/agent-config.ts';
 import { credentialIn, type CredentialKind } from '../../../schemas/parsing/credential-text.ts';
@@ -65,7 +66,8 @@ export class ServerApi {
     try {
       return await callMember({
         ...call,
-        url: new URL(`${url.replace(/\/+$/, '')}/v1/${path}`),
+        url: requestUrl(url, path),
+        socketPath: socketOf(url),
         timeoutMs: timeoutSeconds * 1000,
         signal: this.#signal,
         tls,

@@ -34,6 +34,10 @@ export interface StopManner {
   readonly terminates: boolean;
   /** Its files no longer name a server to join, whatever it was started with. */
   readonly lacksJoin?: boolean;
+  /** Describes a command of the stop that drains a Nomad client. */
+  readonly drainedBy?: string;
+  /** A command of the start makes that client eligible again. */
+  readonly undoesDrain?: boolean;
 }
 
 /** The questions change nothing. An `Obstacle` means "no", and any other error "unknown". */
@@ -43,6 +47,8 @@ export interface ServerProgram {
   release(api: ServerApi): Promise<Release>;
   /** Whether the server is a member again after a stop and a start. */
   rejoins(api: ServerApi, manner?: StopManner): Promise<string | Warning>;
+  /** What the stop does to the process's other work. Absent if it has none. */
+  readonly otherWork?: (api: ServerApi, manner?: StopManner) => Promise<string | Warning>;
   /** Whether the token may transfer the leadership. */
   mayTransfer(api: ServerApi): Promise<void>;
 }

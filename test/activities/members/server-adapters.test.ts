@@ -12,18 +12,23 @@ import { consul, nomad, standIn, vault, type Answers } from './stand-in-server.t
 
 const token = 'the-secret';
 
-async function adapterOf(kind: string, answers: Answers) {
+async function adapterOf(kind: string, answers: Answers, socket?: string) {
   const directory = await mkdtemp(join(tmpdir(), 'members-'));
   onTestFinished(() => rm(directory, { recursive: true }));
   const tokenFile = join(directory, 'token');
   await writeFile(tokenFile, `${token}\n`);
-  const { url, requests } = await standIn(answers);
+  const { url, requests } = await standIn(answers, socket && join(directory, socket));
   const clusters = { kv: { adapter: { kind, url, tokenFile } } };
   const config = agentConfigSchema.parse({ host: 'h', roots: ['/data'], clusters });
   const adapter = configuredAdapters(config)({ cluster: 'kv', member: 'n1' });
   if (adapter?.transferLeadership == null) throw new Error('no adapter');
   return { view: adapter.view, transfer: adapter.transferLeadership, requests, tokenFile };
 }
+
+test('a server is asked through its Unix socket', async () => {
+  const { view } = await adapterOf('consul', consul('1.20.1'), 'api');
+  expect(await view()).toMatchObject({ raftId: 'id-2' });
+});
 
 test.for([
   ['consul', consul('1.20.1'), 'POST', 'operator/raft/transfer-leader'],

@@ -11,7 +11,10 @@ import { onTestFinished } from 'vitest';
 export type Answers = Readonly<Record<string, object | readonly [status: number, text: string]>>;
 
 /** Call it in a test. `requests` gets the method, URL and token of each. */
-export async function standIn(answers: Answers): Promise<{ url: string; requests: string[] }> {
+export async function standIn(
+  answers: Answers,
+  socket?: string,
+): Promise<{ url: string; requests: string[] }> {
   const requests: string[] = [];
   const server = createServer(({ method, url = '', headers }, response) => {
     const tokens = Object.entries(headers).filter(([name]) => name.endsWith('-token'));
@@ -19,9 +22,10 @@ export async function standIn(answers: Answers): Promise<{ url: string; requests
     const answer = answers[url.replace('/v1/', '').replace(/\?.*/, '')] ?? [404, ''];
     if (Array.isArray(answer)) response.writeHead(Number(answer[0])).end(answer[1]);
     else response.end(JSON.stringify(answer));
-  }).listen(0, '127.0.0.1');
+  }).listen(socket === undefined ? { port: 0, host: '127.0.0.1' } : { path: socket });
   onTestFinished(() => void server.close());
   await once(server, 'listening');
+  if (socket !== undefined) return { url: `unix://${socket}`, requests };
   const { port } = server.address() as { port: number };
   return { url: `http://127.0.0.1:${port}`, requests };
 }

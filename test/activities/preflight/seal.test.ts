@@ -72,6 +72,18 @@ test('a lost seal that the server can do without does not refuse [SITE-10]', asy
   expect(await check(transit(address) + kms, well)).toMatchObject({ status: 'unchecked' });
 });
 
+test.for([
+  ['2.7.0', '', 'failed'],
+  ['2.7.0', 'plugin "kms" "awskms" { command = "aws" }', 'unchecked'],
+  ['2.5.0', '', 'unchecked'],
+] as const)(
+  'a cloud seal of OpenBao %s with %j is %s [SITE-10]',
+  async ([version, more, status]) => {
+    const health = { initialized: true, sealed: false, version };
+    expect(await check(`${kms}\n${more}`, { 'sys/health': health })).toMatchObject({ status });
+  },
+);
+
 const shamir = { 'sys/seal-status': { ...sealStatus, type: 'shamir', recovery_seal: false } };
 
 test.for<[string, Answers]>([
