@@ -14,10 +14,11 @@ import { subjectText } from '../../core/situation/commands.ts';
 /** A workflow must fail at two looks, which are further apart than a task's time-out. */
 const lookEveryMs = 11_000;
 
-/** A workflow that does not answer is mentioned after half a minute. */
+/** A workflow that does not answer is mentioned after about a minute. */
 const silentLooks = 4;
 
-const queryMs = 2_000;
+/** Enough for a replay on a busy machine. */
+const queryMs = 8_000;
 
 interface Watched {
   readonly workflowId: string;

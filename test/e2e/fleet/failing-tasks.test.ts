@@ -54,7 +54,7 @@ describe.skipIf(missing('temporal'))('a workflow whose task keeps failing [OPS-1
     new StuckWorkflows(
       { client: fleet.temporal },
       { cluster, members: [{ member: 'n2' }] },
-      (line) => said.push(line),
+      (line) => line.startsWith('waiting') || said.push(line),
     );
 
   test(

@@ -18,30 +18,29 @@ export async function breakHistories(
 ): Promise<void> {
   const { workflowService: service, options } = client;
   const { namespace } = options;
-  const left = new Map(Object.entries(given));
-  for (const workflowId of left.keys()) {
+  const ids = Object.keys(given);
+  for (const workflowId of ids) {
     await service.resetStickyTaskQueue({ namespace, execution: { workflowId } });
     await client.workflow.getHandle(workflowId).signal('unknown');
   }
-  // The tasks of other workflows time out.
+  // The tasks of other workflows time out. None is completed yet, or its successor could too.
+  const tokens = new Map<string, Uint8Array>();
   await eventually('a task of each workflow', async () => {
-    const taskQueue = { name: controlTaskQueue };
     const task = await client.withDeadline(Date.now() + 70_000, () =>
-      service.pollWorkflowTaskQueue({ namespace, taskQueue }),
+      service.pollWorkflowTaskQueue({ namespace, taskQueue: { name: controlTaskQueue } }),
     );
-    const workflowId = task.workflowExecution?.workflowId ?? '';
-    const how = left.get(workflowId);
-    if (how === undefined || task.query) return false;
-    const timer = { timerId: '99999', startToFireTimeout: msToTs(how.isIdle ? 86_400_000 : 1) };
+    if (!task.query) tokens.set(task.workflowExecution?.workflowId ?? '', task.taskToken);
+    return ids.every((id) => tokens.has(id));
+  });
+  for (const [workflowId, { identity = 'test', isIdle }] of Object.entries(given)) {
+    const timer = { timerId: '99999', startToFireTimeout: msToTs(isIdle ? 86_400_000 : 1) };
     await service.respondWorkflowTaskCompleted({
       namespace,
-      taskToken: task.taskToken,
-      identity: how.identity ?? 'test',
+      taskToken: tokens.get(workflowId) ?? null,
+      identity,
       commands: [
         { commandType: CommandType.COMMAND_TYPE_START_TIMER, startTimerCommandAttributes: timer },
       ],
     });
-    left.delete(workflowId);
-    return left.size === 0;
-  });
+  }
 }
