@@ -84,10 +84,23 @@ function parentWithLeftoverPause({ isPaused, steeredBy: parent }: Run): Run | nu
 /** An interrupted part comes first, then a failure that nobody holds, and then a part's pause. */
 function resumeForPart(run: Run): Resume | null {
   const stuck = run.parts.find((part) => part.cause !== null && !continuesByItself(part));
-  if (stuck !== undefined) return resumeFor(stuck);
+  if (stuck !== undefined) return hasFailedSibling(stuck) ? { run, lift: [] } : resumeFor(stuck);
   const held = run.parts.filter(({ holds }) => holds.length > 0);
   if (held[0] === undefined) return null;
   return hasFailureBesides(run, held) ? { run, lift: [] } : resumeFor(held[0]);
+}
+
+/**
+ * A member's turn may come only after another member's failure is over. The rollout's own resume
+ * continues both.
+ */
+function hasFailedSibling({ subject, steeredBy: cluster }: Run): boolean {
+  if (!subject.startsWith('replica/') || cluster?.isRunning !== true) return false;
+  if (resumeFor(cluster) !== null) return false;
+  return cluster.parts.some(
+    (part) =>
+      part.isRunning && part.holds.length === 0 && part.answers.reported?.hasFailed === true,
+  );
 }
 
 /** Whether a part has failed that is neither held, nor above or below a part that is. */

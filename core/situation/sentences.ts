@@ -56,7 +56,7 @@ export function automaticText({ subject, action }: Situation['automatic'][number
     return `${name} is started automatically if nobody resumes, by default after five minutes`;
   return action === 'start-repeated'
     ? `the start of ${name} is repeated automatically while its agent can confirm that it has no process, so run "quorumshift pause ${name}" before you repair that server`
-    : `the start of ${name} is no longer repeated, because somebody may be repairing it, so it stays down until a resume`;
+    : `the start of ${name} is no longer repeated, because it may have a process, or somebody may be repairing it, so it stays down until a resume`;
 }
 
 /** One clause for each fact. An abandon comes first, because a resume would undo it. */

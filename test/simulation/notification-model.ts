@@ -119,7 +119,7 @@ export class NotificationModel {
     const server = this.#server;
     const [, name] = /the start of (\S+) is repeated/.exec(text) ?? [];
     const { world } = server;
-    if (name === undefined || world.nodes.get(name)?.hasFiles === false) return;
+    if (name === undefined) return;
     const sinceMs = world.nowMs;
     world.after(4 * lastingMs, () => {
       const run = server.runOf(`replica/${name}`);

@@ -9,7 +9,7 @@ import { becomeFinding, becomeRecording } from '../../workflows/cluster/parts/st
 import { clusterRequests } from '../../workflows/cluster/requests.ts';
 import { receiveReport } from '../../workflows/cluster/results.ts';
 import { rollBack } from '../../workflows/cluster/rollbacks.ts';
-import { showWait, stageOf } from '../../workflows/cluster/state.ts';
+import { goingBack, showWait, stageOf } from '../../workflows/cluster/state.ts';
 import { asked, reports, soaks, waiting } from './cluster-rows.ts';
 import { cluster, edit, nowMs, report } from './situations.ts';
 
@@ -44,6 +44,30 @@ test('a member that has rolled back asks for no resume while others still roll b
   expect(failed()).toHaveLength(1);
   rollBack(state, null, asked);
   expect(failed()).toEqual([]);
+});
+
+test('a resume between the last rollback and the end migrates nobody again', () => {
+  const state = cluster();
+  reports(state, 'n1', soaks);
+  rollBack(state, null, asked);
+  reports(state, 'n1', { outcome: 'rolled-back' });
+  clusterRequests.resume.apply(state, operation);
+  expect(nextAction(state, nowMs)).toEqual({ do: 'end', outcome: 'rolled-back' });
+});
+
+test('a member whose rollback was cancelled counts as the newest cutover in the next', () => {
+  const state = cluster();
+  reports(state, 'n1', soaks);
+  reports(state, 'n2', { phase: 'probe' });
+  rollBack(state, 'n2', asked);
+  reports(state, 'n2', { phase: 'rollback-stop', rollingBack: true });
+  reports(state, 'n2', soaks);
+  rollBack(state, null, asked);
+  const order = goingBack(state).map(({ spec, stage, movedAs }) => [spec.member, stage, movedAs]);
+  expect(order).toEqual([
+    ['n2', 'soaking', 2],
+    ['n1', 'soaking', 1],
+  ]);
 });
 
 test('a new workflow waits for the store only until that counts as down', () => {

@@ -70,7 +70,9 @@ export async function checkBeforeFinalize(state: ClusterState): Promise<boolean>
     )
       sendOrder(state, member, { order: 'complete', by });
   const reasons = obstacles.map(({ member, kind, reason }) =>
-    kind === 'agent-away' ? `the agent of ${member.spec.member} does not answer` : reason,
+    kind === 'agent-away'
+      ? `the agent of ${member.spec.member} does not answer`
+      : withoutOffer(reason),
   );
   const { cluster } = rolloutOf(state);
   refuseFinalize(state, {
@@ -106,10 +108,17 @@ function repairOf({ kind, code }: Obstacle): string {
   if (kind === 'agent-away') return 'Start that agent, and finalize again.';
   if (code === undefined) return 'See the agent’s log, and finalize again.';
   const remedy = remedyFor(errorRegistry[code], 'installed', 'beforeFinalize');
+  if (code === 'migration.needs-choice')
+    return `${remedy} They are offered once you have run "quorumshift finalize <cluster>/<member>".`;
   // Only here, because `cluster finalize` does not retry a member whose own finalize has failed.
   return code === 'finalize.node-unhealthy'
     ? `${remedy} For a rollout, that is "quorumshift cluster finalize <cluster> --allow unhealthy-node".`
     : remedy;
+}
+
+/** A migration takes an `accept` only after its own step has found the loss. */
+function withoutOffer(reason: string): string {
+  return reason.replace(/\. You may run "quorumshift accept .*/s, '');
 }
 
 function dueMembers(state: ClusterState): Member[] {

@@ -10,6 +10,7 @@
  * toSettleInput         the store has answered           take-over               unchanged
  *                       a member is gone, or has joined  drop, amend             unchanged
  * toGiveUp              blocked before any member began  give-up                 preflight
+ * untilVerified         only the store knows the input   await-store             preflight
  * toReach               a migration is silent or lost    attach                  unchanged
  * toFind                the members are not found yet    find-members            preflight
  * toEnd                 all members have ended           end, begin-second-step  ended
@@ -106,7 +107,7 @@ export function nextAction(state: ClusterState, nowMs: number): ClusterAction {
       return (
         toSettleInput(state) ??
         toGiveUp(state, nowMs) ??
-        (lifecycle.hasAsked ? toReach(state, nowMs) : null) ??
+        (lifecycle.hasAsked ? (untilVerified(state) ?? toReach(state, nowMs)) : null) ??
         toFind(state, lifecycle, nowMs)
       );
     case 'migrating':
@@ -132,6 +133,17 @@ function toSettleInput(state: ClusterState): ClusterAction | null {
   return state.controls.amendment === undefined
     ? null
     : { do: 'amend', members: state.controls.amendment };
+}
+
+/**
+ * Without the store, only an open record can show that this input is the rollout's. Without such a
+ * record no node is down, so the members that have ended are asked once the store has answered.
+ */
+function untilVerified(state: ClusterState): ClusterAction | null {
+  if (state.storing?.stage !== 'reading' || !rules.verifiesBeforeOutcomes(state)) return null;
+  const hasOpenRecord = state.members.some(({ record }) => record.namesMigration === 'yes');
+  const hasEnded = state.members.some(({ contact }) => contact.awaitsOutcome);
+  return hasEnded && !hasOpenRecord ? { do: 'await-store' } : null;
 }
 
 function toMigrate(state: ClusterState, nowMs: number): ClusterAction {

@@ -34,6 +34,7 @@ export function reportProblems(state: ClusterState): void {
     isUndecided: () =>
       !['', 'failed', 'stopped'].includes(state.notices.events['run'] ?? '') ||
       (rules.notifiesRollbackOnce(state) && state.members.some(rereadsRollback)) ||
+      (rules.notifiesFailureOnce(state) && state.members.some(runsAgainUnasked)) ||
       // The checks of the pending members hide a failure only while they run.
       (stageOf(state, Date.now()) === 'preflight' && membersAt(state, 'failed').length > 0),
     progress: () =>
@@ -125,6 +126,12 @@ function failureOf(state: ClusterState): RunProblem | null {
 /** A migration that was started again reports no rollback until it has read its record. */
 function rereadsRollback(member: Member): boolean {
   return isOpen(member) && member.turn.is === 'back' && member.report?.phase === null;
+}
+
+/** A start has crossed the report of its failure. The new run may be about to fail the same way. */
+function runsAgainUnasked({ stage, reason, report, failure }: Member): boolean {
+  const hasFailedBefore = reason !== null && failure.resumedMs === undefined;
+  return stage === 'moving' && report?.phase === null && hasFailedBefore;
 }
 
 function needsRepair(member: Member): boolean {

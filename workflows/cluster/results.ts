@@ -23,7 +23,14 @@ import { spendRetry } from './parts/rescues.ts';
 import { areFound, becomeMigrating } from './parts/stages.ts';
 import { rollBack, stopRollback } from './rollbacks.ts';
 import { chooseReportRules, rules } from './rules.ts';
-import { lastReporter, memberNamed, membersAt, rolloutOf, type ClusterState } from './state.ts';
+import {
+  lastCutover,
+  lastReporter,
+  memberNamed,
+  membersAt,
+  rolloutOf,
+  type ClusterState,
+} from './state.ts';
 import { beforeAnyPause, continueDecisions } from './stored-run.ts';
 
 /**
@@ -154,7 +161,7 @@ export function receiveReport(
   // lost.
   const isStartedAgain = report.phase === null && member.report?.phase != null;
   if (isStartedAgain && rules.permitsRestartedMemberAgain(state)) forgetPermission(member);
-  const moved = Math.max(0, ...state.members.map(({ movedAs }) => movedAs ?? 0));
+  const moved = lastCutover(state);
   if (rules.tracksRecords(state)) {
     notePhase(state, member, report);
     takeReport(member, withoutResumedFailure(member, report), moved);

@@ -11,7 +11,7 @@ import { canGoBack, isGoingBack, type Member, type Rollback } from './members.ts
 import { forgetFinalize } from './parts/finalizing.ts';
 import { areFound, turnAllBack, turnForward, turnMemberBack } from './parts/stages.ts';
 import { rules } from './rules.ts';
-import type { ClusterState } from './state.ts';
+import { lastCutover, type ClusterState } from './state.ts';
 
 /** Rolls one member back, or (null) all that can be. Members that have not begun are skipped. */
 export function rollBack(
@@ -29,7 +29,8 @@ export function rollBack(
     const isMeant = name === null ? canGoBack(member) : member.spec.member === name;
     // An earlier resume must not restart it once it has rolled back.
     if (isMeant && rules.dropsRetryAtRollback(state)) retryAfterEnd(member, false);
-    if (isMeant) rollBackMember(member, ownRollback(state, member, back));
+    const position = rules.countsCancelledAsMoved(state) ? lastCutover(state) + 1 : null;
+    if (isMeant) rollBackMember(member, ownRollback(state, member, back), position);
     else if (name === null) leaveBehind(member, reason);
   }
 }

@@ -18,6 +18,7 @@ const releases = [
   '0.10.0',
   '0.12.0',
   '0.13.0',
+  '0.14.0',
 ] as const;
 
 /** Whether the rules of each release hold. */
@@ -125,6 +126,14 @@ export const rules = {
   rescuesByDefault: since('0.13.0'),
   /** Before 0.13.0, a rollback was notified twice if its migration was started again at its end. */
   notifiesRollbackOnce: since('0.13.0'),
+  /** Before 0.14.0, a failure was notified twice if a start of its migration had crossed it. */
+  notifiesFailureOnce: since('0.14.0'),
+  /** Before 0.14.0, a resume between the last rollback and the end migrated the members again. */
+  keepsRolledBack: since('0.14.0'),
+  /** Before 0.14.0, ended migrations were asked for their outcomes with an unverified input. */
+  verifiesBeforeOutcomes: since('0.14.0'),
+  /** Before 0.14.0, a member that soaked after a cancelled rollback did not count as cut over. */
+  countsCancelledAsMoved: since('0.14.0'),
 
   /** Before 0.12.0, a silent machine's member was not named as a voter that Vault keeps. */
   namesDeadVoter: (): boolean => patched('unattended'),
@@ -196,6 +205,7 @@ export function chooseRules(state: Whole): void {
     '0.10.0': patched('visible-waits'),
     '0.12.0': patched('unattended'),
     '0.13.0': patched('nodes-come-back'),
+    '0.14.0': patched('crossed-requests'),
   };
 }
 

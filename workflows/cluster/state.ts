@@ -31,7 +31,7 @@ import { EarlyEnd } from './parts/early-end.ts';
 import { Finalizing } from './parts/finalizing.ts';
 import { FleetLink } from './parts/fleet-link.ts';
 import { Rescues } from './parts/rescues.ts';
-import { areFound, becomeFinding, isOver, Stages } from './parts/stages.ts';
+import { areFound, becomeFinding, isOver, rollsBackAll, Stages } from './parts/stages.ts';
 import { Takeover } from './parts/takeover.ts';
 import type { LastTransfer } from './parts/transfer.ts';
 import { ReplayedRules, rules } from './rules.ts';
@@ -212,6 +212,11 @@ export function waitsForSlot(state: ClusterState, nowMs: number): boolean {
   return lacksSlot(state, nowMs) && !(rules.runsWithoutSlot(state) && state.members.some(isBusy));
 }
 
+/** The position of the newest cutover; 0 before the first. */
+export function lastCutover({ members }: ClusterState): number {
+  return Math.max(0, ...members.map(({ movedAs }) => movedAs ?? 0));
+}
+
 /** Members that are rolled back for good, in their order: the newest first. */
 export function goingBack(state: ClusterState): Member[] {
   return membersAt(state, 'moving', 'soaking', 'failed')
@@ -271,7 +276,9 @@ export function givenUpOf({ members }: ClusterState): { givenUp?: string[] } {
 /** During a rollback, members that have rolled back stay so. */
 export function retriedByResume(state: ClusterState): Member[] {
   const back = goingBack(state);
+  const isAboutToEnd = rollsBackAll(state) && rules.keepsRolledBack(state);
   return membersAt(state, 'failed', 'rolled-back').filter((member) => {
+    if (isAboutToEnd && member.stage === 'rolled-back') return false;
     const isLeftOpen = member.record.namesMigration === 'yes' && !isSpent(member.report);
     const isInTheWay = isLeftOpen && !isOpen(member);
     return back.length === 0 || back.includes(member) || isInTheWay;

@@ -6,6 +6,7 @@
 import { isStartPhase } from '../../core/phases.ts';
 import { addOverrides } from '../../core/migration/overrides.ts';
 import { firstRepeatMs, nextRepeatMs } from '../../core/migration/rescue.ts';
+import { lastingMs } from '../../core/view/waits.ts';
 import { failureOf, filesAfterStart, hasFailedWith } from '../shared/failures.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import type { LockRun } from './group-locks.ts';
@@ -32,6 +33,7 @@ export async function repeatStart(run: LockRun): Promise<void> {
   try {
     const { absence, raft } = await readNode(run, { withPeers: true });
     isUp = (raft !== null || absence === 'sealed') && rules.probesStartedNode(state);
+    noteDoubt(state, restart, !isUp && absence !== 'no-process');
     const isDue = isUp || (absence === 'no-process' && !restart.isGivenUp);
     if (isDue && !state.paused && state.localPause === undefined)
       await startAndProbe(run, restart, isUp);
@@ -50,6 +52,13 @@ export async function repeatStart(run: LockRun): Promise<void> {
     restart.pauseMs = nextRepeatMs(restart.pauseMs);
     restart.atMs = Date.now() + restart.pauseMs;
   }
+}
+
+/** Withdraws the promise of a start if the agent keeps being unable to rule out a process. */
+function noteDoubt(state: ReplicaState, restart: Restart, mayHaveProcess: boolean): void {
+  if (!mayHaveProcess || !rules.givesUpStartInDoubt(state)) delete restart.inDoubtSinceMs;
+  else if (Date.now() >= (restart.inDoubtSinceMs ??= Date.now()) + lastingMs)
+    restart.isGivenUp = true;
 }
 
 /** A request that ends the wait takes over after the present step. */

@@ -51,6 +51,8 @@ export const rules = {
   obeysLocalPause: since('0.14.0'),
   /** Before 0.14.0, a lost keep-alive was not repeated at once, and a rescue was not notified. */
   followsRescue: since('0.14.0'),
+  /** Before 0.14.0, a start stayed promised although the agent could never allow it. */
+  givesUpStartInDoubt: since('0.14.0'),
 
   /** Before 0.13.0, only `rescueAfterSeconds` led to a rescue. */
   rescuesByDefault: (): boolean => patched('nodes-come-back'),

@@ -249,8 +249,10 @@ export type Problem = Pick<Waiting, 'kind' | 'reason' | 'remedy' | 'code'>;
 export interface Restart {
   /** The fingerprint of the node's files at the end of the last attempt. */
   files: string;
-  /** Somebody has touched the node, so it is only watched from now on. */
+  /** Somebody may have touched the node, so it is only watched from now on. */
   isGivenUp?: true;
+  /** Since then the node has been silent, and its agent could not confirm that it has no process. */
+  inDoubtSinceMs?: number;
   pauseMs: number;
   atMs: number;
 }

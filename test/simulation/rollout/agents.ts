@@ -255,7 +255,6 @@ export function runTask(activities: Activities, task: ActivityTask): Promise<unk
 /** The `memory` family keeps its instances for the whole process, so the last run's are removed. */
 async function createReplica(node: RaftNode): Promise<void> {
   const { cluster, member } = node;
-  node.hasFiles = false;
   const context = { files: new CrashFileLayer() };
   const source = families.expand(`memory://${cluster}-${member}`);
   await memoryFamily.withdraw?.(source, context);

@@ -22,8 +22,6 @@ export class RaftNode {
   /** Its id in the Raft configuration: another once it is replaced, and null once it is dropped. */
   listedAs: string | null;
   hasSickSuccessor = false;
-  /** Only its files can show that it has no process, and the `memory` family has none. */
-  hasFiles = true;
 
   constructor({ cluster, member, host }: Pick<RaftNode, 'cluster' | 'member' | 'host'>) {
     this.cluster = cluster;

@@ -178,8 +178,9 @@ function failureOf(member: Member, report: MemberReport): string | null {
 /**
  * Marks a member for its rollback. A member that never began, or has nothing left on its machine,
  * counts as rolled back at once.
+ * @param position its position among the cutovers, if it turns out to soak without one
  */
-export function rollBackMember(member: Own, back: Rollback): void {
+export function rollBackMember(member: Own, back: Rollback, position: number | null = null): void {
   const { migrationId, report } = member;
   const hasNothing =
     report?.phase === null && !isOpen(member) && member.record.namesMigration === undefined;
@@ -191,6 +192,7 @@ export function rollBackMember(member: Own, back: Rollback): void {
   noteTurn(member, 'forward');
   if (!isBack && report !== null && isOpen(member)) {
     member.stage = isSoaking(report) ? 'soaking' : 'moving';
+    if (isSoaking(report)) member.movedAs ??= position;
   }
 }
 

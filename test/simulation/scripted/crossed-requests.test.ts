@@ -1,0 +1,75 @@
+/** A rollout whose requests, reports and failures cross still ends, and says what is true. */
+import { expect, test } from 'vitest';
+
+import type { StartOptions } from '../temporal/workflow-run.ts';
+import { minuteMs, openFleet } from './open-fleet.ts';
+
+const { Resuming } = await import('../rollout/resuming.ts');
+
+test('a start that no agent can allow is withdrawn, and the advised resume ends it', async () => {
+  const fleet = await openFleet({ onFailure: 'rollback-cluster' });
+  const client = new Resuming(fleet.server, fleet.control);
+  const run = fleet.rollOut('cluster');
+  await fleet.after('c1/n1 probe');
+  // The `memory` family has no files, so nothing shows that a node has no process.
+  fleet.break('start c1/n2');
+  await fleet.waits(run, 'failed');
+  await fleet.request('replica/c1/n1', 'abandon');
+  await fleet.pass(15 * minuteMs);
+  const texts = fleet.control.notifications.map(({ text }) => text);
+  expect(texts[0]).toContain('the start of c1/n2 is repeated');
+  expect(texts.at(-1)).toContain('the start of c1/n2 is no longer repeated');
+
+  fleet.repair();
+  const next = (await fleet.during(client.situation(run)))?.next;
+  expect(next?.command).toBe('quorumshift cluster resume c1 --lift none');
+  await fleet.during(client.send(run, next ?? {}));
+  expect(await fleet.ends(run)).toBe('rolled-back');
+  expect(fleet.did('probe-back')).toEqual(['c1/n2', 'c1/n1']);
+});
+
+test('another policy reaches no member of a finalized rollout while the store is down', async () => {
+  const fleet = await openFleet();
+  const run = fleet.rollOut('cluster');
+  await fleet.waits(run, 'finalize');
+  await fleet.request(run, 'complete');
+  await fleet.after('c1/n1 finalize');
+  fleet.control.storeDownUntilMs = Infinity;
+  await fleet.pass(minuteMs);
+  expect(fleet.did('finalize')).toHaveLength(3);
+  fleet.server.terminate(run);
+  await fleet.pass(minuteMs);
+
+  const started: string[] = [];
+  fleet.server.onStart = ({ workflowId }) => started.push(workflowId);
+  fleet.rollOut('cluster', { soakSeconds: 60 });
+  await fleet.pass(10 * minuteMs);
+  fleet.control.storeDownUntilMs = 0;
+  expect(await fleet.ends(run)).toBe('failed');
+  expect(started).toEqual([run]);
+
+  fleet.rollOut('cluster');
+  expect(await fleet.ends(run)).toBe('finalized');
+});
+
+test('a failure is notified once, although a start of its migration has crossed it', async () => {
+  const fleet = await openFleet();
+  let start: StartOptions | undefined;
+  fleet.server.onStart = (options) => {
+    if (options.workflowId !== 'replica/c1/n1') return;
+    start = options;
+    fleet.break('disk c1/n1');
+  };
+  const run = fleet.rollOut('cluster');
+  await fleet.waits(run, 'stopped');
+  await fleet.pass(minuteMs);
+  expect(fleet.notified).toEqual([`${run} failed`]);
+  if (start === undefined) throw new Error('no migration has started');
+  expect((await fleet.during(fleet.server.start(start))).as).toBe('failed');
+  await fleet.pass(5 * minuteMs);
+  expect(fleet.notified).toEqual([`${run} failed`]);
+
+  await fleet.request(run, 'resume');
+  await fleet.pass(5 * minuteMs);
+  expect(fleet.notified).toEqual([`${run} failed`, `${run} failed`]);
+});
