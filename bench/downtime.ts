@@ -46,13 +46,15 @@ const { values } = parseArgs({
   options: {
     bytes: { type: 'string', default: '1GiB' },
     runs: { type: 'string', default: '3' },
-    /** Only moves whose name matches one of these patterns, split at commas. */
+    /** Only moves whose name matches one of these patterns, split at commas; or one cache. */
     only: { type: 'string', default: '' },
     /** A built checkout of another release, whose agent is measured in pairs with this one. */
     against: { type: 'string' },
     huge: { type: 'boolean', default: false },
     /** Compacts a `vault.db` of small values instead, beside bbolt's own compaction. */
     vault: { type: 'boolean', default: false },
+    /** How many values that file has. */
+    keys: { type: 'string', default: '600000' },
     /** Also print where the time goes. */
     steps: { type: 'boolean', default: false },
     work: { type: 'string', default: tmpdir() },
@@ -250,7 +252,7 @@ async function measureMoves(): Promise<void> {
 async function measureVaultDb(): Promise<void> {
   const [oracle, file, output] = [join(work, 'oracle'), join(seed, 'vault.db'), join(work, 'out')];
   mkdirSync(seed);
-  await writeSmallValues(join(seed, 'raft'));
+  await writeSmallValues(join(seed, 'raft'), Number(values.keys));
   await bash(`go build -C ${oracleModule} -buildvcs=false -o "${oracle}" .`);
   const bytes = await boltDatabase.liveBytes({ files: nodeFileLayer, path: file });
   console.log(
@@ -261,6 +263,7 @@ async function measureVaultDb(): Promise<void> {
   );
   console.log('| --- | ---: | ---: | ---: | ---: | ---: |');
   for (const cache of ['warm', 'cold'] as const) {
+    if (!new RegExp(values.only).test(cache)) continue;
     const compact = (how: string) => async (): Promise<number> => {
       await bash(`rm -f "${output}" && sync && ${cacheCommand(cache, file)}`);
       const script = `"${oracle}" ${how} "${file}" "${output}" && sync "${output}"`;

@@ -61,6 +61,7 @@ fn succeeded(status: Option<c_int>) -> Result<()> {
 }
 
 #[napi]
+#[derive(Clone)]
 pub struct Sha256 {
     context: Arc<Mutex<Context>>,
     update: Update,
@@ -90,8 +91,7 @@ impl Sha256 {
     #[napi]
     pub fn add(&self, bytes: Uint8Array) -> AsyncTask<Adding> {
         AsyncTask::new(Adding {
-            context: self.context.clone(),
-            update: self.update,
+            hash: self.clone(),
             bytes,
         })
     }
@@ -106,9 +106,18 @@ impl Sha256 {
     }
 }
 
+impl Sha256 {
+    pub(crate) fn add_now(&self, bytes: &[u8]) -> Result<()> {
+        let (update, context) = (self.update, self.context.lock().ok());
+        // SAFETY: it reads only the bytes, and the lock keeps others from the context.
+        succeeded(
+            context.map(|mut held| unsafe { update(&mut *held, bytes.as_ptr(), bytes.len()) }),
+        )
+    }
+}
+
 pub struct Adding {
-    context: Arc<Mutex<Context>>,
-    update: Update,
+    hash: Sha256,
     bytes: Uint8Array,
 }
 
@@ -117,12 +126,7 @@ impl Task for Adding {
     type JsValue = ();
 
     fn compute(&mut self) -> Result<()> {
-        let (bytes, context) = (&self.bytes, self.context.lock().ok());
-        // SAFETY: it reads only the bytes, and the lock keeps others from the context.
-        succeeded(
-            context
-                .map(|mut held| unsafe { (self.update)(&mut *held, bytes.as_ptr(), bytes.len()) }),
-        )
+        self.hash.add_now(&self.bytes)
     }
 
     fn resolve(&mut self, _env: Env, (): ()) -> Result<()> {

@@ -23,7 +23,7 @@ fn read(file: &File, ranges: &[Range], mut target: &mut [u8]) -> Option<()> {
         target = rest;
         if !read_cached(file, part, range.position) {
             // The disk gets all requests before the first is awaited.
-            request(file, range);
+            request(file, range.position, range.bytes);
             missed.push((part, range.position));
         }
     }
@@ -34,7 +34,7 @@ fn read(file: &File, ranges: &[Range], mut target: &mut [u8]) -> Option<()> {
 }
 
 /// False also on a file system that cannot read without waiting.
-fn read_cached(file: &File, part: &mut [u8], position: i64) -> bool {
+pub(crate) fn read_cached(file: &File, part: &mut [u8], position: i64) -> bool {
     let vector = libc::iovec {
         iov_base: part.as_mut_ptr().cast(),
         iov_len: part.len(),
@@ -44,10 +44,10 @@ fn read_cached(file: &File, part: &mut [u8], position: i64) -> bool {
     usize::try_from(got) == Ok(part.len())
 }
 
-fn request(file: &File, range: &Range) {
-    let (fd, bytes) = (file.as_raw_fd(), range.bytes as i64);
+pub(crate) fn request(file: &File, position: i64, bytes: usize) {
+    let (fd, bytes) = (file.as_raw_fd(), bytes as i64);
     // SAFETY: it is only advice, and touches no memory of this process.
-    unsafe { libc::posix_fadvise(fd, range.position, bytes, libc::POSIX_FADV_WILLNEED) };
+    unsafe { libc::posix_fadvise(fd, position, bytes, libc::POSIX_FADV_WILLNEED) };
 }
 
 pub struct RangeReading {

@@ -64,6 +64,21 @@ export interface EqualRecords {
 /** The start and the end of each of several pieces of a buffer. */
 export type Spans = Uint32Array;
 
+/** The threads that read bbolt files for a proof. Wait for each call before the next. */
+export interface BoltProof {
+  /** Compares and hashes about a megabyte. Null for a refusal. */
+  step(): Promise<{
+    /** The bytes of the leaves that the step has covered, in all files. */
+    readonly read: number;
+    readonly isDifferent: boolean;
+    /** Present once the files have been read to their ends, and the counts are valid then. */
+    readonly digest?: string;
+    readonly buckets: number;
+    readonly keys: number;
+  } | null>;
+  close(): Promise<void>;
+}
+
 /** What native/src/lib.rs exports; counts are -1, and numbers 0, for a refusal. */
 export interface NativePart {
   /**
@@ -134,6 +149,8 @@ export interface NativePart {
   readonly copySpans: (source: Uint8Array, from: Spans, target: Uint8Array, to: Spans) => boolean;
   /** Writes the digested form of the bbolt leaves at `starts`, and returns its bytes. */
   readonly listKeys: (source: Uint8Array, starts: Uint32Array, target: Uint8Array) => number;
+  /** Begins to read these open bbolt files. Null if threads or a SHA-256 are not to be had. */
+  readonly proveBolt: (files: readonly number[]) => BoltProof | null;
   /** The concatenated hashes of the digest's leaves between the bounds. Null for a refusal. */
   readonly hashLeaves: (bytes: Uint8Array, bounds: Uint32Array) => Promise<Uint32Array | null>;
   /** Null if this build of Node does not export OpenSSL. Wait for each `add` before the next. */
@@ -147,7 +164,7 @@ export interface NativePart {
 }
 
 /** `INTERFACE_VERSION` in native/src/lib.rs. */
-const interfaceVersion = 9;
+const interfaceVersion = 10;
 
 /** Set this to `off` for a comparison, or to work around a problem. */
 const variable = 'QUORUMSHIFT_NATIVE';

@@ -1,16 +1,17 @@
-/** Reads every bucket, key and value of any bbolt file, in memory that does not grow with it. */
+/** Reads every bucket, key and value of any bbolt file, with one bit of memory for each page. */
 import type { DatabaseDigest, Pace } from '../../../external-database.ts';
 import type { BoltFile, Bucket } from './bolt-file.ts';
 import { digestContents } from './contents.ts';
 import { KeyOrder } from './key-order.ts';
-import { itemsIn, type Item, type TreePage } from './pages.ts';
+import { hasOverlappingItems, itemsIn, type Item, type TreePage } from './pages.ts';
 
 export const maxBucketDepth = 32;
 
 export class BucketWalk {
   readonly file: BoltFile;
   readonly #pace: Pace;
-  #pagesLeft: number;
+  /** One bit for each page. */
+  readonly #reached: Uint8Array;
   #depth = 0;
 
   /** @throws `data.corrupt`, because a copy would make the loss of a transaction permanent */
@@ -18,7 +19,7 @@ export class BucketWalk {
     if (file.hasLostTransaction) throw file.pages.damaged(0, 'its newest meta page is damaged');
     this.file = file;
     this.#pace = pace;
-    this.#pagesLeft = file.pages.pages;
+    this.#reached = new Uint8Array(Math.ceil(file.pages.pages / 8));
   }
 
   /** The items of {@link leaves}. @public */
@@ -36,10 +37,15 @@ export class BucketWalk {
       throw pages.damaged(0, `its buckets are nested more than ${maxBucketDepth} deep`);
     }
     const order = new KeyOrder();
-    const branch = (node: TreePage, height: number): void => order.addBranch(node, height);
+    const branch = (node: TreePage, height: number): void => {
+      this.#reach(node);
+      order.addBranch(node, height);
+    };
     for await (const leaves of this.file.leaves(bucket, { branch })) {
       for (const leaf of leaves) {
-        if ((this.#pagesLeft -= leaf.pages) < 0) throw pages.damaged(0, 'pages are used twice');
+        this.#reach(leaf);
+        if (hasOverlappingItems(leaf))
+          throw pages.damaged(leaf.page, 'the items of a leaf overlap');
         if (!order.addLeaf(leaf))
           throw pages.damaged(leaf.page, 'the keys of a bucket are out of order');
       }
@@ -48,6 +54,15 @@ export class BucketWalk {
       await this.#pace(leaves.reduce((sum, { used }) => sum + used, 0));
     }
     this.#depth -= 1;
+  }
+
+  #reach({ page: first, pages }: TreePage): void {
+    for (let page = first; page < first + pages; page += 1) {
+      const [at, bit] = [Math.floor(page / 8), 1 << (page % 8)];
+      const bits = this.#reached[at] ?? 0;
+      if ((bits & bit) !== 0) throw this.file.pages.damaged(page, 'pages are used twice');
+      this.#reached[at] = bits | bit;
+    }
   }
 }
 

@@ -213,6 +213,14 @@ export function itemSpans(leaves: readonly TreePage[], ofKey?: number): Uint32Ar
   return spans;
 }
 
+/** Such items could make a small file say more than any reader can read. */
+export function hasOverlappingItems(leaf: TreePage): boolean {
+  let bytes = pageHeaderBytes;
+  for (let i = 0; i < leaf.count; i += 1)
+    bytes += elementBytes + keyBytes(leaf, i) + valueBytes(leaf, i);
+  return bytes > leaf.used;
+}
+
 /** Whether each key is above the one before it. */
 export function hasOrderedKeys(node: TreePage): boolean {
   const { bytes } = node;

@@ -11,6 +11,22 @@ import (
 	bolt "go.etcd.io/bbolt"
 )
 
+// create writes a file with depth buckets, each inside the one before.
+func create(path string, pageSize, depth int) error {
+	db, err := bolt.Open(path, 0o600, &bolt.Options{PageSize: pageSize, NoSync: true})
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	return db.Update(func(tx *bolt.Tx) error {
+		bucket, err := tx.CreateBucket([]byte("chain"))
+		for i := 1; i < depth && err == nil; i++ {
+			bucket, err = bucket.CreateBucket([]byte("chain"))
+		}
+		return err
+	})
+}
+
 // fillBuckets writes a bbolt file as Vault does, without a list of free pages. Of count values of
 // up to size bytes, every keep-th stays. It also has buckets of every kind, with sequences.
 func fillBuckets(path string, count, size, keep int) error {

@@ -1,0 +1,153 @@
+//! Digests one file, or compares two. Each has a thread that walks it, and that runs ahead of the
+//! caller by only a few pieces. So a caller that waits between its steps throttles or pauses both.
+
+use std::fs::File;
+use std::os::fd::BorrowedFd;
+use std::sync::mpsc::{Receiver, sync_channel};
+use std::sync::{Arc, Mutex};
+use std::thread::{Builder, JoinHandle};
+
+use napi::bindgen_prelude::AsyncTask;
+use napi::{Env, Result, Task};
+use napi_derive::napi;
+
+use super::stream::{Piece, Stream};
+use super::walk::walk;
+use crate::hashing::{Sha256, new_sha256};
+
+const PIECES_AHEAD: usize = 4;
+const PIECES_PER_STEP: usize = 4;
+/// A debug build needs more than the default for the deepest walk that is allowed.
+const STACK: usize = 8 << 20;
+
+struct Reader {
+    pieces: Receiver<Piece>,
+    thread: JoinHandle<Option<()>>,
+}
+
+impl Reader {
+    fn start(descriptor: i32) -> Option<Self> {
+        super::require(descriptor >= 0)?;
+        // SAFETY: the caller keeps the file open during this call. The thread gets its own copy.
+        let borrowed = unsafe { BorrowedFd::borrow_raw(descriptor) };
+        let file = File::from(borrowed.try_clone_to_owned().ok()?);
+        let (sender, pieces) = sync_channel(PIECES_AHEAD);
+        let builder = Builder::new().name("bbolt".into()).stack_size(STACK);
+        let thread = builder.spawn(|| walk(file, Stream::new(sender))).ok()?;
+        Some(Self { pieces, thread })
+    }
+}
+
+struct Work {
+    readers: Vec<Reader>,
+    hash: Sha256,
+}
+
+#[napi(object)]
+#[derive(Default)]
+pub struct BoltStep {
+    /// The bytes of the leaves that this step has covered, in all files.
+    pub read: f64,
+    pub is_different: bool,
+    /// Only once every file has been read to its end.
+    pub digest: Option<String>,
+    pub buckets: f64,
+    pub keys: f64,
+}
+
+impl Work {
+    /// A thread that refuses its file, or panics, ends without a last piece.
+    fn step(&self) -> Option<BoltStep> {
+        let mut step = BoltStep::default();
+        let (first, others) = self.readers.split_first()?;
+        for _ in 0..PIECES_PER_STEP {
+            let piece = first.pieces.recv().ok()?;
+            step.read += piece.read as f64;
+            for reader in others {
+                let other = reader.pieces.recv().ok()?;
+                step.read += other.read as f64;
+                // Only a last piece is short, so equal pieces end together.
+                step.is_different |= other.bytes != piece.bytes;
+            }
+            if step.is_different {
+                break;
+            }
+            self.hash.add_now(&piece.bytes).ok()?;
+            if let Some(counts) = piece.counts {
+                step.digest = Some(self.hash.hex().ok()?);
+                (step.buckets, step.keys) = (counts.buckets as f64, counts.keys as f64);
+                break;
+            }
+        }
+        Some(step)
+    }
+}
+
+type Shared = Arc<Mutex<Work>>;
+
+#[napi]
+pub struct BoltProof(Shared);
+
+/// Null if a thread cannot be started, or this build of Node does not export its SHA-256.
+#[napi]
+pub fn prove_bolt(descriptors: Vec<i32>) -> Option<BoltProof> {
+    let hash = new_sha256()?;
+    let readers = descriptors
+        .into_iter()
+        .map(Reader::start)
+        .collect::<Option<_>>()?;
+    Some(BoltProof(Arc::new(Mutex::new(Work { readers, hash }))))
+}
+
+#[napi]
+impl BoltProof {
+    /// Compares and hashes about a megabyte, by a thread of libuv. Null for a refusal.
+    #[napi]
+    pub fn step(&self) -> AsyncTask<Stepping> {
+        AsyncTask::new(Stepping(self.0.clone()))
+    }
+
+    /// Resolves once the threads have ended, and have closed their files.
+    #[napi]
+    pub fn close(&self) -> AsyncTask<Closing> {
+        AsyncTask::new(Closing(self.0.clone()))
+    }
+}
+
+pub struct Stepping(Shared);
+
+impl Task for Stepping {
+    type Output = Option<BoltStep>;
+    type JsValue = Option<BoltStep>;
+
+    fn compute(&mut self) -> Result<Self::Output> {
+        Ok(crate::refusing(|| self.0.lock().ok()?.step()))
+    }
+
+    fn resolve(&mut self, _env: Env, step: Self::Output) -> Result<Self::JsValue> {
+        Ok(step)
+    }
+}
+
+pub struct Closing(Shared);
+
+impl Task for Closing {
+    type Output = ();
+    type JsValue = ();
+
+    fn compute(&mut self) -> Result<()> {
+        let mut work = self
+            .0
+            .lock()
+            .unwrap_or_else(|poisoned| poisoned.into_inner());
+        for Reader { pieces, thread } in work.readers.drain(..) {
+            drop(pieces);
+            thread.join().ok();
+        }
+        Ok(())
+    }
+
+    fn resolve(&mut self, _env: Env, (): ()) -> Result<()> {
+        Ok(())
+    }
+}

@@ -1,0 +1,29 @@
+/** Digests and compares bbolt files with the addon's own reader (native/src/bbolt.rs). */
+import { nativePart } from '../../../bulk/native-addon.ts';
+import type { DatabaseDigest, Pace } from '../../../external-database.ts';
+import type { FileHandle } from '../../../files/file-layer.ts';
+
+/**
+ * @returns the digest that all files have, null if their contents differ, and `refused` if
+ *   TypeScript has to read them: the addon is missing, or has found one damaged
+ */
+export async function proveNatively(
+  files: readonly FileHandle[],
+  pace: Pace,
+): Promise<DatabaseDigest | null | 'refused'> {
+  const descriptors = files.flatMap(({ descriptor }) => descriptor ?? []);
+  const proof = descriptors.length === files.length ? nativePart?.proveBolt(descriptors) : null;
+  if (proof == null) return 'refused';
+  try {
+    for (;;) {
+      const step = await proof.step();
+      if (step === null) return 'refused';
+      const { read, isDifferent, digest, buckets, keys } = step;
+      await pace(read);
+      if (isDifferent) return null;
+      if (digest !== undefined) return { digest, buckets, keys };
+    }
+  } finally {
+    await proof.close();
+  }
+}
