@@ -74,11 +74,7 @@ export function fieldsOf(file: Buffer): Field[] {
 }
 
 export function valueOf(file: Buffer, { at, bytes }: Field): bigint {
-  return BigInt(
-    `0x${Buffer.from(file.subarray(at, at + bytes))
-      .reverse()
-      .toString('hex')}`,
-  );
+  return bytes === 8 ? file.readBigUInt64LE(at) : BigInt(file.readUIntLE(at, bytes));
 }
 
 /** @param isSummed whether a meta page gets the checksum of its new contents */
