@@ -144,6 +144,11 @@ function isPostgresUrl(text: string): boolean {
   return /^postgres(ql)?:\/\//.test(text) && URL.canParse(text);
 }
 
+/** libpq takes a list of hosts after the user, or in the option `host`. */
+function namesSeveralHosts(text: string): boolean {
+  return /^[^/]*\/\/([^/?@]*@)?[^/?@]*,[^/?@]*([/?]|$)|[?&]host(addr)?=[^&]*(,|%2c)/i.test(text);
+}
+
 /**
  * Tells whether a URL has a password, even one with "/" or "#", which makes the rest of it look
  * like a path or a fragment.
@@ -160,6 +165,10 @@ export const postgresSchema = z.strictObject({
     .string()
     .refine((text) => !hasPassword(text), {
       error: 'must not contain a password: use passwordFile or PGPASSWORD',
+      abort: true,
+    })
+    .refine((text) => !namesSeveralHosts(text), {
+      error: 'names several hosts, but only one is supported: use a name that leads to the primary',
       abort: true,
     })
     .refine(isPostgresUrl, 'must be like postgres://user@host:5432/database')

@@ -36,7 +36,7 @@ export function addHealth(app: ApiApp, { temporal, store, metrics }: ApiContext)
         response: {
           200: readySchema,
           503: {
-            description: 'Temporal or the store does not respond',
+            description: 'Temporal or the store does not respond, or the store is read-only',
             content: { 'application/json': { schema: readySchema } },
           },
         },
@@ -45,7 +45,7 @@ export function addHealth(app: ApiApp, { temporal, store, metrics }: ApiContext)
     async (_request, reply) => {
       const [temporalIs, storeIs] = await Promise.all([
         check(temporal.withDeadline(Date.now() + readyMs, () => describeNamespace())),
-        check(within(store.audit.page({ limit: 1 }))),
+        check(within(tryStore())),
       ]);
       const ready = temporalIs === 'ok' && storeIs === 'ok';
       return reply.code(ready ? 200 : 503).send({ temporal: temporalIs, store: storeIs });
@@ -79,6 +79,11 @@ export function addHealth(app: ApiApp, { temporal, store, metrics }: ApiContext)
         .serializer((value: unknown) => JSON.stringify(value))
         .send(app.swagger()),
   );
+
+  async function tryStore(): Promise<void> {
+    await store.audit.page({ limit: 1 });
+    if (!(await store.health.isWritable())) throw new Error('it is read-only');
+  }
 
   function describeNamespace() {
     const { namespace } = temporal.options;

@@ -63,6 +63,11 @@ export class HealthTable {
     this.#tables = tables;
   }
 
+  /** The store's own health: whether it would take a change. */
+  isWritable(): boolean {
+    return this.#tables.isWritable?.() ?? true;
+  }
+
   /** Stores a cluster's check. The size enters the history if it was measured at `sampledMs`. */
   putCluster(check: ClusterCheck): void {
     const { cluster, usage, sampledMs } = check;

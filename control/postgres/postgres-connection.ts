@@ -74,6 +74,7 @@ export class PostgresConnection {
 
   close(): void {
     if (this.#isConnected) this.#call({ kind: 'close' });
+    this.#isConnected = false;
     this.#endThread();
   }
 

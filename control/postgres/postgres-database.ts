@@ -92,6 +92,14 @@ export class PostgresDatabase implements StoreDatabase {
     return count(this.one(sql) ?? {}, 'ms');
   }
 
+  /** Leaves a standby, so that the next call finds out whether the name leads to a new primary. */
+  isWritable(): boolean {
+    const found = this.one(`SELECT current_setting('transaction_read_only') AS read_only`);
+    if (found?.['read_only'] === 'off') return true;
+    this.#connection.close();
+    return false;
+  }
+
   wholeRow(): string {
     return '*';
   }

@@ -30,6 +30,8 @@ export interface StoreDatabase {
   now(): number;
   /** The select list for all columns of a table, with texts that keep their NUL characters. */
   wholeRow(table: string): string;
+  /** False if it only answers reads, as a standby does. Absent if that cannot happen. */
+  isWritable?(): boolean;
   /** Makes durable what was read. */
   syncLog(): void;
   close(): void;

@@ -10,6 +10,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 
 import { verifyStore } from '../../control/audit/audit-verification.ts';
 import { openControlStore } from '../../control/store/control-store.ts';
+import { postgresSchema } from '../../schemas/control-config.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { eventually } from '../e2e/support/eventually.ts';
 import { freePort } from '../setup/free-ports.ts';
@@ -42,6 +43,16 @@ function urlOf(controlDir: string): URL {
   return new URL(locationOf(controlDir).postgres?.url ?? '');
 }
 
+test.each([
+  ['postgres://qs@a:5432,b:5432/qs', true],
+  ['postgres://a,b/qs', true],
+  ['postgres:///qs?host=a,b', true],
+  ['postgres://q,s@a/q,s?application_name=a,b', false],
+])('%s has several hosts: %s', (url, isRefused) => {
+  const message = postgresSchema.safeParse({ url }).error?.issues[0]?.message;
+  expect(message).toEqual(isRefused ? expect.stringContaining('only one is supported') : undefined);
+});
+
 describe.skipIf(missing('postgres'))('a store in PostgreSQL', () => {
   const { withStore, server } = postgresStores();
 
@@ -68,6 +79,26 @@ describe.skipIf(missing('postgres'))('a store in PostgreSQL', () => {
         await store.close();
       }),
   );
+
+  test('is not writable on a standby, and again once its name leads to a primary', () =>
+    withStore(async (store, controlDir) => {
+      const url = urlOf(controlDir);
+      const admin = new Client({ connectionString: url.href });
+      await admin.connect();
+      onTestFinished(() => admin.end());
+      const setReadOnly = (value: string) =>
+        admin.query(
+          `ALTER DATABASE "${url.pathname.slice(1)}" SET default_transaction_read_only = ${value}`,
+        );
+      expect(await store.health.isWritable()).toBe(true);
+      await setReadOnly('on');
+      await admin.query(`SELECT pg_terminate_backend(pid, 10000) FROM pg_stat_activity
+        WHERE datname = current_database() AND pid <> pg_backend_pid()`);
+      expect(await store.health.isWritable()).toBe(false);
+      expect(await store.audit.page({ limit: 1 })).toEqual([]);
+      await setReadOnly('off');
+      await eventually('a primary', () => store.health.isWritable());
+    }));
 
   test('while its server is down it says so, and afterwards it continues with every line', () =>
     withStore(async (store, controlDir) => {
