@@ -17,6 +17,7 @@ const lookEveryMs = 10_000;
 export class Downtimes {
   /** Whether the node's agent or disk is out of order, or one of its hooks has failed. */
   isBroken: (node: RaftNode) => boolean = () => false;
+  isAgentDown: (node: RaftNode) => boolean = () => false;
   readonly #world: World;
   readonly #holdsForWindow: boolean;
   readonly #paused = new Set<RaftNode>();
@@ -24,8 +25,8 @@ export class Downtimes {
   readonly #toldToHoldMs = new Map<RaftNode, number>();
   /** The workflow that took the replica last has not been terminated, lost or rescued since. */
   readonly #owned = new Set<RaftNode>();
-  /** Its agent, disk or hook has been out of order since it was stopped. */
-  readonly #wasBroken = new Set<RaftNode>();
+  /** Its agent has been down since it was stopped. */
+  readonly #wasCutOff = new Set<RaftNode>();
   #pauseRequestedMs = -Infinity;
   /** The last request to the machine has failed. */
   readonly #failed = new Set<RaftNode>();
@@ -69,7 +70,7 @@ export class Downtimes {
     const world = this.#world;
     // It completes with a stopped node only after an abandon.
     const isSteered = this.#owned.delete(node) && (closing === null || closing?.as === 'completed');
-    const wasReachable = node.isStopped && !this.#wasBroken.has(node);
+    const wasReachable = node.isStopped && !this.#wasCutOff.has(node);
     if (this.#paused.has(node)) world.violate('a paused node is rescued', node.name);
     else if (isSteered && wasReachable) world.violate('a node is rescued needlessly', node.name);
   }
@@ -92,11 +93,11 @@ export class Downtimes {
     const world = this.#world;
     const stoppedMs = world.nowMs;
     this.#excusedMs.set(node, stoppedMs);
-    this.#wasBroken.delete(node);
+    this.#wasCutOff.delete(node);
     for (;;) {
       await world.sleep(lookEveryMs);
       if (!node.isStopped || node.stoppedMs !== stoppedMs) return;
-      if (this.isBroken(node)) this.#wasBroken.add(node);
+      if (this.isAgentDown(node)) this.#wasCutOff.add(node);
       if (this.#isExcused(node)) this.#excusedMs.set(node, world.nowMs);
       if (world.nowMs > (this.#excusedMs.get(node) ?? 0) + limitMs)
         world.violate('a node stays down without a reason', node.name);

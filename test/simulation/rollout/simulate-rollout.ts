@@ -61,6 +61,8 @@ class RolloutSimulation implements AgentObserver {
       lost.set(node, isLost ? (lost.get(node) ?? 0) + 1 : 0);
       return isLost;
     };
+    model.downtimes.isAgentDown = ({ host }) =>
+      world.nowMs < (agents.brokenUntilMs.get(`agent ${host}`) ?? 0);
     model.downtimes.isBroken = (node) => agents.isHindered(node);
     this.#world = world;
     this.#server = server;
