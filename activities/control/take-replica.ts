@@ -3,6 +3,7 @@ import { fail } from '../../core/errors.ts';
 import { launcherVariable } from '../../core/migrate-launcher.ts';
 import { unknownAuthor } from '../../core/migration/holds.ts';
 import { hasStoppedNode } from '../../core/migration/step-facts.ts';
+import { isNodeDown } from '../../core/phases.ts';
 import type { MigrationState } from '../../schemas/binding-record.ts';
 import { inputDigest } from '../../schemas/input-digest.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
@@ -158,9 +159,12 @@ async function controlOf(
 
 async function holdsAndStart(
   store: RecordStore,
-  { id: migrationId, results }: MigrationState,
+  { id: migrationId, mode, phase, results }: MigrationState,
 ): Promise<
-  Pick<BindingAnswer, 'holds' | 'bytesPerSecond' | 'startedMs' | 'awaitsRescue' | 'isUnstopped'>
+  Pick<
+    BindingAnswer,
+    'holds' | 'bytesPerSecond' | 'startedMs' | 'awaitsRescue' | 'isUnstopped' | 'isUnstarted'
+  >
 > {
   const control = await controlOf(store, migrationId);
   const { paused, holds = paused ? [{ kind: 'paused', ...unknownAuthor } as const] : [] } =
@@ -168,12 +172,15 @@ async function holdsAndStart(
   const throttle = control && { bytesPerSecond: control.bytesPerSecond };
   const journaled = await journaledOf(store, migrationId);
   const rescue = (await awaitedRescue(store))?.failed === null && { awaitsRescue: true };
+  const decided = results.findLast(({ next }) => next === 'rollback-stop');
+  const isUnstarted = phase === 'rollback-stop' && isNodeDown(mode, decided?.did ?? null);
   const unstopped = !hasStoppedNode(results) && { isUnstopped: true };
   return {
     holds,
     ...throttle,
     ...rescue,
     ...unstopped,
+    ...(isUnstarted && { isUnstarted }),
     ...(journaled && { startedMs: journaled.startedMs }),
   };
 }

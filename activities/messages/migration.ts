@@ -166,6 +166,8 @@ export interface BindingAnswer extends BindingView, MachineNotes, Pick<SoakAnswe
   readonly awaitsRescue?: boolean;
   /** Its `stop` step has not succeeded, so the node may serve in any phase of a rollback. */
   readonly isUnstopped?: boolean;
+  /** Its rollback begins with a stop, but was decided while the node was down. */
+  readonly isUnstarted?: boolean;
 }
 
 /** The last pause or throttle that was requested for a migration, by any workflow. */

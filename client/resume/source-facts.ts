@@ -39,11 +39,12 @@ export function recordedFacts(
   const { mode = 'stopped', phase, holds, startedMs } = record;
   // From its stop to its start, a node has no storage to serve from, whatever its adapter says.
   const serves = hasProcess === true && (isStartPhase(phase) || record.isUnstopped === true);
+  const isUnstarted = record.isUnstarted === true && hasProcess !== true;
   const notes = notesIn(record);
   return {
     ...(notes && { notes }),
     migration: isInTransition(phase) ? 'in-transition' : 'open',
-    isDown: hasProcess === false || (isNodeDown(mode, phase) && !serves),
+    isDown: hasProcess === false || isUnstarted || (isNodeDown(mode, phase) && !serves),
     ...(record.awaitsRescue && !hasProcess && isNodeDown(mode, phase) && { awaitsRescue: true }),
     ...(holds && { holds }),
     ...(startedMs !== undefined && { startedMs }),
