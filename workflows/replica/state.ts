@@ -251,7 +251,7 @@ export interface Restart {
   files: string;
   /** Somebody may have touched the node, so it is only watched from now on. */
   isGivenUp?: true;
-  /** Since then the node has been silent, and its agent could not confirm that it has no process. */
+  /** Since then the node is silent, and its agent cannot confirm that it has no process. */
   inDoubtSinceMs?: number;
   pauseMs: number;
   atMs: number;
