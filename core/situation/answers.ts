@@ -8,15 +8,15 @@ export const interruptionCauses = ['terminated', 'abandoned', 'failed', 'lost'] 
 export type Cause = (typeof interruptionCauses)[number];
 
 /**
- * The facts that a workflow reports of itself. A rollout passes on those of its parts, if there is
- * anything to say of them.
+ * What a workflow reports about itself. A rollout also passes on the accounts of its parts (its
+ * clusters and migrations) that are held, abandoned, down or failed.
  */
 export interface Account {
   /** The workflow's id. */
   readonly subject: string;
   /** The rollout that it reports to. */
   readonly parent?: string;
-  /** Absent if they are unknown, so that other sources must be asked. */
+  /** Its pauses and stops. Absent if unknown, in which case other sources must be asked. */
   readonly holds?: readonly Hold[];
   readonly abandon?: Authored | undefined;
   /** Its parent tries it again only at an operator's request. */
@@ -31,7 +31,7 @@ export interface Account {
   readonly start?: 'repeated' | 'given-up';
 }
 
-/** An absent source was not asked. */
+/** Each source's answer about one run. A source that was not asked is undefined. */
 export interface RunAnswers {
   readonly subject: string;
   /** Temporal's description of the run's last workflow; null if it has none. */
@@ -44,7 +44,7 @@ export interface RunAnswers {
   readonly stored?: StoredFacts | null | 'silent' | undefined;
   /** The holds that the store keeps for it, because no workflow took them. */
   readonly kept?: readonly Hold[] | undefined;
-  /** A migration's machine. */
+  /** For a migration, the facts from the record on its machine. */
   readonly record?: RecordedFacts | 'silent' | undefined;
 }
 
@@ -94,7 +94,8 @@ export function isRunning({ workflow, reported }: RunAnswers): boolean {
 export function abandonOf(run: RunAnswers): Authored | undefined {
   const { workflow, own, reported } = run;
   const found = own?.abandon ?? answered(run.stored)?.abandon ?? reported?.abandon;
-  // A running workflow has undone an earlier abandon, and is still recording a later one.
+  // An abandon from before the workflow's start was undone by it. A later one is still being
+  // recorded.
   if (workflow?.run === 'running')
     return (found?.atMs ?? 0) >= workflow.startedMs ? found : undefined;
   if (!isUnfinished(run)) return undefined;
@@ -107,7 +108,8 @@ function isUnfinished(run: RunAnswers): boolean {
   const stored = answered(run.stored);
   const hasEnded = workflow?.run === 'completed' && workflow.outcome !== 'abandoned';
   if (subject.startsWith('replica/')) {
-    // The record decides, because an adoption, a promotion or a deletion ends it there.
+    // The record decides, because an adoption, a promotion or a deletion ends the migration on its
+    // machine.
     const { migration } = answered(run.record) ?? {};
     if (migration !== undefined && migration !== 'unbegun') return migration !== 'ended';
     if (workflow !== null) return workflow.run !== 'failed' && !hasEnded;

@@ -1,6 +1,9 @@
 /** How messages name a run, and the command that resumes it. Pure. */
 
-/** Says which of its jobs a resume means. With neither field, it does the one that is possible. */
+/**
+ * Restricts a resume to continuing an interrupted run, or to lifting holds. With neither field, the
+ * resume does whichever applies.
+ */
 export interface ResumeForm {
   /** Only continues an interrupted run. A running one stays as it is. */
   readonly ifInterrupted?: boolean;
@@ -8,7 +11,7 @@ export interface ResumeForm {
   readonly lift?: readonly string[];
 }
 
-/** Leaves out whatever else the options of a call contain. */
+/** Copies only the fields of {@link ResumeForm} from a call's options. */
 export function formOf({ ifInterrupted, lift }: ResumeForm = {}): ResumeForm & { lift?: string[] } {
   return { ...(ifInterrupted && { ifInterrupted }), ...(lift && { lift: [...lift] }) };
 }

@@ -18,7 +18,7 @@ interface Resume extends ResumeForm {
   readonly run: Run;
 }
 
-/** What the run itself waits for comes before what its parts wait for. */
+/** A resume for the run or its parents takes precedence over a resume for one of its parts. */
 export function nextResume(run: Run): NextResume | null {
   const found = resumeFor(run) ?? toContinueParent(run) ?? resumeForPart(run);
   if (found === null) return null;
@@ -49,7 +49,10 @@ function toContinue(run: Run): Resume | null {
   return outermost.answers.reported?.hasFailed === true ? continueIt : null;
 }
 
-/** A running part gets no permission while its parent is interrupted, unless that was abandoned. */
+/**
+ * A running part gets no permission while its parent is interrupted, unless the parent was
+ * abandoned.
+ */
 function toContinueParent({ isRunning, steeredBy: parent }: Run): Resume | null {
   if (!isRunning || parent?.cause == null || parent.cause === 'abandoned') return null;
   return toContinue(parent);
@@ -81,7 +84,7 @@ function parentWithLeftoverPause({ isPaused, steeredBy: parent }: Run): Run | nu
   return parent.isPaused ? parentWithLeftoverPause(parent) : parent;
 }
 
-/** An interrupted part comes first, then a failure that nobody holds, and then a part's pause. */
+/** Chooses an interrupted part first, then a failed part that is not held, then a held part. */
 function resumeForPart(run: Run): Resume | null {
   const stuck = run.parts.find((part) => part.cause !== null && !continuesByItself(part));
   if (stuck !== undefined) return hasFailedSibling(stuck) ? { run, lift: [] } : resumeFor(stuck);
@@ -91,8 +94,8 @@ function resumeForPart(run: Run): Resume | null {
 }
 
 /**
- * A member's turn may come only after another member's failure is over. The rollout's own resume
- * continues both.
+ * Whether another member of the cluster has failed, and so may block this one. A resume of the
+ * cluster then continues both.
  */
 function hasFailedSibling({ subject, steeredBy: cluster }: Run): boolean {
   if (!subject.startsWith('replica/') || cluster?.isRunning !== true) return false;

@@ -26,7 +26,7 @@ export interface Run {
   readonly parents: readonly Run[];
   /** Its clusters, and then all members' migrations. */
   readonly parts: Run[];
-  /** Its parent, unless that has ended or has left this run to continue alone. */
+  /** The parent that controls it; null if the parent has ended or has left it to continue alone. */
   readonly steeredBy: Run | null;
   readonly abandon: StandingHold | null;
   /** The pauses and stops that were requested for this run itself. */

@@ -36,7 +36,7 @@ export interface Situation {
   readonly holds: readonly StandingHold[];
   /** The local pauses and the failed rescues that the machines report. */
   readonly machines?: readonly (MachineNotes & { readonly subject: string })[];
-  /** What happens without an operator, and what has ceased to. */
+  /** The actions that happen without an operator, and the automatic starts that were given up. */
   readonly automatic: readonly {
     readonly subject: string;
     readonly action: 'continue' | 'rescue' | 'start-repeated' | 'start-given-up';
@@ -110,7 +110,7 @@ function startedMsOf({ own, stored, record, reported }: RunAnswers): number | nu
   return own?.startedMs ?? first ?? reported?.startedMs ?? null;
 }
 
-/** The machine knows best. A workflow's account counts only while that workflow runs. */
+/** The machine's record takes precedence. A workflow's account counts only while it runs. */
 function isDown({ isRunning, answers: { record, own, reported } }: Run): boolean {
   const account = isRunning ? (own ?? reported) : undefined;
   return (answered(record) ?? account)?.isDown === true;

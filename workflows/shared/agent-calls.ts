@@ -63,7 +63,10 @@ export function agentCalls(host: string) {
       startToCloseTimeout: 5_000,
       retry: { initialInterval: 1_000, maximumInterval: 30_000 },
     }),
-    /** Short steering of running work: idempotent by value, retried while the agent comes back. */
+    /**
+     * Short calls that adjust running work. They are idempotent, and retried until the agent is
+     * back.
+     */
     steer: onControl({
       startToCloseTimeout: 5_000,
       scheduleToStartTimeout,
@@ -74,7 +77,7 @@ export function agentCalls(host: string) {
     measure: byKind.bulk,
     /** Tried once: the next probe follows. */
     probe: onHost({ ...hookOnHost, retry: { maximumAttempts: 1 } }),
-    /** The same for a step, with the time of one that reads a whole copy. */
+    /** Tried once, with a time-out long enough for a step that reads a whole copy. */
     once: onHost({ ...changeOnHost, startToCloseTimeout: dayMs, retry: { maximumAttempts: 1 } }),
     step: (phase: StepPhase) =>
       byKind['readsFirst' in phases[phase] ? 'bulk' : phases[phase].kind][phase],

@@ -13,7 +13,7 @@ const showAfterMs = 5_000;
 
 export type AttributeValues = Partial<Record<SearchAttributeName, string>>;
 
-/** For a child's start. */
+/** The registered attributes among `values`, in the form that `startChild` takes. */
 export function attributePairs(
   registered: readonly string[],
   values: AttributeValues,

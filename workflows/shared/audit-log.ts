@@ -60,7 +60,7 @@ export class AuditLog<Request> {
     this.#isOpen = isOpen;
     this.#state = state;
     this.#apply = apply;
-    // The call that found it missing belonged to the previous run.
+    // The previous run found the pinned configuration missing. This run checks again.
     delete state.log.missing;
     // A cancelled rollout still writes what it decides.
     void CancellationScope.nonCancellable(() => this.#write());
@@ -98,8 +98,8 @@ export class AuditLog<Request> {
     if (isDurable()) return true;
     const seen = state.news;
     this.add(entry);
-    const isSoon = await condition(() => isDurable() || state.news !== seen, freshMs);
-    if (!isSoon) await untilNews(state, Date.now() + againMs);
+    const endedInTime = await condition(() => isDurable() || state.news !== seen, freshMs);
+    if (!endedInTime) await untilNews(state, Date.now() + againMs);
     return false;
   }
 
@@ -125,7 +125,7 @@ export async function untilStored<Answer>(
   call: () => Promise<Answer>,
 ): Promise<Answer> {
   const sinceMs = Date.now();
-  const isAway = (reason: string) => {
+  const reportUnavailable = (reason: string) => {
     state.log.problem = { reason, sinceMs };
     state.news += 1;
   };
@@ -134,7 +134,7 @@ export async function untilStored<Answer>(
     let hasAnswered = false;
     const answer = call().finally(() => (hasAnswered = true));
     answer.catch(() => {});
-    if (!(await condition(() => hasAnswered, patienceMs))) isAway('it does not answer');
+    if (!(await condition(() => hasAnswered, patienceMs))) reportUnavailable('it does not answer');
     try {
       const given = await answer;
       if (state.log.problem !== null) state.news += 1;
@@ -149,15 +149,15 @@ export async function untilStored<Answer>(
         await sleep(Math.min(missingMs, Math.max(refusedMs, (Date.now() - sinceMs) / 10)));
         continue;
       }
-      isAway(reason);
+      reportUnavailable(reason);
       await sleep(refusedMs);
     }
   }
 }
 
 /**
- * Waits for the work. Null if the run is abandoned first. Call it once for each run, because its
- * condition stays.
+ * Waits for the work. Null if the run is abandoned first. Call this only once per run, because the
+ * condition that it registers is never removed.
  */
 export function unlessAbandoned<Result>(
   state: { readonly abandon?: Decision | null },

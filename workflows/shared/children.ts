@@ -10,7 +10,8 @@ import { condition, type ChildWorkflowHandle, type Workflow } from '@temporalio/
 import type { Outbox } from './outbox.ts';
 
 /**
- * An order before it is signed. It distributes over the kinds, since Omit alone would merge them.
+ * An order before it is signed. The conditional type applies Omit to each kind of order, because
+ * Omit on the union would merge the kinds.
  */
 export type Unsigned<Order, Signature extends keyof Order> = Order extends unknown
   ? Omit<Order, Signature>
@@ -46,7 +47,7 @@ export abstract class Children<Order, State extends Ordering<Order>> {
 
   /**
    * Starts a child before it gets any order; null when a workflow runs under its id.
-   * @param found called then, also before any order is sent
+   * @param found called if the workflow already runs, also before any order is sent
    */
   protected startOrFind<Started extends Workflow>(
     workflowId: string,

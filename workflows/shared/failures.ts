@@ -101,12 +101,17 @@ function kindOf(error: unknown, cause: unknown, code: ErrorCode | null): Failure
   return (code && kinds[code]) ?? 'other';
 }
 
-/** The only problem is that the storage host does not respond, and it may be back in a moment. */
+/**
+ * Whether the only failed checks are those of an unreachable storage host, which may be back soon.
+ */
 export function areOfHostAway(failed: readonly Finding[]): boolean {
   return failed.length > 0 && failed.every(({ code }) => code === 'host.unreachable');
 }
 
-/** Throws the error that ends the run, or reports that the storage host is down. */
+/**
+ * Throws if a preflight check has failed: `host.unreachable` if only the storage host is down, and
+ * otherwise `preflight.failed`, which ends the run.
+ */
 export function requirePassed(replica: string, findings: readonly Finding[]): void {
   const failed = findings.filter(({ ok }) => !ok);
   if (failed.length === 0) return;

@@ -1,4 +1,4 @@
-/** Who holds a run, and which of those holds a resume lifts (OPS-16). */
+/** Tracks a run's holds (its pauses and stops), and which of them a resume lifts (OPS-16). */
 import {
   authored,
   holdId,
@@ -39,7 +39,7 @@ export function holdsOf(state: Held, parent: string | null = null): readonly Hol
   ];
 }
 
-/** Call it before the run is marked as paused or stopped. */
+/** Call this before the run is marked as paused or stopped, or `holdsOf` adds a second hold. */
 export function addHold(
   state: Held,
   given: Pick<Hold, 'kind' | 'by' | 'atMs'> & { readonly reason?: string },
@@ -49,12 +49,12 @@ export function addHold(
   state.holds = withHold(holdsOf(state, parent), hold);
 }
 
-/** Whether the resume leaves every hold that it does not mean, also those of the run's parts. */
+/** Whether the resume lifts only certain holds, and leaves the others on the run and its parts. */
 export function isSelective({ lift, liftsOnlyOwn }: Lifting): boolean {
   return (lift !== undefined || liftsOnlyOwn === true) && rules.liftsSelectively();
 }
 
-/** Removes the holds that the resume means. @returns whether none is left */
+/** Removes the holds that the resume applies to. @returns whether none is left */
 export function liftHolds(state: Held, given: Lifting, parent: string | null = null): boolean {
   const isMeant = (hold: Hold): boolean => given.lift?.includes(holdId(hold)) ?? isInherited(hold);
   state.holds = isSelective(given) ? holdsOf(state, parent).filter((one) => !isMeant(one)) : [];
@@ -85,12 +85,16 @@ export function restoreHolds(
   state.holds = stored.reduceRight(withHold, holdsOf(state, parent));
 }
 
-/** The parts of which there is anything to say, without the pauses that were only passed on. */
+/**
+ * The accounts that show a hold, an abandon, a stopped node or a failure. Pauses inherited from a
+ * parent are omitted.
+ */
 export function noteworthy(accounts: readonly Account[]): Account[] {
   return accounts.flatMap(({ startedMs: _startedMs, parent: _parent, ...account }) => {
     const holds = account.holds?.filter((hold) => !isInherited(hold));
-    const isCalm = holds?.length === 0 && !account.abandon && !account.isDown && !account.hasFailed;
-    return isCalm ? [] : { ...account, ...(holds && { holds }) };
+    const isUneventful =
+      holds?.length === 0 && !account.abandon && !account.isDown && !account.hasFailed;
+    return isUneventful ? [] : { ...account, ...(holds && { holds }) };
   });
 }
 

@@ -1,6 +1,6 @@
 /**
- * What holds of a workflow's state at each decision, by its description. The simulator checks it.
- * A workflow does not, because a failed workflow task would leave a stopped node down.
+ * Conditions that a workflow's state meets at each decision, keyed by their descriptions. Only the
+ * simulator checks them, because a failed workflow task would leave a stopped node down.
  */
 export type Invariants<State> = Readonly<Record<string, (state: State) => boolean>>;
 

@@ -36,7 +36,10 @@ interface Topic {
   readonly topic: string;
   readonly subject: string;
   readonly event: () => NoticeEvent | null;
-  /** An event that has lasted is only marked as due, for problems.ts. A run's end is still sent. */
+  /**
+   * If true, an event that outlasts `afterMs` is only marked as due, and problems.ts sends the
+   * notification. The end of a run is still sent from here.
+   */
   readonly defers?: () => boolean;
 }
 
@@ -62,7 +65,7 @@ export function keepNotifying(
   { topic, subject, event, defers }: Topic,
 ): () => boolean {
   const keyNow = () => event()?.key ?? '';
-  const isTold = () => keyNow() === (notified[topic] ?? '');
+  const isNotified = () => keyNow() === (notified[topic] ?? '');
   const nextId = noticeIds(topic);
   const idField = (key: string): string => `unconfirmed ${topic} ${key}`;
   // An event that has ended since the previous run needs a new id if it returns.
@@ -70,7 +73,7 @@ export function keepNotifying(
     if (field.startsWith(idField('')) && field !== idField(keyNow())) delete notified[field];
   const run = async () => {
     for (;;) {
-      await condition(() => !isTold());
+      await condition(() => !isNotified());
       const { key = '', afterMs = 0 } = event() ?? {};
       if (afterMs > 0 && (await condition(() => keyNow() !== key, afterMs))) continue;
       const present = event();
@@ -78,7 +81,7 @@ export function keepNotifying(
       else if (present?.key === key) {
         const { kind, text } = present;
         const id = (notified[idField(key)] ??= nextId(kind));
-        // A store that refuses it says so in its own log.
+        // If the store refuses the notification, it logs the reason itself.
         await storeCalls()
           .notify({ id, kind, subject, text })
           .catch(() => {});
@@ -88,5 +91,5 @@ export function keepNotifying(
     }
   };
   void run();
-  return isTold;
+  return isNotified;
 }

@@ -13,7 +13,9 @@ const atOnce = 500;
 export type Deliver = typeof signalTo;
 
 export class Outbox {
-  /** Only for work that is running in its turn. All other code calls {@link send}. */
+  /**
+   * Bypasses the queue, so only work inside {@link inTurn} may call it. Otherwise use {@link send}.
+   */
   readonly deliver: Deliver;
   /** By workflow id: resolves when everything submitted for it has been delivered. */
   readonly #last = new Map<string, Promise<unknown>>();
@@ -23,7 +25,7 @@ export class Outbox {
     this.deliver = deliver;
   }
 
-  /** Nothing is on its way. */
+  /** Whether no signal is queued or being delivered. */
   get isEmpty(): boolean {
     return this.#last.size === 0;
   }
@@ -64,7 +66,7 @@ export class Outbox {
   }
 }
 
-/** The workflow's own way to {@link Deliver}. */
+/** The default {@link Deliver}, which signals directly from this workflow. */
 export async function signalTo<Args extends unknown[]>(
   workflowId: string,
   signal: SignalDefinition<Args>,

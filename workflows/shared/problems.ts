@@ -20,7 +20,7 @@ export interface RunProblem {
   readonly reason: string;
   /** Follows the reason, with its own punctuation. */
   readonly advice: string;
-  /** The same for as long as the operator has to do the same. */
+  /** Identifies the required action. It changes only when the operator must do something else. */
   readonly remedy: string;
   /** The run may still bring its server back by itself in a moment. */
   readonly isSettling?: boolean;
@@ -38,11 +38,11 @@ export interface Told {
   /** Empty once that problem is over. */
   remedy: string;
   atMs: number;
-  /** The operator's own answer brings those servers back, which is no news. */
+  /** The run only waited for a decision, so the return of `members` is not notified. */
   isRoutine?: boolean;
   /** The remedy of the overdue stop that was notified, for as long as that stop lasts. */
   overdue?: string;
-  /** It has said that a start is repeated, so the end of that is news. */
+  /** The notification said that a failed start is retried, so giving up is notified too. */
   hasPromised?: boolean;
   /** The notification until the store confirms it. The next run sends it again, with its id. */
   unconfirmed?: Notice;
@@ -50,11 +50,11 @@ export interface Told {
 
 export interface ProblemSource {
   readonly problem: () => RunProblem | null;
-  /** A wait may be the same problem as before, but has not lasted long enough to tell. */
+  /** Whether it is too early to know if the current wait continues the previous problem. */
   readonly isUndecided: () => boolean;
   /** Changes when a server may have stopped or started. */
   readonly progress: () => string;
-  /** If not, a routine notification does not ask the servers. */
+  /** If false, a routine notification is sent without checking the servers. */
   readonly mayHaveStoppedServer: () => boolean;
   readonly look: () => Promise<Outage>;
   readonly subject: (kind: Notice['kind']) => string;
@@ -62,10 +62,13 @@ export interface ProblemSource {
 
 const settleMs = 60_000;
 
-/** For this long after a resume, a failure may come from a report that has crossed it. */
-const crossingMs = 15_000;
+/** For this long after a resume, a reported failure may predate the resume. */
+const staleReportMs = 15_000;
 
-/** Servers that were named as down are asked again after a quarter of that time, within these. */
+/**
+ * Limits of the delay before servers that were notified as down are checked again. The delay is a
+ * quarter of the time since that notification.
+ */
 const shortestPauseMs = 15_000;
 const longestPauseMs = 60 * 60_000;
 
@@ -80,93 +83,109 @@ export function resumeAdvice(resume: string): Pick<RunProblem, 'advice' | 'remed
   return { advice: `. Fix the cause, then run "${resume}".`, remedy: comparable(resume) };
 }
 
-/** A run of 0.13.0 hands its last remedy over without this option, and must not notify again. */
+/**
+ * Removes `--lift none`. A remedy handed over by a run of 0.13.0 lacks that option, and would
+ * otherwise count as changed and be notified again.
+ */
 function comparable(remedy: string): string {
   return remedy.replaceAll(' --lift none', '');
 }
 
 /** Runs alongside a workflow until it ends. */
-export async function keepReporting(told: Told, source: ProblemSource): Promise<never> {
+export async function keepReporting(lastNotice: Told, source: ProblemSource): Promise<never> {
   const { problem, progress, look, subject } = source;
-  const sight = (): string => {
+  const fingerprint = (): string => {
     const { remedy = '', isSettling = false, account } = problem() ?? {};
-    return remedy === '' && told.members.length === 0
+    return remedy === '' && lastNotice.members.length === 0
       ? ''
       : JSON.stringify([remedy, isSettling, progress(), account?.start === 'given-up']);
   };
-  told.remedy = comparable(told.remedy);
-  void forgetEnded(told, source);
-  if (told.unconfirmed !== undefined) await send(told, told.unconfirmed);
+  lastNotice.remedy = comparable(lastNotice.remedy);
+  void forgetEnded(lastNotice, source);
+  if (lastNotice.unconfirmed !== undefined) await send(lastNotice, lastNotice.unconfirmed);
   const nextId = noticeIds('told');
   for (let seen = ''; ;) {
-    const hasChanged = (): boolean => sight() !== seen;
-    const pauseMs = Math.floor(Math.max(shortestPauseMs, (Date.now() - told.atMs) / 4));
-    if (told.members.length === 0) await condition(hasChanged);
+    const hasChanged = (): boolean => fingerprint() !== seen;
+    const pauseMs = Math.floor(Math.max(shortestPauseMs, (Date.now() - lastNotice.atMs) / 4));
+    if (lastNotice.members.length === 0) await condition(hasChanged);
     else await condition(hasChanged, Math.min(longestPauseMs, pauseMs));
-    const isAgain = told.atMs > 0 && told.remedy === '' && problem()?.kind === 'failed';
-    if (isAgain) await condition(() => problem()?.kind !== 'failed', crossingMs);
+    const hasFailedAgain =
+      lastNotice.atMs > 0 && lastNotice.remedy === '' && problem()?.kind === 'failed';
+    if (hasFailedAgain) await condition(() => problem()?.kind !== 'failed', staleReportMs);
     const isSettled = (): boolean => problem()?.isSettling !== true;
     if (!isSettled()) await condition(isSettled, settleMs);
-    seen = sight();
-    if (problem()?.remedy !== told.overdue) delete told.overdue;
+    seen = fingerprint();
+    if (problem()?.remedy !== lastNotice.overdue) delete lastNotice.overdue;
     if (seen === '') continue;
     const before = problem();
-    const isWell = before?.isRoutine && told.members.length === 0 && !source.mayHaveStoppedServer();
-    const outage = isWell ? noOutage : await look();
+    const skipsCheck =
+      before?.isRoutine && lastNotice.members.length === 0 && !source.mayHaveStoppedServer();
+    const outage = skipsCheck ? noOutage : await look();
     const present = problem();
     const isOutdated = (): boolean => problem()?.remedy !== before?.remedy;
-    const isBack = told.members.some((member) => !outage.members.includes(member));
-    if (isBack && present?.isAbsence && present.remedy === told.remedy)
+    const isBack = lastNotice.members.some((member) => !outage.members.includes(member));
+    if (isBack && present?.isAbsence && present.remedy === lastNotice.remedy)
       await condition(isOutdated, settleMs);
     if (isOutdated()) {
       seen = 'outdated';
       continue;
     }
-    if (told.isRoutine) told.members = told.members.filter((one) => outage.members.includes(one));
-    const news = newsOf(told, outage, present);
+    if (lastNotice.isRoutine)
+      lastNotice.members = lastNotice.members.filter((one) => outage.members.includes(one));
+    const news = nextNotice(lastNotice, outage, present);
     if (news === null) continue;
     const { members, remedy } = news;
-    told.remedy = remedy;
-    told.hasPromised = news.hasPromised === true;
-    if (present?.kind === 'overdue') told.overdue = present.remedy;
-    Object.assign(told, { members, atMs: Date.now(), isRoutine: present?.isRoutine === true });
+    lastNotice.remedy = remedy;
+    lastNotice.hasPromised = news.hasPromised === true;
+    if (present?.kind === 'overdue') lastNotice.overdue = present.remedy;
+    Object.assign(lastNotice, {
+      members,
+      atMs: Date.now(),
+      isRoutine: present?.isRoutine === true,
+    });
     const id = nextId(news.kind);
-    await send(told, { id, kind: news.kind, subject: subject(news.kind), text: news.text });
+    await send(lastNotice, { id, kind: news.kind, subject: subject(news.kind), text: news.text });
     // The problem has ended and returned meanwhile.
-    if (told.remedy !== remedy) seen = 'outdated';
+    if (lastNotice.remedy !== remedy) seen = 'outdated';
   }
 }
 
-async function send(told: Told, notice: Notice): Promise<void> {
-  told.unconfirmed = notice;
-  // A store that refuses it says so in its own log.
+async function send(lastNotice: Told, notice: Notice): Promise<void> {
+  lastNotice.unconfirmed = notice;
+  // If the store refuses the notification, it logs the reason itself.
   await storeCalls()
     .notify(notice)
     .catch(() => {});
-  delete told.unconfirmed;
-  told.atMs = Date.now();
+  delete lastNotice.unconfirmed;
+  lastNotice.atMs = Date.now();
 }
 
-/** A failure after a resume is a new problem, even while the other loop waits for an answer. */
-async function forgetEnded(told: Told, { problem, isUndecided }: ProblemSource): Promise<never> {
+/**
+ * Clears the remedy when its problem ends, so that a failure after a resume counts as new. It runs
+ * separately, because `keepReporting` may be waiting for a call at that moment.
+ */
+async function forgetEnded(
+  lastNotice: Told,
+  { problem, isUndecided }: ProblemSource,
+): Promise<never> {
   const isOver = (): boolean => (problem()?.kind ?? 'overdue') === 'overdue' && !isUndecided();
   for (;;) {
-    await condition(() => told.remedy !== '' && isOver());
-    told.remedy = '';
+    await condition(() => lastNotice.remedy !== '' && isOver());
+    lastNotice.remedy = '';
   }
 }
 
-/** Null if the last notification has said the same. Pure. */
-function newsOf(
-  told: Told,
+/** Builds the next notification; null if it would repeat the last one. Pure. */
+function nextNotice(
+  lastNotice: Told,
   outage: Outage,
   given: RunProblem | null,
 ): (Omit<Notice, 'subject'> & Omit<Told, 'atMs'>) | null {
   // A stop that is only overdue needs nothing but the server's return.
-  const problem = given?.kind === 'overdue' && told.members.length > 0 ? null : given;
+  const problem = given?.kind === 'overdue' && lastNotice.members.length > 0 ? null : given;
   const remedy = problem === null || problem.kind === 'overdue' ? '' : problem.remedy;
-  const back = told.members.filter((member) => !outage.members.includes(member));
-  const lost = outage.members.filter((member) => !told.members.includes(member));
+  const back = lastNotice.members.filter((member) => !outage.members.includes(member));
+  const lost = outage.members.filter((member) => !lastNotice.members.includes(member));
   // The daily check notifies of a further server that fails by itself.
   const hasChanged = back.length > 0 || lost.some((member) => outage.stopped.includes(member));
   const { subject = '', start } = (outage.stopped.length > 0 && problem?.account) || {};
@@ -174,8 +193,10 @@ function newsOf(
     problem === null
       ? back.length > 0
       : hasChanged ||
-        (told.hasPromised === true && start === 'given-up') ||
-        (problem.kind === 'overdue' ? problem.remedy !== told.overdue : remedy !== told.remedy);
+        (lastNotice.hasPromised === true && start === 'given-up') ||
+        (problem.kind === 'overdue'
+          ? problem.remedy !== lastNotice.overdue
+          : remedy !== lastNotice.remedy);
   if (!isNews) return null;
   const fateOf = (member: string): string =>
     outage.left.includes(member) ? 'is no longer part of the run' : 'serves again';
@@ -186,7 +207,7 @@ function newsOf(
     [clauses, voters].flat().join('; '),
     problem && `${problem.effect}: ${withoutOutput(problem.reason)}${promise}${problem.advice}`,
   ];
-  // The run itself stops the next server, which is no problem.
+  // Without a problem, a newly stopped server is a planned stop, and is not tracked as down.
   const members = problem ? outage.members : outage.members.filter((one) => !lost.includes(one));
   const kind = problem?.kind ?? 'ended';
   return {

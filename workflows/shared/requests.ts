@@ -51,7 +51,7 @@ export interface Serving<Requests> {
   readonly verify?: (request: PendingRequest<Requests>) => Promise<void> | null;
   /** Handles a new request. By default, it takes effect at once. */
   readonly accept?: (request: PendingRequest<Requests>) => void;
-  /** The answer to a resume has them as they were before it. */
+  /** The run's accounts. The answer to a resume includes them as they were before the resume. */
   readonly accounts?: () => readonly Account[];
   /** Delays the answer to a request that has been accepted; null to answer at once. */
   readonly settle?: (name: string) => Promise<unknown> | null;
@@ -85,7 +85,8 @@ export function serveUpdates<State extends Requestable, Requests>(
       verify?.({ name, given })?.then(() => take(given)) ?? take(given);
     const validator = (given: Given) => {
       check?.(name);
-      // Temporal recognizes a retry only within one run. Its own effect must not refuse it.
+      // Temporal recognizes a retry only within one run. A retry skips the check, which could fail
+      // because the first attempt has already changed the state.
       if (state.operationIds.includes(given.operationId)) return;
       table[name].check?.(state, given);
     };

@@ -21,12 +21,15 @@ export function restoreSigned(state: Carrying, stored: SignedOrders | undefined)
   if (state.signed !== undefined) state.signed = { ...stored, ...state.signed };
 }
 
-/** The field for a message. */
+/** The `signed` field to spread into a message; empty if there are no signed orders. */
 export function signedOf({ signed }: Signed): Signed {
   return signed === undefined ? {} : { signed };
 }
 
-/** The same for a message to a child. An emergency stop sends thousands, and needs no order. */
+/**
+ * As {@link signedOf}, for an order to a child. A pause or a throttle needs no signature, and omits
+ * the field because an emergency stop sends thousands of messages.
+ */
 export function signedFor(state: Signed, { order }: { readonly order: string }): Signed {
   return order === 'pause' || order === 'throttle' ? {} : signedOf(state);
 }

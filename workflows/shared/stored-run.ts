@@ -19,17 +19,20 @@ import { storeCalls } from './store-calls.ts';
 
 /** The part of a rollout's state that concerns the store. */
 export interface Storing {
-  /** `reading`: the store has not answered. `read`: it lacks this run. */
+  /**
+   * `reading`: the store has not answered. `read`: it has answered, but this workflow has not
+   * written to it yet.
+   */
   stage: 'reading' | 'read' | 'stored';
   /** The version that was sent last. */
   version: number;
-  /** The run has come back paused or stopped, and its children may be too. */
+  /** The run was restored as paused or stopped, so its children may still be paused. */
   wasHeld?: boolean;
   /** When the run's first workflow began. */
   firstStartedMs?: number | undefined;
 }
 
-/** The same in the state of 0.12.0. */
+/** {@link Storing} as 0.12.0 stored it. */
 export interface EarlierStoring extends Omit<Storing, 'stage'> {
   readonly stage: 'recalling' | 'recalled' | 'kept';
 }
@@ -68,7 +71,10 @@ export function wasStored({ storing }: Stored): boolean {
   return storing === undefined || storing.stage === 'stored';
 }
 
-/** Whether the run has accepted this request. It is exact only until the store has answered. */
+/**
+ * Whether the run has accepted this request. Only unwritten audit lines are searched, so the result
+ * is reliable only until the store has answered.
+ */
 export function wasRequested({ log }: Stored, action: string): boolean {
   return log.lines.some(({ entry }) => entry.action === action);
 }
@@ -108,10 +114,10 @@ export function keepStored(
   return () => isSent();
 }
 
-/** These are over, or not remembered, by the time a workflow could be replaced. */
+/** Requests that are not stored, or whose effect is over before a workflow could be replaced. */
 const unstored: readonly string[] = ['resume', 'continuePart', 'approve', 'complete', 'abandon'];
 
-/** Delays the answer to a decision that is already in force, so that an accepted one is stored. */
+/** Delays the answer to a request that is already in force until the store has it too. */
 export function untilRequestStored(
   state: Stored,
   name: string,
