@@ -83,17 +83,17 @@ export interface Accepted extends WithAccounts {
   readonly fresh: boolean;
   /** The workflow is paused, so the request has no effect until it is resumed. */
   readonly paused?: boolean;
-  /** The run that has accepted it. A client adds one of these, since 0.11.0. */
+  /** The run that has accepted it. The client adds either id, since 0.11.0. */
   readonly migrationId?: string;
   readonly rolloutId?: string;
   /** A resume has started a workflow for the interrupted run, or for its interrupted parent. */
   readonly continued?: {
     /** Such as `kv/n1`, `cluster kv` or `fleet prod`. */
     readonly name: string;
-    /** It comes back with this pause or stop. */
+    /** The pause or stop that the continued run still has. */
     readonly hold: Hold | null;
   };
-  /** A client makes this of the `accounts` that the run had when the resume arrived. */
+  /** The client derives this from the `accounts` that the run had when the resume arrived. */
   readonly resumed?: Resumed;
 }
 
@@ -229,7 +229,10 @@ export interface LeaseRequest {
   readonly isHeld?: boolean;
   /** The migration needs the lock no longer, but its member keeps it until it serves (AVAIL-1). */
   readonly isRejoining?: boolean;
-  /** It need not wait for such a member: it does not vote, or its rollout checks every member. */
+  /**
+   * The request need not wait for a rejoining member, because its own member does not vote, or
+   * because its rollout checks every member.
+   */
   readonly passesRejoining?: boolean;
 }
 
@@ -323,8 +326,8 @@ export interface ClusterStanding {
 export const clusterStandingQuery = defineQuery<ClusterStanding>('clusterStanding');
 
 /**
- * Orders and reports can cross. This lets a migration recognise an order that is older than its
- * cancel.
+ * An order may be in transit during a cancel. This lets a migration recognise an order that is
+ * older than its cancel.
  */
 interface OfCancel {
   /**
@@ -362,8 +365,8 @@ export const coordinateClusterSignal =
   defineSignal<[{ readonly coordinator: string }]>('coordinateCluster');
 
 /**
- * Orders and reports can cross. This lets a fleet recognise a report that is older than its last
- * slot.
+ * A report may be in transit when a slot is given. This lets a fleet recognise a report that is
+ * older than its last slot.
  */
 interface OfSlot {
   /** When the fleet last gave the cluster a slot; 0 if never, and absent if not reported. */
@@ -380,9 +383,9 @@ export type ClusterOrder = OfFleet &
     | { readonly order: 'pause' | 'approve' | 'complete' }
     /** With `needsSlot`, it brings its stopped member back, and then waits for a slot. */
     | { readonly order: 'resume'; readonly needsSlot?: true }
-    /** It has the slot that it waits for. */
+    /** Gives the cluster the slot that it waits for. */
     | { readonly order: 'next-step' }
-    /** It ends, unless it has touched a member. */
+    /** Ends the cluster's rollout, unless it has touched a member. */
     | { readonly order: 'give-up' }
     | { readonly order: 'throttle'; readonly bytesPerSecond: number | null }
     | { readonly order: 'rollback'; readonly reason: string }

@@ -37,7 +37,8 @@ function memberAccount(cluster: string, member: Member, isRetried: boolean): Acc
     return [{ subject, holds: [], ...failed, ask: spec.host }];
   if (!isOpen(member) || report === null || account === undefined)
     return [{ subject, holds: [], ...failed }];
-  // A member does not report each step, so only a node that stays down is known to be down.
+  // A member does not report each step, so its node counts as down only if the migration has
+  // failed, is held or is overdue.
   const stays =
     account.hasFailed === true || account.holds?.length !== 0 || outage?.isOverdue === true;
   return [{ ...account, ...failed, isDown: account.isDown === true && stays }];

@@ -53,7 +53,10 @@ export type ClusterAction =
   | ActionOf<ClusterActions>
   | { readonly do: 'end'; readonly outcome: RolloutOutcome };
 
-/** An order that had no effect is resent after this time, because it crossed with a report. */
+/**
+ * An order that had no effect is resent after this time, because the member's state may have
+ * changed while the order was in transit.
+ */
 export const sendAgainMs = 15_000;
 
 export const paused = waitFor({

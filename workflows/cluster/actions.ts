@@ -70,10 +70,7 @@ import {
 import { nextRound } from './step-downs.ts';
 import { restoreRollback, takeOver, verifyRecord } from './stored-run.ts';
 
-/**
- * A member that has not begun the permitted step by then asks again, and the group is checked
- * again.
- */
+/** A permission expires after this time. The member then asks again, and the group is rechecked. */
 const permitMs = 60_000;
 
 /** An agent that responds within this time was not down, but cannot report its replica's state. */
@@ -189,7 +186,8 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
         awaitOnlyOutcome(contact, binding?.migrationId == null);
         if (!contact.awaitsOutcome && rules.tracksRecords(state)) noteRecorded(member, 'yes');
         if (state.storing !== undefined && binding && !contact.awaitsOutcome) {
-          // A rollback that has not stopped its node would stop one more.
+          // A rollback that has not stopped its node yet is not settled, so that a pause can keep
+          // it from stopping one more node.
           noteSettled(
             member,
             binding.rollingBack ? binding.phase !== 'rollback-stop' : isSoaking(binding),
@@ -303,7 +301,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     log.add(rollbackLine(state, member, back));
     noteRollbackSent(member, back);
     if (!isOpen(member)) await migrations.attach(member);
-    // If it were resumed before it has begun to roll back, it would take another step forward.
+    // The resume follows the rollback order, or the member could take another step forward.
     if (!rules.resumesAfterRollbackOrder(state)) sendOrder(state, member, { order: 'resume', by });
     sendOrder(state, member, { order: 'rollback', by, reason });
     if (rules.resumesAfterRollbackOrder(state)) sendOrder(state, member, { order: 'resume', by });
@@ -342,7 +340,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const request = { subject, startId, rolloutId: rolloutOf(state).rolloutId };
     if (await untilStored(state, () => storeCalls().wasTouched(request))) {
       noteTouched(state);
-      // Its fleet must learn that it cannot be skipped.
+      // The fleet must learn that this cluster has been changed, and cannot be skipped.
       oweReport(state);
       return;
     }
@@ -387,7 +385,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
   'begin-second-step'({ state }) {
     beginSecondStep(state);
     if (state.stages.preflight.is === 'passed') requirePreflight(state);
-    // It holds no slot while it soaks, so it takes one again.
+    // The cluster gave up its slot in the fleet for the soak, and needs one for the second step.
     requireSlot(state);
     // The rollback came too late for members that were being finalized, but not for this step.
     const rollback = rollsBackAll(state) ? rollbackOf(state) : null;

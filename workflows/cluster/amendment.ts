@@ -25,7 +25,7 @@ export function amend(state: ClusterState, specs: readonly RolloutMember[]): voi
   const rollout = rolloutOf(state);
   const hasJoined = specs.some(({ member }) => memberNamed(state, member) === undefined);
   const members = specs.map((spec) => memberNamed(state, spec.member) ?? joined(state, spec));
-  // One of them may have begun since the request was accepted.
+  // A removed member stays if its migration has begun since the request was accepted.
   replaceMembers(state, [...members, ...unfinishedBesides(state, specs)]);
   forgetCheck(state);
   repeatPreflight(state);

@@ -1,6 +1,6 @@
 /**
- * Finds what a rollout needs a person for (OPS-14). Its own wait may not tell, because it only
- * says that members soak or move, while one of them cannot.
+ * Finds what a rollout needs a person for (OPS-14). The rollout's wait is not enough, because it
+ * may only say that members soak or move while one of them is stuck.
  */
 import { clusterWorkflowId } from '../../core/ids.ts';
 import { answerCommand, resumeCommand } from '../../core/situation/commands.ts';
@@ -25,7 +25,7 @@ export interface Need extends Omit<Attention, 'sinceMs'> {
 /** A fleet notifies of its clusters' failures, pauses and ends, but not of these waits. */
 export const ownWaits: readonly string[] = ['approval', 'health', 'host-unreachable'];
 
-/** These only say that members move or soak. */
+/** The kinds of wait that only say that members move or soak. */
 const memberWaits: readonly string[] = ['member', 'soak', 'finalize'];
 
 export function isFollowed({ fleet }: ClusterState): boolean {
@@ -36,7 +36,10 @@ export function hasPause({ controls, members }: ClusterState): boolean {
   return controls.paused || members.some(isWaitingPaused);
 }
 
-/** A need that may pass by itself appears once it has been notified. */
+/**
+ * What the status shows as needing an operator. A need that may resolve itself is shown only once
+ * it has been notified.
+ */
 export function attentionOf(state: ClusterState): { attention?: Attention } {
   const found = needBehindWait(state) ?? needOfAlarm(state) ?? needOfWait(state);
   if (found === null || state.waiting === null) return {};

@@ -26,7 +26,7 @@ interface Line {
   readonly by?: string;
   readonly action: string;
   readonly reason: string;
-  /** Besides the rollout's own. */
+  /** Digests to record in addition to that of the rollout's configuration. */
   readonly digests?: readonly string[];
   /** Distinguishes this line from another with the same content. */
   readonly key?: string;
@@ -40,8 +40,15 @@ export function clusterLine(
   const subject = clusterWorkflowId(rollout.cluster);
   const own = 'snapshot' in rollout ? rollout.snapshot : sha256Text(rolloutText(rollout));
   const digests = [own, ...more];
-  const said = sha256Text(canonicalJson([by, action, reason, digests, key])).slice(0, 32);
-  return { id: `${subject}/${rollout.rolloutId}/${said}`, by, action, subject, reason, digests };
+  const contentHash = sha256Text(canonicalJson([by, action, reason, digests, key])).slice(0, 32);
+  return {
+    id: `${subject}/${rollout.rolloutId}/${contentHash}`,
+    by,
+    action,
+    subject,
+    reason,
+    digests,
+  };
 }
 
 /** Records who started what, with which policy, and where. @param runId the id of the first run */
@@ -75,7 +82,8 @@ export function requestLine(
     reason: reasonOf(state, request),
     key,
   });
-  // The store recognizes by the operation that a kept pause was taken.
+  // A pause's line includes the operation id, by which the store sees that a pause that it kept has
+  // reached the workflow.
   return action === 'pause' ? { ...line, id: `${line.id}/${key}` } : line;
 }
 

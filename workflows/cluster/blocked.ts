@@ -7,7 +7,10 @@ import type { ClusterAction } from './action.ts';
 import { rules } from './rules.ts';
 import { deadlineMsOf, type ClusterState } from './state.ts';
 
-/** As far as this chain of runs knows. The action asks the store and the machines too. */
+/**
+ * Whether the rollout has changed nothing, as far as this workflow knows. The `give-up` action also
+ * asks the store and the machines.
+ */
 export function isUntouched({ earlyEnd, members, transfer }: ClusterState): boolean {
   const hasMigrations = members.some(
     ({ migrationId, attempt }) => migrationId !== null || attempt > 1,

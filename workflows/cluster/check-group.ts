@@ -31,7 +31,10 @@ interface CheckOptions {
   readonly unasked?: string | undefined;
 }
 
-/** Checks the group without its given-up members, unless it lists more than the other members. */
+/**
+ * Checks the group without its given-up members. If the Raft configuration then lists unknown
+ * servers, the check is repeated with those members.
+ */
 export function checkGroup(roster: GroupRoster, options: CheckOptions = {}): Promise<GroupCheck> {
   const { givenUp } = roster;
   // Not async, because further microtasks could reorder the commands of a replay.

@@ -39,7 +39,10 @@ export function cleanupText(state: ClusterState): string {
   return `delete the remaining copies with "${command}" on their machines`;
 }
 
-/** Says what has happened to the first of them, and what to do about it; null if there is none. */
+/**
+ * Says what has happened to the first departed member, and what to do about it; null if there is
+ * none.
+ */
 export function departureAdvice(state: ClusterState): Omit<Attention, 'sinceMs'> | null {
   const deleted = deletedOf(state);
   const name = deleted[0] ?? departedOf(state)[0];

@@ -25,23 +25,29 @@ import { rules } from './rules.ts';
 import { membersAt, remainingMembers, rolloutOf, type ClusterState } from './state.ts';
 import { soakingText } from './unsealing.ts';
 
-/** The pause between two checks is a quarter of the trouble's age, within these limits. */
+/**
+ * The pause between two checks is a quarter of the time since the search began, within these
+ * limits.
+ */
 const shortestPauseMs = 10_000;
 const longestPauseMs = 60 * 60_000;
 
 /** An operator's request waits this long for a machine that may be gone. */
 const pingMs = 4_000;
 
-/** Looks for such members while one has trouble. The policy may let it give them up. */
+/**
+ * Looks for departed members while any member is troubled, and gives up replaced ones if the policy
+ * allows that.
+ */
 export async function watchDepartures(state: ClusterState, log?: LineLog): Promise<never> {
   const suspects = (): Member[] =>
     membersAt(state, 'moving', 'soaking', 'failed').filter(
       (one) => !isOver(state) && (isTroubled(one) || state.finalizing.refusal !== undefined),
     );
-  const isCalm = (): boolean => suspects().length === 0 && !hasSeenDeletion(state);
+  const hasNoSuspects = (): boolean => suspects().length === 0 && !hasSeenDeletion(state);
   for (;;) {
-    if (isCalm()) endSearch(state);
-    await condition(() => !isCalm() && rules.knowsDepartures());
+    if (hasNoSuspects()) endSearch(state);
+    await condition(() => !hasNoSuspects() && rules.knowsDepartures());
     const search = state.departed.search ?? noteSearch(state, { sinceMs: Date.now(), members: [] });
     const { sinceMs, silent = [], returned = [] } = search;
     const pauseMs = Math.min(
@@ -54,12 +60,12 @@ export async function watchDepartures(state: ClusterState, log?: LineLog): Promi
     // An agent with another id or key answers a ping, but still counts as away.
     const awaited = silent.filter((host) => !returned.includes(host));
     if (awaited.length > 0 && rules.noticesReturn()) {
-      const back = await firstBack(awaited, isCalm, Date.now() + pauseMs);
+      const back = await firstBack(awaited, hasNoSuspects, Date.now() + pauseMs);
       // The pauses become short again, because its server may follow soon.
       if (back !== null)
         noteSearch(state, { ...search, sinceMs: Date.now(), returned: [...returned, back] });
-      if (back !== null || isCalm()) continue;
-    } else if (await condition(isCalm, pauseMs)) continue;
+      if (back !== null || hasNoSuspects()) continue;
+    } else if (await condition(hasNoSuspects, pauseMs)) continue;
     const group = await askGroup(state);
     // Autopilot also removes a server that is only stopped, and adds it again later.
     const members = suspects()
@@ -87,8 +93,8 @@ export async function watchDepartures(state: ClusterState, log?: LineLog): Promi
 }
 
 /**
- * Whether a closer look is worthwhile. A migration without a phase has read the record from the
- * agent that it knows, so that machine was reverted, and the migration can continue (CUT-20).
+ * Whether the member may have been rebuilt. A migration that reports no phase has read its record
+ * from the original agent, so its machine was only reverted, and it can continue (CUT-20).
  */
 function mayBeRebuilt(group: GroupCheck, member: Member): boolean {
   const { report, spec } = member;

@@ -14,7 +14,7 @@ export type HandedOver = ClusterState | SecondClusterState | FirstClusterState;
 /** A release lacks the fields that were added after it. */
 type Flat = Readonly<Record<string, unknown>>;
 
-/** Of 0.12.0. It has no parts, so their fields are at the top. */
+/** The state of 0.12.0, in which the fields of today's parts are at the top level. */
 interface SecondClusterState
   extends Pick<ClusterState, 'request' | 'startedMs' | 'rollout'>, Stages {
   readonly version: 2;
@@ -64,7 +64,7 @@ function copierOf(
 
 function fromSecond(given: SecondClusterState): ClusterState {
   const initial = new ClusterState(given.request, given.startedMs);
-  // A run from before the terms of a site has none, whatever its request says.
+  // A state from before site terms existed gets empty ones, whatever its request says.
   const copy = copierOf({ site: addOverrides({}), ...given });
   return {
     ...copy(initial, [

@@ -20,7 +20,7 @@ import { rollbackOf } from './parts/stages.ts';
 import { rules } from './rules.ts';
 import { membersAt, rolloutOf, siteTermsOf, type ClusterState } from './state.ts';
 
-/** A decision that nobody is there to repeat is tried again, at growing intervals. */
+/** A refused automatic finalize is retried at growing intervals, within these limits. */
 const firstAgainMs = 15_000;
 const longestAgainMs = 30 * 60_000;
 /** How long a refusal waits for the reasons of the other members. */
@@ -45,7 +45,7 @@ export async function checkBeforeFinalize(state: ClusterState): Promise<boolean>
   const isAutomatic = due.some(({ ordered }) => ordered.final?.isAutomatic);
   const skipsHealthCheck = mayBeUnhealthy && !isAutomatic && by !== state.fleet.coordinator;
   const asked = [...due, ...failed].map((one) => obstacleOf(state, one, skipsHealthCheck));
-  const obstacles = await promptly(asked);
+  const obstacles = await collectObstacles(asked);
   // The remedy for an unhealthy node would mislead if another member is damaged.
   const first = obstacles.find(({ code }) => code !== 'finalize.node-unhealthy') ?? obstacles[0];
   // A member has failed, or an operator has decided otherwise, while the agents were asked.
@@ -62,7 +62,8 @@ export async function checkBeforeFinalize(state: ClusterState): Promise<boolean>
   for (const member of state.members)
     if (member.ordered.final?.sentMs === null) withdrawFinalize(member);
   if (first === undefined) return false;
-  // Such a member may have no probes by which to find that out itself. Its machine refuses this.
+  // A member without probes does not notice a reverted or superseded record. This order makes it
+  // notice, and is safe because its machine refuses to finalize.
   for (const { member, code } of obstacles)
     if (
       code === 'record.reverted' ||
@@ -90,7 +91,7 @@ export async function checkBeforeFinalize(state: ClusterState): Promise<boolean>
  * Collects the obstacles, and waits only briefly after the first. One obstacle decides, and without
  * a quorum the other members' probes would wait for minutes.
  */
-async function promptly(asked: readonly Promise<Obstacle[]>[]): Promise<Obstacle[]> {
+async function collectObstacles(asked: readonly Promise<Obstacle[]>[]): Promise<Obstacle[]> {
   const answers = asked.map((): Obstacle[] | null => null);
   for (const [n, one] of asked.entries()) void one.then((answer) => (answers[n] = answer));
   const found = () => answers.flatMap((answer) => answer ?? []);
@@ -110,13 +111,17 @@ function repairOf({ kind, code }: Obstacle): string {
   const remedy = remedyFor(errorRegistry[code], 'installed', 'beforeFinalize');
   if (code === 'migration.needs-choice')
     return `${remedy} They are offered once you have run "quorumshift finalize <cluster>/<member>".`;
-  // Only here, because `cluster finalize` does not retry a member whose own finalize has failed.
+  // Only this remedy names `cluster finalize`, which does not retry a member whose own finalize has
+  // failed.
   return code === 'finalize.node-unhealthy'
     ? `${remedy} For a rollout, that is "quorumshift cluster finalize <cluster> --allow unhealthy-node".`
     : remedy;
 }
 
-/** A migration takes an `accept` only after its own step has found the loss. */
+/**
+ * Removes the offer to run `accept`, which works only after the migration itself has found the
+ * loss.
+ */
 function withoutOffer(reason: string): string {
   return reason.replace(/\. You may run "quorumshift accept .*/s, '');
 }
@@ -131,7 +136,7 @@ async function obstacleOf(
   skipsHealthCheck: boolean,
 ): Promise<Obstacle[]> {
   const { spec, migrationId, record, step } = member;
-  // A program upgrade gives no copy up.
+  // A program upgrade deletes no copy, so there is nothing to check.
   if (migrationId === null || step === 'binary') return [];
   try {
     await agentCalls(spec.host).probe.checkFinalize({

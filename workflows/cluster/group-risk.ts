@@ -80,8 +80,11 @@ export function atRisk(
   return nowMs >= untilMs ? { do: 'check-group' } : waitFor(waiting, untilMs);
 }
 
-/** A rollout keeps its members, so enrolling the new server does not end its wait. */
-function asPinned(state: ClusterState, refusal: Refusal): Refusal {
+/**
+ * Rewords the refusal for an undeclared server. The rollout's inventory is pinned, so enrolling
+ * that server would not end the wait.
+ */
+function rewordUndeclared(state: ClusterState, refusal: Refusal): Refusal {
   const name = state.checks.group?.undeclared?.find(
     (one) => notDeclared(one).reason === refusal.reason,
   );
@@ -95,7 +98,7 @@ export function untilHealthy(
   refusals: readonly Refusal[],
   nowMs: number,
 ): ClusterAction {
-  const reason = refusalsText(refusals.map((one) => asPinned(state, one)));
+  const reason = refusalsText(refusals.map((one) => rewordUndeclared(state, one)));
   const hasChanged = refusals.some(({ kind, member }) => kind === 'not-as-declared' && !member);
   const { cluster, rolloutId } = rolloutOf(state);
   const remedy = hasChanged

@@ -12,10 +12,12 @@ import type { ClusterAction } from './action.ts';
 import { takeOrder, type ClusterLog } from './requests.ts';
 import { memberNamed, rolloutOf, type ClusterState } from './state.ts';
 
-/** An answer counts for this long after its question, because it may have waited for a worker. */
+/**
+ * An answer expires this long after the request was sent, since it may have waited for a worker.
+ */
 const freshMs = 15_000;
 
-/** Takes the hold like the request that it stands for, so that both count once. */
+/** Applies the hold as the original pause request, so that it counts once if both arrive. */
 export function takeKeptHold(state: ClusterState, log: ClusterLog, hold: KeptHold): void {
   const { kind: _kind, ...request } = hold;
   // The resume may have lifted the fleet's hold since the store was read.
@@ -43,7 +45,7 @@ export class HoldCheck {
     const need = needOf(this.#state, action);
     if (need === null || !rules.takesKeptHolds()) return false;
     if (Date.now() < this.#askedMs + freshMs) return false;
-    // Outside the loop, so that a stopped member's way back does not wait for the store.
+    // Outside the loop, so that restarting a stopped member does not wait for the store.
     if (!this.#isAsking) void this.#ask();
     return need === 'always' || this.#state.log.problem === null;
   }

@@ -21,7 +21,7 @@ export function untilRoom(state: ClusterState): ClusterAction | null {
   return null;
 }
 
-/** Ends the reason of a wait in which no member is left to hold back. */
+/** The low-space warnings to append to a wait's reason once no member is left to start. */
 export function lowSpaceText(state: ClusterState): string {
   return membersAt(state, 'soaking')
     .map(({ spec, report }) =>

@@ -16,7 +16,10 @@ import { KnownRecord } from './member/record.ts';
 import { Removal } from './member/removal.ts';
 import { Turn } from './member/turn.ts';
 
-/** member/progress.ts changes the first fields. Each part below them has its own file there. */
+/**
+ * member/progress.ts changes the plain fields. Each part, from `contact` on, has its own file in
+ * member/.
+ */
 export class Member {
   readonly spec: RolloutMember;
   readonly stage: MemberStage = 'pending';
@@ -59,11 +62,11 @@ export interface Rollback {
   readonly by: string;
   readonly reason: string;
   /**
-   * `again`: it is retried. `out`: it stays out for good. `skip`: nothing is left to decide
-   * afterwards.
+   * What follows the rollback. `again`: the member is retried. `out`: it stays rolled back. `skip`:
+   * it is skipped without an operator's decision.
    */
   readonly next: 'again' | 'out' | 'skip';
-  /** When that was last sent; null if not yet. */
+  /** When the rollback order was last sent; null if not yet. */
   readonly sentMs: number | null;
   /** The rollout's pause count when this was decided. Only a later pause delays it. */
   readonly pauses?: number;
@@ -108,7 +111,7 @@ export function hasOwnHold(member: Member): boolean {
 export function isGoingBack(member: Member): boolean {
   const { report } = member;
   if (report === null || !isOpen(member)) return false;
-  // Without a phase it waits for its lock before it begins.
+  // A wait for the group's lock belongs to a rollback, unless the migration has no phase yet.
   const isAsking = report.waiting?.kind === 'lease' && report.phase !== null;
   return report.rollingBack || isAsking;
 }
@@ -120,7 +123,7 @@ export function isGoingBack(member: Member): boolean {
 export function hasFailedToStart({ report, ordered }: Member): boolean {
   const isStarting = report?.phase === 'start' || report?.phase === 'probe';
   if (!isStarting || report.waiting?.kind !== 'failed' || ordered.isBack) return false;
-  // The node itself serves then, and a rollback would stop it and its dependents again.
+  // If only a dependent is down, the node serves, and a rollback would stop both again.
   return codeOfWait(report.waiting) !== 'site.dependent-down';
 }
 

@@ -86,7 +86,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     const { givenUpAsGone: decision } = member.removal;
     if (decision === undefined) return;
     const { cluster, rolloutId } = rolloutOf(this.state);
-    // A run that was started again could not read it from the lost machine.
+    // A restarted rollout may lack the migration's id, which it cannot read from the lost machine.
     nameMigration(member, rolloutId);
     await this.send(member.spec.member, { order: 'abandon', ...decision });
     const holder = this.#workflowIdOf(member);

@@ -9,7 +9,8 @@ import type { ClusterState, Order } from './state.ts';
 /** Sends an order after those before it. */
 export function sendOrder(state: ClusterState, member: Member, order: Order): void {
   noteOrdered(member, order.order);
-  // A failure that is known already is retried, whatever its time.
+  // The resume retries failures before this time. That includes the one already reported, even if
+  // its timestamp is ahead of this clock.
   const keepsFailuresFromMs = Math.max(Date.now(), (member.report?.waiting?.sinceMs ?? 0) + 1);
   const inSlot = order.order === 'resume' && state.fleet.coordinator !== null;
   const staysHeld = order.liftsOnlyOwn && hasOwnHold(member) && rules.givesAccount(state);

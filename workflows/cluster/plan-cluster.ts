@@ -23,7 +23,7 @@ export interface MemberPlan {
    */
   readonly size: MemberSize | null;
   readonly problem: string | null;
-  /** Why it is not worth a compaction. */
+  /** Why the member is skipped: a compaction would reclaim too little space. */
   readonly skipped?: string;
   /** Its agent is older than 0.13.0. */
   readonly lacksDefaultRescue?: true;

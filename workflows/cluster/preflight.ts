@@ -92,7 +92,10 @@ function ownedByOthers(
   });
 }
 
-/** The reason has the command, because only the reason remains once the cluster is skipped. */
+/**
+ * Waits for other migrations. The command is part of the reason, because the remedy is dropped if
+ * the cluster is skipped.
+ */
 function awaitOthers(
   state: ClusterState,
   { reason, owned, orphans }: { reason: string; owned: Member[]; orphans: Member[] },

@@ -46,7 +46,7 @@ export function reportProblems(state: ClusterState): void {
     mayHaveStoppedServer: () =>
       state.controls.paused || state.members.some((one) => stopOf(one) !== undefined),
     look: () => lookAtGroup(state),
-    // Before 0.12.0, the fleet sent these itself.
+    // A failure keeps the fleet as its subject. Before 0.12.0, the fleet itself sent it.
     subject: (kind) =>
       (kind === 'failed' && failureOf(state) && !needBehindWait(state) && fleetIdOf(state)) ||
       workflowInfo().workflowId,
@@ -67,7 +67,8 @@ function problemOf(state: ClusterState): RunProblem | null {
     effect: `The rollout of ${cluster} waits`,
     reason: need.reason,
     ...adviceFor(withNames(need.remedy, { cluster }), need.next),
-    // The time at which a replaced server is given up asks nothing new of the operator.
+    // The remedy omits the time at which a replaced server is given up, so that a change of that
+    // time causes no new notification.
     ...(key === 'departed' &&
       rules.advisesOnSuccessor(state) && { remedy: `${need.kind} ${need.next}` }),
     isRoutine: ['approval', 'wave-approval', 'finalize', 'paused'].includes(key),
@@ -75,13 +76,13 @@ function problemOf(state: ClusterState): RunProblem | null {
   };
 }
 
-/** The notification of its skip says the same, and that nothing waits any more. */
+/** Whether the cluster is skipped soon. The notification of the skip then gives the same reason. */
 function isAboutToBeSkipped(state: ClusterState): boolean {
   const isTried = state.earlyEnd.notBeforeMs !== undefined;
   return !isTried && giveUpMs(state) <= (state.earlyEnd.obstacle?.sinceMs ?? 0) + lastingMs;
 }
 
-/** What a fleet counts as a failed cluster. */
+/** The problem if the rollout has failed, in the sense in which a fleet counts failed clusters. */
 function failureOf(state: ClusterState): RunProblem | null {
   const { waiting } = state;
   const { preflight } = state.stages;
@@ -128,7 +129,10 @@ function rereadsRollback(member: Member): boolean {
   return isOpen(member) && member.turn.is === 'back' && member.report?.phase === null;
 }
 
-/** A start has crossed the report of its failure. The new run may be about to fail the same way. */
+/**
+ * Whether the migration was restarted without a resume, because its failure report was still in
+ * transit. The new run may fail in the same way.
+ */
 function runsAgainUnasked({ stage, reason, report, failure }: Member): boolean {
   const hasFailedBefore = reason !== null && failure.resumedMs === undefined;
   return stage === 'moving' && report?.phase === null && hasFailedBefore;

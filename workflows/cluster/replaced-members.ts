@@ -15,7 +15,7 @@ export interface LineLog {
   add(line: AuditEntry): void;
 }
 
-/** The number of checks within the policy's time, all of which must agree. */
+/** The number of checks within `skipReplacedAfterSeconds`. All must find the member replaced. */
 const checks = 4;
 
 function patienceMsOf(state: ClusterState): number {
@@ -56,7 +56,8 @@ async function findReplaced(state: ClusterState): Promise<Member[]> {
   );
   if (suspects.length === 0) return [];
   const rollout = rolloutOf(state);
-  // As in a small group, each member also rates its peers, because a successor is not asked.
+  // `smallGroup` makes each member report its peers' health. The successor is not in the inventory,
+  // so it cannot be asked directly.
   const roster = { ...rollout, policy: { ...rollout.policy, smallGroup: true } };
   const { members } = await checkGroup(roster, { isSigned: state.signed !== undefined });
   const hasLeft = ({ spec: { member } }: Member): boolean =>

@@ -27,9 +27,9 @@ import { clusterEffect, departureOf, waitingOf } from './status.ts';
  */
 export function reportToFleet(state: ClusterState, outbox: Outbox): () => boolean {
   const { fleet } = state;
-  const whatMatters = () => {
+  const fingerprint = () => {
     const { coordinator, asked } = fleet;
-    const stands = [stageOf(state, Date.now()), whyOf(waitingOf(state)), movedCount(state)];
+    const stands = [stageOf(state, Date.now()), waitKey(waitingOf(state)), movedCount(state)];
     const undecided = membersAt(state, 'failed', 'rolled-back');
     const failed = undecided.map(({ spec, reason }) => [spec.member, reason]);
     return JSON.stringify([
@@ -43,16 +43,16 @@ export function reportToFleet(state: ClusterState, outbox: Outbox): () => boolea
     ]);
   };
   const hasNews = () => state.rollout !== null || state.log.missing !== undefined || isOver(state);
-  const isHeard = () => fleet.coordinator !== null && hasNews();
+  const canReport = () => fleet.coordinator !== null && hasNews();
   return keepSent({
-    value: () => (isHeard() && !isAboutToRetry(state) ? whatMatters() : null),
+    value: () => (canReport() && !isAboutToRetry(state) ? fingerprint() : null),
     send: async () => {
       if (fleet.coordinator === null) return;
       const report = clusterReport(state, fleet.reports + 1, Date.now());
       noteReported(state, report);
       const { asked } = fleet;
       const isThere = await outbox.send(fleet.coordinator, clusterReportSignal, report);
-      // Unless the fleet has been started again meanwhile.
+      // The fleet is gone, unless it has contacted this cluster again during the send.
       if (!isThere && fleet.asked === asked) noteUnfollowed(state);
     },
   });
@@ -69,10 +69,10 @@ function isAboutToRetry(state: ClusterState): boolean {
 }
 
 /**
- * Omits a member's progress, which the member reports itself, and check results, which change each
- * time.
+ * The parts of a wait whose change causes a report. A member's progress and the results of checks
+ * are omitted, because they change too often.
  */
-function whyOf(waiting: RolloutWaiting | null): readonly string[] | null {
+function waitKey(waiting: RolloutWaiting | null): readonly string[] | null {
   if (waiting === null || waiting.kind === 'member') return null;
   const { kind, reason, code } = waiting;
   if (kind !== 'health') return [kind, reason];
@@ -84,7 +84,7 @@ function needsOf(state: ClusterState): unknown[] {
   const { attention = null } = attentionOf(state);
   return [
     hasPause(state),
-    whyOf(attention),
+    waitKey(attention),
     attention?.next,
     rules.givesAccount(state) ? accountsOf(state) : [],
   ];
@@ -104,7 +104,7 @@ function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClu
     rolloutId,
     seq,
     slotMs: state.fleet.slotMs,
-    // Without members, it would seem to have migrated all of them.
+    // An unread rollout has no members, and `stageOf` would conclude that all have migrated.
     stage:
       state.rollout === null && outcomeOf(state) === null ? 'preflight' : stageOf(state, nowMs),
     waiting: waitingOf(state),

@@ -111,17 +111,18 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       repeatPreflight(state);
       if (state.waiting?.kind === 'failed' && rules.movesWhileRetrying(state))
         showWait(state, null);
-      const stands = (one: Member) =>
+      const needsResume = (one: Member) =>
         isUnderWay(one) ||
         one.stage === 'failed' ||
         one.ordered.isPaused ||
         one.ordered.mayBePaused ||
         isWaitingPaused(one);
-      sendToAll(state, stands, { order: 'resume', by, ...only });
+      sendToAll(state, needsResume, { order: 'resume', by, ...only });
       const retried = retriedByResume(state);
       for (const member of membersAt(state, 'failed', 'rolled-back')) {
         if (only && hasOwnHold(member)) continue;
-        // Its machine may have refused to finalize, and would refuse the same order again.
+        // The member's machine may have refused the signed order to finalize, and would refuse it
+        // again.
         if (state.signed !== undefined && member.report?.phase === 'soak') withdrawFinalize(member);
         // The storage that was adopted may be its target already.
         if (isAdopted(member.report)) requirePreflight(state);
@@ -138,7 +139,8 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
   },
   approve: {
     apply: (state, { by }) => {
-      // A fleet's approval may have waited while the run read that its members had changed.
+      // A fleet's approval may have been queued before the run learned that its members had
+      // changed.
       const isForOthers = state.fleet.isAmended && by === state.fleet.coordinator;
       if (!isForOthers || state.storing === undefined) addApproval(state, by);
     },
@@ -153,7 +155,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
         sendToAll(state, isAsking, { order: 'allow', by, allow: once });
       }
       allowOverrides(state, allow);
-      // A member that soaks gets no other order that would carry it.
+      // Sent at once, because a soaking member gets no other order that would carry the override.
       if (allow.includes('trim-source'))
         sendToAll(state, () => true, { order: 'allow', allow: ['trim-source'], by });
     },
@@ -195,7 +197,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
   rollback: {
     check: (state, { member: name, signed, endsIfNone }) => {
       const required = 'the member must have started and not be finalized';
-      // A repeated request brings the order that machines may have missed in the first.
+      // A signed rollback may be repeated, because machines may have missed the first signed order.
       const isPossible = (member: Member) =>
         canGoBack(member) || (signed !== undefined && goingBack(state).includes(member));
       if (name === null) {
@@ -209,7 +211,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
     apply: (state, { member, by, reason }) => {
       rollBack(state, member, { by, reason });
       repeatPreflight(state);
-      // A fleet would take the earlier failure for one of the rollback, and give its slot away.
+      // Clear the earlier failure, or a fleet would count the rollback as failed and free the slot.
       if (state.waiting?.kind === 'failed' && rules.endsFailureAtRollback()) showWait(state, null);
     },
   },
@@ -266,7 +268,8 @@ export function serveCluster(state: ClusterState, log: ClusterLog, isStored = ()
         : null,
     accept: (request) => {
       const { name, given } = request;
-      // A resume that only ends a pause leaves the second step to the fleet.
+      // A resume that only ends a pause takes no slot, so the fleet still schedules the second
+      // step.
       const takesSlot = !state.controls.paused;
       accept(state, log, name === 'resume' ? { name, given: { ...given, takesSlot } } : request);
     },
@@ -334,7 +337,8 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   if (isOver(state) || !isNew(state, order)) return;
   // A fleet repeats the approval of its wave, which was given for other members.
   if (order.order === 'approve' && state.fleet.isAmended) return;
-  // It was sent to end a pause, and has crossed the report of a failure. A retry names a new slot.
+  // A resume for a lost slot was sent to end a pause, before the fleet learned of the failure. A
+  // resume that is meant as a retry carries a new slot.
   const lacksSlot = state.fleet.lostSlotMs === state.fleet.slotMs;
   if (order.order === 'resume' && lacksSlot && rules.retriesOnlyInSlot()) return;
   if (order.order === 'resume' && order.needsSlot === true) requireSlot(state);
@@ -353,7 +357,7 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
 
 function takeSlot(state: ClusterState): void {
   grantSlot(state);
-  // The report that answers must not name the wait any more.
+  // The next report to the fleet must no longer show the wait for a slot.
   if (state.waiting?.kind === 'slot') showWait(state, null);
 }
 

@@ -51,7 +51,7 @@ export function allFound(state: ClusterState): void {
   // A pause or an emergency stop that came after the request delays the rollback.
   const isDelayed =
     state.controls.paused && direction.pauses < pauses && rules.pausesEarlyRollback();
-  // A fleet that is resumed repeats its rollback, which the stored pause had delayed.
+  // A resumed fleet repeats its rollback order. The stored pause must still delay that rollback.
   const isRepeated =
     state.controls.heldBy !== undefined && direction.decision.by === state.fleet.coordinator;
   const own = isDelayed ? direction.pauses : pauses;
@@ -77,7 +77,7 @@ export function receiveSent(state: ClusterState, sent: SentMemberReport): void {
     receiveCancel(state, report, cancelledMs);
   if (isRescued === true) receiveRescue(state, report);
   if (isRestarted === true) receiveRestart(state, report);
-  // An older run may have treated such a member as continuing, and keeps to that.
+  // The rule is passed uncalled, so that its marker is written only if a member's record has ended.
   receiveReport(state, report, Date.now(), rules.awaitsEndedMember);
   receiveDetails(state, { ...sent, ...report });
 }
@@ -142,13 +142,14 @@ export function receiveReport(
   if (member === undefined || isGone(member)) return;
   const { contact } = member;
   endSilence(contact, nowMs);
-  // Started by an earlier run, and its record does not name it yet.
+  // The report may come from a migration that an earlier run started, and that no record names yet.
   const earlier = memberAttemptOf(report.migrationId, rolloutOf(state).rolloutId);
   const isUnknown = member.migrationId === null || (!areFound(state) && !member.report);
   const runs = report.outcome === null && !report.failed;
   // A migration that the binding record shows as ended runs again only to report its outcome.
   const isEnding = () => contact.awaitsOutcome && report.migrationId === member.migrationId;
-  // A start that has crossed the last report runs a spent id again, only to repeat its outcome.
+  // A start that was sent before the last report arrived reruns an ended migration, which only
+  // repeats its outcome.
   const isSpent = state.storing !== undefined && earlier !== null && isBefore(earlier, member);
   const isAdopted =
     isUnknown && runs && earlier !== null && !isSpent && !(isEnding() && awaitsEnd());
@@ -166,7 +167,7 @@ export function receiveReport(
     notePhase(state, member, report);
     takeReport(member, withoutResumedFailure(member, report), moved);
   } else takeReport(member, report, moved);
-  // It is asked at once to report to this rollout from now on.
+  // An adopted migration is asked at once to send its reports to this rollout.
   if (isAdopted) askAtOnce(member.contact);
   state.news += 1;
 }
@@ -202,7 +203,8 @@ export function receiveRescue(state: ClusterState, report: MemberReport): void {
       ? memberAttemptOf(report.migrationId, rolloutOf(state).rolloutId) !== null
       : member.stage === 'moving' && member.migrationId === report.migrationId;
   if (!isOurs || !spendRetry(state)) return;
-  // It needs no order, which would also lift its pause.
+  // A running rescue counts as ordered already, because sending the order would also lift its
+  // pause.
   const sentMs = isRunning ? Date.now() : null;
   acceptRollback(member, { by: 'quorumshift', reason: report.reason ?? '', next: 'again', sentMs });
 }

@@ -26,7 +26,7 @@ export function toRollBack(state: ClusterState, nowMs: number): ClusterAction | 
   const first = queue.find((one) => one.stage !== 'soaking' || begun.includes(one)) ?? queue[0];
   const action = inTurn(state, first, nowMs);
   if (action?.do !== 'wait' || action === paused || action === withoutSlot) return action;
-  // An order that crossed with a report is sent again, whoever's turn it is.
+  // An order that has had no effect is resent, even if it is not that member's turn.
   const others = begun.filter((one) => one !== first).map((one) => inTurn(state, one, nowMs));
   // The holder of the lock may need an operator, and then that is what the rollout waits for.
   const cause = first?.report?.waiting?.kind === 'lease' ? untilRepaired(state, first) : null;
@@ -36,8 +36,9 @@ export function toRollBack(state: ClusterState, nowMs: number): ClusterAction | 
 
 /**
  * The member whose turn it is may wait for health that only the rollback of another one restores
- * (AVAIL-2). A member that does not vote therefore goes at once, and one that the group can spare
- * goes if nothing else moves. Its migration checks that again, under the group's lock.
+ * (AVAIL-2). A member that does not vote therefore rolls back at once, and an unhealthy one that
+ * the group can spare does so if nothing else moves. Its migration checks that again, under the
+ * group's lock.
  */
 function outOfTurn(
   state: ClusterState,
@@ -113,8 +114,8 @@ function untilRepaired(state: ClusterState, { spec }: Member): ClusterAction | n
 }
 
 /**
- * It was ordered to roll back, and needs an operator. A failure from before that order does not
- * count.
+ * Whether the member was ordered to roll back, and needs an operator. A failure from before that
+ * order does not count.
  */
 function isStuck(state: ClusterState, member: Member, nowMs: number): boolean {
   const { stage, back, report } = member;

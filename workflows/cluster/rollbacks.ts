@@ -36,8 +36,8 @@ export function rollBack(
 }
 
 /**
- * Attributes a rollback. A member that is rolling back by itself does not do so for the requester,
- * or for that reason.
+ * A member that is already rolling back by itself keeps its own reason, and the rollback is not
+ * attributed to the requester.
  */
 function ownRollback(state: ClusterState, member: Member, back: Rollback): Rollback {
   const reason = member.back === null && isGoingBack(member) ? member.report?.reason : null;

@@ -57,7 +57,7 @@ export const rules = {
   /** Before 0.2.0, a resumed rollout still reported its failure. */
   movesWhileRetrying: since('0.2.0'),
 
-  /** Before 0.3.0, a rollout did not note whose records name its migrations. */
+  /** Before 0.3.0, a rollout did not track which members' records name its migrations. */
   tracksRecords: since('0.3.0'),
   /** Before 0.3.0, a paused member appeared to soak or finalize. */
   reportsPausedMembers: since('0.3.0'),
@@ -65,7 +65,7 @@ export const rules = {
   pausesRollback: since('0.3.0'),
   /** Before 0.3.0, a rollback did not name the failed member that it waited for. */
   namesFailedObstacle: since('0.3.0'),
-  /** Before 0.3.0, the stage was `finalizing` as soon as one member was. */
+  /** Before 0.3.0, the stage was `finalizing` as soon as one member was finalizing. */
   keepsSlotWhileMoving: since('0.3.0'),
   /** Before 0.3.0, a restarted rollout counted as failed while it found its members. */
   movesWhileFinding: since('0.3.0'),
@@ -112,7 +112,10 @@ export const rules = {
   knowsRepeatedStarts: since('0.12.0'),
   /** Before 0.12.0, only an operator gave up a member that was replaced. */
   givesUpReplaced: since('0.12.0'),
-  /** Before 0.13.0, a pause had no author, and the advice was a plain resume. */
+  /**
+   * Before 0.13.0, a rollout reported no `Account` (who paused it, which nodes are down), so the
+   * advice was a plain resume.
+   */
   givesAccount: since('0.13.0'),
   /** Before 0.13.0, the advice for a replaced server was to start it, and to enroll again. */
   advisesOnSuccessor: since('0.13.0'),
@@ -126,7 +129,10 @@ export const rules = {
   rescuesByDefault: since('0.13.0'),
   /** Before 0.13.0, a rollback was notified twice if its migration was started again at its end. */
   notifiesRollbackOnce: since('0.13.0'),
-  /** Before 0.14.0, a failure was notified twice if a start of its migration had crossed it. */
+  /**
+   * Before 0.14.0, a failure was notified twice if its migration was restarted before the report
+   * arrived.
+   */
   notifiesFailureOnce: since('0.14.0'),
   /** Before 0.14.0, a resume between the last rollback and the end migrated the members again. */
   keepsRolledBack: since('0.14.0'),
@@ -175,7 +181,10 @@ export const rules = {
   endsFailureAtRollback: (): boolean => patched('rollback-ends-failure'),
   /** Before 0.6.0 (0764423), a late resume retried a cluster that had lost its slot. */
   retriesOnlyInSlot: (): boolean => patched('retry-needs-slot'),
-  /** Before 0.6.0 (0764423), a pause or a closed window hid a held leader. */
+  /**
+   * Before 0.6.0 (0764423), a pause or a closed window hid the failure of a leader that is always
+   * re-elected.
+   */
   keepsShowingHold: (): boolean => patched('hold-stays-shown'),
   /** Before 0.8.0, members were finalized without a check of all of them. */
   checksBeforeFinalize: (): boolean => patched('finalize-checks-all'),
@@ -209,7 +218,7 @@ export function chooseRules(state: Whole): void {
   };
 }
 
-/** The same for the rules that apply to a report. */
+/** As {@link chooseRules}, for the rules that apply when a member's report arrives. */
 export function chooseReportRules(state: Whole): void {
   state.ruleSets = {
     ...state.ruleSets,
@@ -219,7 +228,8 @@ export function chooseReportRules(state: Whole): void {
 }
 
 /**
- * Marks a check of the group that an earlier release has decided on, while its history is replayed.
+ * While an earlier release's history is replayed, adapts a check of the group so that it leads to
+ * the same decisions as in that release.
  */
 export function withRules<Check extends GroupHealth>(check: Check): Check {
   const marked = {

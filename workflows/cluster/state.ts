@@ -108,9 +108,9 @@ export class ClusterState extends ReplayedRules {
   };
   /** To be sent to members, oldest first (shared/children.ts). */
   readonly orders: readonly { readonly to: string; readonly order: Order }[] = [];
-  /** Of the latest requests (shared/requests.ts). */
+  /** The ids of the latest requests, to recognize retries (shared/requests.ts). */
   readonly operationIds: readonly string[];
-  /** To be passed on (shared/signed-orders.ts). */
+  /** The signed orders to pass on to members (shared/signed-orders.ts). */
   readonly signed?: SignedOrders;
 
   constructor(request: MigrateClusterRequest, nowMs: number) {
@@ -235,7 +235,7 @@ export function haveAllEnded(state: ClusterState): boolean {
 
 export function stageOf(state: ClusterState, nowMs: number): ClusterStage {
   if (state.stages.lifecycle.is === 'ended') return 'ended';
-  // Its fleet would take any later stage for a canary that has soaked.
+  // A rollout that ends early stays in `preflight`, or its fleet would count it as a soaked canary.
   if (state.earlyEnd.reason !== undefined || state.takeover.conflict !== undefined)
     return 'preflight';
   const isForward = state.stages.direction.is === 'forward';
@@ -273,7 +273,7 @@ export function givenUpOf({ members }: ClusterState): { givenUp?: string[] } {
   return givenUp.length === 0 ? {} : { givenUp };
 }
 
-/** During a rollback, members that have rolled back stay so. */
+/** The members that a resume retries. During a rollback, those that have rolled back are not. */
 export function retriedByResume(state: ClusterState): Member[] {
   const back = goingBack(state);
   const isAboutToEnd = rollsBackAll(state) && rules.keepsRolledBack(state);

@@ -116,7 +116,7 @@ export function clusterEffect({ members }: ClusterState): WithEffect {
 export function waitingOf(state: ClusterState): RolloutWaiting | null {
   const { log } = state;
   const waiting = state.waiting && { ...state.waiting, ...departureOf(state) };
-  // Not `failed`, because a fleet would give away its slot, and it continues by itself.
+  // Not `failed`, because a fleet would free the slot although the rollout continues by itself.
   if (log.missing && log.problem === null) return { kind: 'host-unreachable', ...log.missing };
   if (log.problem === null) return waiting;
   const { sinceMs } = log.problem;
@@ -136,11 +136,12 @@ function actionsOf(state: ClusterState): string[] {
   const { members } = state;
   const { paused } = state.controls;
   const isUndecided = membersAt(state, 'failed', 'rolled-back').length > 0;
-  const stands = paused || isUndecided || state.fleet.needsSlot || members.some(isWaitingPaused);
+  const needsResume =
+    paused || isUndecided || state.fleet.needsSlot || members.some(isWaitingPaused);
   const isChecking = !isChecked(state) && membersAt(state, 'moving').length === 0;
   return [
     ...(paused ? [] : ['pause']),
-    ...(stands || isChecking || state.waiting?.kind === 'failed' ? ['resume'] : []),
+    ...(needsResume || isChecking || state.waiting?.kind === 'failed' ? ['resume'] : []),
     ...(state.controls.approvedBy === null ? ['approve'] : []),
     ...(members.some(canBeSkipped) || departedOf(state).length > 0 ? ['skip'] : []),
     ...(members.some(canGoBack) || mayDecline(state) ? ['rollback'] : []),

@@ -26,7 +26,9 @@ function roundOf({ transfer }: ClusterState, { from, isRollback }: Leader): Tran
     : null;
 }
 
-/** The requests that took effect, although the last check shows the member as the leader again. */
+/**
+ * How often the member has stepped down, given that the last check shows it as the leader again.
+ */
 export function stepDownsOf(state: ClusterState, leader: Leader): number {
   const round = roundOf(state, leader);
   if (round === null) return 0;

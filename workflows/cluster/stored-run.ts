@@ -90,7 +90,7 @@ function ownRollbackOf(member: Member): KeptCluster['rollbacks'] {
   return [{ member: spec.member, migrationId, by: back.by, reason: back.reason, next: back.next }];
 }
 
-/** Runs outside the loop, because a member's way back to service must not wait for the store. */
+/** Runs outside the loop, because restarting a stopped member must not wait for the store. */
 export async function readStored(state: ClusterState): Promise<void> {
   if (state.storing?.stage !== 'reading' || state.takeover.answer !== undefined) return;
   await condition(() => state.rollout !== null);
@@ -143,11 +143,11 @@ function takeDecisions(state: ClusterState, stored: KeptCluster, isByFleet: bool
   restoreSigned(state, stored.signed);
   if (!wasRequested(state, 'throttle') && (!isByFleet || stored.isThrottledAlone))
     throttleTo(state, stored.bytesPerSecond, stored.isThrottledAlone);
-  // A start with the files brings the present members itself.
+  // A start from the inventory file has the current members. Other starts use the stored ones.
   const keepsMembers = isByFleet ? stored.isAmended : request.resume !== undefined;
   const hasOthers =
     !haveSameMembers(input, stored.input) && !rolloutDifference(input, stored.input);
-  // At once, because a member that has joined may have been skipped too.
+  // Amend now, because the stored skips below may name a member that has joined.
   if (keepsMembers && hasOthers && state.controls.amendment === undefined) {
     amend(state, stored.input.members);
     if (state.fleet.coordinator !== null) noteAmended(state);
@@ -197,7 +197,7 @@ export function continueDecisions(state: ClusterState): void {
     const back = storedRollbackOf(state, member);
     if (back?.next === 'out' && canGoBack(member) && !rollsBackAll(state))
       rollBack(state, member.spec.member, back, beforeAnyPause);
-    // Its machine keeps the interrupted workflow's pause, which its first report may not show.
+    // The member's machine keeps the interrupted workflow's pause, which the first report may omit.
     if (state.storing?.wasHeld !== true) continue;
     if (state.controls.paused) suspectPause(member);
     else if (member.stage !== 'failed')

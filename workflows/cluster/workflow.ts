@@ -110,12 +110,12 @@ async function migrate(
   const holdCheck = new HoldCheck(state, log);
   const isReported = reportToFleet(state, outbox);
   const isShown = showCluster(state);
-  const isTold = notifyAbout(state);
+  const isNotified = notifyAbout(state);
   void readStored(state);
   void readMembership(state);
   void watchDepartures(state, log);
   const { firstExecutionRunId: runId } = workflowInfo();
-  // An earlier run would have been told that a migration was terminated.
+  // Only the run that started a migration is notified of its termination, so ask each one now.
   for (const member of state.members.filter(isOpen)) askAtOnce(member.contact);
 
   let isWaiting = false;
@@ -137,13 +137,14 @@ async function migrate(
     else await carryOut(clusterActions, run, action);
   }
 
-  // It ends once that is recorded, even if that takes days. It accepts no more requests meanwhile.
+  // The workflow ends only once its outcome is recorded, even after days, and refuses requests
+  // meanwhile.
   const reason = whyEnded(state);
   becomeRecording(state, reason);
   showWait(state, null);
   if (state.takeover.conflict !== undefined) {
     const actual = `it was started with another input: ${state.takeover.conflict.difference}`;
-    // Its requests have taken no effect, and must not count for the run that has the id.
+    // This workflow's requests had no effect, and must not count for the rollout that owns the id.
     log.add(clusterLine(state, { action: 'refuse-start', reason: actual, key: runId }));
     await condition(() => log.isWritten && isStored() && migrations.areDelivered);
     refuse('rollout.conflict', { rollout: rolloutOf(state).rolloutId, actual });
@@ -156,7 +157,7 @@ async function migrate(
   log.add(clusterLine(state, { action: 'end', reason: end, key: runId }));
   await condition(() => log.isWritten && isStored());
   becomeEnded(state, outcome);
-  await condition(() => migrations.areDelivered && isReported() && isShown() && isTold());
+  await condition(() => migrations.areDelivered && isReported() && isShown() && isNotified());
   if (!areAnswered(state)) await condition(() => areAnswered(state));
   const members = state.members.map(({ spec, stage }) => [spec.member, stage] as const);
   return { outcome, reason, members: Object.fromEntries(members) };
@@ -174,11 +175,11 @@ function whyEnded(state: ClusterState): string | null {
 
 /** Sets the status that is shown while `action` is carried out. */
 function show(state: ClusterState, action: ClusterAction, nowMs: number): void {
-  // Checks are part of a wait, and so is whatever ends it.
+  // Other actions leave the last wait on display, so that it does not vanish during each check.
   if (!('waiting' in action)) return;
   const { waiting } = action;
   noteWait(state, waiting, nowMs);
-  // A fleet would count the cluster as in progress again, although it has no slot.
+  // Keep showing the failure, or a fleet would count the cluster as running without a slot.
   const hidesFailure =
     state.waiting?.kind === 'failed' && ['paused', 'window'].includes(waiting.kind);
   if (hidesFailure && holdsLeader(state) && rules.keepsShowingHold()) return;

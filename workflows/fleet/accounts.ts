@@ -8,13 +8,13 @@ import type { FleetCluster } from './clusters.ts';
 import { rules } from './rules.ts';
 import { clustersAt, isHeld, type FleetState } from './state.ts';
 
-/** So that a status stays below a few tens of kB. */
+/** Limits the accounts, so that a status stays below a few tens of kB. */
 const mostAccounts = 200;
 
 export function fleetAccounts(state: FleetState): [Account, ...Account[]] {
   const { opening, clusters } = state;
   const { holds, ...own } = ownAccount(state);
-  // Until it has found its clusters, only the store knows the whole tree.
+  // Until the fleet has found all its clusters, it omits `holds`, so that the store is asked.
   const isWhole = opening.is === 'fresh' || (opening.is === 'adopted' && opening.lostFrom === null);
   const urgency = ({ lost, mayBeDown }: FleetCluster): number => lost + Number(mayBeDown === true);
   const parts = clusters.toSorted((a, b) => urgency(b) - urgency(a)).flatMap(clusterAccounts);

@@ -31,7 +31,7 @@ import {
 /** The clusters per page, which is a few kB. */
 const pageClusters = 100;
 
-/** Clusters that were adopted report within this, or count as in progress. */
+/** An adopted cluster that has not reported within this time counts as in progress. */
 const firstReportsMs = 30_000;
 
 /** The context that the actions of a run share. */
@@ -87,7 +87,8 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
       if (state.storing === undefined) continue;
       member.reason = 'its workflow is gone, and starts again when the fleet continues';
       if (!moving.includes(clusterWorkflowId(one.cluster))) continue;
-      // An operator has answered this loss with a resume, so the next one is a first loss again.
+      // An operator has already resumed after this loss, so the next loss is restarted
+      // automatically.
       Object.assign(member, { lost: rules.putsDownNodesFirst(state) ? 0 : 1, mayBeDown: true });
     }
     if (state.opening.is === 'adopted') state.opening = { ...state.opening, lostFrom: next };
@@ -147,10 +148,10 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
     await Promise.all(members.map((member) => rollouts.start(member)));
   },
 
-  ask: ({ state, rollouts }, { clusters }) => rollouts.ask(named(state, clusters)),
+  ask: ({ state, rollouts }, { clusters }) => rollouts.ask(clustersNamed(state, clusters)),
 
   'give-up'({ state }, { clusters }) {
-    for (const member of named(state, clusters))
+    for (const member of clustersNamed(state, clusters))
       skipBlocked(
         state,
         member,
@@ -165,7 +166,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
       if (member.absent) return rollouts.start(member);
       resumeInSlot(state, member);
     };
-    await Promise.all(named(state, clusters).map(retryOne));
+    await Promise.all(clustersNamed(state, clusters).map(retryOne));
   },
 
   async restart({ state, rollouts }, { clusters }) {
@@ -177,15 +178,16 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
         standing: 'under-way',
       });
       if (member.absent) return rollouts.start(member, { needsSlot: true });
-      // Only so that it is told from the reports of the failure.
+      // No slot is given. The new slot id only distinguishes later reports from those of the
+      // failure.
       nameSlot(member);
       sendOrder(state, member, { order: 'resume', needsSlot: true });
     };
-    await Promise.all(named(state, clusters).map(restartOne));
+    await Promise.all(clustersNamed(state, clusters).map(restartOne));
   },
 
   async 'begin-second-step'({ state }, { clusters }) {
-    for (const member of named(state, clusters)) {
+    for (const member of clustersNamed(state, clusters)) {
       Object.assign(member, { standing: 'under-way', slotMs: Date.now() });
       nameSlot(member);
       sendOrder(state, member, { order: 'next-step' });
@@ -197,7 +199,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
   async finalize({ state, log }, { wave, clusters }) {
     const reason = `${wave}: ${clusters.length} clusters`;
     log.add(fleetLine(state, { action: 'finalize-wave', reason }));
-    for (const member of named(state, clusters)) {
+    for (const member of clustersNamed(state, clusters)) {
       member.finalizes = true;
       member.hasRefused = undefined;
       sendOrder(state, member, { order: 'complete' });
@@ -206,7 +208,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
 
   async 'roll-back'({ state, rollouts }, { clusters }) {
     const reason = state.rollback?.reason ?? '';
-    const ours = named(state, clusters).filter(({ standing }) => standing !== 'foreign');
+    const ours = clustersNamed(state, clusters).filter(({ standing }) => standing !== 'foreign');
     for (const member of clustersAt(state, 'foreign')) {
       endCluster(state, member, { outcome: 'skipped', reason: member.reason });
     }
@@ -216,8 +218,9 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
         const changes = { rollingBack: true, retry: false, counts: false, standing: 'under-way' };
         Object.assign(member, changes);
         if (absent) await rollouts.start(member);
-        // It has failed, or was paused until its turn. Only the resume names the slot then, because
-        // the report that answers the order before it may still say that the cluster has failed.
+        // A cluster that has failed, or was paused until its turn, also needs a resume. Only the
+        // resume then names the slot, because the report that answers the rollback order may still
+        // show the failure.
         const needsResume = isAgain || standing === 'under-way';
         if (!needsResume) nameSlot(member);
         // A run that is newly started knows of no rollback, and an operator may have cancelled it.
@@ -230,8 +233,8 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
 };
 
 /**
- * Names the cluster's slot. It keeps the slot that it is given now, whatever it has reported before
- * it learns of that.
+ * Gives the cluster's slot a new id. Reports that were sent before the cluster learned of this id
+ * cannot take the slot away.
  */
 function nameSlot(member: FleetCluster): void {
   if (rules.namesSlot()) member.namedSlotMs = Date.now();
@@ -242,7 +245,7 @@ function resumeInSlot(state: FleetState, member: FleetCluster): void {
   sendOrder(state, member, { order: 'resume' });
 }
 
-function named(state: FleetState, names: readonly string[]): FleetCluster[] {
+function clustersNamed(state: FleetState, names: readonly string[]): FleetCluster[] {
   return names.flatMap((name) => clusterNamed(state, name) ?? []);
 }
 
@@ -276,7 +279,7 @@ async function readPage(
   return { clusters, next: page.next };
 }
 
-/** The clusters that have one of these runs, if it is of this rollout. */
+/** The clusters for which `runs` has a workflow of this rollout. */
 function begunAmong(
   state: FleetState,
   clusters: readonly Candidate[],
@@ -284,7 +287,7 @@ function begunAmong(
 ): Candidate[] {
   const ours = runs.filter(({ rolloutId }) => rolloutId === state.request.rolloutId);
   const ids = new Set(ours.map(({ workflowId }) => workflowId));
-  // The fleet begins no cluster beyond its last wave, so somebody else has.
+  // The fleet begins no cluster beyond its last wave, so somebody else started such a cluster.
   const end = wavesOf(state).at(-1)?.to ?? 0;
   return clusters
     .filter(({ cluster }) => ids.has(clusterWorkflowId(cluster)))

@@ -81,7 +81,7 @@ export function noteStalls(state: FleetState, nowMs: number): void {
   const pause = state.paused && state.stopped === null ? holdAdvice(state) : null;
   note(state, pause && `${pause.reason} (run "${pause.next}")`);
   for (const member of state.clusters) {
-    // Its skip is notified instead.
+    // The cluster is about to be skipped, and the skip is notified instead.
     if (member.standing === 'foreign' && nowMs >= skipMs(state, member) && !isHeld(state)) continue;
     const wait = stallOf(state, member);
     note(member, wait && `${member.cluster}: ${wait.reason} (${wait.remedy})`);
@@ -92,9 +92,11 @@ function noticeMs({ stall }: { readonly stall?: Stall | undefined }): number {
   return stall === undefined || stall.isNotified ? Infinity : stall.sinceMs + lastingMs;
 }
 
-/** When a cluster that another rollout has is skipped, like any that cannot begin (ROLL-7). */
+/**
+ * When to skip a cluster that another rollout owns, like any cluster that cannot begin (ROLL-7).
+ */
 export function skipMs(state: FleetState, { stall, report }: FleetCluster): number {
-  // One that has reported to this rollout may have been touched by it, or by its lost workflow.
+  // Never skip a cluster that this rollout, or its lost workflow, may already have changed.
   if (stall === undefined || report !== null || isResumed(state)) return Infinity;
   const patienceMs = (state.request.policy.skipBlockedAfterSeconds ?? Infinity) * 1000;
   return Math.min(stall.sinceMs + patienceMs, deadlineMsOf(state));

@@ -7,7 +7,7 @@ import type { ClusterOrder, ClusterReport, ClusterStage, SentClusterReport } fro
 import type { Unsigned } from '../shared/children.ts';
 
 export type Standing =
-  /** Takes its machines' slots and one of the fleet's. */
+  /** In progress. It occupies a slot on each of its machines, and one of the fleet's slots. */
   | 'under-way'
   /** Waits for a slot: for its second step, after a restart, or with its wave's approval. */
   | 'between-steps'
@@ -16,7 +16,7 @@ export type Standing =
   | 'soaked'
   /** Paused until an operator has decided. */
   | 'failed'
-  /** Waits for another rollout that has the cluster. */
+  /** Waits for another rollout that owns the cluster. */
   | 'foreign'
   /** Its result is being recorded. */
   | 'ended';
@@ -57,7 +57,7 @@ export class FleetCluster {
   hasRefused?: true | undefined;
   /** When it was given a slot for its second step; null if this run gave none. */
   slotMs: number | null = null;
-  /** The slot that its orders name, and its reports once they have arrived; absent if none. */
+  /** The id (a time) of its slot. Orders carry it, and later reports echo it. Absent if none. */
   namedSlotMs: number | undefined;
   /** It has reported that it cannot begin, and has touched no member. */
   isBlocked?: true | undefined;
@@ -98,9 +98,9 @@ export type PackedCluster =
 /**
  * Packs a cluster for the next run. Those that move or have failed keep their reports. If they were
  * queried again instead, a few hundred failed clusters would fill each new run with their answers.
-
+ *
  * @param letters the maximum length of each reason in a report
- * @param isNeedy it keeps its report even in its soak, because it needs a person
+ * @param isNeedy the cluster needs an operator, and so keeps its report even in its soak
  */
 export function pack(member: FleetCluster, letters: number, isNeedy = false): PackedCluster {
   const { report, ...kept } = member;
@@ -165,16 +165,17 @@ const standings: Readonly<Record<ClusterStage, Standing>> = {
 export const silenceMs = 10 * 60_000;
 
 /** A report that was on its way when a slot was given is assumed to arrive within this. */
-const crossingMs = 15_000;
+const inTransitMs = 15_000;
 
 /**
- * Whether it says that the cluster is halted, and was sent before the cluster learned of its slot.
+ * Whether the report is stale: it shows the cluster as failed or waiting for a slot, but was sent
+ * before the cluster learned of its new slot.
  */
-function hasCrossed(member: FleetCluster, report: SentClusterReport, nowMs: number): boolean {
+function isStale(member: FleetCluster, report: SentClusterReport, nowMs: number): boolean {
   const { standing, slotMs, namedSlotMs } = member;
   const said = standingOf(member, report);
   if (report.slotMs === undefined || namedSlotMs === undefined) {
-    return said === 'between-steps' && nowMs - (slotMs ?? -Infinity) < crossingMs;
+    return said === 'between-steps' && nowMs - (slotMs ?? -Infinity) < inTransitMs;
   }
   // A run that somebody else has started since never learns of the slot, so its response to a query
   // is trusted.
@@ -183,10 +184,10 @@ function hasCrossed(member: FleetCluster, report: SentClusterReport, nowMs: numb
 }
 
 function standingOf({ isUnapproved }: FleetCluster, { stage, waiting }: ClusterReport): Standing {
-  // Refused before it began, or not to be rolled back: it waits for an operator, too.
+  // A failed preflight or a failed rollback needs an operator too, whatever the stage.
   if (waiting?.kind === 'failed') return 'failed';
   if (waiting?.kind === 'slot') return 'between-steps';
-  // It must not keep a slot from the waves before its own.
+  // While it waits for its wave's approval, a cluster must not hold a slot that earlier waves need.
   if (waiting?.kind === 'wave-approval' && isUnapproved) return 'between-steps';
   const hasSoaked = stage === 'soaking' && waiting?.kind === 'finalize';
   return hasSoaked ? 'soaked' : standings[stage];
@@ -209,7 +210,7 @@ export function takeReport(member: FleetCluster, sent: SentClusterReport, nowMs:
   } = sent;
   const { seq } = report;
   if (member.standing === 'ended' || (seq <= (member.report?.seq ?? 0) && seq !== 1)) return false;
-  const standing = hasCrossed(member, sent, nowMs) ? 'under-way' : standingOf(member, report);
+  const standing = isStale(member, sent, nowMs) ? 'under-way' : standingOf(member, report);
   if (standing === 'failed' && member.standing !== 'failed') member.retry = false;
   Object.assign(member, { report, hosts, standing, heardMs: nowMs, absent: false, reason: null });
   member.mayBeDown = undefined;

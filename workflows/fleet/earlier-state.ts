@@ -4,7 +4,7 @@ import type { Opening, PackedFleet } from './state.ts';
 
 export type HandedOver = PackedFleet | SecondPackedFleet | FirstPackedFleet;
 
-/** Of 0.12.0. Each flag but the last switches a set of rules off. */
+/** The state of 0.12.0. Each flag but the last switches a set of rules off. */
 interface SecondPackedFleet extends Omit<PackedFleet, 'version' | 'ruleSets'> {
   readonly version: 2;
   readonly keeping?: EarlierStoring;
@@ -26,7 +26,7 @@ interface FirstPackedFleet extends Omit<SecondPackedFleet, 'version' | 'opening'
   readonly isResumed: boolean;
   readonly adoptFrom: number | null;
   readonly settledMs: number;
-  /** Absent before that search. */
+  /** Absent in releases that did not search for lost clusters. */
   readonly lostFrom?: number | null;
 }
 

@@ -52,7 +52,7 @@ export interface FleetActions {
   open: object;
   /** Finds clusters that an earlier run has begun, from this position on. */
   adopt: { readonly from: number };
-  /** The same for clusters whose workflows have stopped without a recorded result. */
+  /** As `adopt`, for clusters whose workflows have stopped without a recorded result. */
   'adopt-lost': { readonly from: number };
   /** Records results. */
   record: object;
@@ -62,11 +62,11 @@ export interface FleetActions {
   'read-window': object;
   /** Checks whether the workflows of silent clusters are still running. */
   ask: { readonly clusters: readonly string[] };
-  /** Skips clusters that another rollout has kept for too long. */
+  /** Skips clusters that another rollout has owned for too long. */
   'give-up': { readonly clusters: readonly string[] };
-  /** Started again, or resumed. */
+  /** Restarts or resumes failed clusters, each with a slot. */
   retry: { readonly clusters: readonly string[] };
-  /** Started again or resumed without a slot, to bring a stopped member back. */
+  /** Restarts or resumes clusters without a slot, only to bring a stopped member back. */
   restart: { readonly clusters: readonly string[] };
   /** Gives a slot to clusters that wait for one. */
   'begin-second-step': { readonly clusters: readonly string[] };
@@ -83,7 +83,7 @@ export type FleetAction =
 /** Silent clusters in their soak are queried after this time. */
 const soakingSilenceMs = 60 * 60_000;
 
-/** The interval between checks of a cluster that another rollout has. */
+/** The interval between checks of a cluster that another rollout owns. */
 const foreignMs = 30_000;
 
 /** A cluster that has refused to finalize gets the order again after this time. */
@@ -174,8 +174,8 @@ function toGoOn(state: FleetState, nowMs: number): FleetAction | null {
 }
 
 /**
- * No limit delays a stopped member's way back (AVAIL-5). Its cluster counts as in progress until
- * the member serves, and then waits for a slot.
+ * Restarts lost clusters that may have a node down, regardless of any limit (AVAIL-5). Such a
+ * cluster counts as in progress until the member serves, and then waits for a slot.
  */
 function toRestart(state: FleetState): FleetAction | null {
   const lost = clustersAt(state, 'failed').filter(({ retry, mayBeDown }) => retry && mayBeDown);
@@ -183,7 +183,7 @@ function toRestart(state: FleetState): FleetAction | null {
   return toReadMachines(state, lost) ?? { do: 'restart', clusters: namesOf(lost) };
 }
 
-/** The same for a cluster that still runs, if its failure has left a node down. */
+/** As {@link toRestart}, for a running cluster whose failure has left a node down. */
 function toResumeDown(state: FleetState): FleetAction | null {
   const down = clustersAt(state, 'failed').filter(
     ({ retry, absent, accounts = [] }) => retry && !absent && accounts.some(({ isDown }) => isDown),
@@ -239,7 +239,8 @@ function toRollBack(state: FleetState): FleetAction | null {
 /** Where the policy says so, a wave is finalized once all of it has soaked. */
 function toFinalize(state: FleetState, nowMs: number): FleetAction | null {
   if (state.request.policy.finalize !== 'per-wave') return null;
-  // The failures may be of the target, and then the clusters that have soaked need their sources.
+  // The target may have caused the failures, and then the clusters that have soaked need their
+  // sources.
   if (hasSpentBudget(state) && rules.holdsWaveOverBudget(state)) return null;
   const number = waveNumber(state);
   // After the deadline a wave consists of the clusters that have begun.
@@ -263,7 +264,8 @@ function finalizeAgainMs({ finalizes, hasRefused, heardMs }: FleetCluster): numb
 
 /** Clusters that have begun take precedence over those that have not. */
 function toTakeSecondStep(state: FleetState): FleetAction | null {
-  // It has soaked once: its wave is finalized only when all of it has done so again.
+  // The limit on soaking clusters does not apply, because these clusters have soaked once already,
+  // and their wave is finalized only after all of them have soaked again.
   const limits = { ...state.request.policy.concurrency, soaking: null };
   const slots = new Slots(limits, { underWay: clustersAt(state, 'under-way'), soaking: 0 });
   const number = waveNumber(state);

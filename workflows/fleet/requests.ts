@@ -65,7 +65,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
     check: (state, { signed }) => {
       const isAsked = state.request.policy.approval === 'per-wave';
       require(state, isAsked, 'approve', 'its policy must require approval for each wave');
-      // A repeated request only brings the order that machines have missed in the first.
+      // A signed approval may be repeated, to deliver the signed order to machines that missed it.
       const isRepeated = signed !== undefined && countsOf(state).failed > 0;
       const required = 'a wave must be waiting for approval';
       require(state, lacksApproval(state, waveToApprove(state)) || isRepeated, 'approve', required);
@@ -98,7 +98,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
       const member = clusterNamed(state, cluster);
       if (
         member === undefined ||
-        isStill(member) ||
+        isIdle(member) ||
         isUnread(member) ||
         member.isBlocked ||
         member.isDeleted
@@ -114,7 +114,8 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
         leaveOut(state);
         return;
       }
-      // A cluster in progress keeps its slot until it reports its end, because it may just begin.
+      // A cluster in progress keeps its slot until it reports its end, because it may be about to
+      // begin.
       const mayEnd =
         member.isBlocked === true ||
         member.isDeleted === true ||
@@ -122,14 +123,14 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
       if (mayEnd && !member.absent && !isUnread(member) && rules.endsSkippedCluster()) {
         sendOrder(state, member, { order: 'give-up' });
       }
-      if (isStill(member) || isUnread(member)) {
+      if (isIdle(member) || isUnread(member)) {
         if (isUnread(member)) sendOrder(state, member, { order: 'abandon', reason });
         endCluster(state, member, { outcome: 'skipped', reason });
       }
     },
   },
   rollback: {
-    // A repeated request only brings the order that machines may have missed in the first.
+    // A signed rollback may be repeated, to deliver the signed order to machines that missed it.
     check: (state, { signed }) => {
       const isOpen = state.rollback === null || signed !== undefined;
       require(state, isOpen, 'roll back', 'it must not be rolling back');
@@ -207,10 +208,10 @@ function accept(state: FleetState, log: FleetLog, request: PendingRequest<FleetR
     reason: reasonOf(request),
     key: given.operationId,
   });
-  log.accept(line, noted(state, request), { isAtOnce: atOnce.includes(name) });
+  log.accept(line, withArrivalState(state, request), { isAtOnce: atOnce.includes(name) });
 }
 
-/** Takes the hold like the request that it stands for, so that both count once (OPS-20). */
+/** Applies the hold as the original request, so that it counts once if both arrive (OPS-20). */
 export function takeKeptHold(state: FleetState, log: FleetLog, kept: KeptHold): void {
   if (state.outcome !== null || state.abandon !== undefined || !isNew(state, kept)) return;
   accept(state, log, { name: kept.kind === 'stopped' ? 'stop' : 'pause', given: kept });
@@ -227,8 +228,11 @@ async function requireListed(state: FleetState, name: string): Promise<void> {
   refuseIn(state, `skip ${name} in`, 'the cluster must be part of the rollout', 'not');
 }
 
-/** Adds what the request meant when it arrived, because it takes effect later. */
-function noted(state: FleetState, request: PendingRequest<FleetRequests>): typeof request {
+/** Records the current wave or pause count in the request, because it takes effect later. */
+function withArrivalState(
+  state: FleetState,
+  request: PendingRequest<FleetRequests>,
+): typeof request {
   const { name, given } = request;
   if (name === 'approve') return { name, given: { ...given, ...approvalOf(state) } };
   if (name !== 'resume') return request;
@@ -236,7 +240,7 @@ function noted(state: FleetState, request: PendingRequest<FleetRequests>): typeo
   return { name, given: { ...given, pauses: state.pauses, isThorough } };
 }
 
-/** Says what an approval that arrives now means. */
+/** The wave that an approval arriving now applies to, and whether that was approved already. */
 function approvalOf(state: FleetState): FleetRequests['approve'] {
   if (!rules.approvesAskedWave()) return { isRepeated: !lacksApproval(state, waveNumber(state)) };
   const wave = waveToApprove(state);
@@ -284,17 +288,17 @@ function resume(state: FleetState, isThorough: boolean): void {
   delete state.heldBy;
   for (const member of state.clusters) {
     // Clusters in progress stay paused until it is their turn to roll back.
-    const goes = state.rollback === null || member.rollingBack;
+    const mayContinue = state.rollback === null || member.rollingBack;
     const isLeft = isThorough ? isPaused(member) : member.report?.waiting?.kind === 'paused';
-    const stands = wasHeld || isLeft;
+    const needsResume = wasHeld || isLeft;
     member.lost = 0;
-    if (member.standing === 'failed') member.retry ||= goes;
-    else if (stands && goes) sendOrder(state, member, { order: 'resume' });
+    if (member.standing === 'failed') member.retry ||= mayContinue;
+    else if (needsResume && mayContinue) sendOrder(state, member, { order: 'resume' });
   }
 }
 
 /** Whether this rollout is not migrating any of its members now. */
-function isStill({ standing }: FleetCluster): boolean {
+function isIdle({ standing }: FleetCluster): boolean {
   return ['failed', 'foreign', 'between-steps'].includes(standing);
 }
 

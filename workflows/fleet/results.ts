@@ -82,7 +82,7 @@ export function receiveReport(state: FleetState, report: SentClusterReport, nowM
   const hadFailed = member.standing === 'failed';
   if (!takeReport(member, report, nowMs)) return;
   state.news += 1;
-  // The space counts when a cluster ends, but a downtime has happened however it ends.
+  // Freed space is counted when a cluster ends. Downtime is counted now, whatever the outcome.
   const { downtimeMs } = report.effect ?? {};
   if (downtimeMs !== undefined)
     Object.assign(state, totalEffect([state, { effect: { downtimeMs } }]));
@@ -102,7 +102,7 @@ export function isUnfollowed(state: FleetState, report: SentClusterReport): bool
   if (report.rolloutId !== state.request.rolloutId) return true;
   const member = clusterNamed(state, report.cluster);
   if (member !== undefined) return member.standing === 'ended';
-  // Until then, it may still be adopted.
+  // An unknown cluster may still be adopted until the search for running clusters is complete.
   return state.opening.is === 'fresh' || state.opening.is === 'adopted';
 }
 

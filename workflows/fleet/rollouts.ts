@@ -35,7 +35,7 @@ import {
 const describedAtOnce = 100;
 
 export class ClusterRollouts extends Children<Order, FleetState> {
-  /** How often this run has started each. */
+  /** How often this run has started each cluster's workflow. */
   readonly #starts = new WeakMap<FleetCluster, number>();
 
   /** Starts the cluster's rollout, or finds the one that runs. */
@@ -94,7 +94,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
   async #find(member: FleetCluster): Promise<void> {
     const { state } = this;
     const [run] = await this.describe([member]);
-    // Its last report has arrived meanwhile. No other follows, and it is not queried any more.
+    // The cluster's final report arrived during the call. Keep its result, as no other will follow.
     if ((member.absent || member.standing === 'ended') && rules.keepsEndWhileFinding()) {
       if (member.standing === 'foreign') member.standing = 'failed';
       return;
@@ -110,7 +110,9 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     }
   }
 
-  /** Coordinates an interrupted workflow's clusters, which may still have a lifted pause. */
+  /**
+   * Takes over an interrupted workflow's clusters, and resumes them if its pause has been lifted.
+   */
   adopt(members: readonly FleetCluster[]): Promise<void> {
     const { state } = this;
     const isLifted = state.storing?.wasHeld === true && !isHeld(state) && state.rollback === null;
@@ -131,7 +133,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     await Promise.all(members.map(ask));
   }
 
-  /** Takes the order of a repeated start, and sends it to the clusters that are running. */
+  /** Takes the signed order of a repeated start, and sends it to the clusters that are running. */
   passOn(given: Signed): void {
     const { state } = this;
     takeSigned(state, given);

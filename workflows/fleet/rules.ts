@@ -69,7 +69,10 @@ export const rules = {
   continuesLostRollback: since('0.10.0 b'),
   /** Before 0.12.0, a cluster's failure was notified again with each wait that it caused. */
   notifiesOnce: since('0.12.0'),
-  /** Before 0.13.0, a pause had no author, and the advice was a plain resume. */
+  /**
+   * Before 0.13.0, a fleet reported no `Account` (who paused it, which nodes are down), so the
+   * advice was a plain resume.
+   */
   givesAccount: since('0.13.0'),
   /** Before 0.13.0, a cluster with a node down waited for a window and its turn like any other. */
   putsDownNodesFirst: since('0.13.0'),
@@ -125,7 +128,7 @@ export function chooseRules(state: Whole): void {
   };
 }
 
-/** The same for the rules that apply to a report. */
+/** As {@link chooseRules}, for the rules that apply when a cluster's report arrives. */
 export function chooseReportRules(state: Whole): void {
   state.ruleSets = { ...state.ruleSets, '0.4.0': patched('fleet-rules-3') };
 }

@@ -54,7 +54,7 @@ async function sendBatch(batch: readonly Waiting[]): Promise<void> {
     if (isThere === null) open.push(one);
     else one.answer(isThere);
   }
-  // Each round has fewer signals. Those that are never reached are retried by the server, without a
-  // history.
+  // Each round has fewer signals. If none of a batch arrives, the server retries the activity,
+  // which adds no events to the history.
   if (open.length > 0) await sendBatch(open);
 }

@@ -101,7 +101,7 @@ export class FleetState extends ReplayedRules {
   opening: Opening = { is: 'unopened' };
   /** The number of clusters in the pinned configuration; 0 until it is read. */
   total = 0;
-  /** All positions below `cursor` have begun, and some after it. */
+  /** All positions below `cursor` have begun. `ahead` lists the later positions that have begun. */
   cursor = 0;
   ahead: readonly number[] = [];
   /** Read ahead from the pinned configuration. `nextPage` is null once all of it has been read. */
@@ -115,9 +115,11 @@ export class FleetState extends ReplayedRules {
     rolledBack: 0,
     skipped: 0,
   };
-  /** The same by wave, for the status. State from earlier releases has only the totals. */
+  /**
+   * The counts of ended clusters by wave, for the status. Earlier releases have only the totals.
+   */
   endedByWave?: Readonly<Record<number, Partial<Record<Ending, number>>>>;
-  /** For the status. */
+  /** The first skipped clusters and their reasons, for the status. */
   skippedClusters?: FleetStatus['skippedClusters'];
   /** The furthest that {@link waveNumber} has been, for the status. */
   reachedWave?: number;
@@ -133,7 +135,7 @@ export class FleetState extends ReplayedRules {
   hasAskedToFinalize?: true;
   /** A cluster has refused a finalize since then. */
   wasFinalizeRefused?: true;
-  /** Of the clusters that have ended. */
+  /** The total effect (freed space, downtime) of the clusters. */
   effect?: Effect;
   /** Clusters have ended under an earlier workflow, and the store does not keep their downtime. */
   lacksDowntimes?: true;
@@ -148,7 +150,7 @@ export class FleetState extends ReplayedRules {
   holds?: readonly Hold[];
   /** The last resume or rollback also lifts the pauses that operators have given to its parts. */
   liftsAll?: boolean;
-  /** When that resume took effect. A cluster may wait for hours until it is sent on. */
+  /** When that resume took effect. It may reach a cluster hours later, and lifts no newer pause. */
   resumedMs?: number;
   /** Raised by each pause and stop. */
   pauses = 0;
@@ -163,13 +165,13 @@ export class FleetState extends ReplayedRules {
   waiting: RolloutWaiting | null = null;
   outcome: RolloutOutcome | null = null;
   operationIds: readonly string[] = [];
-  /** To be passed on (shared/signed-orders.ts). */
+  /** The signed orders to pass on to clusters (shared/signed-orders.ts). */
   signed?: SignedOrders;
   /** Absent in state from earlier releases. */
   site?: SiteTerms;
   news = 0;
   orders: readonly { readonly to: string; readonly order: Order }[] = [];
-  /** To be recorded; their clusters are then forgotten here. */
+  /** Results to write to the store. Their clusters are then removed from the state. */
   endings: readonly ClusterResult[] = [];
   notices: readonly Omit<Notice, 'subject'>[] = [];
   readonly log: LogState<PendingRequest<FleetRequests>> = { lines: [], problem: null };
@@ -186,7 +188,7 @@ export class FleetState extends ReplayedRules {
   }
 }
 
-/** As a run hands it to the next. */
+/** The state in the compact form that a run hands to the next when it continues as new. */
 export interface PackedFleet extends Omit<FleetState, 'clusters' | 'candidates'> {
   readonly clusters: readonly PackedCluster[];
 }
@@ -266,7 +268,7 @@ export function waveToApprove(state: FleetState): number {
   return Math.max(state.askedWave ?? 0, waveNumber(state));
 }
 
-/** Whether the cluster's wave is approved. Anybody may have started a running cluster. */
+/** Whether the cluster's wave is approved. That it runs is no proof, since anybody may start it. */
 export function isWaveApproved(state: FleetState, { position }: FleetCluster): boolean {
   return wavesOf(state).some(({ to }, number) => position < to && number < state.approvedWaves);
 }

@@ -147,7 +147,7 @@ function reasonOf(state: FleetState, nowMs: number): Reason | null {
   const failed = clustersAt(state, 'failed').map(({ cluster }) => cluster);
   const remedy = 'fix the cause and resume, skip the cluster, or roll back';
   if (hasSpentBudget(state)) {
-    // These are being retried, and the others wait for the outcome.
+    // The failed clusters are being retried, and the others wait for the outcome.
     if (failed.length === 0) return null;
     const { failureBudget } = state.request.policy;
     const spent = `${failuresOf(state)} of ${state.total} clusters failed`;
@@ -273,7 +273,7 @@ function actionsOf(state: FleetState): string[] {
   ];
 }
 
-/** The longest downtime of some clusters would pass for that of all. */
+/** The fleet's effect. Downtime is omitted if it is known for only some of the clusters. */
 export function knownEffect({ effect = {}, lacksDowntimes }: FleetState): WithEffect {
   const { downtimeMs: _ofSome, ...space } = effect;
   return totalEffect([{ effect: lacksDowntimes ? space : effect }]);

@@ -61,8 +61,9 @@ import { stageOf, waitingOf, knownEffect } from './status.ts';
 import { storedFleet } from './stored-run.ts';
 
 /**
- * A signal that crosses with the end of a run makes the worker replay all of it, within the time of
- * one workflow task (10 s). For a run of 4,100 events, that takes 5 to 9 s on a busy worker.
+ * Runs are kept short, because a signal that arrives as a run ends makes the worker replay the
+ * whole run within the time of one workflow task (10 s). For a run of 4,100 events, that takes 5 to
+ * 9 s on a busy worker.
  */
 const longestRunEvents = 1_500;
 
@@ -106,7 +107,7 @@ async function migrate(
   void rollouts.coordinate(open.filter(({ absent, report }) => !absent && report === null));
 
   void showMissing(state, log);
-  // An action may wait for the store for ever.
+  // An abandon does not wait for the loop, because an action may wait for the store for ever.
   const outcome = (await unlessAbandoned(state, untilEnd(run))) ?? 'abandoned';
 
   state.outcome = outcome;
@@ -188,7 +189,7 @@ function show(state: FleetState, log: FleetLog, nowMs: number): void {
   if (waiting === null || !(isNew || asksAgain)) return;
   const { kind, reason } = waiting;
   if (kind === 'wave-approval') {
-    // Another wait, such as that for the store, may have interrupted it.
+    // Another wait, such as that for the store, may have interrupted a wait that was notified.
     if (state.askedWave === waveNumber(state) && rules.asksOncePerWave()) return;
     state.askedWave = waveNumber(state);
   }

@@ -25,7 +25,7 @@ export class GroupState {
   reason: string | null = null;
   /** The last response to each waiting request. */
   answered: readonly { readonly requestId: string; readonly reason: string }[] = [];
-  /** When holders are checked next, and how long after that; 0: at once. */
+  /** When the holders are checked next (0: at once), and the delay that led to that time. */
   check: { readonly atMs: number; readonly afterMs: number } = { atMs: 0, afterMs: 0 };
   /** Since when nobody has held or requested the lock; null while somebody does. */
   idleSinceMs: number | null;
@@ -53,10 +53,10 @@ export type GroupAction =
  */
 export const heldAgainMs = 15 * 60_000;
 
-/** By then every holder has repeated it, even one that was delayed. */
+/** Within this time every holder has repeated that it holds the lock, even if it was delayed. */
 const unsureMs = 2 * heldAgainMs;
 
-/** Without holders and requests it ends, and the next request starts it again. */
+/** The workflow ends after this time without holders or requests. The next request restarts it. */
 const idleMs = 60_000;
 
 export function nextAction(state: GroupState, nowMs: number): GroupAction {
@@ -157,7 +157,7 @@ function checkAtOnce(state: GroupState): void {
   state.news += 1;
 }
 
-/** Grants the lock. @param nowMs it is held since then, unless it was before */
+/** Grants the lock. A holder that already had it keeps its start time. */
 export function grant(state: GroupState, request: LeaseRequest, nowMs: number): void {
   const before = state.holders.find(({ holder }) => holder === request.holder);
   const granted = { ...request, sinceMs: before?.sinceMs ?? nowMs };

@@ -44,7 +44,10 @@ const longestCheckMs = 15 * 60_000;
 const rejoinCheckStepMs = 500;
 const longestRejoinCheckMs = 60_000;
 
-/** After this time it may have left the group. The next migration's own check then decides. */
+/**
+ * A member that has not rejoined after this time loses the lock, because it may have left the
+ * group. The next migration's own check then decides.
+ */
 const longestRejoinMs = 24 * 60 * 60_000;
 
 export async function groupLease(
@@ -88,7 +91,7 @@ async function carryOut(
     const { requestId } = request;
     const others = state.answered.filter((one) => one.requestId !== requestId);
     state.answered = [...others, { requestId, reason }];
-    // It was terminated while it waited, so it has not begun anything.
+    // A requester that is gone was terminated while it waited, so it has not begun anything.
     const isThere = await answer(state, request, { granted: false, reason });
     if (!isThere) takeRelease(state, request, Date.now());
   }

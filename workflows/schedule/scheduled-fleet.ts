@@ -38,7 +38,9 @@ import { RunPermit } from './run-permit.ts';
 /** The interval between checks of a rollout of the fleet that somebody else has started. */
 const lookMs = 30_000;
 
-/** As the catch-up window of a schedule whose runs do not wait, with some slack. */
+/**
+ * A run that starts later than this is missed. It is Temporal's catch-up window plus some slack.
+ */
 const lateMs = 90_000;
 
 const scheduledStart = defineSearchAttributeKey('TemporalScheduledStartTime', 'DATETIME');

@@ -26,7 +26,7 @@ const afterRunMs = 90_000;
 /** A schedule that is changed, or deleted, is detected after this time at the latest. */
 const longestSleepMs = 24 * 60 * 60_000;
 
-/** As many as Temporal lists. */
+/** The memo keeps as many recent runs as Temporal lists for a schedule. */
 const recentRuns = 10;
 
 export async function watchSchedule(

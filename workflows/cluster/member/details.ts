@@ -9,7 +9,9 @@ export class Details {
   account?: Account | undefined;
   /** The number of the last report that named a pause during a step. */
   pausedSeq?: number;
-  /** The number of the last report that named a start which the member had repeated by itself. */
+  /**
+   * The number of the last report that said that the member had retried a failed start by itself.
+   */
   restartedSeq?: number;
 }
 

@@ -5,7 +5,9 @@ export class FailureHandling {
   isHandled = false;
   /** The member is tried again once its run has ended. */
   wantsRetry = false;
-  /** When the failure began that was resumed last. Reports that still name it are outdated. */
+  /**
+   * The start time of the last failure that was resumed. Reports that still name it are outdated.
+   */
   resumedMs?: number;
 }
 

@@ -67,9 +67,10 @@ export function takeReport(member: Own, report: MemberReport, moved: number): vo
   }
   const isKnown = member.report?.migrationId === report.migrationId;
   if (isKnown && report.seq <= (member.report?.seq ?? 0)) return;
-  // It was about to end when it was found. The next migration continues from its record.
-  const isLeft = report.failed || ['abandoned', 'superseded'].includes(report.outcome ?? '');
-  if (contact.state === 'asked' && isLeft && member.report === null) {
+  // The migration was ending when the rollout found it. A new run continues from its record.
+  const hasEndedUnfinished =
+    report.failed || ['abandoned', 'superseded'].includes(report.outcome ?? '');
+  if (contact.state === 'asked' && hasEndedUnfinished && member.report === null) {
     noteLost(contact);
     return;
   }
@@ -97,7 +98,7 @@ export function retry(member: Own): void {
   else if (member.record.namesMigration === undefined || isSpent(member.report)) {
     beginAnew(member);
   } else {
-    // It may be in transition, so it would never pass the checks for a member that is to begin.
+    // The member may be in transition, and would then never pass the checks for a pending member.
     Object.assign(member, { stage: 'moving', report: null, reason: null });
     noteLost(member.contact);
   }
@@ -144,7 +145,7 @@ function failMember(member: Own, reason: string): void {
   const isKnown = member.stage === 'failed';
   if (!isKnown) markHandled(member, false);
   member.stage = 'failed';
-  // In that case the rollback was intended.
+  // A member that rolls back after a failure keeps the reason of that failure.
   if (!isKnown || member.report?.outcome !== 'rolled-back') member.reason = reason;
 }
 
@@ -196,7 +197,7 @@ export function rollBackMember(member: Own, back: Rollback, position: number | n
   }
 }
 
-/** Gives a member that cannot roll back its last stage in a rollback of all. */
+/** When all members roll back, sets the final stage of a member that has nothing to roll back. */
 export function leaveBehind(member: Own, reason: string): void {
   if (member.stage === 'pending') skipUnbegun(member, `rolled back: ${reason}`);
   else if (member.stage === 'failed' && member.report?.outcome === 'rolled-back')
@@ -256,7 +257,7 @@ export function skipAsGone(member: Own): void {
   stopAsking(member.contact);
 }
 
-/** It is at its target already, or is not worth a compaction for this reason. */
+/** Counts a member as finalized if it is already at its target, or not worth a compaction. */
 export function becomeUnneeded(member: Own, reason: string | null): void {
   Object.assign(member, { stage: 'finalized', movedAs: 0, reason });
 }

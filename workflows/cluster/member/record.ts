@@ -3,15 +3,20 @@ import type { Marked } from '../../../activities/contract.ts';
 
 export class KnownRecord {
   /**
-   * Whether it names the member's migration; `maybe`: that has been allowed to begin. A run that
-   * fails before it has taken the replica again does not report that.
+   * Whether the record names the member's migration; `maybe` once the migration was permitted to
+   * begin. The rollout remembers this, because a restarted run that fails early does not report it.
    */
   namesMigration?: 'yes' | 'maybe';
   /** The last step that the migration has reported, for a run that replaces it (CUT-20). */
   lastSeen?: Marked['lastSeen'];
-  /** The machine went back in time during this migration. */
+  /**
+   * The machine was reverted to an earlier state, such as a disk snapshot, during this migration.
+   */
   wasReverted = false;
-  /** True if the member was found in its soak, or on its way back, which no pause interrupts. */
+  /**
+   * True if the member was found in its soak, or in a rollback that has stopped its node. Neither
+   * is paused.
+   */
   isFoundSettled?: boolean;
 }
 

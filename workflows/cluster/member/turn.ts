@@ -13,7 +13,7 @@ export function noteTurn({ turn }: Whole, is: Turn['is']): void {
   turn.is = is;
 }
 
-/** @returns whether that cancel is news */
+/** @returns whether the cancel is newer than the last known one */
 export function noteCancel({ turn }: Whole, cancelledMs: number): boolean {
   if (cancelledMs <= turn.cancelledMs) return false;
   turn.cancelledMs = cancelledMs;

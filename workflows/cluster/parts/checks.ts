@@ -21,8 +21,8 @@ export class Checks {
   /** The voters that the group had before the first member began. */
   firstVoters = 0;
   /**
-   * Only if the members start sealed: the soaking migrations whose members were last found in the
-   * group (unsealing.ts).
+   * Set only if the servers start sealed. The `soakingText` of the last check that found all
+   * soaking members in the group (unsealing.ts).
    */
   unsealed?: string;
 }

@@ -54,7 +54,7 @@ export function restorePause({ controls, fleet }: Whole, last: Hold, all: readon
   controls.heldBy = last;
 }
 
-/** @returns false if a later pause stands, or one that the resume does not mean */
+/** @returns false if a later pause stands, or a pause that the resume does not lift */
 export function liftPause(
   { controls, fleet }: Whole,
   given: Lifting & { readonly pauses?: number },

@@ -17,7 +17,7 @@ export interface DepartureSearch {
 
 export class Departed {
   search?: DepartureSearch;
-  /** Since when each has had a successor in a healthy group (replaced-members.ts). */
+  /** By member, since when it has had a successor in a healthy group (replaced-members.ts). */
   replaced: Readonly<Record<string, number>> = {};
   /** Who has requested that the deleted members are given up. */
   dropsDeletedFor?: string;
@@ -34,7 +34,7 @@ export function endSearch({ departed }: Whole): void {
   departed.replaced = {};
 }
 
-/** The time of any other member begins again. */
+/** Keeps the start times of these members, and resets those of all others. */
 export function noteReplaced({ departed }: Whole, names: readonly string[], nowMs: number): void {
   const since = new Map(Object.entries(departed.replaced));
   departed.replaced = Object.fromEntries(names.map((name) => [name, since.get(name) ?? nowMs]));

@@ -14,7 +14,9 @@ export class EarlyEnd {
   isSkippedInFleet = false;
   /** A record showed an open migration, and is read again at this time. */
   notBeforeMs?: number;
-  /** Set once it is decided: it has touched no member, or its group was deleted. */
+  /**
+   * Why the rollout ends early, once that is decided: no member was touched, or the group is gone.
+   */
   reason?: string;
 }
 
@@ -24,7 +26,9 @@ export function noteTouched({ earlyEnd }: Whole): void {
   earlyEnd.isTouched = true;
 }
 
-/** The time counts on when one obstacle follows another. */
+/**
+ * Notes whether the wait is an obstacle. Consecutive obstacles share the first one's start time.
+ */
 export function noteWait({ earlyEnd }: Whole, { kind, reason }: Reason, nowMs: number): void {
   if (waitRuleOf(kind).deadline === 'skips-untouched')
     earlyEnd.obstacle = { sinceMs: nowMs, ...earlyEnd.obstacle, reason };

@@ -3,9 +3,9 @@ import type { ClusterStatus } from '../../messages.ts';
 
 /** Why the members were not finalized (finalize-check.ts). */
 interface FinalizeRefusal extends NonNullable<ClusterStatus['finalizeRefusal']> {
-  /** The first of these refusals in a row. */
+  /** When the first of the consecutive refusals happened. */
   readonly sinceMs: number;
-  /** In whose name it is tried again; null for an operator's own request. */
+  /** The requester for whom the finalize is retried automatically; null if it is not retried. */
   readonly repeatsFor: string | null;
 }
 

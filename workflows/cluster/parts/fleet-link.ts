@@ -9,7 +9,7 @@ export class FleetLink {
   asked = 0;
   /** The number of the last report. */
   reports: number;
-  /** The slot of the last order that named one. */
+  /** The slot that the fleet's last order named, identified by the time at which it was given. */
   slotMs = 0;
   /** The last report was of a failure, so the fleet has given this slot away. */
   lostSlotMs?: number | undefined;
@@ -22,7 +22,7 @@ export class FleetLink {
 
   constructor(coordinator: string | null, nowMs: number) {
     this.coordinator = coordinator;
-    // Above the numbers of every previous workflow, also of one that was terminated.
+    // Starting at the time keeps report numbers above those of all previous workflows with this id.
     this.reports = nowMs;
   }
 }
@@ -36,8 +36,8 @@ export function joinFleet({ fleet }: Whole, coordinator: string | null): void {
 }
 
 /**
- * Notes that the fleet no longer follows the cluster. The cluster stays in its fleet, whose slots
- * and waves an operator now has to stand in for.
+ * Notes that the fleet no longer follows the cluster. The cluster stays in its fleet, but an
+ * operator must now give it the slots and approvals that the fleet gave.
  */
 export function noteUnfollowed({ fleet }: Whole): void {
   if (rules.notesUnfollowed()) fleet.isUnfollowed = true;

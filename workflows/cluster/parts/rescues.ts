@@ -1,12 +1,12 @@
 /** The rescues of the rollout's members, in which an agent restarts a node by itself (AVAIL-6). */
 
-/** Each retry stops a server again (AVAIL-7). */
+/** Retries after a rescue are limited, because each one stops a server again (AVAIL-7). */
 const mostRetries = 2;
 
 export class Rescues {
   /** False in a run that a release before 0.13.0 began. */
   areDefault = false;
-  /** How many migrations were begun again after one. */
+  /** How many migrations were begun again after a rescue. */
   retries = 0;
 }
 
@@ -16,7 +16,7 @@ export function rescueByDefault({ rescues }: Whole): void {
   rescues.areDefault = true;
 }
 
-/** @returns false if none is left */
+/** @returns false if no retry is left */
 export function spendRetry({ rescues }: Whole): boolean {
   if (rescues.retries >= mostRetries) return false;
   rescues.retries += 1;

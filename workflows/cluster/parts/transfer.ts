@@ -9,7 +9,7 @@ export interface LastTransfer {
   readonly problem: string | null;
   /** That leader has no way to transfer its leadership. */
   readonly isImpossible?: boolean;
-  /** Absent once it no longer counts, and in state from earlier releases. */
+  /** Absent after a resume has reset the count, and in state from earlier releases. */
   readonly round?: TransferRound | undefined;
 }
 
@@ -17,9 +17,9 @@ export interface LastTransfer {
 export interface TransferRound {
   readonly isRollback: boolean;
   readonly requests: number;
-  /** How many of them took effect, apart from the last. */
+  /** How many of the requests before the last one made the leader step down. */
   readonly stepDowns: number;
-  /** Before the last. */
+  /** The Raft term just before the last request. */
   readonly term: string;
   readonly isHeld?: boolean;
 }
