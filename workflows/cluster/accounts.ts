@@ -4,6 +4,7 @@ import { unknownAuthor } from '../../core/migration/holds.ts';
 import type { Account } from '../../core/situation/answers.ts';
 import { holdsOf, noteworthy } from '../shared/holds.ts';
 import { isAdopted, isOpen, type Member } from './members.ts';
+import { rules } from './rules.ts';
 import { clusterNameOf, retriedByResume, type ClusterState } from './state.ts';
 
 export function clusterAccounts(state: ClusterState): [Account, ...Account[]] {
@@ -19,8 +20,21 @@ export function clusterAccounts(state: ClusterState): [Account, ...Account[]] {
     startedMs: storing?.firstStartedMs ?? startedMs,
   };
   const retried = retriedByResume(state);
-  const parts = members.flatMap((one) => memberAccount(cluster, one, retried.includes(one)));
+  const parts = members.flatMap((one) =>
+    isUnfound(state, one)
+      ? { subject: replicaWorkflowId({ cluster, member: one.spec.member }), ask: one.spec.host }
+      : memberAccount(cluster, one, retried.includes(one)),
+  );
   return [own, ...noteworthy(parts)];
+}
+
+/** An interrupted workflow may have stopped the member, and its agent has not answered since. */
+function isUnfound(state: ClusterState, { spec, report }: Member): boolean {
+  const { lifecycle } = state.stages;
+  const isResumed = (state.storing?.firstStartedMs ?? Infinity) < state.startedMs;
+  const isAway =
+    lifecycle.is === 'finding' && lifecycle.away.some(({ host }) => host === spec.host);
+  return isResumed && isAway && report === null && rules.namesUnfoundMembers(state);
 }
 
 function memberAccount(cluster: string, member: Member, isRetried: boolean): Account[] {

@@ -91,7 +91,7 @@ function needsOf(state: ClusterState): unknown[] {
 }
 
 function accountsOf(state: ClusterState): Account[] {
-  return noteworthy(clusterAccounts(state).filter(({ holds }) => holds !== undefined));
+  return noteworthy(clusterAccounts(state).filter(({ holds, ask }) => holds ?? ask));
 }
 
 /** Everything that a fleet knows about the rollout. @param seq raised with each report */

@@ -140,6 +140,8 @@ export const rules = {
   verifiesBeforeOutcomes: since('0.14.0'),
   /** Before 0.14.0, a member that soaked after a cancelled rollback did not count as cut over. */
   countsCancelledAsMoved: since('0.14.0'),
+  /** Before 0.14.0, a resumed rollout did not say that a member with a silent agent may be down. */
+  namesUnfoundMembers: since('0.14.0'),
 
   /** Before 0.12.0, a silent machine's member was not named as a voter that Vault keeps. */
   namesDeadVoter: (): boolean => patched('unattended'),

@@ -56,7 +56,8 @@ function clusterAccounts(member: FleetCluster): Account[] {
     : standing !== 'failed' || member.accounts;
   const own: Account = {
     subject,
-    ...(isKnown && { holds }),
+    // A cluster's pause ends with its workflow.
+    ...(isKnown && { holds: absent ? [] : holds }),
     ...(isAbandoned && { abandon }),
     ...(standing === 'failed' && !retry && { hasFailed: true }),
   };
