@@ -69,7 +69,7 @@ export function needBehindWait(state: ClusterState): Need | null {
   if (!rules.showsWaits(state)) return null;
   const pause = waitOf({ waiting, paused: hasPause(state) });
   if (pause?.kind === 'paused') {
-    const { reason, next } = rules.givesAccount(state)
+    const { reason, next } = rules.reportsSituation(state)
       ? pauseAdvice(clusterAccounts(state))
       : { reason: pause.reason, next: resumeCommand(clusterWorkflowId(cluster)) };
     const need = { kind: 'paused', reason, remedy: `run "${next}"`, next } as const;

@@ -13,7 +13,7 @@ export function sendOrder(state: ClusterState, member: Member, order: Order): vo
   // its timestamp is ahead of this clock.
   const keepsFailuresFromMs = Math.max(Date.now(), (member.report?.waiting?.sinceMs ?? 0) + 1);
   const inSlot = order.order === 'resume' && state.fleet.coordinator !== null;
-  const staysHeld = order.liftsOnlyOwn && hasOwnHold(member) && rules.givesAccount(state);
+  const staysHeld = order.liftsOnlyOwn && hasOwnHold(member) && rules.reportsSituation(state);
   if (order.order === 'resume' && !staysHeld && rules.ignoresResumedFailure(state))
     noteResume(member);
   queueOrder(state, member.spec.member, inSlot ? { ...order, keepsFailuresFromMs } : order);

@@ -119,7 +119,7 @@ function failureOf(state: ClusterState): RunProblem | null {
     ...(own && own.code !== 'hook.failed'
       ? adviceFor(withNames(own.remedy, replica), `quorumshift status ${name}`)
       : resumeAdvice(resume)),
-    account: isOpen(member) && rules.givesAccount(state) ? member.details.account : undefined,
+    account: isOpen(member) && rules.reportsSituation(state) ? member.details.account : undefined,
     isSettling: failed.some(isSettling),
   };
 }

@@ -86,7 +86,7 @@ function needsOf(state: ClusterState): unknown[] {
     hasPause(state),
     waitKey(attention),
     attention?.next,
-    rules.givesAccount(state) ? accountsOf(state) : [],
+    rules.reportsSituation(state) ? accountsOf(state) : [],
   ];
 }
 

@@ -116,7 +116,7 @@ export const rules = {
    * Before 0.13.0, a rollout reported no `Account` (who paused it, which nodes are down), so the
    * advice was a plain resume.
    */
-  givesAccount: since('0.13.0'),
+  reportsSituation: since('0.13.0'),
   /** Before 0.13.0, the advice for a replaced server was to start it, and to enroll again. */
   advisesOnSuccessor: since('0.13.0'),
   /** Before 0.13.0, only a second step waited for a slot. */

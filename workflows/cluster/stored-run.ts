@@ -65,7 +65,7 @@ export function storedCluster(
     isMoving:
       ['preflight', 'moving', 'rolling-back'].includes(stageOf(state, Date.now())) ||
       (rules.runsWithoutSlot(state) && members.some(mayBeOutOfService)),
-    ...(rules.givesAccount(state) && { accounts, downtimes: Object.fromEntries(downtimes) }),
+    ...(rules.reportsSituation(state) && { accounts, downtimes: Object.fromEntries(downtimes) }),
     hasAbandon: accounts.some(({ abandon }) => abandon),
     approvedBy: (isUsed ? state.controls.approvedBy : null) ?? decisions.approvedBy,
     skipped: members.flatMap(({ spec: { member }, removal }) => {

@@ -73,7 +73,7 @@ export function holdAdvice(
   state: FleetState,
   clusters: readonly FleetCluster[] = [],
 ): { reason: string; next: string } {
-  if (rules.givesAccount(state))
+  if (rules.reportsSituation(state))
     return pauseAdvice([ownAccount(state), ...clusters.flatMap(clusterAccounts)]);
   return {
     reason: 'an operator paused it',

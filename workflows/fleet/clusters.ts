@@ -173,14 +173,18 @@ const inTransitMs = 15_000;
  */
 function isStale(member: FleetCluster, report: SentClusterReport, nowMs: number): boolean {
   const { standing, slotMs, namedSlotMs } = member;
-  const said = standingOf(member, report);
+  const reportedStanding = standingOf(member, report);
   if (report.slotMs === undefined || namedSlotMs === undefined) {
-    return said === 'between-steps' && nowMs - (slotMs ?? -Infinity) < inTransitMs;
+    return reportedStanding === 'between-steps' && nowMs - (slotMs ?? -Infinity) < inTransitMs;
   }
   // A run that somebody else has started since never learns of the slot, so its response to a query
   // is trusted.
   const isOlder = report.slotMs < namedSlotMs && nowMs < namedSlotMs + silenceMs;
-  return isOlder && standing === 'under-way' && (said === 'between-steps' || said === 'failed');
+  return (
+    isOlder &&
+    standing === 'under-way' &&
+    (reportedStanding === 'between-steps' || reportedStanding === 'failed')
+  );
 }
 
 function standingOf({ isUnapproved }: FleetCluster, { stage, waiting }: ClusterReport): Standing {

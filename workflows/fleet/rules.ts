@@ -73,7 +73,7 @@ export const rules = {
    * Before 0.13.0, a fleet reported no `Account` (who paused it, which nodes are down), so the
    * advice was a plain resume.
    */
-  givesAccount: since('0.13.0'),
+  reportsSituation: since('0.13.0'),
   /** Before 0.13.0, a cluster with a node down waited for a window and its turn like any other. */
   putsDownNodesFirst: since('0.13.0'),
 

@@ -371,7 +371,7 @@ export function sendOrder(state: FleetState, member: FleetCluster, order: Order)
   const { cluster: to, standing, namedSlotMs: slotMs } = member;
   if (standing === 'foreign') return;
   const liftsAll = state.liftsAll === true && !wasPausedSince(member, state.resumedMs);
-  const isSelective = order.order === 'resume' && !liftsAll && rules.givesAccount(state);
+  const isSelective = order.order === 'resume' && !liftsAll && rules.reportsSituation(state);
   const named = {
     ...order,
     ...(slotMs !== undefined && { slotMs }),

@@ -10,7 +10,8 @@ export function replicaAccount(state: ReplicaState): Account {
   const { input, rollout, abandon, restart, problem, paused, startedMs } = state;
   const [mode, phase] = [modeOf(state), phaseOf(state)];
   const hasFailed = problem !== null || abandon !== null;
-  // A fence keeps a node down. Without one, only its machine can tell while no step runs.
+  // A fence keeps a node down. Without a fence, somebody may start or stop the node while no step
+  // runs, so its machine must be asked.
   const mayBeUnstopped = state.view?.rollingBack && !hasStoppedNode(state.results);
   const isUnfenced =
     isNodeStopped(mode, phase) &&

@@ -23,11 +23,11 @@ export interface ReplicaActions {
   'find-adoption': object;
   /** Finds out whether the pause on its machine was lifted. */
   'read-local-pause': object;
-  /** Gives up the record as it was last seen, because a rescue has changed it. */
+  /** Discards the last reading of the record, because a rescue has changed the record. */
   'forget-record': object;
   /** Starts a node again that its rollback could not start. */
   'repeat-start': object;
-  /** Drops a request to roll back that the record does not have. */
+  /** Drops a request to roll back that has not been written to the record yet. */
   'withdraw-rollback': object;
   /** Decides on a rollback, because the stopped node has waited too long for its rollout. */
   rescue: object;

@@ -58,7 +58,7 @@ const retryMs = 10_000;
 
 /** The context that the actions of a run share. */
 export interface ReplicaRun extends LockRun {
-  /** How often the replica was taken. This is part of the claim's name. */
+  /** How often this run has claimed the replica. The count is part of each claim's name. */
   claims: number;
 }
 
@@ -79,7 +79,7 @@ export async function attempt(
     const failure = failureOf(error);
     if (failure.kind === 'cancelled' || afterSilence(state, failure, Date.now())) return null;
     if (noteRefusedStep(state, error)) {
-      // The step has not begun, even if it is the finalize.
+      // The step has not begun, so undo the phase that `step` sets in advance for a finalize.
       state.view = view;
       machine.away = null;
     } else if (failure.kind === 'other-computer') afterOtherComputer(state);
@@ -110,7 +110,7 @@ function isOfReversion({ reversion }: ReplicaState, { code }: Failure): boolean 
 
 /**
  * Whether the action is a comparison in the soak. The phase alone does not tell, because the record
- * stays in that of a cancelled comparison.
+ * stays in `soak-validate` after a cancelled comparison.
  */
 function isComparison(state: ReplicaState, action: ReplicaAction): boolean {
   if (phaseOf(state) !== 'soak-validate') return false;
@@ -209,7 +209,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
   async 'read-local-pause'({ state, calls }) {
     const found = await calls.ask.readBinding(addresseeOf(state));
     noteLocalPause(state, found ?? {});
-    // `recover` and `adopt` work during the pause.
+    // An operator may have run `recover` or `adopt` during the pause, which changes the lease.
     if (found?.lease !== state.view?.lease) forgetRecord(state.machine);
   },
 
@@ -262,7 +262,8 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       state.journaled = { ...downtime, atMs: Date.now() };
     }
     noteLocalPause(state, answer);
-    // The operator who resumes an interrupted run is shown its nodes.
+    // Only a workflow that owned the replica before notifies of a rescue. After an interruption,
+    // the operator's resume shows the state of the nodes.
     if (answer.rescue && state.view !== null && rules.followsRescue(state))
       state.rescue = answer.rescue;
     if (answer.kind === 'owned') {
@@ -373,7 +374,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       }
       if (isOfReversion(state, failureOf(error))) throw error;
       if (kind === 'superseded' && phaseOf(state) === 'soak') throw error;
-      // A failed comparison keeps probes out, and its own reason says more.
+      // After a failed comparison the machine refuses probes. Keep the comparison's reason.
       if (kind === 'superseded' && rules.keepsSoakReports(state)) return;
       // The machine does not respond, which says nothing about how the replica serves.
       soak.problem = reason;
@@ -409,7 +410,7 @@ async function readAgain(
   const found = await calls.ask.readBinding(addresseeOf(state)).catch(() => null);
   if (found !== null) noteLocalPause(state, found);
   const view = found && withoutNotes(found);
-  // A refused finalize has not begun, so a rollback is offered. The machine has the last word.
+  // A refused finalize has not begun, so a rollback is offered. The machine may refuse it.
   if (view === null && before?.phase !== state.view?.phase && rules.offersRollbackUnread())
     state.view = before;
   const isSame = view?.lease === state.view?.lease;

@@ -15,7 +15,7 @@ import type { ReplicaAction } from './next-action.ts';
 import { rules } from './rules.ts';
 import type { ReplicaState } from './state.ts';
 
-/** How long an ended run waits for a store that is down. It blocks the replica's next run. */
+/** How long an ended run waits for the store. The replica's next run cannot start meanwhile. */
 const lastLinesMs = 30_000;
 
 interface Line {
@@ -23,7 +23,7 @@ interface Line {
   readonly by?: string;
   readonly action: string;
   readonly reason: string;
-  /** Besides the input's. */
+  /** Digests to record in addition to that of the input. */
   readonly digests?: readonly string[];
   /** Distinguishes this line from another with the same content. */
   readonly key: string;
@@ -111,7 +111,8 @@ export class MigrationLog {
     const subject = replicaWorkflowId(input.replica);
     const digests = [inputDigest, ...more];
     const said = sha256Text(canonicalJson([by, action, reason, digests, key])).slice(0, 32);
-    // The store finds the machine by the first, and that a kept pause was taken by the second.
+    // The store reads the machine from the id of a `start` line. From the id of a `pause` line, it
+    // sees that a pause that it kept has reached the workflow.
     const suffix = { start: `/${input.host}`, pause: `/${key}` }[action] ?? '';
     const id = `${subject}/${input.migrationId}/${said}${suffix}`;
     this.#log.add({ id, by, action, subject, reason, digests });

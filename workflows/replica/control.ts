@@ -17,7 +17,7 @@ const longestAgainMs = 5 * 60_000;
 /** Runs until the workflow ends, which does not wait for it. */
 export function keepControlled(state: ReplicaState): void {
   keepSent({
-    // Each owner sends it again, because the machine may hold the request of an earlier migration.
+    // Each new lease sends the settings again, because the machine may have an earlier migration's.
     value: () =>
       state.view === null || state.reversion ? null : `${state.view.lease}/${state.controlVersion}`,
     send: () => send(state),

@@ -11,7 +11,7 @@ export function probeUnlessSkipped<Answer>(
   const scope = new CancellationScope();
   let isOver = false;
   const end = () => (isOver = true);
-  // The call's own promise, because a further turn could change the order in which runs replay.
+  // Return the call's own promise, because an extra microtask could reorder a replay's commands.
   let answer!: Promise<Answer>;
   void scope.run(() => (answer = probe())).then(end, end);
   void condition(() => isOver || skipsHealthCheck(state)).then(() => isOver || scope.cancel(), end);

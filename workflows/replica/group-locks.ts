@@ -14,7 +14,9 @@ import { foundRecord } from './ownership.ts';
 import type { ReplicaState } from './state.ts';
 import { mayBeAsked } from './stop-rules.ts';
 
-/** A lock's workflow that ends between the signal and the start is started by the next try. */
+/**
+ * Limits the attempts to signal a lock's workflow, which may end between a start and the signal.
+ */
 const tries = 10;
 
 /** The context of a migration. */
@@ -96,8 +98,8 @@ export async function releaseLocks(run: LockRun): Promise<void> {
 }
 
 async function serves(run: LockRun): Promise<boolean> {
-  const sight = await readNode(run).catch(() => null);
-  return sight !== null && (!sight.hasAdapter || whyNotServing(sight) === null);
+  const nodeStatus = await readNode(run).catch(() => null);
+  return nodeStatus !== null && (!nodeStatus.hasAdapter || whyNotServing(nodeStatus) === null);
 }
 
 /** Sent in order, so that no release is overtaken by an earlier request. */

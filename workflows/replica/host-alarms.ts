@@ -1,7 +1,7 @@
 /**
- * Follows the storage host's alarms during a live migration (DUAL-8). Steps and probes bring them
- * along, and any other wait asks for them. They decide nothing, because each step checks for
- * itself.
+ * Follows the storage host's alarms during a live migration (DUAL-8). The answers of steps and
+ * probes include them, and during other waits the workflow polls for them. No decision depends on
+ * them, because each step makes its own checks.
  */
 import { condition } from '@temporalio/workflow';
 
@@ -40,7 +40,7 @@ export async function keepAlarmsRead(state: ReplicaState): Promise<void> {
     const found = await agentCalls(host)
       .ask.readBinding({ ...addresseeOf(state), withAlarms: true })
       .catch(() => null);
-    // A step that has begun meanwhile brings newer ones.
+    // If a step has begun meanwhile, its answer has newer alarms.
     if (state.machine.step === step) noteAlarms(state, found?.alarms);
   }
 }

@@ -33,10 +33,12 @@ export async function keepAlive(state: ReplicaState): Promise<void> {
     if (lost > 0) await untilOneIsBack([host]);
     const follows = rules.followsRescue(state);
     const againMs = follows && lost > 0 ? firstAgainMs * 2 ** (lost - 1) : Infinity;
-    // A step ends a hold on the machine, but a repeated start or a decision does not end the wait.
+    // Each step clears the machine's note that the node is meant to stay down. The note is sent
+    // again if the wait outlasts the step, as with a repeated start or a decision.
     const isOutdated = (): boolean =>
       isMeantToWait(state) !== holds || (follows && holds && state.machine.step !== step);
-    // A hold is repeated too, because a machine that is reverted forgets it.
+    // The call is repeated even while the node is meant to stay down, because a reverted machine
+    // forgets that.
     await condition(isOutdated, Math.min(everyMs, againMs));
   }
 }
@@ -45,7 +47,7 @@ function hasRescue({ input, rescues }: ReplicaState): boolean {
   return rescues === true || input.policy.rescueAfterSeconds !== undefined;
 }
 
-/** A machine that went back in time may be in any phase. */
+/** Whether the agent may restart the node by itself. A reverted machine may be in any phase. */
 export function mayBeRescued(state: ReplicaState): boolean {
   if (!hasRescue(state) || modeOf(state) === 'live') return false;
   return isInTransition(phaseOf(state)) || state.reversion !== undefined;
@@ -77,7 +79,7 @@ export async function tellAgent(state: ReplicaState): Promise<boolean> {
     );
 }
 
-/** A workflow that waits would not notice by itself what has happened on its machine. */
+/** Applies a local pause or a rescue, which a waiting workflow would not notice otherwise. */
 function takeAnswer(state: ReplicaState, answer: KeepAliveAnswer, lease: number): void {
   const isPauseNew = answer.localPause !== undefined && state.localPause === undefined;
   if (isPauseNew) noteLocalPause(state, answer);
@@ -85,7 +87,9 @@ function takeAnswer(state: ReplicaState, answer: KeepAliveAnswer, lease: number)
   if (isPauseNew || answer.isTaken) state.news += 1;
 }
 
-/** No later call follows, so a lost one is repeated, unless the agent is known to be down. */
+/**
+ * Sends the last keep-alive after an abandon. It is retried unless the agent is known to be down.
+ */
 export async function tellOfAbandon(state: ReplicaState): Promise<void> {
   const calls = rules.followsRescue(state) && state.machine.away === null ? lastCalls : 1;
   for (let call = 0; call < calls; call += 1) if (await tellAgent(state)) return;

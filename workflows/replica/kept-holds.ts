@@ -19,7 +19,7 @@ import type { KeptPauses, ReplicaState } from './state.ts';
 /** A new workflow waits this long for the store, and then continues while it keeps asking. */
 const answerMs = 5_000;
 
-/** How long an ended run waits for a store that is down. It blocks the replica's next run. */
+/** How long an ended run waits for the store. The replica's next run cannot start meanwhile. */
 const lastLinesMs = 30_000;
 
 export class KeptHolds {
@@ -62,12 +62,12 @@ export class KeptHolds {
   }
 
   async #read(): Promise<void> {
-    // A store that refuses the question says so in its own log.
+    // If the store refuses the request, it logs the reason itself.
     const { keptHolds = [] } = await storeCalls()
       .recallRun({ ...this.#run, onlyHolds: true })
       .catch(() => ({ keptHolds: [] }));
     const lifted = this.#kept.liftedUnread ?? [];
-    // The machine had the pause too, so an operator could see it and lift it.
+    // An operator may already have lifted a kept pause, because the machine showed it too.
     for (const hold of keptHolds) this.#take(hold, lifted.includes(holdId(hold)));
     this.#kept.liftedUnread = null;
   }
@@ -77,7 +77,7 @@ export class KeptHolds {
     if (state.stage === 'ended') return;
     const isFresh = isNew(state, hold);
     if (isFresh && !isLifted) applyRequest(state, replicaRequests, { name: 'pause', given: hold });
-    // An interrupted rollout's pause is recorded and lifted there.
+    // An inherited pause is recorded and lifted by the rollout that it belongs to.
     if (isInherited(hold)) return;
     if (state.log !== undefined && !isLifted) {
       if (isFresh) this.#migrationLog.requested('pause', hold);

@@ -132,7 +132,7 @@ function toOwn(
   }
   const isOurs = found?.migrationId === input.migrationId;
   if (isOurs) {
-    // A node that may serve is asked first, once the replica is taken.
+    // Lock first only if the node is down. If it may serve, it is checked after `own`.
     const locksFirst = rules.checksBeforeStop(state)
       ? isNodeDown(machine.mode, found.phase)
       : isInTransition(found.phase);
@@ -302,10 +302,11 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
   if (nowMs >= validateMs) return { do: 'step', phase: 'soak-validate' };
   const probeMs = dueMs(soak.probedMs ?? startedMs, policy.probeEverySeconds);
   const endsMs = dueMs(startedMs, policy.soakSeconds);
-  // A probe that takes as long as its interval is always due, so one after the soak's end is
-  // enough.
-  const isWell = policy.finalize === 'auto' && soak.failures === 0 && state.node.seal === undefined;
-  const isProbed = isWell && nowMs >= endsMs && (soak.probedMs ?? 0) >= endsMs;
+  // A probe that takes as long as its interval is always due, so one passed probe after the soak's
+  // end is enough to finalize.
+  const mayAutoFinalize =
+    policy.finalize === 'auto' && soak.failures === 0 && state.node.seal === undefined;
+  const isProbed = mayAutoFinalize && nowMs >= endsMs && (soak.probedMs ?? 0) >= endsMs;
   if (nowMs >= probeMs && !isProbed) return { do: 'probe' };
   const untilMs = Math.min(
     validateMs,
@@ -320,7 +321,7 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
     const reason = `the replica runs on the target for ${durationText(policy.soakSeconds * 1000)}${alarms}${but}`;
     return waitFor({ kind: 'soak', reason, remedy: 'wait, finalize or roll back' }, untilMs);
   }
-  if (isWell) return finalize;
+  if (mayAutoFinalize) return finalize;
   const reason = `the soak has ended${alarms || '; the source is kept until finalize'}${but}`;
   return waitFor({ kind: 'finalize', reason, remedy: 'finalize or roll back' }, untilMs);
 }

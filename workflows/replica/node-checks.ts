@@ -49,17 +49,18 @@ export async function readNode(
   more: Pick<MemberRequest, 'withPeers' | 'storage'> = {},
 ): Promise<OwnSight> {
   const { node } = state;
-  const sight = sightOf(await calls.ask.readMember({ ...addresseeOf(state), ...more }));
+  const nodeStatus = sightOf(await calls.ask.readMember({ ...addresseeOf(state), ...more }));
   node.readMs = Date.now();
-  node.hasAdapter = sight.hasAdapter;
-  if (sight.raft !== null) node.voters = Math.max(node.voters ?? 0, groupSize(sight.raft));
-  const reason = sight.hasAdapter ? whyNotServing(sight) : null;
+  node.hasAdapter = nodeStatus.hasAdapter;
+  if (nodeStatus.raft !== null)
+    node.voters = Math.max(node.voters ?? 0, groupSize(nodeStatus.raft));
+  const reason = nodeStatus.hasAdapter ? whyNotServing(nodeStatus) : null;
   if (reason === null) delete node.seal;
-  else if (sight.absence === 'sealed' || node.seal !== undefined) {
-    const isCurrent = sight.absence === 'sealed';
+  else if (nodeStatus.absence === 'sealed' || node.seal !== undefined) {
+    const isCurrent = nodeStatus.absence === 'sealed';
     node.seal = { reason, sinceMs: node.seal?.sinceMs ?? node.readMs, isCurrent };
   }
-  return sight;
+  return nodeStatus;
 }
 
 /**

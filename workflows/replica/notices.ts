@@ -1,4 +1,7 @@
-/** What a migration notifies. In a running rollout, only a low disk, alarms and a rescue. */
+/**
+ * A migration's notifications. In a running rollout, it only notifies of a low disk, alarms and a
+ * rescue, because the rollout sends the others.
+ */
 import { condition } from '@temporalio/workflow';
 
 import { replicaText, replicaWorkflowId } from '../../core/ids.ts';
@@ -28,7 +31,7 @@ import { spaceEvent } from './space-watch.ts';
 import { isSoaking, modeOf, phaseOf, type ReplicaState } from './state.ts';
 import { addresseeOf } from './step-request.ts';
 
-/** A store that is away does not keep the replica from its next migration for longer. */
+/** How long an ended run waits for the store. The replica's next run cannot start meanwhile. */
 const lastNoticeMs = 30_000;
 
 /** @returns a function that waits for the last notification */
@@ -39,8 +42,12 @@ export function notifyAbout(state: ReplicaState): () => Promise<unknown> {
   const common = { subject, defers: () => rules.notifiesOnce(state) };
   keepNotifying(notified, { ...common, topic: 'downtime', event: () => downtimeEvent(state) });
   keepNotifying(notified, { topic: 'space', subject, event: () => spaceEvent(state) });
-  const isTold = keepNotifying(notified, { ...common, topic: 'run', event: () => runEvent(state) });
-  const isAlarmTold = keepNotifying(notified, {
+  const isRunNotified = keepNotifying(notified, {
+    ...common,
+    topic: 'run',
+    event: () => runEvent(state),
+  });
+  const isAlarmNotified = keepNotifying(notified, {
     topic: 'alarm',
     subject,
     event: () => alarmEvent(state),
@@ -53,13 +60,13 @@ export function notifyAbout(state: ReplicaState): () => Promise<unknown> {
     look: () => lookAtNode(state),
     subject: () => subject,
   });
-  const isRescueTold = keepNotifying(notified, {
+  const isRescueNotified = keepNotifying(notified, {
     topic: 'rescue',
     subject,
     event: () => rescueEvent(state),
   });
-  const areTold = () => isTold() && isAlarmTold() && isRescueTold();
-  return async () => areTold() || condition(areTold, lastNoticeMs);
+  const areNotified = () => isRunNotified() && isAlarmNotified() && isRescueNotified();
+  return async () => areNotified() || condition(areNotified, lastNoticeMs);
 }
 
 function runEvent(state: ReplicaState): NoticeEvent | null {
@@ -72,7 +79,9 @@ function runEvent(state: ReplicaState): NoticeEvent | null {
   return { key: 'ended', kind: outcome === null ? 'failed' : 'ended', text };
 }
 
-/** Nobody could be notified while the agent was alone (AVAIL-6). */
+/**
+ * Notifies of a rescue afterwards, because the agent could not reach the workflow then (AVAIL-6).
+ */
 function rescueEvent(state: ReplicaState): NoticeEvent | null {
   const { rescue, input } = state;
   if (rescue === undefined) return null;
@@ -95,10 +104,10 @@ function problemOf(state: ReplicaState): RunProblem | null {
   if (waiting !== null && event !== null && isDue(notified, 'run', event.key)) {
     const { answer = 'status', isFailure } = waitRuleOf(waiting.kind);
     const isResumable = state.problem?.code === 'hook.failed' && state.view?.rollingBack;
-    // An approval needs the proof, and a failure may offer other choices.
+    // Point to the status for an approval or a failure, because it shows the proof or the choices.
     const command = isFailure || answer === 'approve' ? 'status' : commandName(answer);
     const subject = replicaWorkflowId(input.replica);
-    const account = rules.givesAccount(state) ? replicaAccount(state) : undefined;
+    const account = rules.reportsSituation(state) ? replicaAccount(state) : undefined;
     const isLocal = state.waiting?.code === pausedLocally;
     const pause =
       account && waiting.kind === 'paused' && !isLocal ? pauseAdvice([account]) : undefined;
@@ -124,7 +133,7 @@ function problemOf(state: ReplicaState): RunProblem | null {
   return { kind: 'overdue', effect, reason: overdue.text, ...advice };
 }
 
-/** A member's wait for approval is one for its rollout, which has turned out to be gone. */
+/** The text for a member that waits for the approval of a rollout whose workflow is gone. */
 function withoutRollout(state: ReplicaState): Pick<RunProblem, 'reason' | 'advice'> | null {
   const { coordinator } = state.rollout;
   if (coordinator === null) return null;

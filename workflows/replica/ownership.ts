@@ -1,4 +1,4 @@
-/** How a migration stands to its replica's binding record. Pure. */
+/** Whether a migration has read its replica's binding record, and whether it owns it. Pure. */
 import type { BindingView } from '../../activities/contract.ts';
 
 /**
@@ -35,7 +35,7 @@ export function foundRecord({ ownership }: Owning): BindingView | null {
   return ownership.is === 'read' ? ownership.found : null;
 }
 
-/** Has the record read again. A replica that was owned until now is contested. */
+/** Makes the loop read the record again. A replica that was owned until now becomes contested. */
 export function forgetRecord(machine: Owning): void {
   machine.ownership = { is: 'unread', isContested: isOwned(machine) || isContested(machine) };
 }

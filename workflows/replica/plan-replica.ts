@@ -54,14 +54,14 @@ export async function planReplica(
   if (input.standalone === null && rules.plansGroup()) {
     const { replica, source: storage } = input;
     const asked = { contractVersion, agentId, replica, storage, withPeers: true } as const;
-    // The preflight has reported a record that cannot be read.
-    const sight = await calls.ask.readMember(asked).then(sightOf, (error: unknown) => {
+    // Ignore an error if the preflight has failed, because its findings name an unreadable record.
+    const nodeStatus = await calls.ask.readMember(asked).then(sightOf, (error: unknown) => {
       if (found.every(({ ok }) => ok)) throw error;
     });
     const question = { ...replica, staysUp: mode === 'live', isUnderWay: false, isRollback: false };
     const mayBeShrunken = isAllowed(addOverrides(scope, input.policy.allow), 'shrunken-group');
-    if (sight?.hasAdapter)
-      findings.push(groupFinding(stopVerdict(sight, { ...question, mayBeShrunken })));
+    if (nodeStatus?.hasAdapter)
+      findings.push(groupFinding(stopVerdict(nodeStatus, { ...question, mayBeShrunken })));
   }
   return {
     agentId,

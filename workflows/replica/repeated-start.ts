@@ -54,14 +54,14 @@ export async function repeatStart(run: LockRun): Promise<void> {
   }
 }
 
-/** Withdraws the promise of a start if the agent keeps being unable to rule out a process. */
+/** Gives up the automatic start if the agent cannot rule out a running process for too long. */
 function noteDoubt(state: ReplicaState, restart: Restart, mayHaveProcess: boolean): void {
   if (!mayHaveProcess || !rules.givesUpStartInDoubt(state)) delete restart.inDoubtSinceMs;
   else if (Date.now() >= (restart.inDoubtSinceMs ??= Date.now()) + lastingMs)
     restart.isGivenUp = true;
 }
 
-/** A request that ends the wait takes over after the present step. */
+/** Starts and probes the node. A request that ends the wait stops this after the current step. */
 async function startAndProbe(
   { state, calls }: LockRun,
   restart: Restart,
@@ -79,7 +79,8 @@ async function startAndProbe(
     const request = { ...nextStepRequest(state), site: addOverrides(state), ...signedOf(state) };
     noteBeginning(state, phase, Date.now());
     try {
-      // A second attempt would find the files that the first has changed.
+      // The start is tried only once, because a retry would see the files that it changed, and be
+      // refused.
       const answer = await (isFirst && !isUp
         ? calls.once[phase]({ ...request, startsAgain: true, onlyIfFiles: restart.files })
         : calls.step(phase)(request));

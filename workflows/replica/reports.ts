@@ -12,8 +12,8 @@ import { isSoaking, phaseOf, rollbackReasonOf, soakProblemOf, type ReplicaState 
 import { endedByResume } from './status.ts';
 
 /**
- * The end of a wait is reported with what follows it, or after this time. Each report is a task of
- * two workflows, and most steps take less.
+ * The end of a wait is reported with what follows it, or after this time. Each report costs two
+ * workflow tasks, and most steps end sooner.
  */
 const settleMs = 5_000;
 
@@ -21,13 +21,13 @@ const settleMs = 5_000;
 export function reportToRollout(state: ReplicaState, outbox: Outbox): () => boolean {
   const { rollout } = state;
   const isSent = keepSent({
-    value: () => (rollout.coordinator === null ? null : JSON.stringify(whatMatters(state))),
+    value: () => (rollout.coordinator === null ? null : JSON.stringify(fingerprint(state))),
     send: async () => {
       const { coordinator } = rollout;
       if (coordinator === null) return;
       rollout.isGone = !(await outbox.send(coordinator, memberReportSignal, nextReport(state)));
     },
-    delayMs: (sent) => (isPassing(state, sent) ? settleMs : 0),
+    delayMs: (sent) => (isOnlyEndOfWait(state, sent) ? settleMs : 0),
   });
   const isAnswered = keepSent({
     value: () => (rollout.asker === null ? null : `${rollout.asker}/${rollout.reports}`),
@@ -41,11 +41,11 @@ export function reportToRollout(state: ReplicaState, outbox: Outbox): () => bool
 }
 
 /** Selects only the fields that a rollout decides by or shows, not every step. */
-function whatMatters(state: ReplicaState): readonly unknown[] {
+function fingerprint(state: ReplicaState): readonly unknown[] {
   const { rollout, waiting, view, outcome } = state;
   const { coordinator, asked, cancelledMs } = rollout;
   return [
-    // What follows is urgent.
+    // A change of these fields is reported at once (see `isOnlyEndOfWait`).
     [
       coordinator,
       asked,
@@ -55,16 +55,16 @@ function whatMatters(state: ReplicaState): readonly unknown[] {
       outcome,
       hasFailed(state),
     ],
-    // An operator had to decide, and has done so. The earlier report must be replaced.
+    // The end of a wait for an operator is also reported at once.
     waiting !== null && endedByResume.includes(waiting.kind),
     [view?.generation, phaseOf(state) === null, isSoaking(state), waiting?.kind, waiting?.reason],
     lowSpaceOf(state),
-    // Probes that time out follow each other without a wait, whose reason would show them.
+    // Probes that time out follow each other without a wait, so no wait's reason shows them.
     state.soak.isUnanswered,
     isPausedInStep(state),
     state.alarms?.map(alarmName) ?? [],
     [state.restart !== undefined, isOverdue(state)],
-    rules.givesAccount(state) && [state.holds ?? [], state.restart?.isGivenUp],
+    rules.reportsSituation(state) && [state.holds ?? [], state.restart?.isGivenUp],
   ];
 }
 
@@ -74,11 +74,11 @@ export function isPausedInStep({ paused, waiting, stage }: ReplicaState): boolea
 }
 
 /** Whether the only change is that a wait is over. */
-function isPassing(state: ReplicaState, sent: string | null): boolean {
+function isOnlyEndOfWait(state: ReplicaState, sent: string | null): boolean {
   if (sent === null || state.waiting !== null) return false;
-  const [urgentThen, stoodThen] = JSON.parse(sent) as readonly unknown[];
-  const [urgentNow] = whatMatters(state);
-  return stoodThen === false && JSON.stringify(urgentThen) === JSON.stringify(urgentNow);
+  const [urgentThen, neededOperator] = JSON.parse(sent) as readonly unknown[];
+  const [urgentNow] = fingerprint(state);
+  return neededOperator === false && JSON.stringify(urgentThen) === JSON.stringify(urgentNow);
 }
 
 function nextReport(state: ReplicaState): SentMemberReport {

@@ -78,8 +78,9 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
     apply: (state, given) => {
       addHold(state, { ...given, kind: 'paused' }, state.rollout.coordinator);
       pause(state, true);
-      // The pause only holds the repeated start, whose failure still needs a resume.
-      if (state.restart === undefined) goOn(state);
+      // While a failed start is repeated, a pause only suspends that. The failure still needs a
+      // resume.
+      if (state.restart === undefined) endOperatorWait(state);
     },
   },
   resume: {
@@ -90,7 +91,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
       state.resumes += 1;
       if (state.problem !== null) state.resumedIn = phaseOf(state);
       askAgentsAgain(state);
-      goOn(state);
+      endOperatorWait(state);
       state.cancelled = false;
       // Its rollout is gone, so the operator takes responsibility for the group.
       if (state.rollout.isGone && isAsked) state.rollout.mayStopUntilMs = never;
@@ -135,7 +136,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
     },
     apply: (state, given) => {
       state.rollback = decisionOf(given);
-      goOn(state);
+      endOperatorWait(state);
     },
   },
   cancelRollback: {
@@ -147,7 +148,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
     apply: (state, given) => {
       state.forward = decisionOf(given);
       if (state.hasTurned === true && rules.restartsAfterCancel()) delete state.hasTurned;
-      goOn(state);
+      endOperatorWait(state);
     },
   },
   accept: {
@@ -163,7 +164,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
     },
     apply: (state, given) => {
       state.acceptance = { ...decisionOf(given), loss: given.loss };
-      goOn(state);
+      endOperatorWait(state);
     },
   },
   complete: {
@@ -172,7 +173,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
     apply: (state, { by }) => {
       if (isRollbackHeld(state) && rules.withdrawsRollback(state)) state.rollback = null;
       state.complete = { by, reason: '' };
-      goOn(state);
+      endOperatorWait(state);
       state.cancelled = false;
     },
   },
@@ -217,7 +218,7 @@ export function cancelReplica(state: ReplicaState): void {
   if (view === null) state.abandon ??= decision;
   else if (isBeforeCutover(positionOf(view))) state.rollback ??= decision;
   else state.cancelled = true;
-  goOn(state);
+  endOperatorWait(state);
   state.news += 1;
 }
 
@@ -237,7 +238,9 @@ function link(state: ReplicaState, request: CoordinateRequest): void {
   rollout.asked += 1;
 }
 
-/** An id alone does not make it the rollout's migration, because anybody can choose one. */
+/**
+ * Whether a message is for this migration. The digest must match too, as anybody can choose an id.
+ */
 function isMeant(
   { input, inputDigest }: ReplicaState,
   named: Pick<MemberOrder, 'migrationId' | 'inputDigest'>,
@@ -256,7 +259,8 @@ function obey(state: ReplicaState, order: MemberOrder): void {
   state.site = addOverrides(state, order.site?.allow);
   state.rollout.asked += 1;
   if (order.roster !== undefined) state.node.roster = order.roster;
-  // Before it owns the replica it is not known what is possible.
+  // Until the migration owns the replica, its phase is unknown, so an order to roll back or to
+  // finalize is accepted.
   const isOpen = state.view === null;
   if (order.order === 'begin') state.rollout.mayStopUntilMs = order.notAfterMs ?? never;
   else if (order.order === 'approveCutover') {
@@ -273,7 +277,7 @@ function obey(state: ReplicaState, order: MemberOrder): void {
     if ((isPossible && state.rollback === null) || isReverted(state))
       replicaRequests.rollback.apply(state, order);
   } else if (order.order === 'complete') {
-    // Only an operator's own request takes the place of a rollback.
+    // Only an operator's finalize, and not the rollout's, replaces a pending rollback.
     const isOutdated = isRollbackHeld(state) && rules.withdrawsRollback(state);
     if ((isOpen || isSoaking(state)) && !isOutdated) replicaRequests.complete.apply(state, order);
   } else if (order.order === 'resume' && keepsFailure(state, order.keepsFailuresFromMs)) {
@@ -309,7 +313,7 @@ function keepsFailure({ problem, waiting }: ReplicaState, fromMs = never): boole
  * Ends a wait for an operator. A report that is sent before the loop continues must not name the
  * wait.
  */
-function goOn(state: ReplicaState): void {
+function endOperatorWait(state: ReplicaState): void {
   if (state.problem !== null) delete state.hasTurned;
   state.problem = null;
   delete state.restart;

@@ -30,7 +30,7 @@ import { noteBeginning, noteEnd } from './timeline.ts';
 /** A check that finds open files is repeated after another stop; then an operator is asked. */
 const checksBeforeAsking = 3;
 
-/** Each copy that differs leaves a whole copy aside. */
+/** The limit is low, because each copy that differs from its source is kept on the disk. */
 const copiesBeforeAsking = 2;
 
 /**
@@ -85,12 +85,13 @@ export function afterOwn(
   state.lastSeen = lastSeen;
   state.stage = 'running';
   takeView(state, view, nowMs);
-  // It was requested before it was known whether the replica soaks.
+  // Drop a finalize that was requested before the phase was known, unless the replica soaks and was
+  // not reverted.
   if (isFirst && (!isSoaking(state) || wasReverted)) state.complete = null;
   if (control === null) return;
   // A rollout's orders replace its own pause, but not an operator's.
   const holds = (control.holds ?? []).filter((one) => !isRequested.pause || !isInherited(one));
-  if (isFirst && holds.length > 0 && !state.hasLifted && rules.givesAccount(state)) {
+  if (isFirst && holds.length > 0 && !state.hasLifted && rules.reportsSituation(state)) {
     restoreHolds(state, holds, state.rollout.coordinator);
     state.paused = true;
   } else if (!isRequested.pause) state.paused = control.paused;
@@ -98,7 +99,7 @@ export function afterOwn(
   state.isRequested = { pause: true, limit: true };
 }
 
-/** Notes the outcome that the machine reports. Only an adoption ends one as abandoned. */
+/** Notes the outcome that the machine reports. It is `abandoned` only after an adoption. */
 export function afterEnd(state: ReplicaState, outcome: MigrationOutcome): void {
   const { view, machine } = state;
   state.outcome = outcome;
@@ -240,7 +241,8 @@ export function afterFailure(
   else if (!turnToRestart(state, failure)) {
     const isUnrecorded = isSoaking(state) || (state.hasTurned === true && canRollBack(state));
     const isYielding = failure.forbidsStart && isUnrecorded && rules.yieldsToRepair(state);
-    // The repair caused this rollback, so a resume must not lead to it. An operator may ask anew.
+    // A manual repair triggered this automatic rollback. Drop it, so that a resume does not roll
+    // back. An operator can still request a rollback.
     if (isYielding && state.rollback?.by === 'quorumshift') {
       state.rollback = null;
       state.soak.failures = 0;

@@ -1,6 +1,7 @@
 /**
- * A migration whose machine went back in time changes nothing until an operator has ended or
- * continued it (CUT-20). One that continues forgets every check, permission and probe. Pure.
+ * A migration whose machine was reverted to an earlier state, such as a disk snapshot, changes
+ * nothing until an operator has ended or continued it (CUT-20). One that continues forgets every
+ * check, permission and probe. Pure.
  */
 import type { BindingView } from '../../activities/contract.ts';
 import { errorRegistry } from '../../core/error-registry.ts';
@@ -16,12 +17,12 @@ import { modeOf, phaseOf, SoakState, type ReplicaState } from './state.ts';
 
 const code = 'record.reverted';
 
-/** Whether it waits for that decision. */
+/** Whether the migration waits for an operator's decision about its reverted machine. */
 export function isReverted({ reversion }: ReplicaState): boolean {
   return reversion?.isAllowed === false;
 }
 
-/** Also for a failure while it continues, which must not end its run. */
+/** Begins the wait after a revert, or returns to it if the attempt to continue has failed. */
 export function afterReversion(state: ReplicaState, { reason }: Pick<Failure, 'reason'>): void {
   const { reversion, view, machine, recordedReason = '' } = state;
   const recorded =
@@ -40,7 +41,10 @@ export function afterReversion(state: ReplicaState, { reason }: Pick<Failure, 'r
       : { is: 'unread', isContested: false };
 }
 
-/** Without a journal line to ask for, as with an earlier agent, only the counters can tell. */
+/**
+ * Whether the record is older than the one last seen, judged by its lease and step. This detects a
+ * revert when there is no `lastSeen`, as with an agent of an earlier release.
+ */
 export function isOlder(
   { view, machine, input, lastSeen }: ReplicaState,
   found: BindingView | null,
@@ -99,7 +103,7 @@ export function whileReverted(state: ReplicaState): ReplicaAction | null {
 export function continueReverted(state: ReplicaState, by: string): void {
   const { reversion, machine } = state;
   if (reversion?.isAllowed !== false || machine.ownership.is !== 'read') return;
-  // A rollout's failure policy may have answered the wait itself.
+  // Ignore a rollback that the rollout's failure policy has ordered in response to this wait.
   const requested = state.rollback?.by === 'quorumshift' ? null : state.rollback;
   const rollback = requested ?? reversion.rollback;
   state.rollback = rollback;
@@ -126,7 +130,10 @@ export function continueReverted(state: ReplicaState, by: string): void {
   state.controlVersion += 1;
 }
 
-/** Its rollout may then skip the member, or migrate it anew, as after an adoption. */
+/**
+ * Reports a migration that the revert has erased as `ended`, so that its rollout can skip the
+ * member or migrate it anew, as after an adoption.
+ */
 export function endReverted(state: ReplicaState): void {
   const { view } = state;
   if (isReverted(state) && view?.phase === null) state.view = { ...view, phase: 'ended' };

@@ -43,15 +43,20 @@ export const rules = {
   repeatsStart: since('0.12.0'),
   /** Before 0.12.0, each wait and each overdue stop had a notification of its own. */
   notifiesOnce: since('0.12.0'),
-  /** Before 0.13.0, a pause had no author, and the advice was a plain resume. */
-  givesAccount: since('0.13.0'),
+  /**
+   * Before 0.13.0, a migration reported no `Account` (who paused it, whether its node is down), so
+   * the advice was a plain resume.
+   */
+  reportsSituation: since('0.13.0'),
   /** Before 0.13.0, a node that somebody had started after a failed start was not probed. */
   probesStartedNode: since('0.13.0'),
   /** Before 0.14.0, a step that a local pause had refused counted as failed. */
   obeysLocalPause: since('0.14.0'),
   /** Before 0.14.0, a lost keep-alive was not repeated at once, and a rescue was not notified. */
   followsRescue: since('0.14.0'),
-  /** Before 0.14.0, a start stayed promised although the agent could never allow it. */
+  /**
+   * Before 0.14.0, an automatic start was still announced although the agent could never allow it.
+   */
   givesUpStartInDoubt: since('0.14.0'),
 
   /** Before 0.13.0, only `rescueAfterSeconds` led to a rescue. */
@@ -78,7 +83,7 @@ export const rules = {
   reportsSetting: (): boolean => patched('reverted-setting'),
   /** Before 0.6.0 (0764423), any failure in `soak-validate` counted as the comparison's. */
   waitsAfterComparison: (): boolean => patched('refusal-after-comparison'),
-  /** Before 0.8.0, a reverted machine was not told from other failures. */
+  /** Before 0.8.0, a reverted machine was not distinguished from other failures. */
   waitsIfReverted: (): boolean => patched('reverted-machine'),
   /** Before 0.8.0, an automatic finalize that was refused waited for an operator. */
   soaksOnIfUnhealthy: (): boolean => patched('unhealthy-finalize'),

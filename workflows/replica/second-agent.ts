@@ -32,7 +32,7 @@ export function afterOtherComputer({ machine }: ReplicaState): void {
   machine.doubt ??= { waiting: null, atMs: 0, afterMs: 0, clones: [] };
 }
 
-/** An operator vouches for whichever agent is left. */
+/** After a resume, asks the agents again at once, and accepts whichever one is left. */
 export function askAgentsAgain({ machine }: ReplicaState): void {
   machine.doubt &&= { ...machine.doubt, atMs: 0, afterMs: 0, clones: [] };
 }

@@ -77,7 +77,7 @@ export class ReplicaState extends ReplayedRules {
   view: BindingView | null = null;
   /** The journal line of the last step that the workflow saw. Agents before 0.8.0 name none. */
   lastSeen?: Marked['lastSeen'];
-  /** The machine has lost that step, and has not been taken again since (reversion.ts). */
+  /** The machine was reverted to before `lastSeen`, and is not owned again yet (reversion.ts). */
   reversion?: Reversion;
   findings: readonly Finding[] = [];
   results: readonly StepResult[] = [];
@@ -93,9 +93,12 @@ export class ReplicaState extends ReplayedRules {
   recordReadMs?: number;
   /** During `problem`, while a start that failed in the rollback is repeated. */
   restart?: Restart;
-  /** Such a start has succeeded, and no operator has answered its failure. */
+  /** A repeated start has succeeded, and no operator has resumed after the first failure yet. */
   isRestarted?: true;
-  /** Whether the migration has turned by itself after a refusal. It does so once per request. */
+  /**
+   * Whether the migration has changed direction by itself after a refused step. It does so at most
+   * once per request.
+   */
   hasTurned?: boolean;
   /** The phase whose failure an operator has resumed, until its step has answered. */
   resumedIn?: Phase | null;
@@ -113,7 +116,7 @@ export class ReplicaState extends ReplayedRules {
   /** The pause that an earlier workflow has left, until it is lifted. */
   heldBy?: Hold;
   holds?: readonly Hold[];
-  /** The pause on its machine, when it was first seen, and when last (local-pause.ts). */
+  /** The pause on its machine, and when it was first and last seen (local-pause.ts). */
   localPause?: { readonly pause: LocalPause; readonly sinceMs: number; readonly readMs: number };
   /** An operator has lifted a pause, which the machine may still have. */
   hasLifted?: true;
@@ -127,8 +130,8 @@ export class ReplicaState extends ReplayedRules {
   /** Counts the pauses and throttles, so that the machine is sent the newest. */
   controlVersion = 0;
   /**
-   * Whether a pause, or a throttle, was requested of this workflow; otherwise the machine's own
-   * counts.
+   * Whether this workflow has received a pause or resume, and a throttle. Until it has, the
+   * settings stored on the machine apply.
    */
   isRequested = { pause: false, limit: false };
   /** Counts the resumes. A step that fails after one is tried again. */
@@ -158,8 +161,7 @@ export class ReplicaState extends ReplayedRules {
   rollout: RolloutLink;
 
   /**
-   * @param nowMs the start of the run; the numbers of any earlier run, even a terminated one, are
-   *   lower
+   * @param nowMs the start of the run. Report numbers begin there, above those of any earlier run
    */
   constructor(request: MigrateReplicaRequest, nowMs: number) {
     super();
@@ -227,7 +229,9 @@ export class MachineState {
 /** What the migration knows of its node and of the node's group (stop-rules.ts). */
 export interface NodeState {
   roster?: GroupRoster;
-  /** An operator answers for the group, because the migration runs without Temporal. */
+  /**
+   * An operator takes responsibility for the group, because the migration runs without Temporal.
+   */
   isVouchedFor?: true;
   hasAdapter?: boolean;
   /** The most voters that the group was seen to have. */
@@ -251,7 +255,7 @@ export interface Restart {
   files: string;
   /** Somebody may have touched the node, so it is only watched from now on. */
   isGivenUp?: true;
-  /** Since then the node is silent, and its agent cannot confirm that it has no process. */
+  /** Since when the node has been silent while its agent cannot rule out a running process. */
   inDoubtSinceMs?: number;
   pauseMs: number;
   atMs: number;
@@ -355,7 +359,7 @@ export class RolloutLink {
   }
 }
 
-/** The migration's position according to a record. Without a migration, it is as after the end. */
+/** The migration's position according to a record. No open migration counts as `ended`. */
 export function positionOf({ phase, direction, mode = 'stopped' }: BindingView): Position {
   return { phase: phase ?? 'ended', direction, mode };
 }

@@ -98,15 +98,15 @@ function actionsOf(state: ReplicaState): string[] {
   if (isReverted(state)) return ['resume --allow reverted-machine', 'abandon'];
   const isOperators = rollout.coordinator === null || rollout.isGone;
   const asks = waiting?.kind === 'approval' && isOperators;
-  // Without a proof it asks whether it may be stopped.
+  // A wait for approval without a proof is a wait for permission to stop the node.
   const isToStop = asks && view?.proof == null;
-  const stands =
+  const needsResume =
     waiting !== null && endedByResume.includes(waiting.kind) && waiting.code !== pausedLocally;
   const isPossible = (stage === 'running' && canRollBack(state)) || canRollBackUnowned(state);
   const canBegin = state.rollback === null && isPossible;
   return [
     ...(paused ? [] : ['pause']),
-    ...(paused || isToStop || stands || state.machine.doubt?.waiting ? ['resume'] : []),
+    ...(paused || isToStop || needsResume || state.machine.doubt?.waiting ? ['resume'] : []),
     ...(asks && !isToStop ? ['approve'] : []),
     ...(canBegin ? ['rollback'] : []),
     ...(state.forward === null && (canGoForward(state) || isRollbackHeld(state))

@@ -13,7 +13,7 @@ import { foundRecord } from './ownership.ts';
 import { rules } from './rules.ts';
 import { isSoaking, modeOf, phaseOf, type ReplicaState } from './state.ts';
 
-/** A lock whose workflow was terminated has forgotten who waits. */
+/** A request is repeated after this time, because a terminated lock workflow forgets its queue. */
 const requestAgainMs = 15 * 60_000;
 
 /** A wait for a lock that is granted within this time is not reported. */
@@ -31,7 +31,7 @@ export function untilSpared(
   const { node, locks, waiting, soak } = state;
   const { verdict } = node;
   const check = { do: 'check-stop', isRollback } as const;
-  // That answer shows whether there is an adapter to check with.
+  // `find-groups` also finds out whether the node has a status adapter for the check.
   if (node.hasAdapter === undefined && locks.groups === null) return { do: 'find-groups' };
   if (verdict === undefined) return check;
   const againMs = askAgainMs(verdict.atMs, waiting?.sinceMs);

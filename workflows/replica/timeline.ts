@@ -2,7 +2,7 @@
 import type { Phase, StepOutcome } from '../../core/phases.ts';
 import type { ReplicaState } from './state.ts';
 
-/** Several times the steps of a migration with a rollback. */
+/** Several times the number of steps in a migration with a rollback. */
 const keptSteps = 200;
 
 /** A step that failed is replaced by its next run. The comparisons of a soak are part of it. */
@@ -28,7 +28,9 @@ export function noteEnd(
   state.timeline = [...timeline.slice(0, -1), { ...last, endedMs: nowMs, outcome }];
 }
 
-/** A workflow's clock stands still until it waits for something. */
+/**
+ * Whether nothing was awaited since this step ended. A workflow's clock advances only in a wait.
+ */
 export function hasJustEnded({ timeline }: ReplicaState, phase: Phase, nowMs: number): boolean {
   const last = timeline?.at(-1);
   return last?.phase === phase && last.endedMs === nowMs;

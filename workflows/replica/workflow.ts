@@ -95,7 +95,8 @@ async function migrate(
   Object.assign(state, { stage: 'ended', waiting: null });
   log.ended();
   if (state.abandon !== null && mayBeRescued(state)) await tellOfAbandon(state);
-  // In transition it keeps its locks. If another migration requests one, this machine is checked.
+  // A replica in transition keeps its locks. The lock's workflow checks this machine when another
+  // migration requests one.
   if (state.outcome !== 'superseded' && !isInTransition(phaseOf(state))) await releaseLocks(run);
   if (!log.isWritten) await log.untilWritten();
   if (!kept.isWritten) await kept.untilWritten();
@@ -121,8 +122,8 @@ const queries: readonly ReplicaAction['do'][] = [
 /** Sets the status that is shown while `action` is carried out. */
 function show(state: ReplicaState, action: ReplicaAction, nowMs: number): void {
   if (!('waiting' in action)) {
-    // A machine that is down has not responded yet, and periodic queries are part of the wait.
-    // The checks for a decision are not part of the soak that it ends.
+    // The shown wait stays while the machine is down, and during periodic queries. A soak's wait
+    // ends as soon as a rollback or a finalize is decided, even if checks still follow.
     const isDecided = state.rollback !== null || (state.complete !== null && !state.node.seal);
     const isOver = isDecided && ['soak', 'finalize'].includes(state.waiting?.kind ?? '');
     const isPart = queries.includes(action.do) && !(isOver && rules.checksBeforeStop(state));

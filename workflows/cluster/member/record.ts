@@ -14,8 +14,8 @@ export class KnownRecord {
    */
   wasReverted = false;
   /**
-   * True if the member was found in its soak, or in a rollback that has stopped its node. Neither
-   * is paused.
+   * True if the member was found in its soak, or in a rollback that has stopped its node. The
+   * rollout does not pause such a member while it is finding its members.
    */
   isFoundSettled?: boolean;
 }
