@@ -118,6 +118,8 @@ const rescueEvents: Events = {
     const how = { pace: async () => {}, confirm: async () => {} };
     expect(await trimmingOf(context.families).trimFiles(files, paths, how)).not.toEqual([]);
   },
+  'a restore begins': ({ world }) => (world.nodeRuns = true),
+  'the restore ends': ({ world }) => (world.nodeRuns = false),
   'start is repaired': (m) => (m.world.hooks['start'] = { exec: ['true'] }),
   recover: (m) =>
     recoverReplica(
@@ -176,6 +178,7 @@ stories('a rescue stops no running node [AVAIL-6]', {
 });
 
 const failedStart = 'at copy, rollback, at start-back, armed, start is broken, silence';
+const failedProbe = 'at copy, armed, node is silent, probe fails until the second start, silence';
 
 stories('a failed start is repeated, but not during a repair [AVAIL-7]', {
   [failedStart]: hasFailed('The start hook of c1/m1 failed', true),
@@ -184,14 +187,18 @@ stories('a failed start is repeated, but not during a repair [AVAIL-7]', {
     records({ migration: { phase: 'start-back' } }),
     hasFailed('its files have changed', false),
   ],
+  [`${failedStart}, start is repaired, node is silent, a restore begins, 15 s pass`]: isLeftAlone,
+  [`${failedStart}, start is repaired, failure as released, node is silent, a restore begins, silence`]:
+    isLeftAlone,
+  [`${failedProbe}, a restore begins, source is written, 15 s pass, the restore ends, 15 s pass`]: [
+    hasFailed('its files have changed', false),
+    ({ machine }) => expect(starts(machine)).toBe(1),
+  ],
   [`${failedStart}, start is repaired, failure as released, silence`]: [
     isLeftAlone,
     hasFailed('gone backwards', false),
   ],
-  'at copy, armed, node is silent, probe fails until the second start, silence, 15 s pass': [
-    rollsBack,
-    ({ machine }) => expect(starts(machine)).toBe(2),
-  ],
+  [`${failedProbe}, 15 s pass`]: [rollsBack, ({ machine }) => expect(starts(machine)).toBe(2)],
 });
 
 const isPaused = stating('stays paused', async ({ machine: { store, record } }) =>

@@ -102,7 +102,11 @@ export class RescueWatch {
       // It has not failed if somebody has held it, or has taken the replica.
       const awaited = hasCode(thrown, 'record.superseded') ? null : await awaitedRescue(store);
       if (awaited === null) throw thrown;
-      const failed = await failedAttempt(this.#context, { replica, thrown });
+      const failed = await failedAttempt(this.#context, {
+        replica,
+        thrown,
+        previous: known.failed,
+      });
       repeat(awaited.sign, failed);
       // Only the status and the next agent need the file, and the disk may be full.
       await writeFailure(store, awaited.sign, failed).catch(() => {});

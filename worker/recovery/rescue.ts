@@ -67,16 +67,21 @@ export async function rescueReplica(
 ): Promise<void> {
   const record = await recordStore(context, { replica }).read();
   if (record?.migration == null || phases[record.migration.phase].node === 'settled') return;
-  const { id, source, target } = record.migration;
-  const paths = [source, target].flatMap(({ uris }) => ownPaths(context.families, uris));
+  const { id, phase: present } = record.migration;
   const isRunning = async () =>
-    (await answerOf(context, replica)) !== null ||
-    (await context.findHolders(paths, { mayNotLook: 'pass-over', inUse: true })).length > 0;
+    (await answerOf(context, replica)) !== null || (await hasHolder(context, record));
   const name = replicaText(replica);
   const wasRunning = await isRunning();
-  if (failed?.isRepeated === false && !(wasRunning && isStartPhase(record.migration.phase))) return;
+  if (failed?.isRepeated === false && !(wasRunning && isStartPhase(present))) return;
+  // A process that has the files open and does not answer may be restoring them.
+  const mayBeRepaired = wasRunning && (failed?.files !== undefined || failed?.isRepeated === false);
+  const wouldStart = present === 'start' || present === 'start-back';
+  if (mayBeRepaired && wouldStart && (await answerOf(context, replica)) === null) return;
   const startsAgain = failed?.files !== undefined && !wasRunning;
-  if (startsAgain && (await filesOf(context, record)) !== failed.files)
+  if (
+    startsAgain &&
+    (failed.files === unreadable || (await filesOf(context, record)) !== failed.files)
+  )
     throw fail('start.not-repeated', { replica: name, actual: 'its files have changed' });
   const rescue = startsAgain ? 'finish' : rescueOf(record.migration, wasRunning);
   if (rescue === null || !(await isAllowed())) return;
@@ -112,7 +117,15 @@ const longestReason = 500;
 /** Describes the error of {@link rescueReplica}, and decides whether the rescue is repeated. */
 export async function failedAttempt(
   context: AgentContext,
-  { replica, thrown }: { readonly replica: ReplicaName; readonly thrown: unknown },
+  {
+    replica,
+    thrown,
+    previous = null,
+  }: {
+    readonly replica: ReplicaName;
+    readonly thrown: unknown;
+    readonly previous?: FailedAttempt | null;
+  },
 ): Promise<FailedAttempt> {
   const error = (hasCode(thrown, 'recovery.stopped') && thrown.cause) || thrown;
   // A repetition could find files that somebody is still restoring (CUT-12).
@@ -122,15 +135,30 @@ export async function failedAttempt(
     hasCode(error, 'target.damaged');
   const said = isLoss ? String(error.details['found']) : withoutOutput(messageOf(error));
   const reason = said.slice(0, longestReason);
-  if (isLoss || hasCode(error, 'start.not-repeated')) return { reason, isRepeated: false };
+  if (isLoss || hasCode(error, 'start.not-repeated') || previous?.isRepeated === false)
+    return { reason, isRepeated: false };
   const record = await recordStore(context, { replica }).read();
   const isStart = record !== null && isStartPhase(record.migration?.phase ?? null);
-  const files = isStart && hasCode(error, 'hook.failed') && (await filesOf(context, record));
+  // Only a start of its own may have changed the files since the previous attempt.
+  const isOwnChange =
+    isStart &&
+    hasCode(error, 'hook.failed') &&
+    (previous?.files === undefined || !(await hasHolder(context, record)));
+  const files = isOwnChange ? await filesOf(context, record) : previous?.files;
   return { reason, isRepeated: true, ...(files && { files }) };
 }
 
+async function hasHolder(context: AgentContext, { migration }: BindingRecord): Promise<boolean> {
+  const copies = migration === null ? [] : [migration.source, migration.target];
+  const paths = copies.flatMap(({ uris }) => ownPaths(context.families, uris));
+  return (await context.findHolders(paths, { mayNotLook: 'pass-over', inUse: true })).length > 0;
+}
+
+/** It counts as a change. */
+const unreadable = 'unreadable';
+
 function filesOf(context: AgentContext, record: BindingRecord): Promise<string> {
-  return fingerprintOf(contextOf(context, record.migration), record).catch(() => 'unreadable');
+  return fingerprintOf(contextOf(context, record.migration), record).catch(() => unreadable);
 }
 
 async function answerOf(
