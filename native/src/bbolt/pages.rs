@@ -16,6 +16,8 @@ const LONGEST_RUN: u64 = 512 << 10;
 /// Reading this many unwanted pages costs less than another read.
 const WIDEST_GAP: u64 = 4;
 const LARGEST_GUESS: u64 = 16;
+/// Deeper in the file, each read fetches one page, so that all windows stay within a few megabytes.
+const WINDOWS_READING_AHEAD: u32 = 12;
 
 pub struct Pages {
     file: File,
@@ -25,6 +27,7 @@ pub struct Pages {
     reached: Vec<u64>,
     /// The pages of the last node, which the next is expected to have too.
     guess: u64,
+    open_windows: u32,
     spare: Vec<Vec<u8>>,
 }
 
@@ -57,11 +60,13 @@ impl Pages {
             count,
             reached,
             guess: 1,
+            open_windows: 0,
             spare: Vec::new(),
         })
     }
 
     pub fn open_window(&mut self) -> Window {
+        self.open_windows += 1;
         let memory = self.spare.pop().unwrap_or_default();
         Window {
             memory,
@@ -72,6 +77,7 @@ impl Pages {
     }
 
     pub fn close_window(&mut self, window: Window) {
+        self.open_windows -= 1;
         if window.memory.len() as u64 <= 8 * LONGEST_RUN {
             self.spare.push(window.memory);
         }
@@ -121,6 +127,9 @@ impl Pages {
     /// How many of the `wanted` pages one read fetches, and its bytes.
     fn run(&self, wanted: &[u64]) -> Option<(usize, usize)> {
         let first = *wanted.first().filter(|page| **page < self.count)?;
+        if self.open_windows > WINDOWS_READING_AHEAD {
+            return Some((1, self.page_size as usize));
+        }
         let limit = self.count.min(first + LONGEST_RUN / self.page_size);
         let follows = |pair: &&[u64]| {
             pair[0] < pair[1] && pair[1] < limit && pair[1] - pair[0] <= self.guess + WIDEST_GAP

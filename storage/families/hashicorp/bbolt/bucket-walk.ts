@@ -33,6 +33,7 @@ export class BucketWalk {
    */
   async *leaves(bucket: Bucket): AsyncGenerator<readonly TreePage[]> {
     const { pages } = this.file;
+    if (this.#depth === 0) this.#reached.fill(0);
     if ((this.#depth += 1) > maxBucketDepth) {
       throw pages.damaged(0, `its buckets are nested more than ${maxBucketDepth} deep`);
     }
