@@ -123,11 +123,14 @@ export async function holdsToTake(store: Audited, run: RunName): Promise<KeptHol
 /**
  * The kept holds of a fleet, as pauses that it passes on to one cluster. They include those that
  * the fleet has taken, because its order may still be on its way.
+ * @param isRunning the cluster's workflow has the pauses of its own audit lines. A second one would
+ *   hold a rollback that was requested in between.
  */
 export async function fleetHoldsToTake(
   store: Audited,
   cluster: RunName,
   fleet: string,
+  isRunning = false,
 ): Promise<KeptHold[]> {
   const standing = await readKeptHolds(store, { subject: fleet, id: cluster.id });
   const lines = standing.length === 0 ? [] : await linesOf(store, cluster);
@@ -136,6 +139,9 @@ export async function fleetHoldsToTake(
     const passedOn = lines.find(
       ({ action, by, seq }) => action === 'pause' && by === fleet && seq > keptSeq,
     );
+    const lastPause = lines.findLast(({ action, by }) => action === 'pause' && by === fleet);
+    const hasIt = passedOn !== undefined && (lifts.at(-1)?.seq ?? 0) < (lastPause?.seq ?? 0);
+    if (isRunning && hasIt) return [];
     // An operator may continue one cluster of a fleet that stays held.
     const isLifted = lifts.some(
       (line) => line.seq > (passedOn?.seq ?? Infinity) && !isInherited(line),

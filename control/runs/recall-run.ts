@@ -126,10 +126,11 @@ export async function recallRun(store: ControlStore, request: RecallRequest): Pr
 
 async function keptHoldsOf(
   store: ControlStore,
-  { subject, id, fleet }: RunName & Pick<RecallRequest, 'fleet'>,
+  { subject, id, fleet, onlyHolds }: RunName & Pick<RecallRequest, 'fleet' | 'onlyHolds'>,
 ): Promise<KeptHold[]> {
   const own = await holdsToTake(store, { subject, id });
-  const passedOn = fleet == null ? [] : await fleetHoldsToTake(store, { subject, id }, fleet);
+  const passedOn =
+    fleet == null ? [] : await fleetHoldsToTake(store, { subject, id }, fleet, onlyHolds);
   if (fleet == null || passedOn.length === 0) return own;
   const clusters = [subject.slice('cluster/'.length)];
   const asked = { fleet: fleet.slice('fleet/'.length), rolloutId: id, clusters };

@@ -59,6 +59,15 @@ describe('while the control worker is down', () => {
     },
   );
 
+  test('a fleet’s stop does not hold a rollback that is requested after it', async () => {
+    const { fleet, hold, stopWorker } = await fleetAfter('probe');
+    stopWorker();
+    await hold(run, stop);
+    await fleet.pass(5 * minuteMs);
+    await fleet.request(cluster, 'rollback');
+    expect(await fleet.ends(cluster)).toBe('rolled-back');
+  });
+
   test('a resume that was accepted before does not lift it', async () => {
     const { fleet, hold, authors, stopWorker } = await fleetAfter('probe');
     await fleet.request(cluster, 'pause', { by: 'eve' });
