@@ -159,6 +159,7 @@ export const gateAndAll: readonly string[] = [
   'storage/families/hashicorp/fixtures.test.ts',
   'storage/families/hashicorp/live.test.ts',
   'storage/families/hashicorp/msgpack-versions.test.ts',
+  'storage/families/hashicorp/native-proof.test.ts',
   'storage/families/hashicorp/odd-states.test.ts',
   'storage/families/hashicorp/rewrite.test.ts',
   'storage/families/hashicorp/trim-disks.test.ts',
