@@ -1,5 +1,11 @@
 /** Sends one request for lost-fleet.ts, as the API would, and prints its cost as JSON. */
-import { Client, Connection } from '@temporalio/client';
+import { InterceptingCall } from '@grpc/grpc-js';
+import {
+  Client,
+  Connection,
+  defaultGrpcRetryOptions,
+  makeGrpcRetryInterceptor,
+} from '@temporalio/client';
 
 import { storeReader } from '../client/resume/store-reader.ts';
 import { FleetClient } from '../client/temporal/fleet-client.ts';
@@ -28,13 +34,15 @@ function counting(store: ControlStore): ControlStore {
   return { ...store, ...Object.fromEntries(tables) };
 }
 
-const connection = await Connection.connect({ address });
-const { workflowService: service } = connection;
-service.rpcCall = new Proxy(service.rpcCall.bind(service), {
-  apply: (call, self, given): unknown => {
-    calls.temporal += 1;
-    return Reflect.apply(call, self, given);
-  },
+const connection = await Connection.connect({
+  address,
+  interceptors: [
+    (given, next) => {
+      calls.temporal += 1;
+      return new InterceptingCall(next(given));
+    },
+    makeGrpcRetryInterceptor(defaultGrpcRetryOptions()),
+  ],
 });
 const store = await openControlStore({ controlDir });
 const client = new Client({ connection, namespace });
