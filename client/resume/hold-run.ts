@@ -82,7 +82,7 @@ export async function holdRun(
 }
 
 /**
- * Keeps the hold for the run that the store has as open. The store worker signals it to that run later.
+ * Keeps the hold for the run that the store has as open. The store worker signals it later.
  * @throws `hold.kept`, `hold.not-on-machine`, and `failure` if nothing was kept
  */
 export async function holdWithoutTemporal(
