@@ -109,6 +109,8 @@ export class NotificationModel {
       } catch (error) {
         const isLoading = messageOf(error).includes('still loading its configuration');
         if (isLoading && world.nowMs < this.#storeDownMs + newsMs) continue;
+        // A retry must not lift a pause, and its refusal names the command that does.
+        if (line.endsWith('--lift none') && /(paused|stopped) it/.test(messageOf(error))) continue;
         world.violate('a notification’s command is refused', `${messageOf(error)} (${text})`);
       }
     }

@@ -37,6 +37,8 @@ interface Seen {
   task: ActivityTask | null;
   /** Its last step has failed then, and none has begun since. */
   failedMs: number | null;
+  /** Its agent has brought it back, and refuses the steps of its workflow until the next `own`. */
+  isRescued?: boolean;
   /** Who decided its last rollback. */
   backBy: string | null;
   /** It served on its target when an operator's rollback reached it. */
@@ -126,7 +128,7 @@ export class Model {
   rescued(node: RaftNode, isOpen: boolean): void {
     this.promises.rescued(node);
     Object.assign(this.#seenOf(node), { moves: null, isOpen });
-    if (!node.isStopped) this.#seenOf(node).failedMs = null;
+    if (!node.isStopped) Object.assign(this.#seenOf(node), { failedMs: null, isRescued: true });
   }
 
   /** A hook or a disk begins to fail. */
@@ -263,8 +265,9 @@ export class Model {
     if (name === 'decideForward' || name === 'decideRollback') seen.moves = null;
     // A run that follows a terminated one has failed before its first step.
     if (name === 'own' && answer === null) seen.moves = null;
+    if (name === 'own') seen.isRescued = false;
     if (!isForward(name) && !isRollback(name)) return;
-    if (answer === null) seen.failedMs = this.#world.nowMs;
+    if (answer === null && seen.isRescued !== true) seen.failedMs = this.#world.nowMs;
     // If the cancelled rollback was the member's own, the policy applies to its next failure.
     const isUndone = this.#policy.onFailure !== 'hold' && !this.#orderedBack.has(node);
     // A step that fails while the node is down always leads back to the source (AVAIL-3).
