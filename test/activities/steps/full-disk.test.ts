@@ -71,6 +71,9 @@ describe.runIf(mayMount())('uneven entries on a nearly full disk', () => {
     ])('roll back if %s finds %i MiB free [SPACE-2]', async (phase, mib) => {
       const vault = await vaultOnSmallDisk(mounts);
       const driver = await driveTo(vault.driverOn(disk), phase);
+      // As if the record had grown into it. A step that needs no further block would succeed.
+      if (mib === 0)
+        await truncate(`${vault.root}/state/replicas/c1/m1/reserve`, 2 ** 20 - 2 ** 14);
       await vault.leaveFree(mib);
       await expect(driver.drive()).rejects.toMatchObject({
         code: 'disk.full',

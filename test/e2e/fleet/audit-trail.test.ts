@@ -67,11 +67,10 @@ describe.skipIf(missing('temporal'))('the audit log of a cluster’s rollout', (
       await replace(storeless, 'control');
       const before = await eventually('the lines are written', async () => {
         const lines = await linesOf('one');
-        return lines.length >= 5 ? lines : null;
+        return lines.length >= 4 ? lines : null;
       });
       expect(before.map(told)).toEqual([
         `start by ${rollout.requestedBy}: r1: n1 on m1, n2 on m2, n3 on m3`,
-        'begin by quorumshift: n2 (r1-s1)',
         'pause by test: ',
         'resume by test: ',
         'pause by test: ',
@@ -104,6 +103,7 @@ describe.skipIf(missing('temporal'))('the audit log of a cluster’s rollout', (
       const all = await linesOf('one');
       expect(all.slice(before.length).map(told)).toEqual([
         'resume by test: ',
+        'begin by quorumshift: n2 (r1-s1)',
         'stop-member by quorumshift: n2 (r1-s1)',
         expect.stringContaining('cutover by quorumshift: n2 (r1-s1)'),
         'rollback by test: changed our minds',

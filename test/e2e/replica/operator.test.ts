@@ -271,7 +271,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     const terminated = (await cli(status, env)).stdout.toString();
     expect(terminated).toMatch(/terminated.*not finished its machine still has/s);
     // Nothing of it can be approved, or rolled back, before it is resumed.
-    expect(terminated).toMatch(/^waiting +interrupted.*\n.*\nyou may +resume$/m);
+    expect(terminated).toMatch(/^waiting +interrupted.*\n.*\nyou may +resume, pause$/m);
     expect(terminated).not.toContain('rollback would');
     expect(await cli(resume, env)).toMatchObject({ code: 0 });
     await waiting('approval');
