@@ -123,7 +123,7 @@ function repairOf({ kind, code }: Obstacle): string {
  * loss.
  */
 function withoutOffer(reason: string): string {
-  return reason.replace(/\. You may run "quorumshift accept .*/s, '');
+  return reason.replace(/\. You may run \S+ accept .*/s, '');
 }
 
 function dueMembers(state: ClusterState): Member[] {
