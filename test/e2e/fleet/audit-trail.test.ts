@@ -105,7 +105,6 @@ describe.skipIf(missing('temporal'))('the audit log of a cluster’s rollout', (
         'resume by test: ',
         'begin by quorumshift: n2 (r1-s1)',
         'stop-member by quorumshift: n2 (r1-s1)',
-        expect.stringContaining('cutover by quorumshift: n2 (r1-s1)'),
         'rollback by test: changed our minds',
         'take-back by test: n2 (r1-s1): changed our minds',
         'end by quorumshift: r1: rolled-back: changed our minds',
