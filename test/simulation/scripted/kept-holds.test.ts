@@ -60,7 +60,9 @@ describe('while the control worker is down', () => {
   );
 
   test('a fleet’s stop does not hold a rollback that is requested after it', async () => {
-    const { fleet, hold, stopWorker } = await fleetAfter('probe');
+    const { fleet, hold, stopWorker } = await fleetAfter('probe', { soakSeconds: 3600 });
+    // The cluster must get the stop from its fleet, before it finds it in the store.
+    await fleet.waits(cluster, 'soak');
     stopWorker();
     await hold(run, stop);
     await fleet.pass(5 * minuteMs);
