@@ -11,7 +11,7 @@ import { fail, QuorumshiftError } from '../../../core/errors.ts';
 import { replicaText } from '../../../core/ids.ts';
 import { authored, unknownAuthor, type Authored } from '../../../core/migration/holds.ts';
 import { pausedLocally, type LocalPause } from '../../../core/migration/machine-notes.ts';
-import { quoted } from '../../../core/text/shell-word.ts';
+import { printedWord } from '../../../core/text/shell-word.ts';
 import type { BindingRecord } from '../../../schemas/binding-record.ts';
 import { readWhole, removeDurably, writeDurably } from '../../files/durable-files.ts';
 import type { RecordStore } from '../record/record-store.ts';
@@ -52,7 +52,7 @@ export async function readLocalPause(
 
 function liftCommand({ replica, directory }: RecordStore): string {
   const stateDir = resolve(directory.root, '../../..');
-  const option = stateDir === '/var/lib/quorumshift' ? '' : ` --state-dir ${quoted(stateDir)}`;
+  const option = stateDir === '/var/lib/quorumshift' ? '' : ` --state-dir ${printedWord(stateDir)}`;
   return `quorumshift resume --local ${replicaText(replica)}${option}`;
 }
 
