@@ -92,22 +92,20 @@ describe('an installed package', () => {
     expect(await installed.run(['moved.js'])).toEqual({ code: 0, output: `${moved.length}\n` });
   });
 
-  test.for(['ed9a809', '6556c2c'])(
-    'has every function, class and constant of %s at its path',
-    async (release) => {
-      const released: Record<string, string[]> = JSON.parse(
-        gunzipSync(await readFile(`test/golden/exports-${release}.json.gz`)).toString('utf8'),
-      );
-      const lines = Object.entries(released).map(([path, names], i) => {
-        const renamed = names.map((name) => `${name} as ${name}_${i}`);
-        return `export { ${renamed.join()} } from 'quorumshift/dist/${path}.js';`;
-      });
-      const ofRocksDb = 'node_modules/quorumshift/dist/storage/families/rocksdb';
-      const errors = await installed.compile('released', lines.join('\n'));
-      // The types of RocksDB's binding are ours, and are not installed.
-      expect(errors.filter((error) => !error.startsWith(`${ofRocksDb}/`))).toEqual([]);
-    },
-  );
+  test('has every function, class and constant of earlier releases at its path', async () => {
+    const released = ['ed9a809', '6556c2c', 'dda4e0a'].map(async (release) => {
+      const bytes = gunzipSync(await readFile(`test/golden/exports-${release}.json.gz`));
+      return Object.entries<string[]>(JSON.parse(bytes.toString('utf8')));
+    });
+    const lines = (await Promise.all(released)).flat().map(([path, names], i) => {
+      const renamed = names.map((name) => `${name} as ${name}_${i}`);
+      return `export { ${renamed.join()} } from 'quorumshift/dist/${path}.js';`;
+    });
+    const ofRocksDb = 'node_modules/quorumshift/dist/storage/families/rocksdb';
+    const errors = await installed.compile('released', lines.join('\n'));
+    // The types of RocksDB's binding are ours, and are not installed.
+    expect(errors.filter((error) => !error.startsWith(`${ofRocksDb}/`))).toEqual([]);
+  });
 
   test('runs a program that is started by its path in an earlier release', async () => {
     const directory = join(installed.root, 'digested');

@@ -1,7 +1,7 @@
 /**
- * The workflows of 30e71aa (1), ed9a809 (2) and 6556c2c (3) wrote these states in the simulator,
- * each with the action that it then chose. They hold one for each action and stage that was
- * reached.
+ * The workflows of 30e71aa (1), ed9a809 (2), 6556c2c (3) and dda4e0a (4) wrote these states in the
+ * simulator, each with the action that it then chose. They hold one for each action and stage that
+ * was reached.
  */
 import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
@@ -44,7 +44,7 @@ function expectSameDecisions<State extends { readonly ruleSets: object }>(
     readonly invariants: Invariants<State>;
   },
 ): void {
-  const rows = [...written, ...writtenAs(3)].filter((row) => row.kind === kind);
+  const rows = [...written, ...[3, 4].flatMap(writtenAs)].filter((row) => row.kind === kind);
   expect(rows.length).toBeGreaterThan(10);
   for (const { state, nowMs, action } of rows) {
     const converted = given.convert(state, nowMs);
@@ -57,7 +57,8 @@ function expectSameDecisions<State extends { readonly ruleSets: object }>(
     expect(brokenInvariants(given.invariants, present)).toEqual([]);
     // As in the file, where an infinite time is null.
     // The remedies have advised a selective resume since 0.14.0.
-    const decided = JSON.stringify(given.decide(present, nowMs)).replaceAll(' --lift none', '');
+    const text = JSON.stringify(given.decide(present, nowMs));
+    const decided = present.ruleSets['0.14.0'] ? text : text.replaceAll(' --lift none', '');
     expect(JSON.parse(decided)).toEqual(action);
   }
 }

@@ -32,6 +32,7 @@ describe.skipIf(missing('temporal') || !isLong)('by QUORUMSHIFT_LONG=1: two rele
       '30e71aa',
       'ed9a809',
       '6556c2c',
+      'dda4e0a',
     ].flatMap((release) => [
       { release, old: 'agents', upgraded: ['control', 'cli'] },
       { release, old: 'a control worker', upgraded: machines },

@@ -46,6 +46,8 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault')).for(
   [1, 'ed9a809', 'rollback', 'rolled-back'],
   [3, '6556c2c', 'finalize', 'finalized'],
   [1, '6556c2c', 'rollback', 'rolled-back'],
+  [3, 'dda4e0a', 'finalize', 'finalized'],
+  [1, 'dda4e0a', 'rollback', 'rolled-back'],
 ] as const)(
   '%i servers continue after %s, and %s',
   { timeout: timeLimits.longJourney },
