@@ -1,6 +1,7 @@
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { isLong } from '../../setup/long.ts';
+import { isExhaustive } from '../../setup/sampling.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import type { KillableFleet, Victim } from '../../soak/fleet/killable-fleet.ts';
@@ -19,7 +20,8 @@ const ways: readonly (readonly Way[])[] = [
   ...(isLong ? [['reversal'] as const] : []),
 ];
 
-const killed = ['control', 'server', 'agent'] as const;
+/** In the gate, simulation/stopped kills agents in any phase, and interrupted-copy a real one. */
+const killed = ['control', 'server', ...(isExhaustive ? ['agent' as const] : [])] as const;
 
 describe.skipIf(missing('temporal')).each(ways)('kill -9 at every phase boundary, %s', (...of) => {
   let fleet: KillableFleet;

@@ -237,29 +237,33 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
     },
   );
 
-  test('the way back is lost in the soak: a rollback goes back into a fresh instance [DUAL-8] [CUT-5] [I3]', async () => {
-    const { client, replica } = environment;
-    const writer = write();
-    await client.start(input('rocksdb', { policy: { finalize: 'manual' } }));
-    await waiting('finalize');
-    const last = await writer.stop();
-    await host.end('SIGKILL');
-    await rm(join(environment.data, 'a'), { recursive: true });
-    host = await environment.startHost();
-    expect(await environment.store.read()).toMatchObject({
-      mirror: null,
-      former: { next: 'keep' },
-    });
-    await client.rollback(replica, 'test');
-    await acceptLostSource();
-    expect(await environment.outcome()).toMatchObject({ outcome: 'rolled-back' });
-    await expectAll(last);
-    expect(await environment.store.read()).toMatchObject({
-      primary: { uris: { log: environment.uri('local', 'a/log') } },
-      mirror: null,
-      former: null,
-    });
-  });
+  // In the gate, decisions/live has these steps, and simulation/live wipes disks.
+  test.runIf(isExhaustive)(
+    'the way back is lost in the soak: a rollback goes back into a fresh instance [DUAL-8] [CUT-5] [I3]',
+    async () => {
+      const { client, replica } = environment;
+      const writer = write();
+      await client.start(input('rocksdb', { policy: { finalize: 'manual' } }));
+      await waiting('finalize');
+      const last = await writer.stop();
+      await host.end('SIGKILL');
+      await rm(join(environment.data, 'a'), { recursive: true });
+      host = await environment.startHost();
+      expect(await environment.store.read()).toMatchObject({
+        mirror: null,
+        former: { next: 'keep' },
+      });
+      await client.rollback(replica, 'test');
+      await acceptLostSource();
+      expect(await environment.outcome()).toMatchObject({ outcome: 'rolled-back' });
+      await expectAll(last);
+      expect(await environment.store.read()).toMatchObject({
+        primary: { uris: { log: environment.uri('local', 'a/log') } },
+        mirror: null,
+        former: null,
+      });
+    },
+  );
 
   test.runIf(isExhaustive)(
     'it soaks: both are compared now and then; a lost way back is said, and complete ends it [EQ-2] [DUAL-8]',
@@ -340,8 +344,8 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
     },
   );
 
-  // e2e/failures/kill has the control worker in every phase.
-  test.each(['agent', 'storage host', ...(isExhaustive ? ['control' as const] : [])] as const)(
+  // In the gate, simulation/live kills agents and storage hosts, and e2e/demo kills real ones.
+  test.runIf(isExhaustive).each(['agent', 'storage host', 'control'] as const)(
     'kill -9 of the %s in its phases, to the soak and back: it ends as without [OPS-1] [CUT-5] [I1] [I13]',
     { timeout: timeLimits.journey },
     async (who) => {
