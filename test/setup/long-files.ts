@@ -75,6 +75,7 @@ export const gateAndAll: readonly string[] = [
   'control/fleet-health.test.ts',
   'e2e/fleet/upgrade.test.ts',
   'e2e/fleet/upgraded-schedules.test.ts',
+  'e2e/hashicorp/signed-fleet.test.ts',
   'e2e/in-place/verify-proof.test.ts',
   'e2e/machines/migrate.test.ts',
   'e2e/replay.test.ts',
@@ -271,7 +272,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/fleet/witness.test.ts': 'core/witnesses has the rules',
   'e2e/hashicorp/compaction.test.ts':
     'e2e/machines/migrate compacts real servers, and storage/families/hashicorp/ the files of Nomad',
-  'e2e/hashicorp/consul.test.ts': 'storage/families/hashicorp/ has the files of Consul',
+  'e2e/hashicorp/consul.test.ts': 'e2e/hashicorp/signed-fleet compacts Consul too',
   'e2e/hashicorp/lost-seal.test.ts':
     'activities/preflight/seal has the check, and simulation/scripted/unattended the repeated start',
   'e2e/hashicorp/outages.test.ts': 'simulation/availability has sealed servers too',
@@ -279,7 +280,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/in-place/recover.test.ts':
     'decisions/in-place and activities/steps/in-place-crash have the steps, and e2e/failures/recover the command',
   'e2e/machines/enroll.test.ts':
-    'Packs a release, and boots five machines. cli/enroll-plan has the rules, and e2e/machines/migrate real servers',
+    'Packs a release, and boots five machines. cli/enroll-plan has the rules, and e2e/hashicorp/signed-fleet a signed fleet',
   'e2e/machines/enroll-again.test.ts':
     'Runs enroll some thirty times. cli/enroll-plan has the rules',
   'e2e/machines/enroll-unattended.test.ts':

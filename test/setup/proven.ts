@@ -16,6 +16,7 @@ export const kinds = {
   'live migration': /^e2e\/replica\/live/,
   'in place': /^e2e\/in-place\//,
   signing: /^e2e\/signing\/signed/,
+  'signed fleet on a real Consul': /^e2e\/hashicorp\/signed-fleet/,
   'files of Consul, Nomad and Vault': /^storage\/families\/hashicorp\/fixtures/,
   schedule: /^e2e\/fleet\/schedules/,
   'own family': /^storage\/families\/modules\/family-modules/,

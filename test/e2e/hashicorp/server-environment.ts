@@ -5,14 +5,16 @@ import { join } from 'node:path';
 import { expect, onTestFailed, onTestFinished } from 'vitest';
 
 import { ClusterClient } from '../../../client/temporal/cluster-client.ts';
+import { FleetClient } from '../../../client/temporal/fleet-client.ts';
 import { MigrationClient } from '../../../client/temporal/migration-client.ts';
 import { clusterWorkflowId, replicaWorkflowId } from '../../../core/ids.ts';
 import { isInTransition } from '../../../core/phases.ts';
 import type { ProgramName } from '../../../core/raft/programs.ts';
-import type { ClusterStatus, MigrationStatus } from '../../../workflows/messages.ts';
+import type { ClusterStatus, FleetStatus, MigrationStatus } from '../../../workflows/messages.ts';
 import { runCli } from '../../cli/run-cli.ts';
 import { startTestServer } from '../../setup/test-server.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
+import { configure } from '../signing/signing-fleet.ts';
 import { eventually } from '../support/eventually.ts';
 import { begin, ProductEnvironment, type Beginnings } from '../support/product-environment.ts';
 import { members, ServerCluster } from './server-cluster.ts';
@@ -28,18 +30,25 @@ export class ServerEnvironment extends ProductEnvironment {
   /** The output of all commands. */
   #printed = '';
   #installsAtFirst: number[] = [];
+  /** The variable that names the operator's key. Only the commands get it. */
+  #keyEnv: Readonly<Record<string, string>> = {};
 
   /**
    * Starts the environment, in which a client writes from then on. Call it in a test.
    * @param settings HCL for each server
+   * @param options.isSigned whether the commands sign their orders, and the agents demand that
    */
-  static async start(program: ProgramName, settings = ''): Promise<ServerEnvironment> {
+  static async start(
+    program: ProgramName,
+    settings = '',
+    { isSigned = false } = {},
+  ): Promise<ServerEnvironment> {
     const temporal = await startTestServer();
     onTestFinished(() => temporal.kill());
     const environment = new ServerEnvironment(await begin(program, temporal), program);
     onTestFinished(() => environment.close());
     onTestFailed(() => console.error(environment.#printed.slice(-4000)));
-    await environment.#prepare(settings);
+    await environment.#prepare(settings, isSigned);
     return environment;
   }
 
@@ -49,19 +58,19 @@ export class ServerEnvironment extends ProductEnvironment {
     this.#client = new ClusterClient({ client: this.temporal, identity: 'test' });
   }
 
-  async #prepare(settings: string): Promise<void> {
+  async #prepare(settings: string, isSigned: boolean): Promise<void> {
     const { servers } = this;
     await servers.start(settings);
     await this.succeed(servers.initArguments(this.path('rollout')));
     const config = this.path('control.json');
     const notify = { exec: ['tee', '-a', this.path('notices')] };
     await writeFile(config, JSON.stringify({ controlDir: this.path('control'), notify }));
+    if (isSigned) await this.#enforceSigning();
     await Promise.all([
       servers.fill(keysAtFirst[servers.program]),
       this.launch('control', ['control', '--config', config]),
       ...members.map((member) => this.#runAgent(member)),
     ]);
-    this.#installsAtFirst = await this.#installs();
     servers.startWriting();
     const { text } = await this.#run(['cluster', 'plan', servers.program, ...this.files]);
     expect(text.match(/ checks passed/g), text).toHaveLength(members.length);
@@ -69,6 +78,19 @@ export class ServerEnvironment extends ProductEnvironment {
     expect(text).not.toMatch(
       /refused|not checked: (?!.*(no systemd unit|a standby does not test))/,
     );
+    this.#installsAtFirst = await this.#installs();
+  }
+
+  /** Follows docs/operate/security.md. */
+  async #enforceSigning(): Promise<void> {
+    this.#keyEnv = { QUORUMSHIFT_KEY_DIR: this.path('keys') };
+    await this.succeed(['key', 'create', 'api']);
+    await configure(this.path('control.json'), { keyDir: this.path('keys') });
+    for (const member of members) {
+      const keyDir = this.path(`${member}-keys`);
+      await this.succeed(['key', 'enroll', member, '--out', keyDir]);
+      await configure(this.#agentConfig(member), { signing: { keyDir, enforce: true } });
+    }
   }
 
   override get env(): Readonly<Record<string, string>> {
@@ -93,6 +115,15 @@ export class ServerEnvironment extends ProductEnvironment {
 
   until(what: string, holds: (status: ClusterStatus) => boolean): Promise<ClusterStatus> {
     return this.statusOnce(() => this.#client.status(this.servers.program), what, holds);
+  }
+
+  untilFleet(
+    fleet: string,
+    what: string,
+    holds: (status: FleetStatus) => boolean,
+  ): Promise<FleetStatus> {
+    const client = new FleetClient({ client: this.temporal, identity: 'test' });
+    return this.statusOnce(() => client.status(fleet), what, holds);
   }
 
   /** Runs a command on the migration of one member. The command must succeed. */
@@ -154,13 +185,16 @@ export class ServerEnvironment extends ProductEnvironment {
     return ['--inventory', `${directory}/inventory.yaml`, '--policy', `${directory}/policy.yaml`];
   }
 
+  #agentConfig(member: string): string {
+    return this.path('rollout/machines', member, 'agent.json');
+  }
+
   async #runAgent(member: string): Promise<void> {
-    const config = this.path('rollout/machines', member, 'agent.json');
-    await this.launch(member, ['agent', '--config', config]);
+    await this.launch(member, ['agent', '--config', this.#agentConfig(member)]);
   }
 
   async #run(args: readonly string[]): Promise<{ code: number | null; text: string }> {
-    const { code, stdout, stderr } = await runCli(args, { env: this.env });
+    const { code, stdout, stderr } = await runCli(args, { env: { ...this.env, ...this.#keyEnv } });
     const text = `${stdout.toString('utf8')}${stderr}`;
     this.#printed += text;
     return { code, text };
