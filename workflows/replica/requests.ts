@@ -3,7 +3,7 @@ import { setHandler } from '@temporalio/workflow';
 
 import type { ProofName } from '../../activities/contract.ts';
 import { clusterWorkflowId, replicaText } from '../../core/ids.ts';
-import { authored, holdId } from '../../core/migration/holds.ts';
+import { authored, holdId, isInherited } from '../../core/migration/holds.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import { addOverrides } from '../../core/migration/overrides.ts';
 import { isBeforeCutover } from '../../core/phases.ts';
@@ -46,6 +46,7 @@ import {
   offeredLosses,
   phaseOf,
   positionOf,
+  requestedDirection,
   type Approval,
   type ReplicaState,
 } from './state.ts';
@@ -80,7 +81,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
       pause(state, true);
       // While a failed start is repeated, a pause only suspends that. The failure still needs a
       // resume.
-      if (state.restart === undefined) endOperatorWait(state);
+      if (state.restart === undefined && !staysFailed(state, given)) endOperatorWait(state);
     },
   },
   resume: {
@@ -307,6 +308,17 @@ function lift(state: ReplicaState, given: Lifting): boolean {
 function keepsFailure({ problem, waiting }: ReplicaState, fromMs = never): boolean {
   const hasFailed = problem !== null && waiting?.kind === problem.kind;
   return hasFailed && waiting.sinceMs >= fromMs && rules.keepsLaterFailure();
+}
+
+/**
+ * Returns whether a pause must leave the failure in place (ROLL-6). A pause does not hold a change
+ * of direction or an acceptance, so those would be retried. A rollout pauses no failed member, so
+ * its order has crossed the report of the failure.
+ */
+function staysFailed(state: ReplicaState, given: Pick<Operation, 'by'>): boolean {
+  if (state.problem === null) return false;
+  const wouldRetry = requestedDirection(state) !== null || state.acceptance !== undefined;
+  return (wouldRetry || isInherited(given)) && rules.keepsFailureAtPause();
 }
 
 /**

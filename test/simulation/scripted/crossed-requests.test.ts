@@ -73,3 +73,29 @@ test('a failure is notified once, although a start of its migration has crossed 
   await fleet.pass(5 * minuteMs);
   expect(fleet.notified).toEqual([`${run} failed`, `${run} failed`]);
 });
+
+test.for([
+  ['cluster/c1', 'start'],
+  ['cluster/c1', 'disk'],
+  ['operator', 'disk'],
+] as const)(
+  'a pause by %s leaves the failure of a %s, and retries nothing [ROLL-6]',
+  async ([by, broken]) => {
+    const fleet = await openFleet({ onFailure: 'hold' });
+    const [run, member] = [fleet.rollOut('cluster'), 'replica/c1/n1'];
+    await fleet.after('c1/n1 fence');
+    fleet.break(`${broken} c1/n1`);
+    await fleet.waits(member, 'failed');
+    await fleet.pass(2 * minuteMs);
+    const [{ waiting } = expect.unreachable(), notified] = [fleet.status(member), fleet.notified];
+    if (by === run) await fleet.request(member, 'memberOrder', { order: 'pause' });
+    else await fleet.request(member, 'pause');
+    await fleet.pass(2 * minuteMs);
+    expect(fleet.status(member)).toMatchObject({ paused: true, waiting });
+    expect(fleet.notified).toEqual(notified);
+
+    fleet.repair();
+    await fleet.request(run, 'resume');
+    await fleet.until(() => !fleet.node('c1/n1').isStopped);
+  },
+);
