@@ -7,7 +7,11 @@ import { isAdopted, isOpen, type Member } from './members.ts';
 import { rules } from './rules.ts';
 import { clusterNameOf, retriedByResume, type ClusterState } from './state.ts';
 
-export function clusterAccounts(state: ClusterState): [Account, ...Account[]] {
+/** @param isHeld whether the rollout keeps a stopped node down, even if its member is not paused */
+export function clusterAccounts(
+  state: ClusterState,
+  isHeld = state.controls.paused,
+): [Account, ...Account[]] {
   const { storing, controls, startedMs, members } = state;
   const { abandon } = controls;
   const { coordinator: parent } = state.fleet;
@@ -23,7 +27,7 @@ export function clusterAccounts(state: ClusterState): [Account, ...Account[]] {
   const parts = members.flatMap((one) =>
     isUnfound(state, one)
       ? { subject: replicaWorkflowId({ cluster, member: one.spec.member }), ask: one.spec.host }
-      : memberAccount(cluster, one, retried.includes(one)),
+      : memberAccount(cluster, one, { isRetried: retried.includes(one), isHeld }),
   );
   return [own, ...noteworthy(parts)];
 }
@@ -37,7 +41,11 @@ function isUnfound(state: ClusterState, { spec, report }: Member): boolean {
   return isResumed && isAway && report === null && rules.namesUnfoundMembers(state);
 }
 
-function memberAccount(cluster: string, member: Member, isRetried: boolean): Account[] {
+function memberAccount(
+  cluster: string,
+  member: Member,
+  { isRetried, isHeld }: { readonly isRetried: boolean; readonly isHeld: boolean },
+): Account[] {
   const { spec, stage, report } = member;
   const { account, outage } = member.details;
   const subject = replicaWorkflowId({ cluster, member: spec.member });
@@ -52,9 +60,13 @@ function memberAccount(cluster: string, member: Member, isRetried: boolean): Acc
   if (!isOpen(member) || report === null || account === undefined)
     return [{ subject, holds: [], ...failed }];
   // A member does not report each step, so its node counts as down only if the migration has
-  // failed, is held or is overdue.
+  // failed, is held or is overdue. A rollout's pause counts by itself, because its order may have
+  // been lost with an earlier workflow, or an operator may have resumed only the member.
   const stays =
-    account.hasFailed === true || account.holds?.length !== 0 || outage?.isOverdue === true;
+    isHeld ||
+    account.hasFailed === true ||
+    account.holds?.length !== 0 ||
+    outage?.isOverdue === true;
   return [{ ...account, ...failed, isDown: account.isDown === true && stays }];
 }
 

@@ -86,12 +86,13 @@ function needsOf(state: ClusterState): unknown[] {
     hasPause(state),
     waitKey(attention),
     attention?.next,
-    rules.reportsSituation(state) ? accountsOf(state) : [],
+    // A pause causes a report already, and so does a stopped member that then waits for it.
+    rules.reportsSituation(state) ? accountsOf(state, false) : [],
   ];
 }
 
-function accountsOf(state: ClusterState): Account[] {
-  return noteworthy(clusterAccounts(state).filter(({ holds, ask }) => holds ?? ask));
+function accountsOf(state: ClusterState, isHeld?: boolean): Account[] {
+  return noteworthy(clusterAccounts(state, isHeld).filter(({ holds, ask }) => holds ?? ask));
 }
 
 /** Everything that a fleet knows about the rollout. @param seq raised with each report */

@@ -211,3 +211,14 @@ test('a plain resume leaves the later pause of a failed cluster that waits for a
   await fleet.during(client.send(cluster, next ?? {}));
   await fleet.until(() => fleet.did('probe').includes('c1/n1'));
 });
+
+test('a paused cluster names a stopped node whose member is not paused', async () => {
+  const { fleet, situation } = await withNodeDown();
+  await fleet.request(cluster, 'pause', pause);
+  await fleet.pass(5_000);
+  await fleet.request(member, 'resume');
+  await fleet.pass(minuteMs);
+  expect(fleet.status(member)).toMatchObject({ paused: false, waiting: { kind: 'approval' } });
+  for (const name of [run, cluster])
+    expect(await situation(name)).toMatchObject({ authors: ['bob'], down: ['c1/n1'] });
+});
