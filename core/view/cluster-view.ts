@@ -119,19 +119,25 @@ export function clusterView(report: ClusterReport): ClusterView {
     members,
     moved: countAt(status, 'soaking', 'finalized'),
     soakEndsMs: stage === 'soaking' && soakEnds.length > 0 ? Math.max(...soakEnds) : null,
-    ...(isOpen(report) && withStuck(withSituation(whileOpen(status, report), report), report)),
+    ...(isOpen(report) &&
+      withStuck(withSituation(whileOpen(status, report), report), namedMembers(report))),
   };
 }
 
-/** Adds a note for each member whose workflow's task keeps failing. */
-function withStuck<View extends object>(
+/** The members, with their reports, by the names that a note gives them. */
+export function namedMembers({ migrations }: ClusterReport, prefix = ''): NamedRun[] {
+  return migrations.map((one) => [`${prefix}${one.replica.member}`, one]);
+}
+
+type NamedRun = readonly [name: string, report: Pick<ReportedRun<unknown>, 'unanswered'>];
+
+/** Adds a note for each of these parts whose workflow's task keeps failing. */
+export function withStuck<View extends object>(
   view: View & Pick<RunView, 'notes'>,
-  { migrations }: ClusterReport,
+  parts: readonly NamedRun[],
 ): View {
-  const stuck = migrations.flatMap(({ replica, unanswered }) =>
-    unanswered?.remedy
-      ? `${replica.member} does nothing, because ${unansweredText(unanswered)}`
-      : [],
+  const stuck = parts.flatMap(([name, { unanswered }]) =>
+    unanswered?.remedy ? `${name} does nothing, because ${unansweredText(unanswered)}` : [],
   );
   return stuck.length === 0 ? view : { ...view, notes: [...stuck, ...(view.notes ?? [])] };
 }

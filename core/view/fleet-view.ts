@@ -3,7 +3,7 @@ import { fleetWorkflowId } from '../ids.ts';
 import { giveUpCommand } from '../raft/departure.ts';
 import { countText } from '../text/amount-text.ts';
 import type { Places } from '../text/instance-text.ts';
-import { clusterView, type ClusterReport } from './cluster-view.ts';
+import { clusterView, namedMembers, withStuck, type ClusterReport } from './cluster-view.ts';
 import { headlineOf, type Headline } from './headlines.ts';
 import { familiesText, plannedGoal, type ReportedPolicy } from './rollout-policy.ts';
 import {
@@ -126,6 +126,10 @@ export function fleetView(
   const { pinned = [], reports = [] } = details;
   const counts = fleetTally(status);
   const members = [...pinned, ...reports.flatMap((one) => one.status?.rollout ?? [])];
+  const parts = reports.flatMap((one) => [
+    [`cluster ${one.cluster}`, one] as const,
+    ...namedMembers(one, `${one.cluster}/`),
+  ]);
   return {
     ...bareView(report, holdRequests),
     from: familiesText(members.flatMap((one) => one.members.map(({ source }) => source))),
@@ -137,7 +141,8 @@ export function fleetView(
     total: status.counts.total,
     counts,
     waves: wavesOf(status, details, isOpen(report)),
-    ...(isOpen(report) && withSituation(whileOpen({ ...report, status }, counts, reports), report)),
+    ...(isOpen(report) &&
+      withStuck(withSituation(whileOpen({ ...report, status }, counts, reports), report), parts)),
     // It waits for the store, without which a cluster carries out no resume, or even refuses it.
     ...(status.waiting?.kind === 'host-unreachable' && { next: null }),
   };

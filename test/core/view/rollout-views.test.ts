@@ -250,6 +250,26 @@ describe('the view of a fleet', () => {
     ]);
   });
 
+  test('names a cluster whose task keeps failing, but not one that is only slow [OPS-14]', () => {
+    const silent = { run: 'running', status: null, migrations: [] };
+    const slow = { kind: 'timed-out', reason: 'it is slow' } as const;
+    const stuck = {
+      kind: 'failed',
+      reason: 'its task keeps failing',
+      remedy: 'Replace it',
+    } as const;
+    const { notes } = fleetView(
+      { run: 'running', status: statusAfter(second) },
+      {
+        reports: [
+          { ...silent, cluster: 'c0', unanswered: slow },
+          { ...silent, cluster: 'c1', unanswered: stuck },
+        ],
+      },
+    );
+    expect(notes).toEqual(['cluster c1 does nothing, because its task keeps failing. Replace it']);
+  });
+
   test('that rolls back offers neither approve nor finalize', () => {
     const status = statusAfter([begin(0, 'soaked'), set({ rollback: asked })]);
     expect(fleetView({ run: 'running', status }).actions).toEqual([
