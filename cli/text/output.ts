@@ -41,10 +41,14 @@ export function hostSocketOption(): Option {
   return new Option('--socket <path>', described).default(defaultHostSocket);
 }
 
-/** Defaults to the directory of the local `dev` process, or else to an agent's default. */
+/** The directory of the local `dev` process, or else an agent's default. */
+export function defaultStateDir(): string {
+  return devBeside()?.stateDir ?? '/var/lib/quorumshift';
+}
+
 export function stateDirOption(): Option {
   return new Option('--state-dir <dir>', 'state directory that holds the binding records')
-    .default(devBeside()?.stateDir ?? '/var/lib/quorumshift')
+    .default(defaultStateDir())
     .env('QUORUMSHIFT_STATE_DIR');
 }
 

@@ -1,4 +1,6 @@
 /** The text of a machine's own record, and of what its storage host reports. */
+import { resolve } from 'node:path';
+
 import pc from 'picocolors';
 
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
@@ -10,13 +12,27 @@ import {
   type Phase,
 } from '../../core/phases.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
+import { printedWord } from '../../core/text/shell-word.ts';
 import type { ReplicaStatus } from '../../host/proto/gen/storage_host_admin.ts';
 import type { BindingRecord, LeftAside } from '../../schemas/binding-record.ts';
 import { heldTag, type Holder } from '../../storage/binding/record/holder-file.ts';
 import { launcherConfig } from '../migrate/text/advice.ts';
-import { oneLine } from './output.ts';
+import { defaultHostSocket, defaultStateDir, oneLine } from './output.ts';
 import { recoverCommand } from './request-text.ts';
 import type { TextOptions } from './view-text.ts';
+
+/** The paths that a status has used, which the commands that it prints must repeat. */
+export interface GivenPaths {
+  /** The agent's configuration. */
+  readonly config?: string | undefined;
+  readonly stateDir?: string;
+  readonly socket?: string;
+}
+
+/** Empty for the default. */
+function pathOption(option: string, usual: string, path = usual): string {
+  return path === usual ? '' : ` ${option} ${printedWord(resolve(path))}`;
+}
 
 function asideLines(leftAside: readonly LeftAside[]): string[] {
   return leftAside.map(({ uris, tag, why }) => `aside    ${instanceText(uris)} ${tag}: ${why}`);
@@ -49,17 +65,17 @@ export function recordText(
 /** A status from the machine's record, without Temporal. */
 export function localText(
   record: BindingRecord,
-  options: TextOptions & {
-    readonly served: ReplicaStatus | null;
-    readonly config?: string | undefined;
-    readonly notes?: MachineNotes | undefined;
-  },
+  options: TextOptions &
+    GivenPaths & {
+      readonly served: ReplicaStatus | null;
+      readonly notes?: MachineNotes | undefined;
+    },
 ): string {
-  const { served, config, notes } = options;
+  const { served, notes } = options;
   return [
     ...recordLines(record, served, options),
     ...noteLines(record.replica, notes),
-    ...adviceLines(record, config),
+    ...adviceLines(record, options),
   ].join('\n');
 }
 
@@ -71,7 +87,7 @@ export function noteLines(replica: ReplicaName, notes: MachineNotes = {}): strin
 export function recordLines(
   record: BindingRecord,
   served: ReplicaStatus | null,
-  { verbose = false }: TextOptions = {},
+  { verbose = false, socket }: TextOptions & GivenPaths = {},
 ): string[] {
   const { migration, primary, lastEnded, generation, revision } = record;
   const name = replicaText(record.replica);
@@ -80,7 +96,7 @@ export function recordLines(
     `primary  ${placeText(instanceText(primary.uris), primary.parkedTag)}`,
     ...servedLines(served),
   ];
-  if (primary.parkedTag === heldTag) lines.push(...heldLines(name, served));
+  if (primary.parkedTag === heldTag) lines.push(...heldLines(name, served, socket));
   if (migration === null) {
     lines.push('no migration owns it: it is safe to start a new one');
     if (lastEnded !== null) {
@@ -105,12 +121,13 @@ export function recordLines(
 /**
  * For a replica that its process has handed over to the storage host, and cannot open by itself.
  */
-function heldLines(name: string, served: ReplicaStatus | null): string[] {
+function heldLines(name: string, served: ReplicaStatus | null, socket?: string): string[] {
+  const option = pathOption('--socket', defaultHostSocket, socket);
   const away = served === null ? ', which does not answer' : '';
   return [
     `holder   the storage host owns it${away}; its process writes through the storage host`,
     ...(served === null ? [`${pc.bold('safe:')} restart the storage host: quorumshift host`] : []),
-    `${pc.bold('safe:')} quorumshift replica release ${name}  (hands it back permanently, unless it has a mirror)`,
+    `${pc.bold('safe:')} quorumshift replica release ${name}${option}  (hands it back permanently, unless it has a mirror)`,
     `${pc.bold('never:')} remove the files at its paths, or move the data beside them`,
   ];
 }
@@ -123,16 +140,24 @@ export function withProcessText(replica: ReplicaName, { uris }: Holder): string 
 }
 
 /** What is safe to do while a migration owns the replica, and what never to do. */
-function adviceLines({ replica, migration }: BindingRecord, config?: string): string[] {
+function adviceLines(
+  { replica, migration }: BindingRecord,
+  { config, stateDir }: GivenPaths,
+): string[] {
   if (migration === null) return [];
   const name = replicaText(replica);
   const { leave, never } = whileItStands[migration.mode];
+  const option = pathOption('--state-dir', defaultStateDir(), stateDir);
+  const line = (command: string, note: string): string => `${command}${option}  (${note})`;
+  // `recover` takes the directory only from the agent's configuration.
+  const hint =
+    option !== '' && config === undefined ? ', with the --config of that directory’s agent' : '';
   const [resume, rollback, alone] =
     launcherConfig() === undefined
       ? [
-          `quorumshift resume ${name} --from-record  (if no workflow runs; needs Temporal)`,
-          `quorumshift rollback ${name} --from-record  (the same, to roll back)`,
-          'without Temporal',
+          line(`quorumshift resume ${name} --from-record`, 'if no workflow runs; needs Temporal'),
+          line(`quorumshift rollback ${name} --from-record`, 'the same, to roll back'),
+          `without Temporal${hint}`,
         ]
       : [
           'run your "migrate" command again, where you began it',

@@ -18,7 +18,15 @@ import type { StepResult } from '../../schemas/binding-record.ts';
 import type { MigrationStatus } from '../../workflows/messages.ts';
 import type { MachineLook } from '../connection/machine-record.ts';
 import { durationText, oneLine } from './output.ts';
-import { localText, msText, noteLines, phaseText, placeText, servedLines } from './record-text.ts';
+import {
+  localText,
+  msText,
+  noteLines,
+  phaseText,
+  placeText,
+  servedLines,
+  type GivenPaths,
+} from './record-text.ts';
 import {
   aimLines,
   closingLines,
@@ -37,13 +45,14 @@ export interface MergedReport extends MigrationReport {
   readonly machine: MachineLook;
 }
 
-export function reportText(report: MergedReport, { verbose = false }: TextOptions = {}): string {
+export function reportText(report: MergedReport, options: TextOptions & GivenPaths = {}): string {
+  const { verbose = false, ...paths } = options;
   const { status, machine, failure } = report;
   const view = replicaView(report);
   const name = replicaText(report.replica);
   const head = headLine(view, { ...report, name, id: `migration ${report.migrationId ?? '?'}` });
   const failed = failure === null ? [] : [`${pc.red('failed')}   ${failure}`];
-  if (status === null) return [head, ...failed, ...withoutStatus(report, view)].join('\n');
+  if (status === null) return [head, ...failed, ...withoutStatus(report, view, paths)].join('\n');
   return [
     head,
     ...(status.coordinator == null ? [] : [`part of  ${status.coordinator}`]),
@@ -74,11 +83,11 @@ const modeTexts = {
   binary: 'program upgrade',
 } as const satisfies Record<MigrationMode, string>;
 
-function withoutStatus(report: MergedReport, view: ReplicaView): string[] {
+function withoutStatus(report: MergedReport, view: ReplicaView, paths: GivenPaths): string[] {
   const { machine, replica } = report;
   const lines = [...unansweredLines(view), ...attemptLines(report), ...progressLines(report)];
   if (machine.record !== null) {
-    return [...lines, 'its machine reports:', localText(machine.record, machine)];
+    return [...lines, 'its machine reports:', localText(machine.record, { ...paths, ...machine })];
   }
   const local = `on its machine, run: quorumshift status --local ${replicaText(replica)}`;
   return [...lines, local, ...problemLines(machine)];

@@ -69,12 +69,19 @@ export async function requireUnpaused(store: RecordStore, record: BindingRecord)
   });
 }
 
+/** Gets the error of a journal line. A damaged journal must not fail a change that is in effect. */
+type OnJournalError = (error: unknown) => void;
+
 /**
  * Stores the pause durably, in place of an earlier one.
  * @returns the record at that moment
  * @throws `local-pause.refused` if no migration is open
  */
-export function pauseLocally(store: RecordStore, given: Authored): Promise<BindingRecord> {
+export function pauseLocally(
+  store: RecordStore,
+  given: Authored,
+  onJournalError: OnJournalError = () => {},
+): Promise<BindingRecord> {
   return store.locked(async ({ record, note }) => {
     if (record?.migration == null) {
       const actual =
@@ -84,19 +91,22 @@ export function pauseLocally(store: RecordStore, given: Authored): Promise<Bindi
     const author = authored(given, Date.parse(store.now()));
     const text = JSON.stringify({ format, migrationId: record.migration.id, ...author });
     await writeDurably(store.files, store.directory.localPause, Buffer.from(`${text}\n`));
-    // A damaged journal must not fail a pause that is in effect.
     const audit = { event: 'pause-local', by: author.by, details: { reason: author.reason } };
-    await note(audit).catch(() => {});
+    await note(audit).catch(onJournalError);
     return record;
   });
 }
 
 /** Durable when resolved. @returns the lifted pause; null if there was none */
-export function resumeLocally(store: RecordStore, by: string): Promise<LocalPause | null> {
+export function resumeLocally(
+  store: RecordStore,
+  by: string,
+  onJournalError: OnJournalError = () => {},
+): Promise<LocalPause | null> {
   return store.locked(async ({ record, note }) => {
     const pause = record && (await readLocalPause(store, record));
     await removeDurably(store.files, store.directory.localPause);
-    if (pause !== null) await note({ event: 'resume-local', by }).catch(() => {});
+    if (pause !== null) await note({ event: 'resume-local', by }).catch(onJournalError);
     return pause;
   });
 }
