@@ -21,6 +21,7 @@ import { parseArgs } from 'node:util';
 
 import { messageOf } from '../../core/errors.ts';
 import { findTemporalBinary } from '../../worker/dev/temporal-server-source.ts';
+import { chosenFile } from '../simulation/chosen-runs.ts';
 import {
   conditionsOf,
   mutantsOf,
@@ -44,9 +45,11 @@ async function main(): Promise<number> {
       tests: { type: 'string', multiple: true, default: [''] },
       seconds: { type: 'string', default: '3600' },
       unreached: { type: 'boolean', default: false },
+      choose: { type: 'string' },
     },
   });
   const mutantMs = 1000 * countOf('--seconds', values.seconds);
+  const seeds = values.choose === undefined ? null : countOf('--choose', values.choose);
   const sites = conditionsOf(positionals.length > 0 ? positionals : safetyChecks);
   const all = sites.flatMap(mutantsOf);
   const mutants =
@@ -64,7 +67,10 @@ async function main(): Promise<number> {
   const copy = mkdtempSync(join(tmpdir(), 'mutants-'));
   try {
     await fillCopy(copy, conditions);
-    return await runTrials(copy, { mutants, files, mutantMs, onlySurveys: values.unreached });
+    const plan = { mutants, files, mutantMs, seeds, onlySurveys: values.unreached };
+    const code = await runTrials(copy, plan);
+    if (seeds !== null && code === 0) cpSync(join(copy, chosenFile), chosenFile);
+    return code;
   } finally {
     rmSync(copy, { recursive: true, force: true, maxRetries: 5 });
   }

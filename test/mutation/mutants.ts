@@ -13,6 +13,7 @@ export const safetyChecks: readonly string[] = [
   'core/migration/rollback-verdict.ts',
   'core/raft/quorum.ts',
   'core/raft/stop-verdict.ts',
+  'core/situation',
   'host/mirror',
   'host/side-files',
   'storage/binding',
@@ -22,6 +23,7 @@ export const safetyChecks: readonly string[] = [
     (name) => `storage/families/${name}/engine.ts`,
   ),
   'storage/replication',
+  'worker/recovery',
   'workflows',
 ];
 

@@ -11,17 +11,25 @@ export const modeFile = new URL('mode', import.meta.url);
 export const surveyFile = new URL('survey', import.meta.url);
 /** Holds the id of the process that runs the current test file. */
 export const workerFile = new URL('worker', import.meta.url);
-export const testVariable = 'QUORUMSHIFT_MUTATION_TEST';
+const testVariable = 'QUORUMSHIFT_MUTATION_TEST';
 
 const mode = existsSync(modeFile) ? readFileSync(modeFile, 'utf8') : 'none';
-const noted = new Set<string>();
+const [mutatedId, mutatedTo] = [Number.parseInt(mode, 10), mode.endsWith('true')];
+/** The branches that the running test has taken: twice the condition's id, and its value. */
+const noted = new Set<number>();
+
+/** Also for the processes that the test starts. */
+export function nameTest({ id }: { readonly id: string }): void {
+  process.env[testVariable] = id;
+  noted.clear();
+}
 
 export function $decide(id: number, value: unknown): unknown {
-  const opposite = `${id}:${!value}`;
-  if (mode !== 'survey') return mode === opposite ? !value : value;
-  const line = `${opposite} ${process.env[testVariable]}\n`;
-  if (!noted.has(line)) appendFileSync(surveyFile, line);
-  noted.add(line);
+  if (mode !== 'survey') return id === mutatedId && mutatedTo === !value ? mutatedTo : value;
+  const branch = 2 * id + Number(!value);
+  if (noted.has(branch)) return value;
+  noted.add(branch);
+  appendFileSync(surveyFile, `${id}:${!value} ${process.env[testVariable]}\n`);
   return value;
 }
 

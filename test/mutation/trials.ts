@@ -3,32 +3,28 @@
  * mutant then gets only those, the cheapest file first. A failure or a hang counts only if the same
  * tests pass without the mutant, so that a busy machine or a test's order does not kill it.
  */
-import { existsSync, readFileSync, writeFileSync, writeSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { inspect } from 'node:util';
 
 import { defineConfig } from 'vitest/config';
-import { createVitest, type TestModule, type Vitest } from 'vitest/node';
+import { createVitest, type Vitest } from 'vitest/node';
 
 import { writeWorkflowBundle } from '../../worker/control/workflow-bundle.ts';
 import { sourceOf } from '../setup/suites.ts';
+import { chooseRuns } from './choose.ts';
 import type { Mutant } from './mutants.ts';
-import { modeFile, surveyFile, workerFile } from './switch.ts';
+import { report, survey, type Passed } from './survey.ts';
+import { modeFile, workerFile } from './switch.ts';
 
 export interface Plan {
   readonly mutants: readonly Mutant[];
   readonly files: readonly string[];
   /** Only lists the mutants that affect no test. */
   readonly onlySurveys: boolean;
+  /** Only chooses the simulator's runs, also among so many seeds of each scenario. */
+  readonly seeds: number | null;
   /** After this time, a mutant is reported as undecided. */
   readonly mutantMs: number;
-}
-
-/** A test that has passed in the first run. */
-interface Passed {
-  readonly id: string;
-  readonly file: string;
-  readonly fileId: string;
-  readonly ms: number;
 }
 
 interface Trial {
@@ -41,42 +37,18 @@ interface Trial {
 const hangFactor = 5;
 const startMs = 10_000;
 
-function report(line: string): void {
-  writeSync(3, `${line}\n`);
-}
-
-function passedIn(module: TestModule): Passed[] {
-  const { moduleId: file, id: fileId, children } = module;
-  if (!module.ok()) report(`Ignoring the tests of ${sourceOf(file)} that fail without a mutant`);
-  return [...children.allTests('passed')].map((test) => ({
-    id: test.id,
-    file,
-    fileId,
-    ms: test.diagnostic()?.duration ?? 0,
-  }));
-}
-
-/** Runs the files without a mutant, and returns a function that plans the trials of one. */
-async function survey(vitest: Vitest, files: readonly string[]): Promise<(key: string) => Trial[]> {
-  writeFileSync(modeFile, 'survey');
-  writeFileSync(surveyFile, '');
-  const passed = (await vitest.start([...files])).testModules.flatMap(passedIn);
-  if (passed.length === 0) throw new Error('No test passes in the copy. Run npm test first.');
-  const lines = new Set(readFileSync(surveyFile, 'utf8').split('\n'));
-  return (key) => {
-    const affected = passed.filter(
-      ({ id, fileId }) => lines.has(`${key} ${id}`) || lines.has(`${key} ${fileId}`),
-    );
-    const trials = [...new Set(affected.map(({ file }) => file))].map((file) => {
-      const tests = affected.filter((test) => test.file === file);
-      return {
-        file,
-        testIds: tests.map(({ id }) => id),
-        ms: tests.reduce((sum, { ms }) => sum + ms, 0),
-      };
-    });
-    return trials.toSorted((a, b) => Number(isDirect(b)) - Number(isDirect(a)) || a.ms - b.ms);
-  };
+/** The tests that a mutant would affect, by file. */
+function trialsOf(key: string, passed: readonly Passed[]): Trial[] {
+  const affected = passed.filter(({ branches }) => branches.has(key));
+  const trials = [...new Set(affected.map(({ file }) => file))].map((file) => {
+    const tests = affected.filter((test) => test.file === file);
+    return {
+      file,
+      testIds: tests.map(({ id }) => id),
+      ms: tests.reduce((sum, { ms }) => sum + ms, 0),
+    };
+  });
+  return trials.toSorted((a, b) => Number(isDirect(b)) - Number(isDirect(a)) || a.ms - b.ms);
 }
 
 /** @returns the tests that ran, up to the first failure */
@@ -134,18 +106,18 @@ async function tryAll(
   vitest: Vitest,
   { mutants, files, onlySurveys, mutantMs }: Plan,
 ): Promise<void> {
-  const trialsOf = await survey(vitest, files);
+  const passed = await survey(vitest, files);
   vitest.config.bail = vitest.getRootProject().config.bail = 1;
   const reached: Mutant[] = [];
   for (const mutant of mutants) {
-    if (trialsOf(mutant.key).length > 0) reached.push(mutant);
+    if (trialsOf(mutant.key, passed).length > 0) reached.push(mutant);
     else report(`unreached ${mutant.name}`);
   }
   report(`${reached.length} of ${mutants.length} mutants affect a test`);
   if (onlySurveys) return;
   let killed = 0;
   for (const { key, name } of reached) {
-    const { verdict, by } = await verdictOn(vitest, trialsOf(key), { key, mutantMs });
+    const { verdict, by } = await verdictOn(vitest, trialsOf(key, passed), { key, mutantMs });
     report(`${verdict.padEnd(9)} ${name}${by === undefined ? '' : ` (${by})`}`);
     if (verdict === 'killed') killed += 1;
   }
@@ -161,7 +133,8 @@ const vitest = await createVitest(
   defineConfig({ test: { setupFiles: ['dist/test/mutation/name-test.js'] } }),
 );
 try {
-  await tryAll(vitest, JSON.parse(readFileSync(process.argv[2] ?? '', 'utf8')));
+  const plan: Plan = JSON.parse(readFileSync(process.argv[2] ?? '', 'utf8'));
+  await (plan.seeds === null ? tryAll(vitest, plan) : chooseRuns(vitest, plan.files, plan.seeds));
 } finally {
   await vitest.close();
 }

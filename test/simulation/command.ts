@@ -1,11 +1,11 @@
 /** The options and the output of `npm run simulate`. CONTRIBUTING.md describes them. */
 import { randomInt } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 
 import { Command, InvalidArgumentError, Option } from 'commander';
 
 import { scenarios, type AnyScenario } from './scenarios.ts';
-import { runPlan, shrink } from './search.ts';
+import { runKept, runPlan, shrink, type KeptRun } from './search.ts';
 import type { World } from './world.ts';
 
 interface Options {
@@ -16,11 +16,6 @@ interface Options {
   readonly replay?: readonly string[];
   readonly keep?: string;
   readonly failures: number;
-}
-
-interface KeptRun {
-  readonly scenario: string;
-  readonly plan: { readonly seed: number };
 }
 
 function count(text: string): number {
@@ -53,8 +48,7 @@ export async function simulate(): Promise<number> {
 async function replay(files: readonly string[]): Promise<number> {
   let failed = 0;
   for (const file of files) {
-    const { scenario, plan } = JSON.parse(readFileSync(file, 'utf8')) as KeptRun;
-    const { trace, violation } = await runPlan(scenarios[scenario] as AnyScenario, plan);
+    const { trace, violation } = await runKept(file);
     if (files.length === 1 || violation !== null) console.log(trace.join('\n'));
     console.log(`${file}: ${violation?.check ?? 'passed'}`);
     failed += violation === null ? 0 : 1;

@@ -12,8 +12,8 @@ test('one seed gives one trace of a fleet', async () => {
 });
 
 test.each([
-  ['cluster', isExhaustive ? 25 : 8],
-  ['fleet', isExhaustive ? 10 : 5],
+  ['cluster', isExhaustive ? 25 : 2],
+  ['fleet', isExhaustive ? 10 : 1],
 ])(
   'rollouts of a %s keep their guarantees under random faults [I14] [ROLL-3] [ROLL-6] [OPS-1] [OPS-3] [OPS-6]',
   async (scenario, count) => {

@@ -16,7 +16,7 @@ test('one seed gives one trace, and another seed another', async () => {
 test(
   'stopped migrations keep their guarantees under random faults [I10] [I17] [CUT-11] [CUT-12] [CUT-13] [CUT-14] [CUT-18] [CUT-20]',
   async () => {
-    expect(await search('stopped', { first: seed, count: isExhaustive ? 120 : 30 })).toMatchObject({
+    expect(await search('stopped', { first: seed, count: isExhaustive ? 120 : 3 })).toMatchObject({
       code: 0,
       failures: '',
     });

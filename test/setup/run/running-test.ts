@@ -17,16 +17,18 @@ const withoutTestMs = timeLimits.longJourney;
 const note = join(inject('runningTests'), `${process.pid}`);
 const file = relative(process.cwd(), expect.getState().testPath ?? '');
 let silentFrom = 0;
+/** The simulator's tests replace the clock. */
+const realNow = Date.now;
 
 function begin(name: string, timeoutMs: number): void {
   writeFileSync(note, name);
-  silentFrom = Date.now() + timeoutMs + withoutTestMs;
+  silentFrom = realNow() + timeoutMs + withoutTestMs;
 }
 
 begin(file, 0);
 beforeEach(({ task }) => begin(`${file} > ${task.name}`, task.timeout));
 setInterval(() => {
-  const now = new Date();
+  const now = new Date(realNow());
   // At the end of the run the note may be gone before its process.
   if (now.getTime() < silentFrom) utimes(note, now, now, () => {});
 }, signOfLifeMs).unref();
