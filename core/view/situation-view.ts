@@ -12,7 +12,11 @@ export function withSituation<View extends Pick<RunView, 'headline' | 'waiting' 
   view: View,
   { situation, status }: Known,
 ): View {
-  if (situation === undefined) return { ...view, next: withoutSituation(view.next, status) };
+  if (situation === undefined) {
+    // A workflow before 0.13.0 has no accounts.
+    const next = status?.accounts?.[0] === undefined ? view.next : withoutLifting(view.next);
+    return { ...view, next: unlessRefused(next, view, status) };
+  }
   const { waiting } = view;
   // A stop that is only part of the work is no news.
   const isAtWork = waiting === null || waiting.kind === 'member';
@@ -20,7 +24,8 @@ export function withSituation<View extends Pick<RunView, 'headline' | 'waiting' 
   const isInWait = (text: string): boolean => waiting?.reason.includes(text) === true;
   const holds = situation.holds.filter((hold) => !isInWait(standingText(hold, situation.subject)));
   const notes = situationTexts({ ...situation, holds, ...(isPlanned && { down: [] }) });
-  return { ...view, next: safeCommand(view, situation), ...(notes.length > 0 && { notes }) };
+  const next = unlessRefused(safeCommand(view, situation), view, status);
+  return { ...view, next, ...(notes.length > 0 && { notes }) };
 }
 
 /**
@@ -28,12 +33,21 @@ export function withSituation<View extends Pick<RunView, 'headline' | 'waiting' 
  * knows no author, and outlasts a resume for a moment.
  * @param subject the run whose wait it is, which may be a part of the situation's
  */
-export function heldWait(waiting: Wait | null, subject: string, { situation }: Known): Wait | null {
+export function heldWait(
+  waiting: Wait | null,
+  subject: string,
+  { situation, status }: Known,
+): Wait | null {
   const isStop = waiting?.kind === 'stopped' && subject.startsWith('fleet/');
   // A pause with a code is one on the machine, which names itself.
   const isHold = isStop || (waiting?.kind === 'paused' && waiting.code === undefined);
   if (waiting === null || situation === undefined || !isHold) return waiting;
   const holds = situation.holds.filter(({ kind }) => kind !== 'abandoned');
+  if (holds.length === 0 && lacksHolds(status))
+    return {
+      ...waiting,
+      reason: `${waiting.reason}; it has not read all its holds from the control store yet`,
+    };
   if (holds.length === 0 && situation.machines === undefined)
     return { ...waiting, reason: 'nobody holds it any more, but it has not continued yet' };
   if (holds.length === 0 || subject !== situation.subject) return waiting;
@@ -52,13 +66,24 @@ function safeCommand(
   return withoutLifting(next);
 }
 
-function withoutSituation(next: string | null, status: Known['status']): string | null {
+/** Whether a new workflow does not report its holds yet. */
+function lacksHolds(status: Known['status']): boolean {
   const [own] = status?.accounts ?? [];
-  if (own === undefined) return next;
-  const safe = withoutLifting(next);
-  // A cluster refuses `--lift` until it has read its holds from the store.
-  const isReading = own.holds === undefined && own.subject.startsWith('cluster/');
-  return isReading && safe?.endsWith(' --lift none') ? null : safe;
+  return own !== undefined && own.holds === undefined;
+}
+
+/**
+ * A rollout refuses `--lift` until it has read its holds from the store. A fleet also omits them
+ * while it finds its clusters, and then accepts `--lift none` unless it is held.
+ */
+function unlessRefused(
+  next: string | null,
+  { waiting }: Pick<RunView, 'waiting'>,
+  status: Known['status'],
+): string | null {
+  if (!lacksHolds(status) || !next?.endsWith(' --lift none')) return next;
+  const isHeld = waiting?.kind === 'paused' || waiting?.kind === 'stopped';
+  return isHeld || status?.accounts?.[0]?.subject.startsWith('cluster/') ? null : next;
 }
 
 /** A view's own resume is plain, because a workflow before 0.13.0 knows no other. */

@@ -3,10 +3,12 @@ import { expect, test } from 'vitest';
 
 import type { ResumeForm } from '../../../core/situation/commands.ts';
 import { situationTexts } from '../../../core/situation/sentences.ts';
+import type { FleetStatus } from '../../../workflows/messages.ts';
 import { minuteMs, openFleet } from './open-fleet.ts';
 
 const { readSituation } = await import('../../../client/resume/read-situation.ts');
 const { needsSituation } = await import('../../../client/resume/source-facts.ts');
+const { fleetView } = await import('../../../core/view/fleet-view.ts');
 const { Resuming } = await import('../rollout/resuming.ts');
 
 const [run, cluster, member] = ['fleet/prod', 'cluster/c1', 'replica/c1/n1'];
@@ -110,6 +112,30 @@ test('no lift is accepted before the workflow has read its stop from the store',
   await fleet.pass(minuteMs);
   await expect(fleet.request(run, 'resume', { lift: [] })).rejects.toThrow('still reading');
 });
+
+test.for(['stop', 'pause'])(
+  'a fleet that cannot read the store shows its new %s, and advises no lift',
+  async (hold) => {
+    const { fleet, client } = await withNodeDown();
+    fleet.server.terminate(run);
+    fleet.control.storeDownUntilMs = Infinity;
+    fleet.rollOut('fleet');
+    await fleet.pass(minuteMs);
+    await fleet.request(run, hold, stop);
+    const report = { run: 'running', status: fleet.status(run) as FleetStatus };
+    expect(fleetView(report).next).toBeNull();
+    const running = {
+      workflowId: run,
+      id: report.status.rolloutId,
+      accounts: report.status.accounts,
+    };
+    const situation = await fleet.during(readSituation(client.sources, running));
+    expect(fleetView({ ...report, situation })).toMatchObject({
+      waiting: { reason: expect.stringMatching(/(stopped|paused) it.*control store/) },
+      next: null,
+    });
+  },
+);
 
 test.for(['stop', 'pause'])(
   'a fleet names its %s before it has found its clusters',
