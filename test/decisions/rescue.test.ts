@@ -155,6 +155,7 @@ stories('a rescue follows the workflow that owns the replica [AVAIL-6]', {
   'at copy, silence': isLeftAlone,
   'at copy, armed, silence of 299 s': isLeftAlone,
   'at copy, armed, silence': rollsBack,
+  'at copy, armed, source is unreadable, silence': hasFailed('', false),
   'at copy, armed, workflow pauses, silence': isLeftAlone,
   'at copy, armed, workflow pauses, a workflow takes over, silence': isLeftAlone,
   'at copy, armed, workflow is abandoned, silence': isLeftAlone,
@@ -175,6 +176,7 @@ stories('a rescue stops no running node [AVAIL-6]', {
     touchesNothing,
   ],
   'at soak, rollback, armed, silence': rollsBack,
+  'at soak, rollback, armed, node is sealed, silence': isLeftAlone,
 });
 
 const failedStart = 'at copy, rollback, at start-back, armed, start is broken, silence';
@@ -194,6 +196,7 @@ stories('a failed start is repeated, but not during a repair [AVAIL-7]', {
     hasFailed('its files have changed', false),
     ({ machine }) => expect(starts(machine)).toBe(1),
   ],
+  [`${failedStart}, start is repaired, failure as released, node is sealed, silence`]: rollsBack,
   [`${failedStart}, start is repaired, failure as released, silence`]: [
     isLeftAlone,
     hasFailed('gone backwards', false),
@@ -273,4 +276,8 @@ compacting('a trim is no loss, and hides none [CUT-12] [SPACE-5]', {
   'at copy, armed, source is trimmed, source loses an entry, silence': waits,
   'at copy, armed, at start, source is trimmed, silence': soaks,
   'at copy, armed, at start, source is trimmed, target loses an entry, silence': waits,
+});
+
+compacting('a rescue starts no node that would recover its peers [AVAIL-4]', {
+  'at stop, armed, source gets peers.json, silence': [isLeftAlone, hasFailed('peers.json', true)],
 });

@@ -7,13 +7,13 @@ import { setControl } from '../../activities/create-activities.ts';
 import { own } from '../../activities/control/take-replica.ts';
 import { Sealed } from '../../activities/members/adapters/member-adapter.ts';
 import { contractVersion } from '../../core/ids.ts';
-import { phaseNames, type Phase } from '../../core/phases.ts';
+import type { Phase } from '../../core/phases.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import { inputDigest } from '../../schemas/input-digest.ts';
 import { writeDurably } from '../../storage/files/durable-files.ts';
 import { CrashFileLayer } from '../../storage/testing/crash-file-layer.ts';
 import { RescueWatch } from '../../worker/recovery/rescue-watch.ts';
-import { rescueOf, rescueReplica } from '../../worker/recovery/rescue.ts';
+import { rescueReplica } from '../../worker/recovery/rescue.ts';
 import {
   machineContext,
   MachineDriver,
@@ -106,14 +106,6 @@ test('says that a node has come back sealed', async () => {
   const lines: string[] = [];
   await rescueReplica({ ...withNode(context, 2), log: (line) => void lines.push(line) }, replica);
   expect(lines.at(-1)).toContain('is running again, but is sealed');
-});
-
-test('leaves a live migration and a finalize to the operator', () => {
-  const direction = 'forward';
-  expect(phaseNames.filter((phase) => rescueOf({ phase, direction, mode: 'live' }, false))).toEqual(
-    [],
-  );
-  expect(rescueOf({ phase: 'finalize', direction }, false)).toBeNull();
 });
 
 describe('an installed agent [AVAIL-6]', () => {

@@ -1,0 +1,347 @@
+/** How the machine's answers and an operator's requests change a migration's state. */
+import { describe, expect, test } from 'vitest';
+
+import type { BindingView, StepAnswer } from '../../activities/contract.ts';
+import type { Phase } from '../../core/phases.ts';
+import { effectOf } from '../../workflows/replica/effect.ts';
+import { replicaInvariants } from '../../workflows/replica/invariants.ts';
+import { mayBeRescued } from '../../workflows/replica/keep-alive.ts';
+import { nextAction } from '../../workflows/replica/next-action.ts';
+import { groupFinding, sightOf } from '../../workflows/replica/node-checks.ts';
+import { forgetRecord, isContested } from '../../workflows/replica/ownership.ts';
+import { cancelReplica, replicaRequests } from '../../workflows/replica/requests.ts';
+import { afterEnd, afterFailure, afterOwn, afterStep } from '../../workflows/replica/results.ts';
+import { afterReversion, continueReverted, isOlder } from '../../workflows/replica/reversion.ts';
+import { afterRollCall } from '../../workflows/replica/second-agent.ts';
+import { watchingSpace } from '../../workflows/replica/space-watch.ts';
+import { ReplicaState } from '../../workflows/replica/state.ts';
+import { replicaStatus } from '../../workflows/replica/status.ts';
+import { untilSpared } from '../../workflows/replica/stop-rules.ts';
+import { noteBeginning, noteEnd } from '../../workflows/replica/timeline.ts';
+import { brokenInvariants } from '../../workflows/shared/invariants.ts';
+import { migration, nowMs, proof, raft, view } from './situations.ts';
+
+const asked = { operationId: '1', by: 'ann', reason: 'a test' };
+const failure = { kind: 'failed', reason: 'it failed', remedy: 'repair it' } as const;
+const lock = { group: 'kv', requestId: '1', requestedMs: nowMs, isGranted: true, reason: null };
+
+/** It owns its replica in this phase, and has not begun if that is null. */
+function at(phase: Phase | null, more: Partial<ReplicaState> = {}, policy = {}): ReplicaState {
+  const state = new ReplicaState({ input: migration(policy), inputDigest: '' }, nowMs);
+  if (phase !== null) afterOwn(state, { view: view(phase), control: null }, nowMs);
+  return Object.assign(state, more);
+}
+
+describe('a step that must be repeated', () => {
+  type Result = Pick<StepAnswer['result'], 'did' | 'outcome' | 'next'>;
+  const held = { did: 'look', outcome: 'held', next: 'stop-again' } as const;
+  const differs = { outcome: 'different', next: 'copy' } as const;
+
+  /** @returns the places of the results after which an operator is asked, and the last reason */
+  function askedAfter(results: readonly Result[]): unknown[] {
+    const state = at('copy');
+    return results.flatMap((result, i) => {
+      const info = { reason: 'why', holders: 'pid 7' };
+      state.problem = null;
+      afterStep(state, { result: { ...result, step: i, info }, view: view(result.next) }, nowMs);
+      const { reason = null } = { ...(state.problem as ReplicaState['problem']) };
+      return reason === null ? [] : `${i + 1}: ${reason}`;
+    });
+  }
+
+  test.for<readonly [Result, string[]]>([
+    [held, [3, 6].map((n) => `${n}: processes still hold files of the replica: pid 7`)],
+    [
+      { ...differs, did: 'validate' },
+      [2, 4, 6].map((n) => `${n}: 2 copies differed from their source: why`),
+    ],
+    [{ ...differs, did: 'rollback-digest' }, []],
+    [{ ...differs, did: 'forward-digest' }, []],
+    [
+      { did: 'swap', outcome: 'stale', next: 'validate' },
+      ['5: the result was "stale" 5 times: why'],
+    ],
+    [{ did: 'swap', outcome: 'lost', next: 'copy' }, ['5: the result was "lost" 5 times: why']],
+  ])('asks an operator at its limit: %j', ([result, reasons]) => {
+    expect(askedAfter(Array.from({ length: 6 }, () => result))).toEqual(reasons);
+  });
+
+  test.for(['look', 'rollback-look'] as const)('counts anew once a %s has passed', (did) => {
+    expect(askedAfter([held, held, { did, outcome: 'done', next: 'copy' }, held])).toEqual([]);
+  });
+});
+
+test.for([
+  [10_000, 'its window had ended'],
+  [10_001, 'the machine’s clock is ahead'],
+] as const)('a cutover that is refused %i ms before its window’s end says why', ([ms, why]) => {
+  const approval = { ...proof, by: 'ann', untilMs: nowMs + ms };
+  const state = at('swap', { approval }, { approval: 'manual' });
+  afterFailure(state, { ...failure, kind: 'too-late' }, { isResumed: false, nowMs });
+  expect(nextAction(state, nowMs)).toHaveProperty(
+    'waiting.reason',
+    `the cutover needs approval of proof d; the last approval came too late: ${why}`,
+  );
+});
+
+test('a comparison that fails in the soak is its problem, and stops nothing', () => {
+  const state = at('soak-validate');
+  afterFailure(state, { ...failure, kind: 'other' }, { isResumed: false, nowMs });
+  expect([state.problem, state.soak.problem]).toEqual([null, expect.stringContaining('it failed')]);
+});
+
+test.for([
+  ['fence', 'quorumshift'],
+  ['copy', undefined],
+] as const)('before 0.6.0, a refused %s was rolled back by %s', ([phase, by]) => {
+  const state = at(phase, { ruleSets: {} });
+  afterFailure(state, { ...failure, kind: 'other' }, { isResumed: false, nowMs });
+  expect(state.rollback?.by).toBe(by);
+});
+
+describe('taking the replica', () => {
+  const complete = { by: 'ann', reason: '' };
+  const reversion = { reason: '', obstacle: null, rollback: null, isAllowed: true };
+
+  test.for([
+    ['soak', {}, complete],
+    ['soak', { reversion }, null],
+    ['copy', {}, null],
+  ] as const)('in %s with %j leaves this of an early finalize: %j', ([phase, more, left]) => {
+    const state = at(null, { complete, ...more });
+    afterOwn(state, { view: view(phase), control: null }, nowMs);
+    expect(state.complete).toEqual(left);
+  });
+
+  test.for([
+    [{}, true],
+    [{ hasLifted: true }, false],
+    [{ ruleSets: {} }, false],
+  ] as const)('with %j takes the machine’s hold back: %s [OPS-16]', ([more, isPaused]) => {
+    const state = at(null, { isRequested: { pause: true, limit: false }, ...more });
+    const holds = [{ kind: 'paused', by: 'ann', reason: '', atMs: 1 }] as const;
+    const control = { paused: true, bytesPerSecond: 7, holds };
+    afterOwn(state, { view: view('copy'), control }, nowMs);
+    expect(state).toMatchObject({ paused: isPaused, bytesPerSecond: 7 });
+  });
+
+  test.for([
+    [view('soak'), {}, expect.stringContaining('adopted')],
+    [null, {}, null],
+    [view('soak'), { ruleSets: {} }, null],
+  ] as const)('that was abandoned there names an adoption only by its record: %$', (row) => {
+    const [found, more, reason] = row;
+    const state = at(null, more);
+    state.machine.ownership = { is: 'read', isContested: false, found };
+    afterEnd(state, 'abandoned');
+    expect([nextAction(state, nowMs), state.reason]).toEqual([
+      { do: 'end', outcome: 'abandoned' },
+      reason,
+    ]);
+  });
+
+  test('stays contested however often its record is forgotten', () => {
+    const { machine } = at('copy');
+    expect(isContested(machine)).toBe(false);
+    forgetRecord(machine);
+    forgetRecord(machine);
+    expect(isContested(machine)).toBe(true);
+  });
+});
+
+describe('a reverted machine [CUT-20]', () => {
+  test.for<readonly [Partial<BindingView> | null, boolean]>([
+    [null, true],
+    [{ lease: 0, step: 9 }, true],
+    [{ step: 3 }, true],
+    [{ migrationId: 'earlier' }, true],
+    [{}, false],
+    [{ migrationId: null, lastEnded: 'm1', step: 5 }, false],
+    [{ lease: 2, step: 0, migrationId: 'later' }, false],
+  ])('is recognized by a record with %j: %s', ([found, isReverted]) => {
+    const state = at('copy');
+    expect(isOlder(state, found && view('copy', found))).toBe(false);
+    forgetRecord(state.machine);
+    expect(isOlder(state, found && view('copy', found))).toBe(isReverted);
+  });
+
+  test('is continued only once its record has been read', () => {
+    const state = at('soak');
+    continueReverted(state, 'ann');
+    expect(state.reversion).toBeUndefined();
+    afterReversion(state, failure);
+    continueReverted(state, 'ann');
+    expect(state.reversion).toMatchObject({ isAllowed: false });
+  });
+
+  test('may be rolled back, even in a phase that has no rollback', () => {
+    const state = at('finalize');
+    const rollBack = () => replicaRequests.rollback.check?.(state, asked);
+    expect(rollBack).toThrow('neither finalized');
+    afterReversion(state, failure);
+    expect(rollBack).not.toThrow();
+  });
+});
+
+describe('a request', () => {
+  const refused = { problem: failure, rollback: asked };
+
+  test('to roll back may be repeated after a refusal, and be cancelled once', () => {
+    const state = at('soak', refused);
+    expect(() => replicaRequests.rollback.check?.(state, asked)).not.toThrow();
+    replicaRequests.cancelRollback.check?.(state, asked);
+    state.forward = asked;
+    expect(() => replicaRequests.cancelRollback.check?.(state, asked)).toThrow('rolling back');
+  });
+
+  test.for([
+    [{}, null],
+    [{ ruleSets: {} }, asked],
+  ] as const)('to finalize replaces a refused rollback, since 0.6.0: %j', ([more, rollback]) => {
+    const state = at('soak', { ...refused, ...more });
+    replicaRequests.complete.apply(state, asked);
+    expect(state).toMatchObject({ rollback, problem: null, complete: { by: 'ann' } });
+  });
+
+  test('to approve needs the present proof, and is the rollout’s for a member', () => {
+    const approve = (state: ReplicaState, given = proof) =>
+      replicaRequests.approveCutover.check?.(state, { ...asked, ...given });
+    expect(() => approve(at(null))).toThrow('none yet');
+    expect(() => approve(at('swap'), { ...proof, generation: 2 })).toThrow('d (generation 3)');
+    const member = at('swap');
+    member.rollout.coordinator = 'cluster/kv';
+    expect(() => approve(member)).toThrow('cluster/kv');
+  });
+
+  test('to accept a loss names those that are offered', () => {
+    const state = at('start', { problem: failure, choices: ['source-lost', 'target-lost'] });
+    expect(() =>
+      replicaRequests.accept.check?.(state, { ...asked, loss: 'source-behind' }),
+    ).toThrow('it offers source-lost and target-lost');
+  });
+
+  test.for([
+    [null, { do: 'end', outcome: 'abandoned' }, null],
+    ['copy', { do: 'find-groups' }, 'rollback'],
+    ['soak', { do: 'wait', waiting: { kind: 'cancelled' } }, null],
+  ] as const)('to cancel the workflow in %s leads to %j', ([phase, action, requested]) => {
+    const state = at(phase, { complete: asked });
+    cancelReplica(state);
+    expect(nextAction(state, nowMs)).toMatchObject(action);
+    expect(replicaStatus(state).requested).toBe(requested);
+  });
+});
+
+describe('the check of the group [AVAIL-2]', () => {
+  const verdict = { refusals: [], isAbsent: false, warning: null };
+
+  test.for([
+    [{}, 'passed', 'the others are a majority'],
+    [{ isAbsent: true }, 'passed', 'it does not vote now'],
+    [{ warning: 'one voter' }, 'warning', 'one voter'],
+  ] as const)('with %j is %s', ([more, status, measured]) => {
+    const remedy = status === 'passed' ? '' : expect.stringContaining('bear the stop');
+    expect(groupFinding({ ...verdict, ...more })).toMatchObject({ status, measured, remedy });
+  });
+
+  test('takes an earlier agent’s answer of the node for an adapter', () => {
+    const hasAdapter = (answer: object) =>
+      sightOf(answer as Parameters<typeof sightOf>[0]).hasAdapter;
+    expect([raft('n1'), null].map((one) => hasAdapter({ raft: one }))).toEqual([true, false]);
+  });
+
+  test('is left to a rollout that has adopted the migration, or to a recovery', () => {
+    const next = (state: ReplicaState, isRollback: boolean) => {
+      state.locks.groups = [];
+      return untilSpared(state, { nowMs, isRollback })?.do;
+    };
+    const adopted = at('stop');
+    expect(next(adopted, false)).toBe('check-stop');
+    adopted.rollout.coordinator = 'cluster/kv';
+    expect([next(adopted, false), next(adopted, true)]).toEqual([undefined, 'check-stop']);
+    expect(next(at('soak', { node: { isVouchedFor: true } }), true)).toBeUndefined();
+  });
+
+  test.for([
+    [{}, { do: 'probe' }],
+    [{ probedMs: nowMs }, { do: 'wait' }],
+    [{ failures: 1 }, { do: 'request-lock', isForAbsent: true }],
+  ])(
+    'of a node without an adapter, after the probes %j, leads to %j',
+    ([soak = {}, action = {}]) => {
+      const node = { hasAdapter: false, verdict: { ...verdict, isAbsent: true, atMs: nowMs } };
+      const state = at('soak', { node });
+      Object.assign(state.soak, soak);
+      Object.assign(state.locks, {
+        groups: ['kv'],
+        held: [{ ...lock, isGranted: false, reason: 'n2' }],
+      });
+      expect(untilSpared(state, { nowMs, isRollback: true })).toMatchObject(action);
+    },
+  );
+});
+
+test('a low disk is watched while the node is on its target and the machine answers', () => {
+  const wait = { do: 'wait', waiting: failure } as const;
+  const isWatched = (phase: Phase, change: (state: ReplicaState) => unknown = () => {}) => {
+    const shown = { space: { low: null, checkedMs: 0 }, waiting: { ...failure, sinceMs: 0 } };
+    const state = at(phase, shown);
+    change(state);
+    return watchingSpace(state, wait, nowMs).do === 'watch-space';
+  };
+  expect([isWatched('soak'), isWatched('rollback-stop')]).toEqual([true, true]);
+  expect([
+    isWatched('rollback-fence'),
+    isWatched('soak', ({ machine }) => (machine.away = { what: 'agent', retryAtMs: null })),
+    isWatched('soak', (state) => (state.waiting = null)),
+  ]).toEqual([false, false, false]);
+});
+
+test('an agent that names no computer is followed, and its record is read again', () => {
+  const state = at(null);
+  Object.assign(state.machine, { computer: 'first boot', isChecked: true });
+  afterRollCall(state, [{ agentId: 'a' }], nowMs);
+  expect([state.machine.computer, state.machine.isChecked]).toEqual([undefined, false]);
+});
+
+test('a single migration is rescued only if its policy says so [AVAIL-6]', () => {
+  const states = [at('copy'), at('copy', {}, { rescueAfterSeconds: 60 })];
+  expect(states.map(mayBeRescued)).toEqual([false, true]);
+});
+
+test('a status lists each step that has ended, and only a stopped node’s downtime', () => {
+  const state = at('soak');
+  for (const [i, phase] of (['stop', 'start', 'start', 'probe'] as const).entries()) {
+    noteBeginning(state, phase, nowMs + i);
+    noteEnd(state, { phase, outcome: 'done' }, nowMs + i + 1);
+  }
+  expect(replicaStatus(state).timeline).toHaveLength(5);
+  expect(effectOf(state).effect).toEqual({ downtimeMs: 4 });
+  state.view = view('soak', { mode: 'live' });
+  expect(effectOf(state).effect).toBeUndefined();
+});
+
+test('a status shows a slow mirror, and offers a resume while two agents answer', () => {
+  const state = at('soak');
+  state.soak.writes = { check: 'writes', ok: true, measured: 'slow', limit: '', remedy: '' };
+  expect(replicaStatus(state).actions).not.toContain('resume');
+  state.machine.doubt = { waiting: failure, atMs: 0, afterMs: 0, clones: [] };
+  const { findings, actions } = replicaStatus(state);
+  expect([findings, actions.includes('resume')]).toEqual([[state.soak.writes], true]);
+});
+
+test.for<readonly [string, (state: ReplicaState) => unknown]>([
+  ['runs, and has its record', (state) => (state.view = null)],
+  ['runs, and has its record', (state) => (state.stage = 'preflight')],
+  ['is not owned', (state) => Object.assign(state, { reversion: {} })],
+  [
+    'no soak begins',
+    (state) => Object.assign(state, { stage: 'preflight', soak: { startedMs: 1 } }),
+  ],
+  ['each group once', (state) => (state.locks.held = [lock, lock])],
+])('the invariant "%s" can fail', ([text, change]) => {
+  const state = at('copy');
+  expect(brokenInvariants(replicaInvariants, state)).toEqual([]);
+  change(state);
+  expect(brokenInvariants(replicaInvariants, state)).toContainEqual(expect.stringContaining(text));
+});
