@@ -28,10 +28,9 @@ export function replacementCheckMs(state: ClusterState): number {
   return membersAt(state, 'soaking').length === 0 ? Infinity : patienceMsOf(state) / checks;
 }
 
-/** Runs after each search for departed members. */
+/** Runs after each search for departed members, if {@link replacementCheckMs} is finite. */
 export async function skipReplaced(state: ClusterState, log: LineLog): Promise<void> {
   const patienceMs = patienceMsOf(state);
-  if (patienceMs === Infinity) return;
   const replaced = await findReplaced(state);
   const nowMs = Date.now();
   const names = replaced.map(({ spec }) => spec.member);

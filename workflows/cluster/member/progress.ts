@@ -191,7 +191,7 @@ export function rollBackMember(member: Own, back: Rollback, position: number | n
   if (member.turn.is !== 'cancelled') return;
   // It serves again, so the group is checked before it rolls back.
   noteTurn(member, 'forward');
-  if (!isBack && report !== null && isOpen(member)) {
+  if (report !== null && isOpen(member)) {
     member.stage = isSoaking(report) ? 'soaking' : 'moving';
     if (isSoaking(report)) member.movedAs ??= position;
   }
