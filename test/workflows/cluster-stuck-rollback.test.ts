@@ -1,0 +1,170 @@
+/** A rollback that meets a failed member says what it waits for, and leaves each in a true stage. */
+import { describe, expect, test } from 'vitest';
+
+import { cancelRollback, noteResume, retry } from '../../workflows/cluster/member/progress.ts';
+import { nextAction } from '../../workflows/cluster/next-action.ts';
+import { rollBack } from '../../workflows/cluster/rollbacks.ts';
+import { retriedByResume, type ClusterState } from '../../workflows/cluster/state.ts';
+import type { MemberReport } from '../../workflows/messages.ts';
+import { asked, change, reports, soaks, waiting, waits } from './cluster-rows.ts';
+import { memberOf, stagesOf, wait, withoutRules } from './cluster-states.ts';
+import { cluster, edit, nowMs } from './situations.ts';
+
+type Reports = readonly Partial<MemberReport>[];
+
+const fails = { waiting: waiting('failed') };
+const runFails = { phase: null, failed: true };
+const adopted = { phase: 'ended', outcome: 'abandoned', reason: 'by hand' } as const;
+const out = { ...asked, next: 'out' } as const;
+const repair = 'fix it, then resume';
+
+function ordered(state: ClusterState, name: string, agoMs: number): void {
+  edit(memberOf(state, name)).back = { ...out, sentMs: nowMs - agoMs };
+}
+
+describe('n2 is to roll back while n3 is down [ROLL-6]', () => {
+  const besideN3 = (sent: Reports): ClusterState =>
+    cluster({}, (state) => {
+      reports(state, 'n2', soaks);
+      for (const one of sent) reports(state, 'n3', one);
+      change(state, 'n3', { raft: null, problem: 'no answer' });
+      rollBack(state, 'n2', asked);
+    });
+  const afterN3 = (why: string, untilMs = nowMs + 2_000) =>
+    wait('failed', `n2 rolls back after n3, which has failed: ${why}`, repair, untilMs);
+  const forHealth = expect.objectContaining(waits('health', 'n3: no answer'));
+
+  test.each<[string, Reports, unknown]>([
+    ['has failed in its copy', [fails], afterN3('why')],
+    ['was abandoned there', [{ outcome: 'abandoned' }], afterN3('its migration is abandoned')],
+    ['has lost its run after a step', [{}, runFails], afterN3('its migration failed')],
+    ['has lost its run before any step', [runFails], forHealth],
+    ['runs again, and has not read its record', [{}, { ...fails, phase: null }], forHealth],
+    ['has failed in its soak', [{ ...fails, phase: 'soak' }], forHealth],
+    ['rolls back by itself', [{ rollingBack: true }], forHealth],
+  ])('the wait asks for a repair only if n3 cannot return: it %s', (_how, sent, expected) => {
+    expect(nextAction(besideN3(sent), nowMs)).toEqual(expected);
+  });
+
+  test('a wait for the lock names the failed holder', () => {
+    const state = besideN3([fails]);
+    ordered(state, 'n2', 0);
+    reports(state, 'n2', { phase: 'soak', waiting: { ...fails.waiting, kind: 'lease' } });
+    expect(nextAction(state, nowMs)).toEqual(afterN3('why', Infinity));
+  });
+
+  test('before 0.3.0, the wait was for health', () => {
+    const state = besideN3([fails]);
+    withoutRules(state, '0.3.0');
+    expect(nextAction(state, nowMs)).toEqual(forHealth);
+  });
+
+  test('a resume restarts the lost run of n3, but no run that is in nobody’s way', () => {
+    const retried = (sent: Reports) =>
+      retriedByResume(besideN3(sent)).map((one) => one.spec.member);
+    expect([retried([{}, runFails]), retried([runFails])]).toEqual([['n3'], []]);
+  });
+});
+
+describe('a member that was ordered to roll back', () => {
+  const stuck = wait('failed', 'n2 cannot roll back: why', repair);
+  const goes = (untilMs = Infinity) =>
+    wait('member', 'n2 is rolling back', 'see the member’s own status', untilMs);
+
+  test.each([
+    ['has 15 s to begin', false, 14_999, true, goes(nowMs + 1)],
+    ['is stuck if it has not begun by then', false, 15_000, true, stuck],
+    ['is not stuck if it has begun', true, 15_000, true, goes()],
+    ['was stuck at once before 0.2.0', false, 0, false, stuck],
+    ['was not stuck before 0.2.0 if it had begun', true, 0, false, goes()],
+  ])('after a failure %s', (_what, rollingBack, agoMs, hasRule, expected) => {
+    const state = cluster();
+    noteResume(reports(state, 'n2', { ...fails, rollingBack }));
+    ordered(state, 'n2', agoMs);
+    if (!hasRule) withoutRules(state, '0.2.0');
+    expect(nextAction(state, nowMs)).toEqual(expected);
+  });
+
+  test('gets an order that had no effect again, even out of its turn', () => {
+    const state = cluster();
+    for (const name of ['n2', 'n3']) reports(state, name, soaks);
+    ordered(state, 'n3', 0);
+    ordered(state, 'n2', 15_000);
+    expect(nextAction(state, nowMs)).toEqual({ do: 'roll-back', member: 'n2', back: out });
+  });
+
+  test('is skipped, and has not failed, if an operator ends its migration by hand', () => {
+    const state = cluster({}, (one) => reports(one, 'n2', soaks));
+    ordered(state, 'n2', 0);
+    const { stage, reason, movedAs } = reports(state, 'n2', adopted);
+    expect([stage, reason, movedAs]).toEqual(['skipped', 'by hand', null]);
+  });
+});
+
+describe('the decision to roll back [CUT-5]', () => {
+  test.each<[string, Reports, string, number | null]>([
+    ['soaks', [soaks], 'soaking', 1],
+    ['is starting', [{ phase: 'start' }], 'moving', null],
+    ['has lost its run', [{}, runFails], 'failed', null],
+    ['has not reported to this run', [], 'failed', null],
+    [
+      'has rolled back after all',
+      [{ phase: 'ended', outcome: 'rolled-back' }],
+      'rolled-back',
+      null,
+    ],
+  ])('is repeated after a cancel, for a member that %s', (_how, sent, stage, movedAs) => {
+    const state = cluster();
+    const member = Object.assign(memberOf(state, 'n2'), { migrationId: 'r-s1' });
+    cancelRollback(member);
+    for (const one of sent) reports(state, 'n2', one);
+    rollBack(state, 'n2', asked);
+    expect(member).toMatchObject({ stage, movedAs, turn: { is: 'forward' }, back: out });
+  });
+
+  test('has nothing to undo in a member that never began, whose retry is its first attempt', () => {
+    const state = cluster({}, (one) => rollBack(one, 'n2', asked));
+    expect(stagesOf(state)).toBe('pending rolled-back pending');
+    retry(memberOf(state, 'n2'));
+    expect(memberOf(state, 'n2')).toMatchObject({ stage: 'pending', attempt: 1, back: null });
+  });
+
+  test('leaves a member alone that was repaired by hand', () => {
+    const state = cluster({}, (one) => reports(one, 'n2', adopted));
+    expect(stagesOf(state)).toBe('pending failed pending');
+    rollBack(state, null, asked);
+    expect(stagesOf(state)).toBe('skipped skipped skipped');
+    expect(nextAction(state, nowMs)).toEqual({ do: 'end', outcome: 'rolled-back' });
+  });
+
+  test('still concerns all members after one was named', () => {
+    const state = cluster({}, (one) => reports(one, 'n2', soaks));
+    const later = { by: 'ada', reason: 'n2 first' };
+    rollBack(state, null, asked);
+    rollBack(state, 'n2', later);
+    expect(state.stages.direction).toEqual({ is: 'all-back', decision: later });
+  });
+
+  test.each<[string, (state: ClusterState) => void, object]>([
+    ['the member, if that began by itself', () => {}, { by: 'quorumshift', reason: 'its own' }],
+    ['the requester, if the rollout ordered it', (state) => ordered(state, 'n2', 0), asked],
+    ['the requester before 0.6.0', (state) => withoutRules(state, '0.6.0'), asked],
+  ])('attributes a running rollback to %s', (_whom, more, decision) => {
+    const state = cluster({}, (one) =>
+      reports(one, 'n2', { rollingBack: true, reason: 'its own' }),
+    );
+    more(state);
+    rollBack(state, 'n2', asked);
+    expect(memberOf(state, 'n2').back).toEqual({ ...out, ...decision, sentMs: null, pauses: 0 });
+  });
+
+  test.each([
+    [true, 'rolled-back'],
+    [false, 'pending'],
+  ])('withdraws an earlier retry since 0.4.0 (%s)', (hasRule, stage) => {
+    const state = cluster({}, (one) => retry(reports(one, 'n2', { rollingBack: true })));
+    if (!hasRule) withoutRules(state, '0.4.0');
+    rollBack(state, 'n2', asked);
+    expect(reports(state, 'n2', { phase: 'ended', outcome: 'rolled-back' }).stage).toBe(stage);
+  });
+});

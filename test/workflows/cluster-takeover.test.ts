@@ -1,0 +1,167 @@
+/** Which decisions a rollout takes over from an interrupted workflow, or an earlier release. */
+import { describe, expect, test } from 'vitest';
+
+import type { Recalled } from '../../activities/contract.ts';
+import type { KeptCluster } from '../../schemas/kept-run.ts';
+import { presentClusterState } from '../../workflows/cluster/earlier-state.ts';
+import { nextAction } from '../../workflows/cluster/next-action.ts';
+import { rollBack } from '../../workflows/cluster/rollbacks.ts';
+import { ClusterState, rolloutOf } from '../../workflows/cluster/state.ts';
+import { continueDecisions, storedCluster, takeOver } from '../../workflows/cluster/stored-run.ts';
+import { asked, reports, soaks, waiting } from './cluster-rows.ts';
+import {
+  finding,
+  fleetId,
+  inFleet,
+  memberOf,
+  operation,
+  specOf,
+  stagesOf,
+  type Setup,
+} from './cluster-states.ts';
+import { cluster, edit, nowMs } from './situations.ts';
+
+const input = rolloutOf(cluster());
+const pinned = { kind: 'snapshot', snapshot: 'digest', cluster: 'kv' } as const;
+const nothing: Recalled = { past: null, kept: null, version: 1, difference: null, fleet: null };
+
+function kept(more: Partial<KeptCluster>): Recalled {
+  const run = storedCluster(cluster())?.run;
+  return { ...nothing, kept: run ? { ...run, ...more } : null };
+}
+
+function byFleet(state: ClusterState): void {
+  finding(state);
+  inFleet(state);
+  edit(state.request).rollout = pinned;
+}
+
+function byResume(state: ClusterState): void {
+  finding(state);
+  edit(state.request).resume = operation;
+}
+
+describe('a new workflow [OPS-16]', () => {
+  test('ignores another input that is stored under the id of its fleet [OPS-17]', () => {
+    const state = cluster({}, byFleet);
+    takeOver(state, { ...kept({ rollback: asked }), difference: 'the policy differs' });
+    expect(state.stages.direction).toEqual({ is: 'forward' });
+    expect(nextAction(state, nowMs)).toEqual({ do: 'go-on' });
+  });
+
+  test.each([
+    [true, 5_000],
+    [false, null],
+  ])('of a fleet keeps only an operator’s throttle (%s)', (isThrottledAlone, limit) => {
+    const state = cluster({}, byFleet);
+    takeOver(state, kept({ bytesPerSecond: 5_000, isThrottledAlone }));
+    expect(state.controls).toMatchObject({ bytesPerSecond: limit, isThrottledAlone });
+  });
+
+  test.each([
+    [false, fleetId],
+    [true, null],
+  ])('records a lifted pause of its fleet, unless it starts paused (%s)', (paused, liftedBy) => {
+    const state = cluster({}, byFleet);
+    edit(state.controls).paused = paused;
+    const past = { hold: { kind: 'paused', by: fleetId, reason: '' }, endedMs: null };
+    expect(takeOver(state, { ...nothing, past: past as Recalled['past'] })).toBe(liftedBy);
+    expect(state.controls.paused).toBe(paused);
+  });
+
+  const grown = { ...input, members: [...input.members, specOf('n4')] };
+
+  test.each<[string, KeptCluster['input'], Setup, number]>([
+    ['takes the stored members', grown, () => {}, 4],
+    [
+      'keeps its members if the stored policy differs',
+      { ...grown, policy: { ...grown.policy, soakSeconds: 1 } },
+      () => {},
+      3,
+    ],
+    [
+      'prefers its own amendment to the stored members',
+      grown,
+      (state) => (edit(state.controls).amendment = input.members),
+      3,
+    ],
+  ])('of a resume %s', (_what, stored, more, count) => {
+    const state = cluster({}, byResume);
+    more(state);
+    takeOver(state, kept({ input: stored }));
+    expect([state.members.length, state.fleet.isAmended]).toEqual([count, false]);
+  });
+
+  test('repeats the skips, except of a member that is in progress or was removed [ROLL-9]', () => {
+    const state = cluster({}, (one) => reports(one, 'n2'));
+    const skips = ['n9', 'n1', 'n2'].map((member) => ({ member, givenUp: null }));
+    takeOver(state, kept({ skipped: [...skips, { member: 'n3', givenUp: asked }] }));
+    expect(stagesOf(state)).toBe('skipped moving pending');
+    expect(memberOf(state, 'n3').removal.givenUpAsGone).toEqual(asked);
+    expect(nextAction(state, nowMs)).toEqual({ do: 'drop', member: 'n3' });
+  });
+
+  test.each([
+    ['r-s1', expect.objectContaining({ ...asked, next: 'out' })],
+    ['r-s2', null],
+  ])('repeats a rollback of %s only for that migration', (migrationId, back) => {
+    const state = cluster({}, (one) => reports(one, 'n2', soaks));
+    takeOver(state, kept({ rollbacks: [{ ...asked, member: 'n2', migrationId, next: 'out' }] }));
+    expect(memberOf(state, 'n2').back).toEqual(back);
+  });
+
+  test('lifts a pause that has ended from its members, but retries no failure [ROLL-6]', () => {
+    const state = cluster({}, (one) => reports(one, 'n2', { waiting: waiting('failed') }));
+    reports(state, 'n3', soaks);
+    edit(state).storing = { stage: 'read', version: 1, wasHeld: true };
+    continueDecisions(state);
+    const order = { order: 'resume', by: 'test', liftsOnlyOwn: true };
+    expect(state.orders).toEqual([{ to: 'n3', order }]);
+  });
+
+  test('stores nothing before it has read its configuration', () => {
+    const state = new ClusterState({ rollout: pinned, coordinator: fleetId }, nowMs);
+    expect(storedCluster(state)).toBeUndefined();
+  });
+
+  test('stores no rollback of a member that has no migration', () => {
+    const state = cluster({}, (one) => reports(one, 'n2', soaks));
+    for (const name of ['n2', 'n3']) rollBack(state, name, asked);
+    expect(storedCluster(state)?.run?.rollbacks).toEqual([
+      { ...asked, member: 'n2', migrationId: 'r-s1', next: 'out' },
+    ]);
+  });
+});
+
+describe('the state of a release before 0.12.0', () => {
+  const { request } = cluster();
+  const first = { version: 1, request, startedMs: nowMs, rollout: input, fleet: {}, members: [] };
+  const usual = { found: 'yes', away: [], rollback: null, isChecked: false, problem: null };
+  const reason = { kind: 'health', reason: 'why', remedy: 'what' };
+
+  test.each<[object, object]>([
+    [
+      { rollback: asked, found: 'asked', rollbackPauses: 2 },
+      {
+        lifecycle: { is: 'finding', hasAsked: true, away: [] },
+        direction: { is: 'back-once-found', decision: asked, pauses: 2 },
+      },
+    ],
+    [{ rollback: asked }, { direction: { is: 'member-back', decision: asked } }],
+    [
+      { problem: { waiting: reason, untilMs: null } },
+      { preflight: { is: 'failed', waiting: reason } },
+    ],
+    [
+      { problem: { waiting: reason, untilMs: 7, next: 'a command' } },
+      { preflight: { is: 'waiting', waiting: reason, untilMs: 7, next: 'a command' } },
+    ],
+  ])('keeps %j', (fields, stages) => {
+    expect(presentClusterState({ ...first, ...usual, ...fields } as never).stages).toEqual({
+      lifecycle: { is: 'migrating' },
+      direction: { is: 'forward' },
+      preflight: { is: 'due' },
+      ...stages,
+    });
+  });
+});
