@@ -1,0 +1,308 @@
+/** Which requests a rollout refuses or ignores, and what the others leave alone. */
+import { describe, expect, test } from 'vitest';
+
+import type { ClusterState } from '../../../workflows/cluster/state.ts';
+import type { Setup } from '../../workflows/cluster-states.ts';
+import { openRollout } from './open-rollout.ts';
+
+const { clusterActions } = await import('../../../workflows/cluster/actions.ts');
+const { amend } = await import('../../../workflows/cluster/amendment.ts');
+const { HoldCheck, takeKeptHold } = await import('../../../workflows/cluster/kept-holds.ts');
+const { cancelCluster, clusterRequests, takeOrder } =
+  await import('../../../workflows/cluster/requests.ts');
+const { rollBack } = await import('../../../workflows/cluster/rollbacks.ts');
+const states = await import('../../../workflows/cluster/state.ts');
+const { asked, reports, soaks, waiting } = await import('../../workflows/cluster-rows.ts');
+const {
+  allSoak,
+  finalized,
+  fleetId,
+  inFleet,
+  memberOf,
+  operation,
+  refusal,
+  shows,
+  specOf,
+  stagesOf,
+  withoutRules,
+} = await import('../../workflows/cluster-states.ts');
+const { cluster, edit, nowMs } = await import('../../workflows/situations.ts');
+
+const fails = { waiting: waiting('failed') };
+const pinned = { kind: 'snapshot', snapshot: 'digest', cluster: 'kv' } as const;
+
+/** n1 is finalized, n2 moves, and n3 is pending. */
+function inProgress(policy: object = {}): ClusterState {
+  return cluster(policy, (state) => [reports(state, 'n1', finalized), reports(state, 'n2')]);
+}
+
+describe('a refusal names its cause', () => {
+  const { skip, rollback, amend: amendment } = clusterRequests;
+  const back = { member: null, reason: '' };
+
+  test('for a skip of a finalized member, even if that has left', () => {
+    expect(() => skip.check?.(inProgress(), { member: 'n1', departed: true })).toThrow(
+      'Cannot skip n1 in cluster kv: the member must not be finalized, but n1 is finalized',
+    );
+  });
+
+  test('for a rollback with nothing to undo, unless the rollout is to end then', () => {
+    expect(() => rollback.check?.(cluster(), back)).toThrow(
+      'Cannot roll back cluster kv: a member must have started and not be finalized, but none is',
+    );
+    expect(() => rollback.check?.(cluster(), { ...back, endsIfNone: true })).not.toThrow();
+  });
+
+  test('for a repeated rollback, unless it brings a signed order [OPS-9]', () => {
+    const state = inProgress();
+    rollBack(state, 'n2', asked);
+    const again = { ...back, member: 'n2' };
+    expect(() => rollback.check?.(state, again)).toThrow('Cannot roll back n2 of cluster kv');
+    expect(() => rollback.check?.(state, { ...again, signed: {} })).not.toThrow();
+  });
+
+  test('for the removal of a member in progress, but not of a finalized one', () => {
+    expect(() => amendment.check?.(inProgress(), { members: [specOf('n3')] })).toThrow(
+      'Cannot remove n2 from cluster kv: its migration must be finalized or rolled back, but it is moving',
+    );
+    expect(() => amendment.check?.(inProgress(), { members: [specOf('n2')] })).not.toThrow();
+  });
+});
+
+test('a member that joins needs no approval if the policy has none', () => {
+  const state = inProgress();
+  amend(state, ['n2', 'n4'].map(specOf));
+  expect([stagesOf(state), state.controls.approvedBy]).toEqual(['moving pending', 'test']);
+});
+
+describe('a skip', () => {
+  test.each([
+    { member: 'n2' },
+    { member: 'n9' },
+    { member: 'n9', departed: true },
+    { member: 'n1', departed: true },
+  ])('that is outdated once its line is stored changes nothing: %j', (given) => {
+    const state = inProgress();
+    clusterRequests.skip.apply(state, { ...operation, ...given });
+    expect(state).toEqual(inProgress());
+  });
+
+  test('releases a member that another migration has, and a pause does not reach that', () => {
+    const state = cluster({}, (one) => reports(one, 'n2', { migrationId: 'by-hand' }));
+    clusterRequests.pause.apply(state, operation);
+    clusterRequests.skip.apply(state, { ...operation, member: 'n2' });
+    expect([stagesOf(state), state.orders]).toEqual(['pending skipped pending', []]);
+  });
+
+  test.each([true, false])('ends a refused finalize since 0.10.0 (%s)', (has) => {
+    const state = cluster({}, (one) => (edit(one.finalizing).refusal = refusal));
+    if (!has) withoutRules(state, '0.10.0');
+    clusterRequests.skip.apply(state, { ...operation, member: 'n2' });
+    expect(state.finalizing.refusal).toEqual(has ? undefined : refusal);
+  });
+});
+
+describe('a resume', () => {
+  test.each([
+    [{ lift: [] }, 'failed'],
+    [{}, 'moving'],
+  ])('with %j leaves a failed member that an operator has paused %s [OPS-16]', (form, stage) => {
+    const state = cluster({}, (one) => reports(one, 'n2', fails));
+    const holds = [{ kind: 'paused', by: 'ada', reason: '' }] as const;
+    edit(memberOf(state, 'n2').details).account = { subject: 'replica/kv/n2', holds };
+    clusterRequests.resume.apply(state, { ...operation, ...form });
+    expect(memberOf(state, 'n2').stage).toBe(stage);
+  });
+
+  test.each([
+    ['soak', null],
+    ['finalize', { by: 'ada', sentMs: 1 }],
+  ] as const)('withdraws a signed finalize only if that has not begun: %s', (phase, final) => {
+    const state = cluster({}, (one) => (edit(one).signed = {}));
+    edit(reports(state, 'n2', { ...fails, phase }).ordered).final = { by: 'ada', sentMs: 1 };
+    clusterRequests.resume.apply(state, operation);
+    expect(memberOf(state, 'n2').ordered.final).toEqual(final);
+  });
+
+  test.each([true, false])('ends the shown failure since 0.2.0 (%s)', (has) => {
+    const state = cluster({}, (one) => shows(one, 'failed'));
+    if (!has) withoutRules(state, '0.2.0');
+    clusterRequests.resume.apply(state, operation);
+    expect(state.waiting?.kind).toBe(has ? undefined : 'failed');
+  });
+
+  test.each([
+    ['has lost its run', { failed: true }, 'moving'],
+    ['is finalized', finalized, 'finalized'],
+    ['has failed, and still runs', fails, 'failed'],
+    ['has rolled back', { phase: 'ended', outcome: 'rolled-back' }, 'failed'],
+  ] as const)('of one member that %s restarts only a lost run', (_how, sent, stage) => {
+    const state = cluster({}, (one) => reports(one, 'n2', sent));
+    clusterRequests.continuePart.apply(state, { ...operation, part: 'n2' });
+    expect(memberOf(state, 'n2').stage).toBe(stage);
+  });
+});
+
+describe('a cluster of a fleet', () => {
+  const amended: Setup = (state) => {
+    inFleet(state);
+    edit(state.fleet).isAmended = true;
+  };
+
+  test.each([
+    ['ada', true, 'ada'],
+    [fleetId, true, null],
+    [fleetId, false, fleetId],
+  ])('that was amended takes a queued approval by %s (since 0.12.0: %s)', (by, has, approved) => {
+    const state = cluster({ approval: 'per-wave' }, amended);
+    if (has) edit(state).storing = { stage: 'stored', version: 1 };
+    clusterRequests.approve.apply(state, { ...operation, by });
+    expect(state.controls.approvedBy).toBe(approved);
+  });
+
+  test.each([
+    [{ order: 'approve' }, ''],
+    [{ order: 'pause', rolloutId: 'another' }, ''],
+    [{ order: 'pause', rolloutId: 'r' }, 'pause'],
+    [{ order: 'abandon', reason: '', ifUnread: true }, ''],
+    [{ order: 'abandon', reason: '' }, 'abandon'],
+  ] as const)('that was amended answers %j with the line "%s"', async (order, line) => {
+    const rollout = openRollout();
+    const state = cluster({}, amended);
+    await rollout.does(state, ({ log }) => takeOrder(state, log, { ...operation, ...order }));
+    expect(rollout.audited).toBe(line);
+  });
+
+  const hold = { kind: 'paused', by: fleetId, reason: '', atMs: 1, operationId: 'kept' } as const;
+
+  test.each([
+    [fleetId, false],
+    ['ada', true],
+  ])('whose resume is being stored takes a kept pause by %s: %s [OPS-20]', async (by, paused) => {
+    const rollout = openRollout();
+    const state = cluster({}, inFleet);
+    await rollout.does(state, ({ log }) => {
+      takeOrder(state, log, { ...operation, order: 'resume' });
+      takeKeptHold(state, log, { ...hold, by });
+    });
+    expect(state.controls.paused).toBe(paused);
+  });
+
+  test('asks again for kept pauses if a resume has overtaken the answer [OPS-20]', async () => {
+    const rollout = openRollout();
+    const state = cluster({}, inFleet);
+    rollout.answers['recallRun'] = () => {
+      clusterRequests.resume.apply(state, operation);
+      return { keptHolds: [hold] };
+    };
+    const begin = { do: 'begin', member: 'n2' } as const;
+    const check = await rollout.does(state, ({ log }) => new HoldCheck(state, log));
+    await rollout.inside(() => check.delays(begin));
+    expect(state.controls.paused).toBe(false);
+    expect(await rollout.inside(() => check.delays(begin))).toBe(true);
+  });
+});
+
+describe('a rollout that has not read its configuration', () => {
+  test.each([fleetId, null])('can only be abandoned, and tells %s or notifies', async (fleet) => {
+    const rollout = openRollout();
+    rollout.answers['readClusterRollout'] = () => new Promise(() => {});
+    await rollout.start({ rollout: { ...pinned, rolloutId: 'r' }, coordinator: fleet });
+    await expect(rollout.send('pause')).rejects.toThrow(
+      'Cannot pause cluster kv: it must have started, but it is still loading its configuration',
+    );
+    expect(rollout.reports).toEqual([]);
+    await rollout.send('abandon');
+    const result = { outcome: 'abandoned', reason: 'a test', members: {} };
+    expect(rollout.run.closing).toEqual({ as: 'completed', result });
+    expect(rollout.reports.at(-1)?.['outcome']).toBe(fleet ? 'abandoned' : undefined);
+    expect(rollout.notified).toEqual(fleet ? [] : ['the rollout r has ended: abandoned (a test)']);
+  });
+
+  test.each([
+    [null, 'r', 'start'],
+    [asked, undefined, ''],
+  ])('takes its id from there, unless an abandon came with it: %j', async (abandon, id, lines) => {
+    const rollout = openRollout();
+    const state = new states.ClusterState({ rollout: pinned, coordinator: fleetId }, nowMs);
+    rollout.answers['readClusterRollout'] = async () => {
+      await rollout.world.sleep(15_000);
+      edit(state.controls).abandon = abandon;
+      return cluster().rollout;
+    };
+    await rollout.does(state, async (run) => clusterActions['read-rollout'](run, {}));
+    expect([state.rollout?.rolloutId, rollout.audited]).toEqual([id, lines]);
+  });
+});
+
+test('the standing names no wait while the rollout checks its group again', async () => {
+  const rollout = openRollout();
+  const state = cluster({}, (one) => [shows(one, 'health'), (edit(one.checks).group = null)]);
+  rollout.silent.add('n3');
+  await rollout.start(state);
+  const waitsFor = () => [rollout.status.waiting?.kind, rollout.run.query('clusterStanding')];
+  expect(waitsFor()).toMatchObject(['health', { waitsFor: null }]);
+  await rollout.pass(10_000);
+  expect(waitsFor()).toMatchObject(['health', { waitsFor: 'health' }]);
+});
+
+describe('the end of a rollout', () => {
+  test('follows the cancellation of its workflow, which changes no member', async () => {
+    const rollout = openRollout();
+    await rollout.start(cluster({}, allSoak));
+    expect(rollout.run.query('clusterStanding')).toMatchObject({ waitsFor: 'finalize' });
+    rollout.run.cancel();
+    await rollout.pass(5_000);
+    const result = { outcome: 'abandoned', reason: 'workflow cancelled' };
+    expect(rollout.run.closing).toMatchObject({ result });
+    expect([rollout.audited, rollout.orders]).toEqual(['start abandon end', []]);
+  });
+
+  test.each<[string, Setup]>([
+    ['abandoned', (state) => (edit(state.controls).abandon = asked)],
+    ['rolled-back', (state) => rollBack(state, null, asked)],
+  ])('as %s is changed by no request or cancellation while it is stored', async (outcome, ends) => {
+    const rollout = openRollout();
+    rollout.silent.add('store');
+    await rollout.start(cluster({}, ends));
+    rollout.run.cancel();
+    await expect(rollout.send('pause')).rejects.toThrow(
+      'Cannot pause cluster kv: it must not have ended, but it is recording its outcome',
+    );
+    rollout.silent.clear();
+    await rollout.pass(10_000);
+    expect(rollout.run.closing).toMatchObject({ result: { outcome, reason: asked.reason } });
+    expect(rollout.audited).toBe('start end');
+  });
+
+  test('keeps the author of an abandon that a cancellation follows at once', async () => {
+    const state = cluster({}, (one) => (edit(one.controls).abandon = asked));
+    await openRollout().does(state, ({ log }) => cancelCluster(state, log));
+    expect(state.controls.abandon).toEqual(asked);
+  });
+
+  test('waits for the answer to a request that is still being checked', async () => {
+    const rollout = openRollout();
+    await rollout.start(cluster({}, (one) => [allSoak(one), inFleet(one)]));
+    rollout.silent.add('n1');
+    const given = { ...operation, member: 'n1', departed: true };
+    const answer = rollout.send('skip', given).catch(String);
+    rollout.run.activate(100, () => rollout.run.cancel());
+    expect(await answer).toContain('Cannot give up n1 in cluster kv');
+    await rollout.pass(1_000);
+    expect(rollout.run.closing).toMatchObject({ result: { outcome: 'abandoned' } });
+  });
+
+  test('for another input waits until the store has forgotten that input [OPS-17]', async () => {
+    const rollout = openRollout();
+    const state = cluster({}, (one) => reports(one, 'n2', soaks));
+    edit(state.takeover).conflict = { of: 'record', difference: 'the policy differs' };
+    rollout.answers['keepRun'] = () => rollout.fail('unexpected', 'the disk is full');
+    await rollout.start(state);
+    expect([rollout.audited, rollout.run.closing]).toEqual(['start refuse-start', null]);
+    delete rollout.answers['keepRun'];
+    await rollout.pass(60_000);
+    expect(rollout.requestsOf('keepRun').at(-1)).toMatchObject({ id: 'r', run: null });
+    expect(rollout.run.closing).toMatchObject({ error: { type: 'rollout.conflict' } });
+  });
+});
