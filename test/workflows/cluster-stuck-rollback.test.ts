@@ -1,4 +1,4 @@
-/** A rollback that meets a failed member says what it waits for, and leaves each in a true stage. */
+/** What a rollback waits for if it meets a failed member, and in which stage it leaves each one. */
 import { describe, expect, test } from 'vitest';
 
 import { cancelRollback, noteResume, retry } from '../../workflows/cluster/member/progress.ts';
