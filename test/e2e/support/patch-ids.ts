@@ -6,6 +6,7 @@ export const racesWithoutHistory: readonly string[] = [
   'ends-while-found',
   'pause-keeps-failure',
   'refusal-after-comparison',
+  'rollback-keeps-pause',
 ];
 
 export function patchIdsOfToday(): string[] {

@@ -1,4 +1,4 @@
-/** Lets the agent of `m1` answer as one would on a machine that the scripted fleet does not have. */
+/** Lets the agent of `m1` answer as on a machine that the scripted fleet does not have. */
 import { ApplicationFailure } from '@temporalio/common';
 
 import type { ErrorCode } from '../../../core/errors.ts';

@@ -5,6 +5,7 @@ import type { ResumeForm } from '../../../core/situation/commands.ts';
 import { situationTexts } from '../../../core/situation/sentences.ts';
 import type { FleetStatus } from '../../../workflows/messages.ts';
 import { minuteMs, openFleet } from './open-fleet.ts';
+import type { Setting } from './scripted-fleet.ts';
 
 const { readSituation } = await import('../../../client/resume/read-situation.ts');
 const { needsSituation } = await import('../../../client/resume/source-facts.ts');
@@ -248,3 +249,29 @@ test('a paused cluster names a stopped node whose member is not paused', async (
   for (const name of [run, cluster])
     expect(await situation(name)).toMatchObject({ authors: ['bob'], down: ['c1/n1'] });
 });
+
+test.for([
+  ['a deadline', { deadlineSeconds: 60 }, false],
+  ['a deadline, under a new workflow', { deadlineSeconds: 60 }, true],
+  ['a window’s end', { windows: [{ from: '00:00', to: '00:01' }], atWindowEnd: 'restart' }, false],
+] satisfies [string, Setting, boolean][])(
+  'the rollback at %s starts no node that an operator has paused',
+  async ([, policy, isLost]) => {
+    const fleet = await openFleet(policy);
+    fleet.rollOut('cluster');
+    await fleet.after('c1/n1 fence');
+    await fleet.request(member, 'pause', pause);
+    await fleet.pass(5_000);
+    if (isLost) fleet.server.loseAll();
+    await fleet.pass(minuteMs);
+    if (isLost) await fleet.resume(cluster);
+    await fleet.pass(20 * minuteMs);
+    expect(fleet.node('c1/n1').isStopped).toBe(true);
+    const client = new Resuming(fleet.server, fleet.control);
+    const { next, down } = (await fleet.during(client.situation(cluster))) ?? {};
+    expect([next?.subject, down]).toEqual([member, ['c1/n1']]);
+    expect(fleet.control.notifications.at(-1)?.text).toContain(next?.command);
+    await fleet.during(client.send(member, next ?? {}));
+    expect(await fleet.ends(member)).toBe('rolled-back');
+  },
+);
