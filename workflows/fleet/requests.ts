@@ -136,7 +136,8 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
       require(state, isOpen, 'roll back', 'it must not be rolling back');
     },
     apply: (state, { by, reason }) => {
-      if (state.rollback !== null && state.signed !== undefined) return;
+      // Two requests pass the check if the first one still waits for the audit log.
+      if (state.rollback !== null && (state.signed !== undefined || rules.rollsBackOnce())) return;
       state.rollback = { by, reason };
       state.liftsAll = true;
       delete state.resumedMs;

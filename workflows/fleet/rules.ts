@@ -111,6 +111,8 @@ export const rules = {
   removesThrottle: (): boolean => patched('limit-is-removed'),
   /** Before 0.9.0, an approval was refused or lost while an earlier wave counted as open again. */
   approvesAskedWave: (): boolean => patched('asked-wave-is-approved'),
+  /** Before 0.14.1, a second request to roll back paused the clusters that were rolling back. */
+  rollsBackOnce: (): boolean => patched('rollback-counts-once'),
 };
 
 /** Call it before each decision, because a replay may have ended. */

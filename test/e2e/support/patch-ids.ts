@@ -7,6 +7,7 @@ export const racesWithoutHistory: readonly string[] = [
   'pause-keeps-failure',
   'refusal-after-comparison',
   'rollback-keeps-pause',
+  'rollback-counts-once',
 ];
 
 export function patchIdsOfToday(): string[] {
