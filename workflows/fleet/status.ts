@@ -129,8 +129,8 @@ export function waitingOf(state: FleetState, nowMs: number): RolloutWaiting | nu
   if (state.outcome !== null) return null;
   const reason = reasonOf(state, nowMs);
   if (reason === null) return null;
-  const isSame = state.waiting?.kind === reason.kind;
-  return { ...reason, sinceMs: isSame && state.waiting ? state.waiting.sinceMs : nowMs };
+  const { waiting } = state;
+  return { ...reason, sinceMs: waiting?.kind === reason.kind ? waiting.sinceMs : nowMs };
 }
 
 function reasonOf(state: FleetState, nowMs: number): Reason | null {
@@ -210,12 +210,12 @@ function ofNextWave(state: FleetState, nowMs: number): Reason | null | undefined
 }
 
 /** Whether all have soaked, and the policy finalizes none of them before more have begun. */
-function awaitsFinalize(state: FleetState, { from, to }: PlannedWave): boolean {
+function awaitsFinalize(state: FleetState, { from }: PlannedWave): boolean {
   const { finalize } = state.request.policy;
   const isKept = ({ standing, position, report }: FleetCluster): boolean =>
     standing === 'soaked' &&
     report?.stage !== 'finalizing' &&
-    (finalize === 'manual' || (finalize === 'per-wave' && position >= from && state.cursor < to));
+    (finalize === 'manual' || (finalize === 'per-wave' && position >= from));
   return rules.showsWaits(state) && clustersAt(state, 'soaking', 'soaked').every(isKept);
 }
 
