@@ -1,0 +1,190 @@
+/** A run's situation when its sources disagree, or some are missing [OPS-16]. */
+import { expect, test } from 'vitest';
+
+import { holdId, type Hold } from '../../core/migration/holds.ts';
+import {
+  causeOf,
+  type Account,
+  type Cause,
+  type RunAnswers,
+} from '../../core/situation/answers.ts';
+import { resumedTexts, situationTexts } from '../../core/situation/sentences.ts';
+import { situationOf } from '../../core/situation/situation.ts';
+
+const [fleet, cluster, member] = ['fleet/prod', 'cluster/kv', 'replica/kv/n2'];
+const sibling = 'replica/kv/n1';
+const abandon = { by: 'eve', reason: '' };
+const terminated = { run: 'terminated', outcome: null, startedMs: 5 } as const;
+const rolledBack = { run: 'completed', outcome: 'rolled-back', startedMs: 5 } as const;
+const open = { startedMs: 5, endedMs: null };
+const pause = (by: string): Hold => ({ kind: 'paused', by, reason: '' });
+
+test.each<[RunAnswers, Cause | null]>([
+  [{ subject: member, workflow: { ...terminated, run: 'failed' } }, null],
+  [
+    {
+      subject: member,
+      workflow: null,
+      reported: { subject: member, abandon },
+      record: { migration: 'unbegun' },
+    },
+    'abandoned',
+  ],
+  [{ subject: member, workflow: null, stored: open }, 'lost'],
+  [{ subject: member, workflow: null, stored: { ...open, endedMs: 9 } }, null],
+  [{ subject: cluster, workflow: null }, null],
+  [{ subject: cluster, workflow: terminated, stored: { ...open, endedMs: 4 } }, 'terminated'],
+  [{ subject: cluster, workflow: terminated, stored: { ...open, endedMs: 5 } }, null],
+  [{ subject: cluster, workflow: rolledBack, stored: open }, null],
+])('%j is interrupted as %s', (run, cause) => {
+  expect(causeOf(run)).toBe(cause);
+});
+
+function running(subject: string, more: Partial<Account> = {}): RunAnswers {
+  return { subject, own: { subject, holds: [], ...more } };
+}
+
+function failed(subject: string, ...holds: Hold[]): RunAnswers {
+  return { subject, reported: { subject, holds, hasFailed: true } };
+}
+
+const lostCluster: RunAnswers = { subject: cluster, workflow: null, stored: open };
+const record = { migration: 'in-transition' } as const;
+const lostMember: RunAnswers = { ...failed(member), workflow: null, record };
+const needs = 'a resume needs the role approve, because';
+const noMember = 'no workflow runs for kv/n2';
+
+test.each<[string, string, RunAnswers[], string[], string | null]>([
+  [
+    'an abandon that its running workflow is still recording',
+    cluster,
+    [
+      {
+        ...running(cluster, { abandon: { ...abandon, atMs: 5 } }),
+        workflow: { ...terminated, run: 'running' },
+      },
+    ],
+    ['eve abandoned it (1970-01-01 00:00 UTC)'],
+    null,
+  ],
+  [
+    'a running member in transition does not ask to undo its cluster’s abandon',
+    member,
+    [
+      { ...running(member), record },
+      { ...lostCluster, stored: { ...open, abandon } },
+    ],
+    ['eve abandoned cluster kv'],
+    null,
+  ],
+  [
+    'a pause that a fleet has left on a cluster and its member',
+    member,
+    [
+      running(member, { holds: [pause(cluster)] }),
+      running(cluster, { holds: [pause(fleet)] }),
+      running(fleet),
+    ],
+    [],
+    'fleet resume prod --lift none',
+  ],
+  [
+    'a lost member of a cluster that has ended',
+    cluster,
+    [{ subject: cluster, workflow: rolledBack }, { ...lostMember, stored: open }, failed(sibling)],
+    [noMember],
+    'resume kv/n2 --if-interrupted',
+  ],
+  [
+    'a lost member beside a failed one, in a paused cluster',
+    fleet,
+    [running(fleet), running(cluster, { holds: [pause('bob')] }), lostMember, failed(sibling)],
+    [noMember, 'bob paused cluster kv'],
+    `cluster resume kv --lift ${holdId(pause('bob'))}`,
+  ],
+  [
+    'a lost member beside a failed one that is paused',
+    cluster,
+    [running(cluster), { ...lostMember, stored: open }, failed(sibling, pause('bob'))],
+    [noMember, 'bob paused kv/n1'],
+    'resume kv/n2 --if-interrupted',
+  ],
+  [
+    'a run without any answer still has its parents',
+    member,
+    [running(cluster, { holds: [pause('bob')] })],
+    ['bob paused cluster kv'],
+    `cluster resume kv --lift ${holdId(pause('bob'))}`,
+  ],
+  [
+    'the first answer about a run counts',
+    member,
+    [running(member), running(member, { holds: [pause('bob')] })],
+    [],
+    null,
+  ],
+  [
+    'a member that has not begun does not take its cluster’s cause',
+    member,
+    [{ subject: member, workflow: null, record: { migration: 'unbegun' } }, lostCluster],
+    ['no workflow runs for cluster kv'],
+    null,
+  ],
+  [
+    'a terminated cluster that the store lacks',
+    cluster,
+    [{ subject: cluster, workflow: terminated, stored: null }],
+    [
+      'cluster kv could not be checked',
+      'its workflow was terminated',
+      'the control store was restored or lacks this run, so it may have forgotten a pause or a stop',
+      `${needs} the control store does not show that nobody abandoned it`,
+    ],
+    'cluster resume kv --if-interrupted',
+  ],
+  [
+    'a kept hold is shown unless the run has taken the same author’s of the same kind [OPS-20]',
+    cluster,
+    [
+      {
+        ...lostCluster,
+        stored: { ...open, holds: [pause('bob')] },
+        kept: [{ ...pause('bob'), kind: 'stopped' }, pause('ann'), pause('bob')],
+      },
+    ],
+    [
+      'it has left no node down',
+      'Temporal no longer has its workflow',
+      'bob stopped it',
+      'ann paused it',
+      'bob paused it',
+    ],
+    'cluster resume kv --if-interrupted',
+  ],
+])('%s', (_name, subject, runs, texts, next) => {
+  const situation = situationOf({ subject, runs });
+  expect(situationTexts(situation)).toEqual(texts);
+  expect(situation.next?.command ?? null).toBe(next && `quorumshift ${next}`);
+});
+
+test('a resume names what it has undone and lifted', () => {
+  const lifted = [
+    { ...abandon, kind: 'abandoned', subject: cluster, id: 'a' },
+    { ...pause('bob'), subject: member, id: 'b' },
+  ] as const;
+  const rest = { holds: [], down: [], unchecked: [], store: null };
+  expect(resumedTexts({ did: 'resumed', lifted, ...rest }, 'accepted')).toEqual([
+    'accepted',
+    'undone: eve abandoned cluster kv',
+    'lifted: bob paused kv/n2',
+  ]);
+});
+
+test('an abandon is the cause even if its author is shown elsewhere', () => {
+  const runs = [{ ...lostCluster, stored: { ...open, abandon } }];
+  expect(situationTexts({ ...situationOf({ subject: cluster, runs }), holds: [] })).toEqual([
+    'it has left no node down',
+    'it was abandoned',
+    `${needs} it was abandoned`,
+  ]);
+});

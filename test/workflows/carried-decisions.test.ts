@@ -1,0 +1,39 @@
+/** Decisions that a workflow has received from another one. */
+import { expect, test } from 'vitest';
+
+import { holdId, type Hold } from '../../core/migration/holds.ts';
+import { grant, GroupState, takeDeparture } from '../../workflows/group/next-action.ts';
+import { requireNamed } from '../../workflows/shared/holds.ts';
+import { restoreSigned, type Carrying } from '../../workflows/shared/signed-orders.ts';
+import { nowMs, request } from './situations.ts';
+
+test('a resume must name every operator’s pause, but not that of the fleet [OPS-16]', () => {
+  const [own, other, passedOn] = ['ann', 'bob', 'fleet/f'].map((by): Hold => ({
+    kind: 'paused',
+    by,
+    reason: '',
+  })) as [Hold, Hold, Hold];
+  const resume = (...holds: Hold[]): void =>
+    requireNamed({ subject: 'cluster/kv', holds }, { lift: [holdId(own)] });
+  expect(() => resume(own, passedOn)).not.toThrow();
+  expect(() => resume(own, passedOn, other)).toThrow(
+    'Cannot resume cluster kv with this --lift, because bob paused it',
+  );
+});
+
+test.each<[Carrying, Carrying]>([
+  [{}, {}],
+  [{ signed: { start: 'new' } }, { signed: { start: 'new', approve: 'stored' } }],
+])('a start with %j continues with %j [OPS-16]', (given, expected) => {
+  const state = { ...given };
+  restoreSigned(state, { start: 'stored', approve: 'stored' });
+  expect(state).toEqual(expected);
+});
+
+test('a lock remembers each holder that has left the group, and no other [I14]', () => {
+  const state = new GroupState({ group: 'kv' }, nowMs);
+  for (const member of ['n1', 'n2', 'n3']) grant(state, request(member), nowMs);
+  takeDeparture(state, 'replica/kv/n3');
+  takeDeparture(state, 'replica/kv/n1');
+  expect(state.departed).toEqual(['n1/1', 'n3/1']);
+});

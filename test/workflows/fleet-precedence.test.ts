@@ -1,0 +1,109 @@
+/** Which clusters a fleet takes first, today and while an earlier release's history is replayed. */
+import { expect, test } from 'vitest';
+
+import { nextAction } from '../../workflows/fleet/next-action.ts';
+import { failuresOf } from '../../workflows/fleet/state.ts';
+import { candidate, nowMs } from './fleet-rows.ts';
+import { decision, described, oneWave, type Begun, type Described } from './fleet-states.ts';
+
+const alone = { ...oneWave, concurrency: { clusters: 1 } };
+const retried: Begun = { standing: 'failed', retry: true };
+const late: Described = { policy: { deadlineSeconds: 1 }, startedMs: 0 };
+const adopted: Described = { opening: { is: 'adopted', settledMs: 0, lostFrom: 0 } };
+const canary = { do: 'begin', clusters: [candidate(0)] };
+const adoptLost = { do: 'adopt-lost', from: 0 };
+const wait = { do: 'wait', untilMs: expect.any(Number) as number };
+const to = (action: string, ...clusters: string[]): object => ({ do: action, clusters });
+
+test.each<[string, Described, object]>([
+  ['a fleet without clusters ends', { total: 0 }, { do: 'end', outcome: 'finalized' }],
+  [
+    'lost clusters are found before any begins [OPS-16]',
+    { ...adopted, storing: { stage: 'stored', version: 1 } },
+    adoptLost,
+  ],
+  ['before 0.12.0, they began in their turn', adopted, canary],
+  ['unless the fleet was rolled back', { ...adopted, rollback: decision }, adoptLost],
+  ['or its deadline had passed', { ...adopted, ...late }, adoptLost],
+  [
+    'a cluster that has ended is not asked',
+    { clusters: [{ standing: 'ended', heardMs: -1e9 }], paused: true },
+    wait,
+  ],
+  [
+    'a cluster that was found two waves ahead waits, although its wave is approved',
+    { clusters: [{}, { standing: 'between-steps', isUnapproved: true }] },
+    wait,
+  ],
+  [
+    'a hundred candidates are enough to choose from',
+    { total: 200, nextPage: 100, candidates: Array.from({ length: 100 }, (_, n) => candidate(n)) },
+    canary,
+  ],
+])('%s', (_name, given, action) => {
+  expect(nextAction(described(given), nowMs)).toEqual(action);
+});
+
+test.each<[string, Described, object, object]>([
+  [
+    'a lost cluster is found for a rollback',
+    { ...adopted, rollback: decision, without: '0.6.0' },
+    adoptLost,
+    { do: 'end', outcome: 'rolled-back' },
+  ],
+  [
+    'a failed cluster is retried after the deadline',
+    { ...late, clusters: [retried], without: '0.3.0' },
+    to('retry', 'c0'),
+    wait,
+  ],
+  [
+    'a cluster with a node down needs no slot [AVAIL-5]',
+    {
+      policy: alone,
+      clusters: [{}, { ...retried, accounts: [{ subject: 'replica/c1/n1', isDown: true }] }],
+      without: '0.13.0',
+    },
+    to('restart', 'c1'),
+    wait,
+  ],
+  [
+    'a lost cluster gets the only slot',
+    { policy: alone, clusters: [retried, { ...retried, lost: 1 }], without: '0.4.0' },
+    to('retry', 'c1'),
+    to('retry', 'c0'),
+  ],
+  [
+    'a cluster’s machines are read before it rolls back',
+    { rollback: decision, clusters: [{ standing: 'soaked', hosts: [] }], without: '0.4.0' },
+    { do: 'read-machines', position: 0 },
+    to('roll-back', 'c0'),
+  ],
+])('%s, but not under the earlier rules', (_name, { without, ...given }, today, before) => {
+  expect(nextAction(described(given), nowMs)).toEqual(today);
+  expect(nextAction(described({ ...given, ...(without && { without }) }), nowMs)).toEqual(before);
+});
+
+test.each([
+  [['free'], to('roll-back', 'c0')],
+  [[], wait],
+])(
+  'behind a hundred blocked rollbacks, a cluster on the machines %j leads to %j',
+  (hosts, next) => {
+    const blocked = Array.from({ length: 100 }, (): Begun => ({
+      standing: 'soaked',
+      hosts: ['m'],
+    }));
+    const going = { rollingBack: true, hosts: ['m'] };
+    const clusters: Begun[] = [{ standing: 'soaked', hosts }, ...blocked, going];
+    expect(nextAction(described({ total: 102, rollback: decision, clusters }), nowMs)).toEqual(
+      next,
+    );
+  },
+);
+
+test('a recovered cluster between its steps spent the budget only before 0.3.0', () => {
+  const clusters: Begun[] = [{ standing: 'between-steps', counts: true }];
+  expect(failuresOf(described({ clusters }))).toBe(0);
+  expect(failuresOf(described({ clusters, without: '0.3.0' }))).toBe(1);
+});

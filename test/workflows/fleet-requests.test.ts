@@ -1,0 +1,104 @@
+/** Which requests a fleet refuses, and what the others change. */
+import { expect, test } from 'vitest';
+
+import { fleetRequests } from '../../workflows/fleet/requests.ts';
+import type { FleetRequests } from '../../workflows/fleet/state.ts';
+import { decision, described, ordersOf, unread, waiting, type Described } from './fleet-states.ts';
+
+const operation = { ...decision, operationId: '1' };
+const signed = { signed: { order: 'a signed text' } };
+const perWave = { approval: 'per-wave', waves: [{ clusters: 2 }, { clusters: '100%' }] };
+const noWave = 'Cannot approve fleet f: a wave must be waiting for approval, but it is running';
+const c0 = { cluster: 'c0' };
+
+test.each<[keyof FleetRequests, object, Described, string | null]>([
+  ['approve', {}, { policy: perWave, clusters: [{ standing: 'failed' }] }, noWave],
+  ['approve', signed, { policy: perWave, clusters: [{}] }, noWave],
+  ['approve', signed, { policy: perWave, clusters: [{ standing: 'failed' }] }, null],
+  ['allow', { allow: ['low-space'] }, {}, null],
+  [
+    'allow',
+    { allow: ['low-space', 'unhealthy-node'] },
+    {},
+    'Cannot allow unhealthy-node in fleet f: that must be given to one cluster or member, but it is a fleet',
+  ],
+  [
+    'skip',
+    c0,
+    { clusters: [{}] },
+    'Cannot skip c0 in fleet f: the cluster must not be in progress, but it is under-way',
+  ],
+  ['skip', c0, { clusters: [unread] }, null],
+  ['skip', c0, { clusters: [{ isBlocked: true }] }, null],
+  ['skip', c0, { clusters: [{ standing: 'soaking', isDeleted: true }] }, null],
+  [
+    'rollback',
+    {},
+    { rollback: decision },
+    'Cannot roll back fleet f: it must not be rolling back, but it is rolling-back',
+  ],
+  ['rollback', signed, { rollback: decision }, null],
+  [
+    'abandon',
+    {},
+    { outcome: 'finalized' },
+    'Cannot abandon fleet f: it must not have ended, but it is ended',
+  ],
+])('%s with %j, in row %#', (name, given, state, refusal) => {
+  let message: string | null = null;
+  try {
+    fleetRequests[name].check?.(described(state), given as never);
+  } catch (error) {
+    message = (error as Error).message;
+  }
+  expect(message).toBe(refusal);
+});
+
+test('a resume that a later pause has overtaken lifts nothing [OPS-3]', () => {
+  const given: Described = { paused: true, pauses: 2, clusters: [{}, { standing: 'failed' }] };
+  const state = described(given);
+  fleetRequests.resume.apply(state, { ...operation, pauses: 1 });
+  expect(state).toEqual(described(given));
+  fleetRequests.resume.apply(state, { ...operation, pauses: 2 });
+  expect(state).toMatchObject({ paused: false, clusters: [{ retry: false }, { retry: true }] });
+  expect(ordersOf(state)).toEqual(['c0 resume']);
+});
+
+test.each([
+  [true, ['c0 resume', 'c1 resume']],
+  [false, ['c0 resume']],
+])('a resume with isThorough %s sends %j', (isThorough, orders) => {
+  const clusters = [{ said: { waiting: waiting('paused') } }, { said: { paused: true } }, {}];
+  const state = described({ clusters });
+  fleetRequests.resume.apply(state, { ...operation, isThorough });
+  expect(ordersOf(state)).toEqual(orders);
+});
+
+test.each([true, false])('a failed cluster is continued only without a workflow: %s', (absent) => {
+  const state = described({ clusters: [{ standing: 'failed', absent }] });
+  fleetRequests.continuePart.apply(state, { ...operation, part: 'c0' });
+  expect(state).toEqual(described({ clusters: [{ standing: 'failed', absent, retry: absent }] }));
+});
+
+test.each([
+  [true, 1],
+  [false, 2],
+])('an approval with isRepeated %s leaves %i waves approved [ROLL-6]', (isRepeated, waves) => {
+  const state = described({ policy: perWave });
+  fleetRequests.approve.apply(state, { ...operation, wave: 1, isRepeated });
+  expect(state.approvedWaves).toBe(waves);
+});
+
+test('a repeated signed rollback does not pause the cluster that is rolling back', () => {
+  const given: Described = { ...signed, rollback: decision, clusters: [{ rollingBack: true }] };
+  const state = described(given);
+  fleetRequests.rollback.apply(state, { ...operation, by: 'bob' });
+  expect(state).toEqual(described(given));
+});
+
+test('an abandon reaches only the clusters that may not have read their configuration', () => {
+  const state = described({ clusters: [{}, unread, { said: {} }, { standing: 'soaking' }] });
+  fleetRequests.abandon.apply(state, operation);
+  const order = { order: 'abandon', reason: 'a test', ifUnread: true };
+  expect(state.orders).toEqual(['c0', 'c1'].map((to) => ({ to, order })));
+});

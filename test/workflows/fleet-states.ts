@@ -1,0 +1,48 @@
+/** Describes a fleet's state by its fields, with every rule of today in force. */
+import type { FleetCluster } from '../../workflows/fleet/clusters.ts';
+import type { RuleSets } from '../../workflows/fleet/rules.ts';
+import type { FleetState } from '../../workflows/fleet/state.ts';
+import type { RolloutWaiting, SentClusterReport } from '../../workflows/messages.ts';
+import { begin, fleet, nowMs, report } from './fleet-rows.ts';
+
+/** A cluster that is in progress, unless it says otherwise. `said` is its last report. */
+export interface Begun extends Partial<FleetCluster> {
+  readonly said?: Partial<SentClusterReport>;
+}
+
+export interface Described extends Partial<Omit<FleetState, 'clusters' | 'ruleSets'>> {
+  readonly policy?: object;
+  /** From `c0` on. */
+  readonly clusters?: readonly Begun[];
+  /** As while the history of an earlier release is replayed. */
+  readonly without?: keyof RuleSets;
+}
+
+export const decision = { by: 'ann', reason: 'a test' };
+export const oneWave = { waves: [{ clusters: '100%' }] };
+
+export function described({ policy = {}, clusters = [], without, ...more }: Described): FleetState {
+  return fleet(policy, (state) => {
+    const members = begin(state, ...clusters.map(() => 'under-way' as const));
+    for (const [n, member] of members.entries()) {
+      const { said, ...fields } = clusters[n] ?? {};
+      Object.assign(member, said && { report: report(n, said) }, fields);
+    }
+    const later = { '0.12.0': true, '0.13.0': true, ...(without && { [without]: false }) };
+    Object.assign(state, more, { ruleSets: { ...state.ruleSets, ...later } });
+  });
+}
+
+export function waiting(kind: RolloutWaiting['kind'], reason = 'a reason'): RolloutWaiting {
+  return { kind, reason, remedy: 'a remedy', sinceMs: nowMs };
+}
+
+/** A cluster that waits for its pinned configuration. */
+export const unread: Begun = {
+  said: { stage: 'preflight', total: 0, waiting: waiting('failed', 'it is not pinned') },
+};
+
+/** As `c0 pause`. */
+export function ordersOf({ orders }: FleetState): string[] {
+  return orders.map(({ to, order }) => `${to} ${order.order}`);
+}
