@@ -6,8 +6,8 @@ export const racesWithoutHistory: readonly string[] = [
   'ends-while-found',
   'pause-keeps-failure',
   'refusal-after-comparison',
-  'rollback-keeps-pause',
   'rollback-counts-once',
+  'rollback-keeps-pause',
 ];
 
 export function patchIdsOfToday(): string[] {
