@@ -49,7 +49,9 @@ export function patched(): boolean {
 export function upsertSearchAttributes(
   pairs: readonly { key: Definition; value: unknown }[],
 ): void {
-  for (const { key, value } of pairs) WorkflowRun.active.shown[key.name] = value;
+  const run = WorkflowRun.active;
+  for (const { key, value } of pairs) run.shown[key.name] = value;
+  run.server.outputs?.noteListed(run);
 }
 
 export function upsertMemo(memo: object): void {
@@ -116,9 +118,9 @@ export function proxyActivities(options: ActivityOptions): object {
   const call = (name: string, request: unknown) => {
     const run = WorkflowRun.active;
     const { signal } = CancellationScope;
-    const result = run.awaitServer(
-      run.server.activities.execute({ name, request, options, signal, run }),
-    );
+    const sent = { name, request, options, signal, run };
+    run.server.outputs?.noteActivity(sent);
+    const result = run.awaitServer(run.server.activities.execute(sent));
     result.then(
       (value) => run.received.push(value),
       () => {},

@@ -6,6 +6,7 @@ import {
 } from '@temporalio/common';
 
 import * as workflows from '../../../workflows/index.ts';
+import { OutputModel } from '../output-model.ts';
 import type { World } from '../world.ts';
 import { ActivityQueues } from './activity-queues.ts';
 import {
@@ -25,6 +26,7 @@ const answering =
 export class Server implements ServerOfRun {
   readonly world: World;
   readonly activities: ActivityQueues;
+  readonly outputs: OutputModel = new OutputModel(this);
   /** How long a message between workflows takes. */
   latencyMs: () => number;
   /** Called for each start, but not when a run continues as new. */
@@ -148,8 +150,11 @@ export class Server implements ServerOfRun {
         if (answering.test(String(order))) this.answeredMs.push(this.world.nowMs);
         return run.activateNow(() => {
           try {
-            resolve(run.receive(overTheWire(message)));
+            const answer = run.receive(overTheWire(message));
+            this.outputs.noteAnswer(run, message, answer);
+            resolve(answer);
           } catch (error) {
+            this.outputs.noteRefusal(run, error);
             reject(error);
           }
         }, true);

@@ -1,6 +1,7 @@
 /** One run of a real workflow function. Its code runs only in activations, one run at a time. */
 import { CancelledFailure, TemporalFailure, type ActivityOptions } from '@temporalio/common';
 
+import type { OutputModel } from '../output-model.ts';
 import { Activation, type World } from '../world.ts';
 
 export interface Handler {
@@ -40,6 +41,8 @@ export interface ActivityCall {
 export interface ServerOfRun {
   readonly world: World;
   readonly activities: { execute(call: ActivityCall): Promise<unknown> };
+  /** Absent where a test sets up a workflow's state by itself. */
+  readonly outputs?: OutputModel;
   /** How long the run has to wait for a control worker; 0 if one is there. */
   untilWorkerMs(workflowId: string): number;
   newId(): string;
@@ -148,6 +151,7 @@ export class WorkflowRun {
   activateNow(job: () => void, isMessage = false): Activation {
     return new Activation(async (settle) => {
       if (this.closing !== null || this.#queues(job, isMessage)) return;
+      this.server.outputs?.beforeActivation(this);
       WorkflowRun.#active = this;
       job();
       do await settle();
