@@ -49,8 +49,10 @@ export class OutputModel {
   }
 
   beforeActivation(run: WorkflowRun): void {
-    const { world, inFlight } = this.#server;
-    if (world.nowMs >= this.#activeMs + calmMs && inFlight === 0) {
+    const { world, inFlight, workerDownUntilMs } = this.#server;
+    // After an outage, each workflow gets its first task at another time.
+    const hasBacklog = workerDownUntilMs > 0 && world.nowMs < workerDownUntilMs + 60_000;
+    if (world.nowMs >= this.#activeMs + calmMs && inFlight === 0 && !hasBacklog) {
       for (const one of this.#changed) this.#checkStatus(one);
       this.#changed.clear();
     }

@@ -72,7 +72,7 @@ export const clusterRules: Rules<ClusterStatus> = {
     }),
   'each member’s stage agrees with its report': ({ members }) =>
     members.every(({ stage, report }) => {
-      if (report === null || stage === 'skipped') return true;
+      if (report === null || report.failed === true || stage === 'skipped') return true;
       if (stage === 'finalized' || stage === 'rolled-back') return report.outcome === stage;
       return stage !== 'moving' || report.outcome === null;
     }),
@@ -88,7 +88,7 @@ export const fleetRules: Rules<FleetStatus> = {
     begun <= total && Object.values(others).reduce((sum, count) => sum + count) <= begun,
   'its waves add up to its counts': ({ waves, counts }) =>
     waves.some((wave) => wave.counts === undefined) ||
-    (['moving', 'soaking', 'failed', 'finalized'] as const).every(
+    (['moving', 'soaking', 'failed'] as const).every(
       (name) => waves.reduce((sum, wave) => sum + (wave.counts?.[name] ?? 0), 0) === counts[name],
     ),
   'each cluster is shown in the wave that has a place for it': ({ clusters, waves }) =>

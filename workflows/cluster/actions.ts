@@ -40,6 +40,7 @@ import { isGone } from './member/removal.ts';
 import {
   candidateOf,
   hasFailedToStart,
+  hasOwnHold,
   isGoingBack,
   isOpen,
   isSoaking,
@@ -302,9 +303,16 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     noteRollbackSent(member, back);
     if (!isOpen(member)) await migrations.attach(member);
     // The resume follows the rollback order, or the member could take another step forward.
-    if (!rules.resumesAfterRollbackOrder(state)) sendOrder(state, member, { order: 'resume', by });
+    // It leaves an operator's pause of the member itself, who may be repairing that server.
+    const liftsAll = hasOwnHold(member) && !rules.keepsPauseAtRollback();
+    const resume = {
+      order: 'resume',
+      by,
+      ...(!liftsAll && { liftsOnlyOwn: true as const }),
+    } as const;
+    if (!rules.resumesAfterRollbackOrder(state)) sendOrder(state, member, resume);
     sendOrder(state, member, { order: 'rollback', by, reason });
-    if (rules.resumesAfterRollbackOrder(state)) sendOrder(state, member, { order: 'resume', by });
+    if (rules.resumesAfterRollbackOrder(state)) sendOrder(state, member, resume);
   },
 
   async 'handle-failure'({ state, log }, { member: name }) {

@@ -29,7 +29,7 @@
  *
  * During a pause, no member begins or cuts over, no rule after `toMove` is reached, and a rollback
  * that was decided before it waits. The failure policy still applies, and so do the rollbacks at a
- * deadline or a window's end (`toCutOver`). Those wait for a member that has a pause of its own.
+ * deadline or a window's end (`toCutOver`). Every rollback waits for a member's own pause.
  *
  * Two things are decided outside this loop: departures.ts finds the members that are gone, and
  * replaced-members.ts gives up those that were replaced. After a workflow was lost, a resume or the

@@ -281,11 +281,10 @@ function obey(state: ReplicaState, order: MemberOrder): void {
     // Only an operator's finalize, and not the rollout's, replaces a pending rollback.
     const isOutdated = isRollbackHeld(state) && rules.withdrawsRollback(state);
     if ((isOpen || isSoaking(state)) && !isOutdated) replicaRequests.complete.apply(state, order);
-  } else if (order.order === 'resume') {
-    const resume = keepsOwnPause(state, order) ? { ...order, liftsOnlyOwn: true as const } : order;
-    if (keepsFailure(state, order.keepsFailuresFromMs)) lift(state, resume);
-    else replicaRequests.resume.apply(state, resume);
-  } else
+  } else if (order.order === 'resume' && keepsFailure(state, order.keepsFailuresFromMs)) {
+    lift(state, order);
+  } else if (order.order === 'resume') replicaRequests.resume.apply(state, order);
+  else
     replicaRequests.pause.apply(state, {
       ...order,
       by: clusterWorkflowId(state.input.replica.cluster),
@@ -300,17 +299,6 @@ function lift(state: ReplicaState, given: Lifting): boolean {
   const { kept } = state;
   if (kept?.liftedUnread && !state.paused) kept.liftedUnread = [...kept.liftedUnread, ...before];
   return !state.paused;
-}
-
-/**
- * Returns whether a resume must leave an operator's pause of this member, who may be repairing it.
- * A rollout sends such a resume after each rollback that its policy has decided. Until the
- * migration owns the replica, only the machine may know of the pause.
- */
-function keepsOwnPause(state: ReplicaState, { by }: Pick<Operation, 'by'>): boolean {
-  const holds = holdsOf(state, state.rollout.coordinator);
-  const mayBePaused = state.view === null || !holds.every(isInherited);
-  return by === 'quorumshift' && mayBePaused && rules.keepsPauseAtRollback();
 }
 
 /**

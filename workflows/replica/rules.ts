@@ -61,8 +61,6 @@ export const rules = {
 
   /** Before 0.14.1, a pause that crossed a failure hid it, or retried the failed request. */
   keepsFailureAtPause: (): boolean => patched('pause-keeps-failure'),
-  /** Before 0.14.1, a rollback that no operator had requested lifted a member's own pause. */
-  keepsPauseAtRollback: (): boolean => patched('rollback-keeps-pause'),
   /** Before 0.13.0, only `rescueAfterSeconds` led to a rescue. */
   rescuesByDefault: (): boolean => patched('nodes-come-back'),
   /** Before 0.6.0, a plan did not check the group. */

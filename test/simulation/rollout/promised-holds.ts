@@ -37,7 +37,7 @@ export class PromisedHolds {
     this.#repairedMs.set(node, world.nowMs);
   }
 
-  /** A rollback resumes the members that it concerns. */
+  /** A rollback lifts the pause that a rollout has passed on, but not a member's own. */
   requested(workflowId: string, action: string, isSelective: boolean): void {
     if (action !== 'resume' && action !== 'rollback' && action !== 'skip') return;
     this.lifts += 1;
@@ -48,7 +48,7 @@ export class PromisedHolds {
       if (isMeant(held) || isAbove(held, workflowId) || action === 'skip')
         this.#keptMs.delete(held);
     for (const node of this.#repairedMs.keys())
-      if (isMeant(`replica/${node.name}`)) this.#repairedMs.delete(node);
+      if (action === 'resume' && isMeant(`replica/${node.name}`)) this.#repairedMs.delete(node);
   }
 
   permitted(node: RaftNode): void {

@@ -72,6 +72,7 @@ class RolloutSimulation implements AgentObserver {
     this.#operator = operator;
     const rootId = this.#root.workflowId;
     const situations = new SituationModel(server, { control, resuming: this.#resuming, rootId });
+    situations.isAgentDown = model.downtimes.isAgentDown;
     const afterFault = (): void => (plan.readsStatus ? situations.afterFault() : undefined);
     if (plan.readsStatus) operator.onRequest = (...request) => situations.requested(...request);
     if (plan.readsStatus && plan.resumes) operator.client = this.#resuming;

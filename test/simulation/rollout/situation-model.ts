@@ -3,12 +3,15 @@ import { situationTexts } from '../../../core/situation/sentences.ts';
 import { isAbove, type Situation } from '../../../core/situation/situation.ts';
 import type { Server } from '../temporal/server.ts';
 import type { ControlPlane } from './control-plane.ts';
+import type { RaftNode } from './raft-group.ts';
 import type { Resuming } from './resuming.ts';
 
 /** A request has reached the store and every parent after this, also through slow messages. */
 const newsMs = 120_000;
 
 export class SituationModel {
+  /** Then a status can only repeat the last report of the node. */
+  isAgentDown = (_node: RaftNode): boolean => false;
   readonly #server: Server;
   readonly #control: ControlPlane;
   readonly #read: () => Promise<Situation | null>;
@@ -93,6 +96,7 @@ export class SituationModel {
       if (
         down.includes(name) &&
         hasServed &&
+        !this.isAgentDown(node) &&
         beganMs > Math.max(node.downUntilMs, node.lagsUntilMs) + newsMs
       )
         wrong('a node that serves is shown as down', name);

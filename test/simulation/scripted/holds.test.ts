@@ -251,16 +251,18 @@ test('a paused cluster names a stopped node whose member is not paused', async (
 });
 
 test.for([
+  ['an operator’s request', {}, false],
   ['a deadline', { deadlineSeconds: 60 }, false],
   ['a deadline, under a new workflow', { deadlineSeconds: 60 }, true],
   ['a window’s end', { windows: [{ from: '00:00', to: '00:01' }], atWindowEnd: 'restart' }, false],
 ] satisfies [string, Setting, boolean][])(
   'the rollback at %s starts no node that an operator has paused',
-  async ([, policy, isLost]) => {
+  async ([cause, policy, isLost]) => {
     const fleet = await openFleet(policy);
     fleet.rollOut('cluster');
     await fleet.after('c1/n1 fence');
     await fleet.request(member, 'pause', pause);
+    if (cause.endsWith('request')) await fleet.request(cluster, 'rollback');
     await fleet.pass(5_000);
     if (isLost) fleet.server.loseAll();
     await fleet.pass(minuteMs);
