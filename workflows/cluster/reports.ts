@@ -86,9 +86,15 @@ function needsOf(state: ClusterState): unknown[] {
     hasPause(state),
     waitKey(attention),
     attention?.next,
-    // A pause causes a report already, and so does a stopped member that then waits for it.
-    rules.reportsSituation(state) ? accountsOf(state, false) : [],
+    rules.reportsSituation(state) ? watchedAccounts(state) : [],
   ];
+}
+
+/** A node that the rollout's pause has shown as down may start before that pause reaches it. */
+function watchedAccounts(state: ClusterState): Account[] {
+  const [reported, earlier] = [accountsOf(state), accountsOf(state, false)];
+  const isSame = JSON.stringify(reported) === JSON.stringify(earlier);
+  return isSame || rules.reportsHeldNode() ? reported : earlier;
 }
 
 function accountsOf(state: ClusterState, isHeld?: boolean): Account[] {

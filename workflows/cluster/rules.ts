@@ -143,6 +143,8 @@ export const rules = {
   /** Before 0.14.0, a resumed rollout did not say that a member with a silent agent may be down. */
   namesUnfoundMembers: since('0.14.0'),
 
+  /** Before 0.14.1, a stopped node was reported only once its own migration was paused. */
+  reportsHeldNode: (): boolean => patched('held-node-is-reported'),
   /** Before 0.14.1, a rollback lifted an operator's pause of the member. */
   keepsPauseAtRollback: (): boolean => patched('rollback-keeps-pause'),
   /** Before 0.12.0, a silent machine's member was not named as a voter that Vault keeps. */

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 /** Each needs a race that only the simulator has produced. */
 export const racesWithoutHistory: readonly string[] = [
   'ends-while-found',
+  'held-node-is-reported',
   'pause-keeps-failure',
   'refusal-after-comparison',
   'rollback-counts-once',

@@ -75,6 +75,8 @@ export class Model {
   readonly #restarted = new Set<string>();
   /** Clusters that have stopped no member since a failed one that was down was retried. */
   readonly #broughtBack = new Set<string>();
+  /** When the workflow of a cluster was terminated, until it is started again. */
+  readonly #lostMs = new Map<string, number>();
   /** Of the emergency stop in force; `arrivedMs` once every message that it caused has arrived. */
   #stop: { arrivedMs: number } | null = null;
   /** Something has happened after which a step that has failed may be taken again. */
@@ -174,6 +176,7 @@ export class Model {
   /** The next run of a rollout knows only what the store has. */
   terminated(workflowId: string): void {
     this.downtimes.startedOrLost(workflowId, false);
+    if (workflowId.startsWith('cluster/')) this.#lostMs.set(workflowId, this.#world.nowMs);
     // It takes a member that goes back at the end of a window for one that has failed.
     this.#mayStop ||= this.#policy.windows.length > 0 || this.#policy.deadlineSeconds !== null;
     this.#mayRetry = true;
@@ -195,14 +198,17 @@ export class Model {
   /** The fleet starts the workflow of a cluster. */
   clusterBegins(cluster: string): void {
     const world = this.#world;
+    this.#lostMs.delete(`cluster/${cluster}`);
     if (this.#begun.has(cluster)) return void this.#restarted.add(cluster);
     this.#begun.add(cluster);
     if (world.nowMs > (this.#stop?.arrivedMs ?? Infinity)) {
       world.violate('something begins after an emergency stop', cluster);
     }
-    const failed = this.#clustersWhere(
-      ({ failedMs }) => world.nowMs > (failedMs ?? Infinity) + reportedMs,
-    );
+    // A cluster that was terminated too early has not reported its failure.
+    const failed = this.#clustersWhere(({ failedMs }, name) => {
+      const lostMs = this.#lostMs.get(`cluster/${name}`) ?? world.nowMs;
+      return lostMs > (failedMs ?? Infinity) + reportedMs;
+    });
     if (failed.length > Number(this.#policy.failureBudget)) {
       world.violate('the failure budget is exceeded', `${cluster} begins after ${failed.join()}`);
     }
@@ -346,8 +352,10 @@ export class Model {
     }
   }
 
-  #clustersWhere(holds: (seen: Seen) => boolean): string[] {
-    const clusters = [...this.#seen].filter(([, seen]) => holds(seen)).map(([n]) => n.cluster);
+  #clustersWhere(holds: (seen: Seen, cluster: string) => boolean): string[] {
+    const clusters = [...this.#seen]
+      .filter(([n, seen]) => holds(seen, n.cluster))
+      .map(([n]) => n.cluster);
     return [...new Set(clusters)].filter((cluster) => !this.#steered.has(cluster));
   }
 
