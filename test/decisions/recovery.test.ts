@@ -64,6 +64,20 @@ const recoveries: Events = {
     };
     return recover(m, {}, { beforeStep });
   },
+  'the agent looks during its own rescue': async (m) => {
+    const lines: string[] = [];
+    const findHolders = async (): Promise<[]> => {
+      for (const atMs of [0, 600_000]) await agent.look(atMs);
+      return [];
+    };
+    const agent = new RescueWatch({
+      ...m.context,
+      findHolders,
+      log: (line) => void lines.push(line),
+    });
+    for (const atMs of [0, 600_000]) await agent.look(atMs);
+    expect(lines.filter((line) => line.includes('without an operator'))).toHaveLength(1);
+  },
   'a workflow takes over during recover': (m) => {
     const beforeStep = async (): Promise<void> => {
       const { context, input, record } = m;
@@ -95,6 +109,7 @@ stories('a recovery ends what is in transition [OPS-5]', {
   recover: refuses('record.missing'),
   'at stop, recover': refuses('recovery.needs-standalone', 'stop'),
   'at copy, recover': soaks,
+  'at swap, recover': soaks,
   'at copy, recover --rollback': rollsBack,
   'at copy, rollback, recover --rollback': rollsBack,
   'at copy, rollback, at ended, recover --rollback': isOver,
@@ -103,6 +118,10 @@ stories('a recovery ends what is in transition [OPS-5]', {
   'at copy, source loses an entry, recover --accept source-behind': [soaks, holds('target', 8n)],
   'at soak, recover --rollback': refuses('recovery.needs-standalone', 'rollback-stop'),
   'at soak, recover --rollback --standalone': rollsBack,
+  'at soak, target is written, source takes no writes, recover --rollback --standalone': [
+    fails('recovery.stopped', 'the node runs on the target again'),
+    ({ machine }) => expect(machine.record?.migration?.phase).toBe('soak'),
+  ],
   'at soak, finalize begins, recover --rollback': refuses('migration.illegal-action', 'finalize'),
   'at soak, finalize, recover': isOver,
   'at soak, finalize, recover --rollback': refuses('migration.illegal-action', 'm1 has ended'),
@@ -118,6 +137,7 @@ on({ policy: { rescueAfterSeconds: 60 } })('a rescue yields to an operator [AVAI
   'at fence, node runs, a rescue after a final failure': isLeftAlone,
   'at start, a rescue after unreadable files': refuses('start.not-repeated'),
   'at start, the agent looks during recover': soaks,
+  'at start, the agent looks during its own rescue': soaks,
   'at start': stating(
     'repeats an unexpected error, unless the last failure was final',
     async ({ machine }) => {

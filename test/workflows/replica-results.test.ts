@@ -140,6 +140,12 @@ describe('taking the replica', () => {
     ]);
   });
 
+  test('ends as superseded if its record is gone', () => {
+    const state = at('copy');
+    state.machine.ownership = { is: 'read', isContested: true, found: null };
+    expect(nextAction(state, nowMs)).toEqual({ do: 'end', outcome: 'superseded' });
+  });
+
   test('stays contested however often its record is forgotten', () => {
     const { machine } = at('copy');
     expect(isContested(machine)).toBe(false);
@@ -172,6 +178,12 @@ describe('a reverted machine [CUT-20]', () => {
     afterReversion(state, failure);
     continueReverted(state, 'ann');
     expect(state.reversion).toMatchObject({ isAllowed: false });
+  });
+
+  test('is not finalized', () => {
+    const state = at('soak');
+    afterReversion(state, failure);
+    expect(() => replicaRequests.complete.check?.(state, asked)).toThrow('it must be soaking');
   });
 
   test('may be rolled back, even in a phase that has no rollback', () => {
@@ -294,7 +306,18 @@ test('a low disk is watched while the node is on its target and the machine answ
     isWatched('rollback-fence'),
     isWatched('soak', ({ machine }) => (machine.away = { what: 'agent', retryAtMs: null })),
     isWatched('soak', (state) => (state.waiting = null)),
-  ]).toEqual([false, false, false]);
+    isWatched('soak', (state) => Object.assign(state, { reversion: { isAllowed: false } })),
+  ]).toEqual([false, false, false, false]);
+});
+
+test('an allowed trim does not delay the end, and a disk without a trim shows no failed one', () => {
+  const low = { reason: 'it is low', mayTrim: true };
+  const state = at('soak', { space: { low, checkedMs: nowMs } }, { allow: ['trim-source'] });
+  const end = { do: 'end', outcome: 'abandoned' } as const;
+  expect(watchingSpace(state, end, nowMs)).toBe(end);
+  const failedTrim = { reason: 'a link', resumes: 0 };
+  state.space = { low: { ...low, mayTrim: false }, checkedMs: nowMs, failedTrim };
+  expect(replicaStatus(state).findings).toMatchObject([{ measured: 'it is low' }]);
 });
 
 test('an agent that names no computer is followed, and its record is read again', () => {

@@ -1,8 +1,11 @@
 /** Lets the agent of `m1` answer as on a machine that the scripted fleet does not have. */
-import { ApplicationFailure } from '@temporalio/common';
+import { ApplicationFailure, CancelledFailure } from '@temporalio/common';
 
 import type { ErrorCode } from '../../../core/errors.ts';
 import { hostControlTaskQueue, hostTaskQueue } from '../../../core/ids.ts';
+import { inputDigest } from '../../../schemas/input-digest.ts';
+import type { MigrationInput } from '../../../schemas/migration.ts';
+import { Context } from '../boundaries/temporal-activity.ts';
 import type { ScriptedFleet } from './scripted-fleet.ts';
 
 type Fields = Readonly<Record<string, unknown>>;
@@ -25,7 +28,7 @@ export function answering(
       if (typeof activities === 'string' ? name !== activities : !activities.test(name))
         return poll(task);
       const count = requests.push({ activity: name, ...(request as Fields) }) - 1;
-      return Promise.resolve().then(() => answer(async () => (await poll(task)) as Fields, count));
+      return task.run(async () => answer(async () => (await poll(task)) as Fields, count));
     });
   }
   return requests;
@@ -43,4 +46,24 @@ export function refusal(code: ErrorCode, ...details: readonly unknown[]): Promis
 
 export function refusingOnce(code: ErrorCode, ...details: readonly unknown[]): Answering {
   return (real, count) => (count === 0 ? refusal(code, ...details) : real());
+}
+
+/** The work takes until the workflow cancels it. */
+export function untilCancelled({ world }: ScriptedFleet): Answering {
+  return async () => {
+    const context = Context.current();
+    for (; !context.cancellationSignal.aborted; context.heartbeat()) await world.sleep(5_000);
+    throw new CancelledFailure('cancelled');
+  };
+}
+
+/** Starts the migration of `c1/n1`, with more fields in its request. */
+export function start(
+  fleet: ScriptedFleet,
+  request: object,
+  policy: Partial<MigrationInput['policy']> = {},
+): void {
+  const input = fleet.inputOf('c1/n1', policy);
+  const args = [{ input, inputDigest: inputDigest(input), notifies: true, ...request }];
+  void fleet.server.start({ type: 'migrateReplica', workflowId: 'replica/c1/n1', args });
 }

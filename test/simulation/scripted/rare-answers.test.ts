@@ -2,11 +2,10 @@
 import { TimeoutFailure } from '@temporalio/common';
 import { describe, expect, test } from 'vitest';
 
-import { inputDigest } from '../../../schemas/input-digest.ts';
 import type { MigrationInput } from '../../../schemas/migration.ts';
 import type { MigrationStatus } from '../../../workflows/messages.ts';
 import type { PlanAnswer } from '../../../workflows/replica/plan-replica.ts';
-import { adding, answering, refusal, refusingOnce } from './agent-answers.ts';
+import { adding, answering, refusal, refusingOnce, start } from './agent-answers.ts';
 import { minuteMs, openFleet } from './open-fleet.ts';
 import type { ScriptedFleet } from './scripted-fleet.ts';
 
@@ -14,16 +13,6 @@ const { pauseLocally } = await import('../../../storage/binding/migration/local-
 
 const run = 'replica/c1/n1';
 const away = new TimeoutFailure('timed out', undefined, 'HEARTBEAT');
-
-function start(
-  fleet: ScriptedFleet,
-  request: object,
-  policy: Partial<MigrationInput['policy']> = {},
-): void {
-  const input = fleet.inputOf('c1/n1', policy);
-  const args = [{ input, inputDigest: inputDigest(input), notifies: true, ...request }];
-  void fleet.server.start({ type: 'migrateReplica', workflowId: run, args });
-}
 
 const statusOf = (fleet: ScriptedFleet) => fleet.status(run) as MigrationStatus;
 
