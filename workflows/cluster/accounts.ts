@@ -32,13 +32,36 @@ export function clusterAccounts(
   return [own, ...noteworthy(parts)];
 }
 
+/**
+ * The accounts for a status. Until a resumed rollout has heard from a member, only that member's
+ * machine knows whether the node is down.
+ */
+export function shownAccounts(state: ClusterState): Account[] {
+  const accounts = clusterAccounts(state);
+  if (state.stages.lifecycle.is !== 'finding' || !isResumed(state)) return accounts;
+  const cluster = clusterNameOf(state);
+  const unheard = state.members
+    .filter(({ report }) => report === null)
+    .map(({ spec }) => ({
+      subject: replicaWorkflowId({ cluster, member: spec.member }),
+      ask: spec.host,
+    }));
+  return [
+    ...accounts,
+    ...unheard.filter((one) => !accounts.some(({ subject }) => subject === one.subject)),
+  ];
+}
+
+function isResumed({ storing, startedMs }: ClusterState): boolean {
+  return (storing?.firstStartedMs ?? Infinity) < startedMs;
+}
+
 /** An interrupted workflow may have stopped the member, and its agent has not answered since. */
 function isUnfound(state: ClusterState, { spec, report }: Member): boolean {
   const { lifecycle } = state.stages;
-  const isResumed = (state.storing?.firstStartedMs ?? Infinity) < state.startedMs;
   const isAway =
     lifecycle.is === 'finding' && lifecycle.away.some(({ host }) => host === spec.host);
-  return isResumed && isAway && report === null && rules.namesUnfoundMembers(state);
+  return isResumed(state) && isAway && report === null && rules.namesUnfoundMembers(state);
 }
 
 function memberAccount(

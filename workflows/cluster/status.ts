@@ -2,7 +2,7 @@
 import { totalEffect, type WithEffect } from '../../core/migration/compaction.ts';
 import type { ClusterStanding, ClusterStatus, RolloutWaiting } from '../messages.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
-import { clusterAccounts } from './accounts.ts';
+import { shownAccounts } from './accounts.ts';
 import { attentionOf } from './attention.ts';
 import { departedOf, departureAdvice } from './departure-advice.ts';
 import {
@@ -39,7 +39,7 @@ export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus
     refusals: [...refusals],
     paused,
     ...(state.controls.heldBy && { heldBy: state.controls.heldBy }),
-    accounts: clusterAccounts(state),
+    accounts: shownAccounts(state),
     bytesPerSecond,
     actions: actionsOf(state),
     outcome: outcomeOf(state),

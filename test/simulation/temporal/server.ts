@@ -148,7 +148,9 @@ export class Server implements ServerOfRun {
         const { order = message.name } = (message.given ?? {}) as { order?: unknown };
         if (/^(pause|stop|resume|keptHold)$/.test(String(order))) this.heldMs = this.world.nowMs;
         if (answering.test(String(order))) this.answeredMs.push(this.world.nowMs);
+        run.untaken.add(reject);
         return run.activateNow(() => {
+          run.untaken.delete(reject);
           try {
             const answer = run.receive(overTheWire(message));
             this.outputs.noteAnswer(run, message, answer);

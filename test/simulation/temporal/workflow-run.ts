@@ -72,6 +72,8 @@ export class WorkflowRun {
   readonly shown: Record<string, unknown> = {};
   /** Each fails the request of an update that has not been answered. */
   readonly openHandlers = new Set<(error: Error) => void>();
+  /** Each fails a message that no worker has taken yet. */
+  readonly untaken = new Set<(error: Error) => void>();
   readonly startedMs = Date.now();
   static #active: WorkflowRun | null = null;
 
@@ -129,7 +131,8 @@ export class WorkflowRun {
   close(closing: Closing): void {
     if (this.closing !== null) return;
     this.closing = closing;
-    for (const cut of this.openHandlers) cut(new Error(`the run has closed as ${closing.as}`));
+    for (const cut of [...this.openHandlers, ...this.untaken])
+      cut(new Error(`the run has closed as ${closing.as}`));
     if (closing.as === 'continued' && this.openHandlers.size > 0)
       this.server.world.violate('a request is cut off', this.info.workflowId);
     this.#onClose(closing);
