@@ -107,7 +107,9 @@ export class NotificationModel {
       try {
         validate(server, line);
       } catch (error) {
-        const isLoading = messageOf(error).includes('still loading its configuration');
+        const isLoading = /still (loading its configuration|reading its pauses)/.test(
+          messageOf(error),
+        );
         if (isLoading && world.nowMs < this.#storeDownMs + newsMs) continue;
         // A retry must not lift a pause, and its refusal names the command that does.
         if (line.endsWith('--lift none') && /(paused|stopped) it/.test(messageOf(error))) continue;
