@@ -15,7 +15,7 @@ import { adviceFor, keepReporting, resumeAdvice, type RunProblem } from '../shar
 import { isFollowed, needBehindWait, needOfWait } from './attention.ts';
 import { giveUpMs } from './blocked.ts';
 import { checkGroup } from './check-group.ts';
-import { isDown, isGoingBack, isOpen, needsOperator, type Member } from './members.ts';
+import { hasOwnHold, isDown, isGoingBack, isOpen, needsOperator, type Member } from './members.ts';
 import { isOver, preflightCommand } from './parts/stages.ts';
 import { rules } from './rules.ts';
 import {
@@ -73,7 +73,14 @@ function problemOf(state: ClusterState): RunProblem | null {
       rules.advisesOnSuccessor(state) && { remedy: `${need.kind} ${need.next}` }),
     isRoutine: ['approval', 'wave-approval', 'finalize', 'paused'].includes(key),
     isAbsence: key === 'departed',
+    ...(key === 'paused' && mayBeLifted(state) && { isSettling: true }),
   };
+}
+
+/** A pause that was notified and lifted stays on display until the members have moved on. */
+function mayBeLifted({ controls, members, notices }: ClusterState): boolean {
+  const stands = controls.paused || members.some(hasOwnHold);
+  return !stands && notices.problem.remedy !== '' && rules.notifiesNoLiftedPause();
 }
 
 /** Whether the cluster is skipped soon. The notification of the skip then gives the same reason. */

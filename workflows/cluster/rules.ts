@@ -145,6 +145,8 @@ export const rules = {
 
   /** Before 0.14.1, a stopped node was reported only once its own migration was paused. */
   reportsHeldNode: (): boolean => patched('held-node-is-reported'),
+  /** Before 0.14.1, a pause was notified once more when it was lifted. */
+  notifiesNoLiftedPause: (): boolean => patched('lifted-pause-settles'),
   /** Before 0.14.1, a rollback lifted an operator's pause of the member. */
   keepsPauseAtRollback: (): boolean => patched('rollback-keeps-pause'),
   /** Before 0.12.0, a silent machine's member was not named as a voter that Vault keeps. */

@@ -1,10 +1,11 @@
 /** The ids given to `patched`. Only a history that has one keeps its call in place. */
 import { readdirSync, readFileSync } from 'node:fs';
 
-/** Each needs a race that only the simulator has produced. */
+/** Each needs a race or a long wait that only the simulator has produced. */
 export const racesWithoutHistory: readonly string[] = [
   'ends-while-found',
   'held-node-is-reported',
+  'lifted-pause-settles',
   'pause-keeps-failure',
   'refusal-after-comparison',
   'rollback-counts-once',

@@ -277,3 +277,19 @@ test.for([
     expect(await fleet.ends(member)).toBe('rolled-back');
   },
 );
+
+test.for(['c1/n1 probe', 'c1/n1 fence'])(
+  'a pause after %s is not notified again when it is lifted [OPS-18]',
+  async (step) => {
+    const fleet = await openFleet();
+    fleet.rollOut('cluster');
+    await fleet.after(step);
+    await fleet.request(cluster, 'pause', pause);
+    await fleet.pass(10 * minuteMs);
+    await fleet.request(cluster, 'resume');
+    await fleet.waits(cluster, 'soak');
+    expect(fleet.control.notifications.filter(({ text }) => text.includes('paused'))).toMatchObject(
+      [{ text: expect.stringContaining('bob paused it') }],
+    );
+  },
+);
