@@ -52,7 +52,8 @@ export async function queryRun<Status>(
       return { status: await client.withDeadline(untilMs, ask), unanswered: null };
     } catch (error) {
       const cause = error instanceof Error && isGrpcServiceError(error.cause) ? error.cause : null;
-      if (cause?.code === grpcStatus.DEADLINE_EXCEEDED) break;
+      // The server has a limit of its own, which a long wait outlasts.
+      if (cause?.code === grpcStatus.DEADLINE_EXCEEDED) continue;
       const said = cause?.details ?? messageOf(error);
       // The server buffers one query for each run, and refuses others meanwhile.
       if (cause?.code === grpcStatus.RESOURCE_EXHAUSTED || isLate(said)) continue;
