@@ -77,6 +77,12 @@ export function withLiveAccounts(
   const live = report.migrations.flatMap(({ run, status }) =>
     run === 'running' ? (status?.accounts ?? []) : [],
   );
+  const reported = report.status?.accounts;
   const isOutdated = ({ subject }: Account): boolean => live.some((one) => one.subject === subject);
-  return report.status?.accounts?.filter((one) => !isOutdated(one)).concat(live);
+  // A migration that cannot read its record does not know whether its node is down either.
+  const withQuestion = (own: Account): Account => {
+    const { ask } = reported?.find(({ subject }) => subject === own.subject) ?? {};
+    return ask === undefined ? own : { ...own, ask };
+  };
+  return reported?.filter((one) => !isOutdated(one)).concat(live.map(withQuestion));
 }

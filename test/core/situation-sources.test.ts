@@ -1,6 +1,7 @@
 /** A run's situation when its sources disagree, or some are missing [OPS-16]. */
 import { expect, test } from 'vitest';
 
+import { withLiveAccounts } from '../../client/resume/source-facts.ts';
 import { holdId, type Hold } from '../../core/migration/holds.ts';
 import {
   causeOf,
@@ -187,4 +188,11 @@ test('an abandon is the cause even if its author is shown elsewhere', () => {
     'it was abandoned',
     `${needs} it was abandoned`,
   ]);
+});
+
+test('a machine that a cluster would ask is asked although its migration answers', () => {
+  const own = { subject: 'replica/kv/n1', holds: [], isDown: false };
+  const status = { accounts: [{ subject: own.subject, ask: 'm1' }] };
+  const migrations = [{ run: 'running', status: { accounts: [own] } }];
+  expect(withLiveAccounts({ run: 'running', status, migrations })).toEqual([{ ...own, ask: 'm1' }]);
 });

@@ -33,23 +33,21 @@ export function clusterAccounts(
 }
 
 /**
- * The accounts for a status. Until a resumed rollout has heard from a member, only that member's
- * machine knows whether the node is down.
+ * The accounts for a status. Only its machine knows whether a node is down while a resumed rollout
+ * has not heard from the member, or while the member's new workflow cannot read its record.
  */
 export function shownAccounts(state: ClusterState): Account[] {
   const accounts = clusterAccounts(state);
-  if (state.stages.lifecycle.is !== 'finding' || !isResumed(state)) return accounts;
   const cluster = clusterNameOf(state);
-  const unheard = state.members
-    .filter(({ report }) => report === null)
-    .map(({ spec }) => ({
-      subject: replicaWorkflowId({ cluster, member: spec.member }),
-      ask: spec.host,
-    }));
-  return [
-    ...accounts,
-    ...unheard.filter((one) => !accounts.some(({ subject }) => subject === one.subject)),
-  ];
+  const isSearching = state.stages.lifecycle.is === 'finding' && isResumed(state);
+  for (const { spec, report } of state.members) {
+    const isUnread = report?.phase === null && report.waiting?.kind === 'host-unreachable';
+    if (!isUnread && !(isSearching && report === null)) continue;
+    const subject = replicaWorkflowId({ cluster, member: spec.member });
+    const at = accounts.findIndex((one) => one.subject === subject);
+    accounts[at < 0 ? accounts.length : at] = { ...accounts[at], subject, ask: spec.host };
+  }
+  return accounts;
 }
 
 function isResumed({ storing, startedMs }: ClusterState): boolean {

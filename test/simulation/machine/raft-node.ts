@@ -158,6 +158,11 @@ export class RaftNode {
   async #tokensUpTo(instance: Instance, index: bigint): Promise<string[]> {
     const reader = await instance.snapshots.latest();
     const chunks: Buffer[] = [];
+    // The family reads a listed file that is absent as empty. A state machine cannot load that.
+    if (reader?.files.some(({ listing }) => listing === 'absent')) {
+      await reader.close();
+      throw new Error('the snapshot lacks its file');
+    }
     if (reader !== null)
       for await (const chunk of reader.read('data')) chunks.push(Buffer.from(chunk));
     await reader?.close();

@@ -120,6 +120,7 @@ export class Model {
 
   /** Agents rescue their nodes meanwhile, and permissions expire. */
   workerIsDown(): void {
+    this.promises.workerIsDown();
     for (const { name } of this.#world.nodes.values())
       this.downtimes.startedOrLost(`replica/${name}`, false);
     this.#mayRetry = true;

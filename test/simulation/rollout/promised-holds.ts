@@ -11,6 +11,9 @@ import type { RaftNode } from './raft-group.ts';
 /** A cluster may act on an answer of the store that is 15 s old, and its order may then queue. */
 const answeredMs = 15_000 + 20_000;
 
+/** The longest way of a signal and its answer. */
+const signalMs = 16_000;
+
 export class PromisedHolds {
   readonly #world: World;
   /** By rollout, since when none of its members may get a permission. */
@@ -18,6 +21,8 @@ export class PromisedHolds {
   /** Since when somebody repairs the node, because its machine has confirmed the pause. */
   readonly #repairedMs = new Map<RaftNode, number>();
   readonly #permittedMs = new Map<RaftNode, number>();
+  readonly #orderedMs = new Map<RaftNode, number>();
+  readonly #queuedMs = new Map<RaftNode, number>();
   /** Raised by each request that may lift a hold. */
   lifts = 0;
 
@@ -51,8 +56,19 @@ export class PromisedHolds {
       if (action === 'resume' && isMeant(`replica/${node.name}`)) this.#repairedMs.delete(node);
   }
 
-  permitted(node: RaftNode): void {
-    this.#permittedMs.set(node, this.#world.nowMs);
+  /** An order that is on its way keeps the next one in its queue until a worker is back. */
+  workerIsDown(): void {
+    const { nowMs } = this.#world;
+    for (const [node, atMs] of this.#orderedMs)
+      if (nowMs < atMs + signalMs) this.#queuedMs.set(node, nowMs);
+  }
+
+  ordered(node: RaftNode, order: string): void {
+    const { nowMs } = this.#world;
+    if (order === 'begin' || order === 'approveCutover')
+      this.#permittedMs.set(node, this.#queuedMs.get(node) ?? nowMs);
+    this.#queuedMs.delete(node);
+    this.#orderedMs.set(node, nowMs);
   }
 
   beforeTask(node: RaftNode, { name, scheduledMs }: ActivityTask): void {

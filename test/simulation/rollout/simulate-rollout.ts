@@ -102,7 +102,7 @@ class RolloutSimulation implements AgentObserver {
       const [, cluster = '', member = ''] = workflowId.split('/');
       const [node, { order }] = [agents.nodeOf({ cluster, member }), given as { order: string }];
       if (order === 'rollback') model.orderedBack(node);
-      if (order === 'begin' || order === 'approveCutover') model.promises.permitted(node);
+      model.promises.ordered(node, order);
     };
     server.onStart = ({ workflowId }) => {
       allowStepDowns(workflowId);
