@@ -103,6 +103,8 @@ export function validate(server: Server, line: string): void {
   } catch (error) {
     // It has just ended, and its last report is on its way.
     if (messageOf(error).includes('it is recording its outcome')) return;
+    // Somebody else has just continued it.
+    if (line.endsWith('--if-interrupted') && messageOf(error).includes('still loading')) return;
     // That is its purpose, if the hold has changed since the run's last report.
     const isOvertaken = error instanceof ApplicationFailure && error.type === 'run.held';
     if (!isOvertaken || server.world.nowMs > server.heldMs + 600_000) throw error;

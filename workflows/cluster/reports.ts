@@ -4,7 +4,7 @@ import { clusterReportSignal, type RolloutWaiting, type SentClusterReport } from
 import { noteworthy } from '../shared/holds.ts';
 import type { Outbox } from '../shared/outbox.ts';
 import { keepSent } from '../shared/send-latest-value.ts';
-import { clusterAccounts } from './accounts.ts';
+import { clusterAccounts, shownAccounts } from './accounts.ts';
 import { attentionOf, hasPause } from './attention.ts';
 import { isBlocked } from './blocked.ts';
 import { departedOf, isGroupDeleted } from './departure-advice.ts';
@@ -92,19 +92,25 @@ function needsOf(state: ClusterState): unknown[] {
 
 /** A node that the rollout's pause has shown as down may start before that pause reaches it. */
 function watchedAccounts(state: ClusterState): Account[] {
-  const [reported, earlier] = [accountsOf(state), accountsOf(state, false)];
+  const [reported, earlier] = [
+    forFleet(clusterAccounts(state)),
+    forFleet(clusterAccounts(state, false)),
+  ];
   const isSame = JSON.stringify(reported) === JSON.stringify(earlier);
   return isSame || rules.reportsHeldNode() ? reported : earlier;
 }
 
-function accountsOf(state: ClusterState, isHeld?: boolean): Account[] {
-  return noteworthy(clusterAccounts(state, isHeld).filter(({ holds, ask }) => holds ?? ask));
+function forFleet(accounts: readonly Account[]): Account[] {
+  return noteworthy(accounts.filter(({ holds, ask }) => holds ?? ask));
 }
 
 /** Everything that a fleet knows about the rollout. @param seq raised with each report */
 function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClusterReport {
   const { cluster, rolloutId, members } = state.rollout ?? unreadRollout(state);
   const [undecided] = membersAt(state, 'failed', 'rolled-back');
+  // A resumed fleet would otherwise keep an account for every member of thousands of clusters.
+  const { lifecycle } = state.stages;
+  const isBriefSearch = lifecycle.is === 'finding' && lifecycle.away.length === 0;
   const namesHosts = waitsForSlot(state, nowMs) || state.fleet.isAmended;
   return {
     cluster,
@@ -121,7 +127,7 @@ function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClu
     reason: endReasonOf(state) ?? departureOf(state)?.reason ?? undecided?.reason ?? null,
     ...(departedOf(state).length > 0 && { departed: departedOf(state) }),
     ...(hasPause(state) && { paused: true }),
-    accounts: accountsOf(state),
+    accounts: forFleet(isBriefSearch ? clusterAccounts(state) : shownAccounts(state)),
     ...attentionOf(state),
     ...clusterEffect(state),
     ...(rules.notifiesOnce(state) && { notifiesItself: true }),
