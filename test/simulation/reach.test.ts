@@ -7,7 +7,7 @@ test.for([
   { scenario: 'stopped', first: 1, count: 300 },
   { scenario: 'live', first: 101, count: 120 },
   { scenario: 'cluster', first: 1, count: 80 },
-  { scenario: 'fleet', first: 161, count: 50 },
+  { scenario: 'fleet', first: 161, count: 59 },
   { scenario: 'availability', first: 1, count: 50 },
 ])(
   '$count seeds of $scenario reach every situation, and pass',
