@@ -36,8 +36,8 @@ export class Operator {
   hasGivenUp = false;
   /** Stops the node by hand, bypassing the hooks. */
   stopNode: () => void = () => {};
-  /** Undoes {@link stopNode}, and does nothing to a node that something else has stopped. */
-  restartNode: () => Promise<void> = async () => {};
+  /** Undoes {@link stopNode}. Another node that is down is started only if it `hasCrashed`. */
+  restartNode: (hasCrashed?: boolean) => Promise<void> = async () => {};
   /** Runs `quorumshift adopt` on the machine, if the scenario has that command. */
   adopt: (() => Promise<unknown>) | null = null;
   /** An adoption ends the migration as abandoned. */
@@ -135,6 +135,11 @@ export class Operator {
     if (await this.#model.hasSoundCopy()) {
       if (this.adopt !== null && !this.hasAdopted && reason.includes('quorumshift adopt')) {
         return this.#adoptStorage(this.adopt);
+      }
+      // Without an adapter, a resume starts no node that has crashed.
+      if (reason.includes('The probe hook') && resumes === resumesFirst) {
+        await this.restartNode(true);
+        return this.request('resume');
       }
       return this.#world.violate('the remedy does not help', `${reason}; ${remedy}`);
     }

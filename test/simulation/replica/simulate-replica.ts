@@ -82,8 +82,8 @@ class ReplicaSimulation implements MachineObserver {
     this.#faults = new Faults({ server, machine, model, operator }, faults);
     machine.node.onWrite = (write) => model.acknowledge(write);
     let isStoppedByHand = false;
-    operator.restartNode = async () => {
-      if (isStoppedByHand) await machine.supervise();
+    operator.restartNode = async (hasCrashed = false) => {
+      if (isStoppedByHand || hasCrashed) await machine.supervise();
       isStoppedByHand = false;
     };
     operator.adopt = () => {
