@@ -45,6 +45,7 @@ export class Model {
   readonly #onOlderState = new Set<string>();
   #isOnOlderState = false;
   #isToldToReplace = false;
+  #hasLostFile = false;
   #runsOn: Side = 'source';
   readonly #struck = new Set<string>();
   #isPublished = false;
@@ -114,6 +115,9 @@ export class Model {
    * newest state directory, nobody can know which copy that is (docs/troubleshoot/recovery.md).
    */
   async hasSoundCopy(): Promise<boolean> {
+    // The operator has chosen a copy that lacks a file, on which no node may start.
+    if (this.#hasLostFile && [...this.#accepted].some((loss) => loss.endsWith('-behind')))
+      return false;
     if (this.#struck.has('state')) return false;
     const wanted = [...this.#needed].filter((token) => this.#proven?.has(token) ?? true);
     for (const disk of ['old', 'new'] as const) {
@@ -145,6 +149,7 @@ export class Model {
   async lostFile(side: Side, content: Buffer | null, isInUse: boolean): Promise<void> {
     await this.damaged(side, { before: new Map([['', content]]), after: new Map() });
     this.#writesToNothing ||= isInUse;
+    this.#hasLostFile = true;
   }
 
   /** Checks that the product starts no node that finds nothing. */
