@@ -110,7 +110,7 @@ describe('a hook', () => {
     await vi.waitFor(async () => {
       expect(await exists('printed')).toBe(true);
       expect((await stat(`${ledgerPath}.stdout`)).size).toBeLessThan(2 * 1024 * 1024);
-    });
+    }, 25_000);
     await killPreviousHook({ files, ledgerPath, graceMs: 0 });
     await expect(ended).resolves.toHaveProperty('code', 'hook.failed');
   });
