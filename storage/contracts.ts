@@ -388,6 +388,11 @@ export interface OpenContext {
    * refuse with the same errors. It applies only to the mode `read-only`.
    */
   readonly readsAll?: boolean;
+  /**
+   * Announces that it is a new copy, which is read for its proof. A family then also checks the
+   * parts of its files that only the program relies on. It applies only to the mode `read-only`.
+   */
+  readonly isCopy?: boolean;
   /** Opens it despite files that no copy would carry, if the program ignores them too. */
   readonly skipsStrayFiles?: boolean;
   /**

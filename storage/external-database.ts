@@ -4,6 +4,11 @@ import type { FileHandle, FileLayer } from './files/file-layer.ts';
 export interface DatabaseFile {
   readonly files: FileLayer;
   readonly path: string;
+  /**
+   * It is the unchanged result of a rewrite. A digest and a comparison then also check all else
+   * that the program needs to open it and to write to it.
+   */
+  readonly isCopy?: boolean;
 }
 
 /** Is told how many bytes were just read, and resolves when more may follow. */

@@ -82,7 +82,7 @@ async function compareBoth(step: Step): Promise<Comparison> {
   const { from, to } = copiesOf(step.guard.migration);
   const a = await openWhole(step.context, from.ref);
   try {
-    const b = await openWhole(step.context, to.ref);
+    const b = await openWhole(step.context, to.ref, { isCopy: true });
     try {
       const bytesTotal = 2 * (await stateBytes(a));
       const digestVersion = digestVersionOf(step.guard.migration);

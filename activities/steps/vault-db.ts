@@ -155,7 +155,7 @@ export async function proveVaultDb(step: Step): Promise<ProvenVaultDb | null> {
   const bytesTotal = 2 * ((await files.stat(staged))?.bytes ?? 0);
   const database = databaseOf(step.context, step.guard.migration);
   const [copy, old] = [
-    { files, path: staged },
+    { files, path: staged, isCopy: true },
     { files, path: parked },
   ];
   const digest = await paced(step, { bytesTotal }, async (pace) => {
@@ -268,7 +268,8 @@ async function digestOf(step: Step, path: string): Promise<string | null> {
   const { files } = step.context;
   const database = databaseOf(step.context, step.guard.migration);
   const bytesTotal = (await files.stat(path))?.bytes ?? 0;
-  const reading = paced(step, { bytesTotal }, (pace) => database.digest({ files, path }, pace));
+  const file = { files, path, isCopy: path === vaultDbOf(step.guard.migration)?.staged };
+  const reading = paced(step, { bytesTotal }, (pace) => database.digest(file, pace));
   return (await unlessDamaged(reading))?.digest ?? null;
 }
 

@@ -2,6 +2,7 @@
 //! It shares no code with that reader. The format is that of go.etcd.io/bbolt, `internal/common`,
 //! and is little-endian. `None` is a refusal throughout: the file is damaged, or cannot be read.
 
+mod copy;
 mod meta;
 mod node;
 mod pages;

@@ -64,6 +64,12 @@ export interface EqualRecords {
 /** The start and the end of each of several pieces of a buffer. */
 export type Spans = Uint32Array;
 
+export interface BoltSource {
+  readonly descriptor: number;
+  /** As in DatabaseFile. */
+  readonly isCopy: boolean;
+}
+
 /** The threads that read bbolt files for a proof. Wait for each call before the next. */
 export interface BoltProof {
   /** Compares and hashes about a megabyte. Null for a refusal. */
@@ -150,7 +156,7 @@ export interface NativePart {
   /** Writes the digested form of the bbolt leaves at `starts`, and returns its bytes. */
   readonly listKeys: (source: Uint8Array, starts: Uint32Array, target: Uint8Array) => number;
   /** Begins to read these open bbolt files. Null if threads or a SHA-256 are not to be had. */
-  readonly proveBolt: (files: readonly number[]) => BoltProof | null;
+  readonly proveBolt: (files: readonly BoltSource[]) => BoltProof | null;
   /** The concatenated hashes of the digest's leaves between the bounds. Null for a refusal. */
   readonly hashLeaves: (bytes: Uint8Array, bounds: Uint32Array) => Promise<Uint32Array | null>;
   /** Null if this build of Node does not export OpenSSL. Wait for each `add` before the next. */
@@ -164,7 +170,7 @@ export interface NativePart {
 }
 
 /** `INTERFACE_VERSION` in native/src/lib.rs. */
-const interfaceVersion = 10;
+const interfaceVersion = 11;
 
 /** Set this to `off` for a comparison, or to work around a problem. */
 const variable = 'QUORUMSHIFT_NATIVE';

@@ -3,7 +3,7 @@ import { hasCode, InvariantError, messageOf } from '../../../core/errors.ts';
 import type { InstanceRef } from '../../../schemas/binding-record.ts';
 import { movedUris, ownPaths, urisNow } from '../../../storage/binding/fences/parking.ts';
 import { parkedName } from '../../../storage/binding/fences/path-fence.ts';
-import type { Migration } from '../../../storage/binding/migration/copies.ts';
+import { copiesOf, type Migration } from '../../../storage/binding/migration/copies.ts';
 import { outlineOf, type StateOutline } from '../../../storage/binding/migration/state-outline.ts';
 import type { Instance, InstanceUris, OpenContext } from '../../../storage/contracts.ts';
 import { digestInstance } from '../../../storage/equivalence/state-digest.ts';
@@ -62,8 +62,10 @@ export async function readAll(
   copy: TaggedCopy,
   pass: Pass = [0, 1],
 ): Promise<Reading<Digested>> {
+  const isCopy =
+    ['validate', 'swap'].includes(step.phase) && copy.tag === copiesOf(copy.migration).to.tag;
   try {
-    return await withCopy(step.context, copy, async (instance) => {
+    return await withCopy(step.context, { ...copy, isCopy }, async (instance) => {
       const judge = StateJudge.of(instance);
       const totals = { bytesTotal: await stateBytes(instance), pass };
       const digest = await underControl(step, totals, (options) =>
@@ -101,8 +103,12 @@ export async function readUnlocked(
 }
 
 /** Opens a copy for a full read, where the record has it. @throws the codes of unreadable state */
-export function openWhole({ files, families }: AgentContext, ref: InstanceRef): Promise<Instance> {
-  return families.open(urisNow(families, ref), 'read-only', { files, readsAll: true });
+export function openWhole(
+  { files, families }: AgentContext,
+  ref: InstanceRef,
+  how: Pick<OpenContext, 'isCopy'> = {},
+): Promise<Instance> {
+  return families.open(urisNow(families, ref), 'read-only', { files, readsAll: true, ...how });
 }
 
 export function asDamage(thrown: unknown): Damaged {
@@ -122,7 +128,8 @@ async function withCopy<T>(
     migration,
     skipsStrayFiles,
     peeks,
-  }: TaggedCopy & Pick<OpenContext, 'skipsStrayFiles' | 'peeks'>,
+    isCopy = false,
+  }: TaggedCopy & Pick<OpenContext, 'skipsStrayFiles' | 'peeks' | 'isCopy'>,
   use: (instance: Instance) => Promise<T>,
 ): Promise<T> {
   const found = new Map<string, string>();
@@ -136,6 +143,7 @@ async function withCopy<T>(
   const instance = await families.open(now, 'read-only', {
     files,
     readsAll: true,
+    isCopy,
     ...(skipsStrayFiles !== undefined && { skipsStrayFiles }),
     ...(peeks !== undefined && { peeks }),
   });

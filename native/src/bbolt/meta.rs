@@ -13,6 +13,8 @@ type Stored = [u8; 64];
 pub struct Meta {
     pub page_size: u64,
     pub root: u64,
+    /// `None` if the free pages are not listed.
+    pub freelist: Option<u64>,
     /// The first page that has never been used.
     pub end: u64,
     transaction: u64,
@@ -29,6 +31,7 @@ fn parse(stored: &Stored) -> Option<Meta> {
     Some(Meta {
         page_size: u32_at(stored, 8)?.into(),
         root: u64_at(stored, 16)?,
+        freelist: Some(u64_at(stored, 32)?).filter(|page| *page != u64::MAX),
         end: u64_at(stored, 40)?,
         transaction: u64_at(stored, 48)?,
     })
@@ -53,6 +56,13 @@ fn unless_outdated(valid: Meta, spoilt: &Stored) -> Option<Meta> {
     });
     require(repaired.is_none_or(|lost| lost.transaction <= valid.transaction))?;
     Some(valid)
+}
+
+pub fn require_both(file: &File, page_size: u64) -> Option<()> {
+    for position in [0, page_size] {
+        require(parse(&read(file, position)?)?.page_size == page_size)?;
+    }
+    Some(())
 }
 
 pub fn newest(file: &File) -> Option<Meta> {

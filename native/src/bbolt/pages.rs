@@ -20,9 +20,9 @@ const LARGEST_GUESS: u64 = 16;
 const WINDOWS_READING_AHEAD: u32 = 12;
 
 pub struct Pages {
-    file: File,
-    page_size: u64,
-    count: u64,
+    pub file: File,
+    pub page_size: u64,
+    pub count: u64,
     /// One bit for each page.
     reached: Vec<u64>,
     /// The pages of the last node, which the next is expected to have too.
@@ -112,7 +112,13 @@ impl Pages {
         Node::parse(window.memory.get(start..start + size)?)?.ok()
     }
 
-    fn reach(&mut self, first: u64, pages: u64) -> Option<()> {
+    pub fn reached_count(&self) -> u64 {
+        let ones = |word: &u64| u64::from(word.count_ones());
+        self.reached.iter().map(ones).sum()
+    }
+
+    pub fn reach(&mut self, first: u64, pages: u64) -> Option<()> {
+        require(first.checked_add(pages)? <= self.count)?;
         for page in first..first + pages {
             let (word, bit) = (
                 self.reached.get_mut((page / 64) as usize)?,

@@ -25,15 +25,25 @@ struct Reader {
     thread: JoinHandle<Option<()>>,
 }
 
+#[napi(object)]
+pub struct BoltSource {
+    pub descriptor: i32,
+    /// Whether it must also pass the checks of a new copy.
+    pub is_copy: bool,
+}
+
 impl Reader {
-    fn start(descriptor: i32) -> Option<Self> {
+    fn start(source: BoltSource) -> Option<Self> {
+        let descriptor = source.descriptor;
         super::require(descriptor >= 0)?;
         // SAFETY: the caller keeps the file open during this call. The thread gets its own copy.
         let borrowed = unsafe { BorrowedFd::borrow_raw(descriptor) };
         let file = File::from(borrowed.try_clone_to_owned().ok()?);
         let (sender, pieces) = sync_channel(PIECES_AHEAD);
         let builder = Builder::new().name("bbolt".into()).stack_size(STACK);
-        let thread = builder.spawn(|| walk(file, Stream::new(sender))).ok()?;
+        let thread = builder
+            .spawn(move || walk(file, Stream::new(sender), source.is_copy))
+            .ok()?;
         Some(Self { pieces, thread })
     }
 }
@@ -90,9 +100,9 @@ pub struct BoltProof(Shared);
 
 /// Null if a thread cannot be started, or this build of Node does not export its SHA-256.
 #[napi]
-pub fn prove_bolt(descriptors: Vec<i32>) -> Option<BoltProof> {
+pub fn prove_bolt(sources: Vec<BoltSource>) -> Option<BoltProof> {
     let hash = new_sha256()?;
-    let readers = descriptors
+    let readers = sources
         .into_iter()
         .map(Reader::start)
         .collect::<Option<_>>()?;

@@ -5,7 +5,7 @@ use std::fs::File;
 use super::node::Node;
 use super::pages::{Pages, grow};
 use super::stream::Stream;
-use super::{meta, require, u64_at};
+use super::{copy, meta, require, u64_at};
 
 const DEEPEST_BUCKET: u32 = 32;
 const DEEPEST_LEAF: u32 = 40;
@@ -13,6 +13,7 @@ const DEEPEST_LEAF: u32 = 40;
 struct Walk {
     pages: Pages,
     stream: Stream,
+    is_copy: bool,
 }
 
 /// How far the walk of one bucket has come.
@@ -31,11 +32,18 @@ struct Turn<'a> {
     above: Option<&'a Turn<'a>>,
 }
 
-pub fn walk(file: File, stream: Stream) -> Option<()> {
+pub fn walk(file: File, stream: Stream, is_copy: bool) -> Option<()> {
     let meta = meta::newest(&file)?;
     let pages = Pages::new(file, &meta)?;
-    let mut walk = Walk { pages, stream };
+    let mut walk = Walk {
+        pages,
+        stream,
+        is_copy,
+    };
     walk.tree(&mut Bucket::at(1)?, meta.root)?;
+    if is_copy {
+        copy::require_accounted(&mut walk.pages, &meta)?;
+    }
     walk.stream.end_bucket()?;
     walk.stream.finish()
 }
@@ -85,6 +93,10 @@ impl Walk {
         let mut window = self.pages.open_window();
         for n in 0..node.count {
             let child = self.pages.node(&mut window, &children[n..])?;
+            if self.is_copy {
+                // A write finds a node in its parent by its first key, and merges it with a sibling.
+                require(node.count > 1 && child.count > 0 && child.key(0)? == node.key(n)?)?;
+            }
             let own = Turn {
                 key: node.key(n)?,
                 above: turn.filter(|_| n == 0),

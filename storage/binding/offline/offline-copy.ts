@@ -105,7 +105,7 @@ function compare(copy: OfflineCopy, made: InstanceUris): Promise<Copied> {
   const { source, target, during } = copy;
   return reading(target, source, async (a) => {
     const judge = StateJudge.of(a);
-    const comparison = await reading(target, made, (b) =>
+    const comparison = await reading({ ...target, isCopy: true }, made, (b) =>
       during('verify', (options) => compareInstances(a, b, { ...options, judge })),
     );
     if (!comparison.equal) {
@@ -126,11 +126,11 @@ async function requireUnused({ source, target }: OfflineCopy): Promise<void> {
 }
 
 async function reading<Result>(
-  { families, files }: OfflineTarget,
+  { families, files, isCopy = false }: OfflineTarget & { readonly isCopy?: boolean },
   uris: InstanceUris,
   read: (instance: Instance) => Promise<Result>,
 ): Promise<Result> {
-  const instance = await openNamed(families, uris, { files, readsAll: true });
+  const instance = await openNamed(families, uris, { files, readsAll: true, isCopy });
   try {
     return await read(instance);
   } finally {

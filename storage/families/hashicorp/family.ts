@@ -33,9 +33,13 @@ export const walFamily: Family = raftFamily(walFormat());
 
 export function raftFamily(format: StoreFormat): Family {
   const { name } = format;
-  const placeOf = (uris: InstanceUris, { files, skipsStrayFiles = false }: OpenContext) => ({
+  const placeOf = (
+    uris: InstanceUris,
+    { files, skipsStrayFiles = false, isCopy = false }: OpenContext,
+  ) => ({
     files,
     skipsStrayFiles,
+    isCopy,
     format,
     uri: parseRaftUri(uris),
   });

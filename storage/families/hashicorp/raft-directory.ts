@@ -26,6 +26,7 @@ import { vaultIndex } from './vault-index.ts';
 export interface RaftPlace extends MetaPlace {
   readonly files: FileLayer;
   readonly skipsStrayFiles?: boolean;
+  readonly isCopy?: boolean;
 }
 
 export class RaftDirectory {
@@ -89,6 +90,7 @@ export class RaftDirectory {
       mode,
       gapsUpTo,
       skipsStrayFiles,
+      isCopy: place.isCopy === true,
     });
     try {
       if (mode !== 'import') refuseSplitStore(place, { store, sideFiles });

@@ -59,6 +59,7 @@ export interface StoreOptions {
   readonly gapsUpTo: bigint | null;
   /** As in OpenContext. */
   readonly skipsStrayFiles?: boolean;
+  readonly isCopy?: boolean;
 }
 
 export interface StoreFormat {

@@ -11,6 +11,7 @@ import type { FileLayer } from '../../files/file-layer.ts';
 import { refuseNewerFormat } from '../../files/format-name.ts';
 import { BoltFile, type Bucket } from './bbolt/bolt-file.ts';
 import { BoltWriter } from './bbolt/bolt-writer.ts';
+import { CopyAudit } from './bbolt/copy-audit.ts';
 import { openFrozen } from './bbolt/frozen-file.ts';
 import type { Item } from './bbolt/pages.ts';
 
@@ -34,6 +35,8 @@ export interface StableFileOptions {
   readonly isWriting: boolean;
   /** A program may be writing the file. */
   readonly isPeeking?: boolean;
+  /** As in OpenContext. */
+  readonly isCopy?: boolean;
   /** The bucket of the stable keys, and the library's only other bucket. */
   readonly stableBucket: string;
   readonly otherBucket: string;
@@ -76,6 +79,7 @@ export class StableFile {
     let stable: StableFile | undefined;
     try {
       const file = await BoltFile.of(handle, options.path);
+      if (options.isCopy === true && !isWriting) await CopyAudit.begin(file);
       stable = new StableFile(options, file, await file.buckets());
       await stable.#load();
       return await use(stable);

@@ -1,9 +1,20 @@
-import { chmod, cp, readFile, rename, rm, stat, symlink, truncate } from 'node:fs/promises';
+import {
+  chmod,
+  cp,
+  readFile,
+  rename,
+  rm,
+  stat,
+  symlink,
+  truncate,
+  writeFile,
+} from 'node:fs/promises';
 
 import { describe, expect, it } from 'vitest';
 
 import type { StepProgress } from '../../../activities/contract.ts';
 import { readProof } from '../../../storage/equivalence/proof.ts';
+import { withBoltFile } from '../../../storage/families/hashicorp/bbolt/bolt-file.ts';
 import { nodeFileLayer as disk } from '../../../storage/files/node-file-layer.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import { scratch } from '../../storage/families/hashicorp/raft-directories.ts';
@@ -89,6 +100,29 @@ describe(`a compaction with vault.db [CUT-17] (seed ${seed})`, () => {
     expect(before.equals(await readFile(vault.path))).toBe(true);
     expect(await vault.left(disk)).toEqual([]);
   });
+
+  it.each([
+    ['vault.db', 'validate'],
+    ['vault.db', 'swap'],
+    ['raft.db', 'validate'],
+    ['raft.db', 'swap'],
+  ] as const)(
+    'rolls back if the new %s has lost its freelist at %s [EQ-3]',
+    async (name, phase) => {
+      const vault = await vaultOnDisk();
+      const driver = await driveTo(vault.driverOn(disk), phase);
+      const path =
+        name === 'vault.db'
+          ? vault.staged
+          : `${vault.root}/data/raft.quorumshift-m1-target/raft.db`;
+      const { freelist, pageSize } = await withBoltFile(disk, path, async ({ meta }) => meta);
+      const start = Number(freelist) * pageSize;
+      await writeFile(path, (await readFile(path)).fill(0, start, start + pageSize));
+      await driver.drive();
+      expect((await recordStoreOf(disk, vault.root).read())?.lastEnded?.result).toBe('rolled-back');
+      expect(await vault.startsOn(disk)).toBe('1');
+    },
+  );
 
   it('keeps an unproven copy if the old file has become unreadable', async () => {
     const vault = await vaultOnDisk();

@@ -40,6 +40,8 @@ export class PageReader {
   readonly pageSize: number;
   /** How many pages the file has. A writer raises it. */
   pages: number;
+  /** Sees each node that is read, and may refuse it. */
+  onNode: ((node: TreePage) => void) | undefined;
   readonly #file: FileHandle;
 
   constructor(file: FileHandle, of: { path: string; pageSize: number; pages: number }) {
@@ -164,7 +166,10 @@ export class PageReader {
     if (used > Math.min(pages * this.pageSize, maxNodeBytes) || (count === 0 && !isLeaf)) {
       throw this.damaged(page, `the elements of page ${page} do not fit in it`);
     }
-    return used > end - start ? used : { bytes, start, isLeaf, count, page, pages, used };
+    if (used > end - start) return used;
+    const node = { bytes, start, isLeaf, count, page, pages, used };
+    this.onNode?.(node);
+    return node;
   }
 
   #asLeaf(node: TreePage): TreePage {

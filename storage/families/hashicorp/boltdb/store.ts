@@ -57,13 +57,14 @@ export const boltdbFormat: StoreFormat = {
   rivalName: 'wal',
   create: (files, directory) => createBoltFile(files, join(directory, fileName)),
   open: (options) => {
-    const { files, directory, mode } = options;
+    const { files, directory, mode, isCopy = false } = options;
     const buckets = { stableBucket: 'conf', otherBucket: logBucket };
     const file = {
       files,
       path: join(directory, fileName),
       isWriting: isWriting(mode),
       isPeeking: mode === 'peek',
+      isCopy,
       ...buckets,
     };
     return StableFile.open(file, (stable) => new BoltdbStore(options, stable).load());

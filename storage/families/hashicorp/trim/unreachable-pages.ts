@@ -9,6 +9,7 @@ import { readAt } from '../read-at.ts';
 import type { BoltFile, Bucket } from '../bbolt/bolt-file.ts';
 import { maxBucketDepth } from '../bbolt/bucket-walk.ts';
 import type { Extent } from '../bbolt/free-pages.ts';
+import { listedPages } from '../bbolt/freelist.ts';
 import { hasOwnPages } from '../bbolt/live-bytes.ts';
 import {
   childOf,
@@ -16,14 +17,10 @@ import {
   isBucket,
   itemOf,
   metaBytes,
-  pageHeaderBytes,
   readPageId,
   type BoltMeta,
   type TreePage,
 } from '../bbolt/pages.ts';
-
-/** A freelist with this count stores the real one in place of its first id. */
-const longFreelist = 0xffff;
 
 export interface PageSurvey {
   /** In ascending order. */
@@ -101,15 +98,8 @@ async function keepNewer(file: BoltFile, kept: Buffer, pace: Pace): Promise<void
  * agree with the walk.
  */
 async function requireFree(file: BoltFile, kept: Buffer, { page, pages }: Extent): Promise<void> {
-  const { pageSize } = file.meta;
-  const bytes = await readAt(file.handle, Buffer.alloc(pages * pageSize), page * pageSize);
-  const isLong = bytes.readUInt16LE(10) === longFreelist;
-  const start = pageHeaderBytes + (isLong ? 8 : 0);
-  const end = start + 8 * (isLong ? readPageId(bytes, pageHeaderBytes) : bytes.readUInt16LE(10));
-  if (end > bytes.length) throw file.pages.damaged(page, 'its freelist does not fit in its pages');
   const known = Buffer.from(kept.subarray(0, file.meta.pages));
-  for (let at = start; at < end; at += 8) {
-    const listed = readPageId(bytes, at);
+  for (const listed of await listedPages(file, { page, pages })) {
     if (known[listed] !== 0)
       throw file.pages.damaged(page, `its freelist has page ${listed}, which is not free`);
     known[listed] = 1;

@@ -114,3 +114,16 @@ func addBucket(sum hash.Hash, bucket *bolt.Bucket) error {
 		return errors.Join(addBucket(sum, inner), inner.Put([]byte("added"), []byte("later")))
 	})
 }
+
+// writeAndCheck opens a file as a server does, changes every bucket, and runs bbolt's own check.
+func writeAndCheck(path string) error {
+	db, err := bolt.Open(path, 0o600, nil)
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	return errors.Join(
+		db.Update(func(tx *bolt.Tx) error { return addBucket(sha256.New(), tx.Cursor().Bucket()) }),
+		db.View(func(tx *bolt.Tx) error { return <-tx.Check() }),
+	)
+}

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/rand"
 
 	bolt "go.etcd.io/bbolt"
@@ -41,4 +42,29 @@ func compact(from, to string, options *bolt.Options, transactionBytes int64) err
 		return err
 	}
 	return errors.Join(bolt.Compact(target, source, transactionBytes), target.Close())
+}
+
+// expire deletes this share of the keys that scatter has added, from the lowest on. The leaves that
+// remain are spread over the whole file.
+func expire(path string, percent int) error {
+	db, err := bolt.Open(path, 0o600, asVault)
+	if err != nil {
+		return err
+	}
+	for done := 1; done <= percent && err == nil; done++ {
+		end := fmt.Sprintf("logical/%016x", math.MaxUint64/100*uint64(done))
+		err = db.Update(func(tx *bolt.Tx) (err error) {
+			data := tx.Bucket([]byte("data"))
+			var keys [][]byte
+			cursor := data.Cursor()
+			for key, _ := cursor.First(); key != nil && string(key) < end; key, _ = cursor.Next() {
+				keys = append(keys, key)
+			}
+			for _, key := range keys {
+				err = errors.Join(err, data.Delete(key))
+			}
+			return err
+		})
+	}
+	return errors.Join(err, db.Close())
 }

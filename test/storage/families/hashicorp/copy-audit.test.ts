@@ -1,0 +1,178 @@
+/** A proof refuses a copy that has the right contents, but that bbolt could not use [EQ-3]. */
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+import { describe, expect, test } from 'vitest';
+
+import { hasCode } from '../../../../core/errors.ts';
+import { nativePart } from '../../../../storage/bulk/native-addon.ts';
+import { digestInstance } from '../../../../storage/equivalence/state-digest.ts';
+import type { Pace } from '../../../../storage/external-database.ts';
+import { boltDatabase } from '../../../../storage/families/hashicorp/bbolt/bolt-database.ts';
+import { withBoltFile } from '../../../../storage/families/hashicorp/bbolt/bolt-file.ts';
+import { proveNatively } from '../../../../storage/families/hashicorp/bbolt/native-proof.ts';
+import { defaultFamilies } from '../../../../storage/families/registry.ts';
+import type { FileLayer } from '../../../../storage/files/file-layer.ts';
+import { nodeFileLayer as files } from '../../../../storage/files/node-file-layer.ts';
+import { copyState } from '../../../../storage/image/copy-state.ts';
+import { missing } from '../../../setup/toolchain.ts';
+import { damaged, fieldsOf, valueOf, type Field } from './bolt-fields.ts';
+import { opened, oracle, scratch } from './raft-directories.ts';
+
+const pageSize = 4096;
+const unpaced: Pace = async () => {};
+
+/** Its files have no descriptor, so the addon cannot read them. */
+const withoutAddon: FileLayer = {
+  ...files,
+  open: async (...given) => {
+    const file = await files.open(...given);
+    return {
+      read: (...how) => file.read(...how),
+      write: (...how) => file.write(...how),
+      truncate: (bytes) => file.truncate(bytes),
+      sync: () => file.sync(),
+      size: () => file.size(),
+      close: () => file.close(),
+    };
+  },
+};
+
+function refused(error: unknown): false {
+  if (hasCode(error, 'data.corrupt')) return false;
+  throw error;
+}
+
+interface Copy {
+  readonly path: string;
+  readonly bytes: Buffer;
+  /** Puts these bytes in the copy's place. */
+  isProven(bytes: Buffer): Promise<boolean>;
+}
+
+async function copyOfVaultDb(): Promise<Copy> {
+  const source = { files, path: join(await scratch(), 'vault.db') };
+  const path = `${source.path}.new`;
+  await oracle('fill-buckets', source.path, 30, 3000, 2);
+  const target = await files.open(path, 'create-exclusive');
+  await boltDatabase.rewrite(source, unpaced, target);
+  await target.close();
+  const byAddon = async (): Promise<boolean> => {
+    const both = [await files.open(path, 'read'), await files.open(source.path, 'read')];
+    const proven = await proveNatively(both, unpaced, [{ isCopy: true }]);
+    for (const file of both) await file.close();
+    return proven !== null && proven !== 'refused';
+  };
+  return {
+    path,
+    bytes: readFileSync(path),
+    isProven: async (bytes) => {
+      writeFileSync(path, bytes);
+      const copy = { files: withoutAddon, path, isCopy: true };
+      const isProven = Boolean(await boltDatabase.compare?.(copy, source, unpaced).catch(refused));
+      if (nativePart !== null) expect(await byAddon(), 'the readers agree').toBe(isProven);
+      return isProven;
+    },
+  };
+}
+
+async function copyOfLog(format: string, name: string): Promise<Copy> {
+  const [root, families] = [await scratch(), defaultFamilies()];
+  const [source, uris] = [`boltdb://${root}/source`, families.expand(`${format}://${root}/copy`)];
+  await oracle('fill', 'boltdb', `${root}/source`, 80, 900);
+  const staging = await families.stage(uris, { files });
+  await opened(source, (instance) => copyState(instance, staging, {}));
+  await staging.publish();
+  const { root: digest } = await opened(source, (instance) => digestInstance(instance, {}));
+  const path = `${root}/copy/${name}`;
+  const isEqual = async (): Promise<boolean> => {
+    const copy = await families.open(uris, 'read-only', { files, readsAll: true, isCopy: true });
+    try {
+      return (await digestInstance(copy, {})).root === digest;
+    } finally {
+      await copy.close();
+    }
+  };
+  return {
+    path,
+    bytes: readFileSync(path),
+    isProven: (bytes) => {
+      writeFileSync(path, bytes);
+      return isEqual().catch(refused);
+    },
+  };
+}
+
+function fieldAt(bytes: Buffer, name: string, nth = 0): Field {
+  const field = fieldsOf(bytes).filter((one) => one.name === name)[nth];
+  if (field === undefined) throw new Error(`the file has no ${name}`);
+  return field;
+}
+
+/** Makes the list of free pages name only these. */
+function listing(bytes: Buffer, pages: readonly bigint[]): Buffer {
+  const start = pageSize * Number(valueOf(bytes, fieldAt(bytes, 'newer meta freelist')));
+  const changed = Buffer.from(bytes);
+  changed.writeUInt16LE(pages.length, start + 10);
+  for (const [i, page] of pages.entries()) changed.writeBigUInt64LE(page, start + 16 + 8 * i);
+  return changed;
+}
+
+const vaultDb = ['vault.db', copyOfVaultDb] as const;
+const raftDb = ['raft.db', () => copyOfLog('boltdb', 'raft.db')] as const;
+const walMeta = ['wal-meta.db', () => copyOfLog('wal', 'wal/wal-meta.db')] as const;
+
+describe.skipIf(missing('go'))('a new copy [EQ-3]', () => {
+  test.each([vaultDb, raftDb, walMeta])(
+    'of %s with any page zeroed is refused, or bbolt can write to it',
+    async (_, makeCopy) => {
+      const copy = await makeCopy();
+      const freelist = await withBoltFile(files, copy.path, async ({ meta }) => meta.freelist);
+      const proven: (number | null)[] = [];
+      for (const page of [null, ...Array(copy.bytes.length / pageSize).keys()]) {
+        const bytes = Buffer.from(copy.bytes);
+        if (page !== null) bytes.fill(0, page * pageSize, (page + 1) * pageSize);
+        if (!(await copy.isProven(bytes))) continue;
+        proven.push(page);
+        await oracle('write-and-check', copy.path);
+      }
+      expect(proven).toContain(null);
+      expect(proven).not.toContain(freelist);
+    },
+  );
+
+  test.each([vaultDb, raftDb])(
+    'of %s is refused for each flaw that would let a write destroy data',
+    async (_, makeCopy) => {
+      const copy = await makeCopy();
+      const { bytes } = copy;
+      const changed = (name: string, by: bigint, nth = 0): Buffer => {
+        const field = fieldAt(bytes, name, nth);
+        return damaged(bytes, field, valueOf(bytes, field) + by, true);
+      };
+      const leaf = valueOf(bytes, fieldAt(bytes, 'branch child'));
+      const firstLeaf = { name: 'overflow', at: Number(leaf) * pageSize + 12, bytes: 4 };
+      const flaws = {
+        'a leaf is listed as free': listing(bytes, [leaf]),
+        'a meta page is listed as free': listing(bytes, [1n]),
+        'a page beyond the end is listed as free': listing(bytes, [2n ** 60n]),
+        'a leaf claims the next page': damaged(bytes, firstLeaf, valueOf(bytes, firstLeaf) + 1n),
+        'a branch has a lower key than its child': changed('branch key size', -1n),
+        'the file ends before its last page': changed('newer meta end', 1n),
+        'the list is at another page': changed('newer meta freelist', -1n),
+      };
+      for (const [flaw, flawed] of Object.entries(flaws))
+        expect(await copy.isProven(flawed), flaw).toBe(false);
+    },
+  );
+
+  test('is not required of a source, so that a copy repairs its list of free pages', async () => {
+    const { path, bytes } = await copyOfVaultDb();
+    const before = await boltDatabase.digest({ files, path }, unpaced);
+    writeFileSync(path, listing(bytes, [2n]));
+    expect(await boltDatabase.digest({ files, path }, unpaced)).toEqual(before);
+    await expect(boltDatabase.digest({ files, path, isCopy: true }, unpaced)).rejects.toThrow(
+      'page 2 is used twice, or is wrongly listed as free',
+    );
+  });
+});
