@@ -58,6 +58,7 @@ const releases = [
   'ed9a809',
   '6556c2c',
   'dda4e0a',
+  'c980ecb',
 ];
 const update = process.env['QUORUMSHIFT_UPDATE_GOLDEN'] === '1' && !missing('temporal');
 
@@ -244,7 +245,9 @@ describe('the workflow of today', () => {
   test.each(releases)('replays the histories that %s wrote', async (release) => {
     const types = await replay(historiesIn(join(histories, release)), await workflowBundle());
     expect(types.size).toBe(
-      { '3cb28c4': 15, '30e71aa': 15, ed9a809: 17, '6556c2c': 17, dda4e0a: 19 }[release] ?? 14,
+      { '3cb28c4': 15, '30e71aa': 15, ed9a809: 17, '6556c2c': 17, dda4e0a: 19, c980ecb: 19 }[
+        release
+      ] ?? 14,
     );
   });
 

@@ -93,7 +93,7 @@ describe('an installed package', () => {
   });
 
   test('has every function, class and constant of earlier releases at its path', async () => {
-    const released = ['ed9a809', '6556c2c', 'dda4e0a'].map(async (release) => {
+    const released = ['ed9a809', '6556c2c', 'dda4e0a', 'c980ecb'].map(async (release) => {
       const bytes = gunzipSync(await readFile(`test/golden/exports-${release}.json.gz`));
       return Object.entries<string[]>(JSON.parse(bytes.toString('utf8')));
     });

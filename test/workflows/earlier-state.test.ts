@@ -1,7 +1,7 @@
 /**
- * The workflows of 30e71aa (1), ed9a809 (2), 6556c2c (3) and dda4e0a (4) wrote these states in the
- * simulator, each with the action that it then chose. They hold one for each action and stage that
- * was reached.
+ * The workflows of 30e71aa (1), ed9a809 (2), 6556c2c (3), dda4e0a (4) and c980ecb (5) wrote these
+ * states in the simulator, each with the action that it then chose. They hold one for each action
+ * and stage that was reached.
  */
 import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';
@@ -44,7 +44,7 @@ function expectSameDecisions<State extends { readonly ruleSets: object }>(
     readonly invariants: Invariants<State>;
   },
 ): void {
-  const rows = [...written, ...[3, 4].flatMap(writtenAs)].filter((row) => row.kind === kind);
+  const rows = [...written, ...[3, 4, 5].flatMap(writtenAs)].filter((row) => row.kind === kind);
   expect(rows.length).toBeGreaterThan(10);
   for (const { state, nowMs, action } of rows) {
     const converted = given.convert(state, nowMs);

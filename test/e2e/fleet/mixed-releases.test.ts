@@ -33,6 +33,7 @@ describe.skipIf(missing('temporal') || !isLong)('by QUORUMSHIFT_LONG=1: two rele
       'ed9a809',
       '6556c2c',
       'dda4e0a',
+      'c980ecb',
     ].flatMap((release) => [
       { release, old: 'agents', upgraded: ['control', 'cli'] },
       { release, old: 'a control worker', upgraded: machines },

@@ -48,6 +48,8 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault')).for(
   [1, '6556c2c', 'rollback', 'rolled-back'],
   [3, 'dda4e0a', 'finalize', 'finalized'],
   [1, 'dda4e0a', 'rollback', 'rolled-back'],
+  [3, 'c980ecb', 'finalize', 'finalized'],
+  [1, 'c980ecb', 'rollback', 'rolled-back'],
 ] as const)(
   '%i servers continue after %s, and %s',
   { timeout: timeLimits.longJourney },
