@@ -4,12 +4,14 @@
  */
 import koffi from 'koffi';
 
+import { libcFunction } from '../os/libc.ts';
+
 export const hugePageBytes = 2 * 1024 * 1024;
 
 /** <sys/mman.h> */
 const MADV_HUGEPAGE = 14;
 
-const madvise = koffi.load('libc.so.6').func('int madvise(void *at, size_t bytes, int advice)');
+const madvise = libcFunction('int madvise(void *at, size_t bytes, int advice)');
 
 /** One huge page of memory, not cleared. The memory around it is never touched. */
 export function hugePage(): Uint8Array {

@@ -4,18 +4,18 @@
  */
 import koffi from 'koffi';
 
+import { libcFunction } from '../os/libc.ts';
 import type { Attributes } from './file-layer.ts';
 
 /** XATTR_SIZE_MAX and XATTR_LIST_MAX of <linux/limits.h>. All calls are synchronous. */
 const scratch = Buffer.alloc(65_536);
 
 const errnoNames = new Map(Object.entries(koffi.os.errno).map(([name, value]) => [value, name]));
-const libc = koffi.load('libc.so.6');
-const llistxattr = libc.func('long llistxattr(const char *path, void *list, size_t size)');
-const lgetxattr = libc.func(
+const llistxattr = libcFunction('long llistxattr(const char *path, void *list, size_t size)');
+const lgetxattr = libcFunction(
   'long lgetxattr(const char *path, const char *name, void *value, size_t size)',
 );
-const fsetxattr = libc.func(
+const fsetxattr = libcFunction(
   'int fsetxattr(int fd, const char *name, const void *value, size_t size, int flags)',
 );
 
@@ -24,6 +24,8 @@ const nothingThere = new Set(['ENODATA', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS', 'ENO
 
 /** Null where the file does not have it. */
 export function readAttribute(path: string, name: string): string | null {
+  // The control store asks for an ACL also on macOS, which has none of this kind.
+  if (!lgetxattr.exists()) return null;
   return filled(lgetxattr(path, name, scratch, scratch.length), path)?.toString('base64') ?? null;
 }
 

@@ -36,6 +36,7 @@ import koffi from 'koffi';
 
 import { fail } from '../../core/errors.ts';
 import { atGuardedPath } from '../os/guarded-path.ts';
+import { libcFunction } from '../os/libc.ts';
 import { programOf } from '../os/process-info.ts';
 import { btrfsMagic, punchHole, syncFileSystem } from '../os/punch-hole.ts';
 import { rootReserve } from '../os/root-reserve.ts';
@@ -72,9 +73,8 @@ const AT_FDCWD = -100;
 const RENAME_EXCHANGE = 2;
 const errnoNames = new Map(Object.entries(koffi.os.errno).map(([name, value]) => [value, name]));
 
-const libc = koffi.load('libc.so.6');
-const flock = libc.func('int flock(int fd, int operation)');
-const renameat2 = libc.func(
+const flock = libcFunction('int flock(int fd, int operation)');
+const renameat2 = libcFunction(
   'int renameat2(int fromDir, const char *from, int toDir, const char *to, unsigned int flags)',
 );
 

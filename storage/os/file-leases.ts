@@ -9,6 +9,8 @@ import { open } from 'node:fs/promises';
 
 import koffi from 'koffi';
 
+import { libcFunction } from './libc.ts';
+
 /** Linux values; <fcntl.h>, <signal.h>. */
 const F_SETSIG = 10;
 const F_SETLEASE = 1024;
@@ -18,7 +20,7 @@ const F_UNLCK = 2;
 const SIGURG = 23;
 
 const errnoNames = new Map(Object.entries(koffi.os.errno).map(([name, value]) => [value, name]));
-const fcntl = koffi.load('libc.so.6').func('int fcntl(int fd, int command, ...)');
+const fcntl = libcFunction('int fcntl(int fd, int command, ...)');
 
 /**
  * Whether another open file description of the regular file exists. A process that opens it at this

@@ -3,7 +3,7 @@
  * for a processor. Memory that the threads of a database free there stays resident, and the others
  * cannot use it.
  */
-import koffi from 'koffi';
+import { libcFunction } from './libc.ts';
 
 /** <malloc.h> */
 const M_ARENA_MAX = -8;
@@ -15,6 +15,6 @@ let limited = false;
 export function shareNativeHeaps(): void {
   if (limited) return;
   limited = true;
-  const mallopt = koffi.load('libc.so.6').func('int mallopt(int parameter, int value)');
+  const mallopt = libcFunction('int mallopt(int parameter, int value)');
   mallopt(M_ARENA_MAX, maxArenas);
 }

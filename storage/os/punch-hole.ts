@@ -5,6 +5,8 @@ import { getSystemErrorMap } from 'node:util';
 
 import koffi from 'koffi';
 
+import { libcFunction } from './libc.ts';
+
 const FALLOC_FL_KEEP_SIZE = 1;
 const FALLOC_FL_PUNCH_HOLE = 2;
 
@@ -13,9 +15,8 @@ const blocksPerCall = 16_384;
 
 export const btrfsMagic = 0x9123683e;
 
-const libc = koffi.load('libc.so.6');
-const syncfs = libc.func('int syncfs(int fd)');
-const fallocate = libc.func('int fallocate64(int fd, int mode, int64_t offset, int64_t length)');
+const syncfs = libcFunction('int syncfs(int fd)');
+const fallocate = libcFunction('int fallocate64(int fd, int mode, int64_t offset, int64_t length)');
 
 /** Frees the whole blocks within `[start, end)`. The kernel would write zeros to a partial one. */
 export async function punchHole(
@@ -38,5 +39,5 @@ export async function punchHole(
 
 /** Commits the file's file system. It ignores errors, which may concern any other file. */
 export async function syncFileSystem(fd: number): Promise<void> {
-  await new Promise((resolve) => void syncfs.async(fd, resolve));
+  await syncfs.inThread(fd);
 }
