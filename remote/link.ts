@@ -2,7 +2,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
 import { ownIdentity } from '../client/own-identity.ts';
-import { fail, hasCode, messageOf, QuorumshiftError } from '../core/errors.ts';
+import { assert, fail, hasCode, messageOf, QuorumshiftError } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 import { oneLine } from '../core/text/one-line.ts';
 import {
@@ -19,10 +19,12 @@ import {
   memoryScript,
   sessionScript,
   unpackScript,
+  withUnpacked,
   type Placement,
 } from './machine-scripts.ts';
 import { Disconnected, Peer } from './peer.ts';
 import { send, toEnd, type Destination, type RootShell, type SudoPassword } from './root-shell.ts';
+import type { UploadChoice } from './upload-choice.ts';
 import type { Upload } from './upload.ts';
 import { callSteps, shellSteps, Wait } from './waits.ts';
 
@@ -38,7 +40,8 @@ const lastWordsMs = 2_000;
 export interface LinkOptions {
   /** The command that uses the link. By default `migrate`. */
   readonly purpose?: Purpose;
-  readonly upload: Upload;
+  /** One for all machines, or a choice by each one's inspection. */
+  readonly upload: Upload | UploadChoice;
   /** Throws if the command could not use the machine anyway. */
   readonly beforeUpload?: () => Promise<unknown>;
   readonly password: SudoPassword;
@@ -54,9 +57,10 @@ export class Link {
   job: Job | null = null;
   /** The inspection found that only {@link openInMemory} can work. */
   needsMemory = false;
+  /** Null until the inspection has chosen it. */
+  upload: Upload | null;
   readonly #logins: Logins;
   readonly #options: LinkOptions;
-  readonly #placement: Placement;
   readonly #served: Partial<OperatorCalls> = {};
   #session: { shell: RootShell; peer: Peer<MachineCalls>; ended: Promise<string | null> } | null =
     null;
@@ -70,16 +74,29 @@ export class Link {
     this.name = destination ?? 'this machine';
     this.#logins = new Logins(destination, { ...options, shares: true });
     this.#options = options;
-    this.#placement = { digest: options.upload.digest, directory: options.directory };
+    this.upload = typeof options.upload === 'function' ? null : options.upload;
+  }
+
+  get #chosen(): Upload {
+    assert(this.upload !== null, 'a machine is inspected before it is opened');
+    return this.upload;
+  }
+
+  get #placement(): Placement {
+    return { digest: this.#chosen.digest, directory: this.#options.directory };
   }
 
   /** Changes nothing. @returns why the machine cannot be used @throws `migrate.unreachable` */
   async inspect(): Promise<string[]> {
-    const { upload, tools, say } = this.#options;
-    const script = inspectScript(this.#placement, ['tar', 'gzip', 'sha256sum', ...tools]);
-    const { output: facts, reason } = await this.#logins.run(script, shellSteps.inspect);
+    const { upload: choice, directory, tools, say } = this.#options;
+    const script = inspectScript({ directory }, ['tar', 'gzip', 'sha256sum', ...tools]);
+    const { output, reason } = await this.#logins.run(script, shellSteps.inspect);
     if (reason !== null) throw fail('migrate.unreachable', { machine: this.name, reason });
-    [this.#logins.boot] = valuesOf(facts, 'boot');
+    [this.#logins.boot] = valuesOf(output, 'boot');
+    const upload = typeof choice === 'function' ? await choice(output) : choice;
+    if (Array.isArray(upload)) return upload;
+    this.upload = upload;
+    const facts = withUnpacked(output, upload.digest);
     for (const warning of warningsIn(facts, upload.needs)) say(`${this.name}: warning: ${warning}`);
     this.#has = valuesOf(facts, 'has');
     this.needsMemory = fitsOnlyInMemory(facts, upload.needs);
@@ -87,8 +104,8 @@ export class Link {
   }
 
   async open(): Promise<void> {
-    const { upload, say } = this.#options;
-    const { bytes } = upload;
+    const { say } = this.#options;
+    const { bytes } = this.#chosen;
     if (!this.#has.includes('runtime')) {
       await this.#options.beforeUpload?.();
       const hasBuild = this.#has.includes('build');
@@ -114,7 +131,7 @@ export class Link {
 
   /** Connects without writing to a disk. Only the calls of full-disk.ts work then. */
   async openInMemory(): Promise<void> {
-    const { upload, say } = this.#options;
+    const [upload, { say }] = [this.#chosen, this.#options];
     say(`${this.name}: the agent does not fit on the disk, so the server is examined from memory`);
     await this.#connect(memoryScript(upload), upload.bytes);
   }

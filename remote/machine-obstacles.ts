@@ -3,7 +3,7 @@ import { printedWord } from '../core/text/shell-word.ts';
 import type { Purpose } from './contract.ts';
 import { bytesText } from '../core/text/amount-text.ts';
 import { oneLine } from '../core/text/one-line.ts';
-import { isOlder, type UploadNeeds } from './upload-needs.ts';
+import { isOlder, type NodeNeeds, type UploadNeeds } from './upload-needs.ts';
 
 /** The values of a script's lines `name=value`. */
 export function valuesOf(output: string, name: string): string[] {
@@ -48,7 +48,7 @@ export function obstaclesIn(
     ...(isInUse(facts) ? [] : ofParents(facts)),
     ...(has.includes('runtime') || has.includes('build')
       ? []
-      : [...ofLibraries(facts, needs), ofDirectory(facts, needs)]),
+      : [...libraryObstacles(facts, needs), ofDirectory(facts, needs)]),
   ].flatMap((text) => (text === false ? [] : oneLine(text)));
 }
 
@@ -120,20 +120,30 @@ function glibcIn(facts: string): string | null {
   return /^glibc ([\d.]+)$/.exec(valuesOf(facts, 'libc').join())?.[1] ?? null;
 }
 
-function ofLibraries(facts: string, needs: UploadNeeds): (string | false)[] {
+/** Lists the reasons why a machine cannot run a build of Node. */
+export function libraryObstacles(facts: string, needs: NodeNeeds): string[] {
   const glibc = glibcIn(facts);
   const present = valuesOf(facts, 'library');
   const missing =
     present.length === 0 ? [] : needs.libraries.filter((one) => !present.includes(one));
-  const remedy = 'run the command with a build from nodejs.org';
+  const official = 'run the command with a build from nodejs.org';
+  const otherBuild = needs.isOfficial
+    ? ''
+    : ` or, if your node comes from a distribution, ${official}`;
+  // Since Node 25, the official build needs that library too.
+  const otherNode = missing.includes('libatomic.so.1')
+    ? ', or run the command with Node 24 from nodejs.org'
+    : needs.isOfficial
+      ? ''
+      : `, or ${official}`;
   return [
     glibc !== null &&
       needs.glibc !== null &&
       isOlder(glibc, needs.glibc) &&
-      `it has glibc ${glibc}, and the agent needs ${needs.glibc}; upgrade the machine or, if your node comes from a distribution, ${remedy}`,
+      `it has glibc ${glibc}, and the agent needs ${needs.glibc}; upgrade the machine${otherBuild}`,
     missing.length > 0 &&
-      `it lacks ${missing.join(', ')}, which your node needs; install that there, or ${remedy}`,
-  ];
+      `it lacks ${missing.join(', ')}, which the agent's node needs; install that there${otherNode}`,
+  ].filter((text) => text !== false);
 }
 
 function ofDirectory(facts: string, { diskBytes }: UploadNeeds): string | false {

@@ -33,9 +33,20 @@ export function onlyOn(boot: string, script: string): string {
   return `[ "${bootId}" = ${quoted(boot)} ] || { echo "${otherMachine}" >&2; exit 1; }; ${script}`;
 }
 
-/** Changes nothing, and prints `name=value` lines for machine-obstacles.ts. */
+/** Adds the lines that an inspection with this digest would have printed. */
+export function withUnpacked(facts: string, digest: string): string {
+  const lines = facts.split('\n');
+  const has = (name: string, within: string): string[] =>
+    lines.includes(`unpacked=${runtime(digest, within)}`) ? [`has=${name}`] : [];
+  return [facts, ...has('runtime', home), ...has('build', programDirectory)].join('\n');
+}
+
+/**
+ * Changes nothing, and prints `name=value` lines for machine-obstacles.ts. The upload depends on
+ * them, so a caller without a digest uses {@link withUnpacked} afterwards.
+ */
 export function inspectScript(
-  { digest, directory = dirname(home) }: Placement,
+  { digest, directory = dirname(home) }: Partial<Placement>,
   tools: readonly string[],
 ): string {
   return [
@@ -47,8 +58,14 @@ export function inspectScript(
     'echo "libc=$(getconf GNU_LIBC_VERSION 2>/dev/null)"',
     '[ -d /run/systemd/system ] && echo has=systemd',
     'for is in is-enabled is-active; do systemctl -q $is quorumshift-agent 2>/dev/null && echo has=agent; done',
-    `[ -d ${runtime(digest)} ] && echo has=runtime`,
-    `[ -d ${runtime(digest, programDirectory)} ] && echo has=build`,
+    ...(digest === undefined
+      ? [
+          `for one in ${home}/* ${programDirectory}/*; do [ -d "$one" ] && echo "unpacked=$one"; done`,
+        ]
+      : [
+          `[ -d ${runtime(digest)} ] && echo has=runtime`,
+          `[ -d ${runtime(digest, programDirectory)} ] && echo has=build`,
+        ]),
     `[ -e ${jobFile} ] && echo has=job`,
     `for tool in ${tools.join(' ')}; do command -v $tool >/dev/null || echo lacks=$tool; done`,
     'ldconfig -p | while read -r name rest; do echo "library=$name"; done',

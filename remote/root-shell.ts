@@ -158,10 +158,11 @@ export function startAsRoot(
   );
   let noPassword: string | null = null;
   let isAsking = false;
+  let seconds = 0;
   const wait = new Wait(
     shellSteps.login,
     say,
-    () => isAsking || (!isLoggedIn && isPrompting(child.pid ?? 0)),
+    () => isAsking || (!isLoggedIn && isPrompting(child.pid ?? 0, (seconds += 1))),
   );
 
   function passes(line: string, next: Step): boolean {

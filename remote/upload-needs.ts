@@ -1,19 +1,25 @@
 /** Works out what a machine needs to unpack and run the upload. */
-import { readdir, readFile } from 'node:fs/promises';
-import { machine } from 'node:os';
 import { join } from 'node:path';
 
 import { isOlder } from '../core/text/versions.ts';
-import { runTool } from '../storage/os/run-command.ts';
+import type { AgentRuntime } from './runtime/agent-runtime.ts';
+import { ownRuntime } from './runtime/agent-runtime.ts';
+import { elfNeeds } from './runtime/elf-needs.ts';
 
-export interface UploadNeeds {
+export interface NodeNeeds {
+  /** The shared libraries of `node`. */
+  readonly libraries: readonly string[];
+  /** The oldest version that runs `node`; null if any does. */
+  readonly glibc: string | null;
+  /** It is the build from nodejs.org, so no other build would need less. */
+  readonly isOfficial?: boolean;
+}
+
+export interface UploadNeeds extends NodeNeeds {
   /** As `uname -sm` prints it. */
   readonly platform: string;
   readonly diskBytes: number;
-  /** The shared libraries of `node`. */
-  readonly libraries: readonly string[];
-  /** The oldest version that runs `node`, and the optional addon; null if any does. */
-  readonly glibc: string | null;
+  /** The oldest version of glibc that runs the optional addon; null if any does. */
   readonly addonGlibc: string | null;
 }
 
@@ -27,34 +33,25 @@ const slackBytes = 32 * 2 ** 20;
 export async function uploadNeeds(
   archives: readonly Buffer[],
   addonDirectory: string,
+  { arch, machine, node, source }: AgentRuntime = ownRuntime(),
 ): Promise<UploadNeeds> {
   const sizes = archives.map((bytes) => bytes.length + bytes.readUInt32LE(bytes.length - 4));
-  // It fails for a static program.
-  const linked = await runTool('ldd', [process.execPath]).catch(() => ({ stdout: '' }));
-  const addon = (await readdir(addonDirectory).catch(() => [])).find((name) =>
-    name.endsWith('.node'),
-  );
+  const { libraries, glibc } = await elfNeeds(node);
+  const addon = await elfNeeds(join(addonDirectory, `linux-${arch}.node`)).catch(() => null);
   return {
-    platform: `Linux ${machine()}`,
+    platform: `Linux ${machine}`,
     diskBytes: sizes.reduce((sum, size) => sum + size, slackBytes),
-    libraries: linked.stdout.match(/(?<=^\s+)[^\s/]+(?= =>)/gm) ?? [],
-    glibc: await glibcOf(process.execPath),
-    addonGlibc: addon === undefined ? null : await glibcOf(join(addonDirectory, addon)),
+    libraries,
+    glibc,
+    isOfficial: source !== undefined,
+    addonGlibc: addon?.glibc ?? null,
   };
 }
 
-export { isOlder };
-
-/**
- * Returns the newest version of glibc that the file needs, or null if it names none. An ELF file
- * names each version of glibc whose symbols it uses.
- */
-async function glibcOf(file: string): Promise<string | null> {
-  const bytes = await readFile(file);
-  let newest: string | null = null;
-  for (let at = bytes.indexOf('GLIBC_'); at !== -1; at = bytes.indexOf('GLIBC_', at + 1)) {
-    const version = /^GLIBC_(\d+\.\d+)/.exec(bytes.toString('latin1', at, at + 16))?.[1];
-    if (version !== undefined && isOlder(newest ?? '0', version)) newest = version;
-  }
-  return newest;
+/** What the official build of a version of Node needs, by its release notes. */
+export function officialNeeds(version: string = process.versions.node): NodeNeeds {
+  const libraries = ['libstdc++.so.6', ...(isOlder(version, '25') ? [] : ['libatomic.so.1'])];
+  return { libraries, glibc: '2.28', isOfficial: true };
 }
+
+export { isOlder };

@@ -3,10 +3,12 @@ import { writeWorkflowBundle } from '../dist/worker/control/workflow-bundle.js';
 import { writeCommandBundles } from './command-bundles.mjs';
 import { writeForwardingModules } from './forwarding-modules.mjs';
 import { writeHttpBundle } from './http-bundle.mjs';
+import { writePlatformPackages } from './platform-packages.mjs';
 import { removeStaleOutput } from './stale-output.mjs';
 
 removeStaleOutput();
 writeForwardingModules();
+writePlatformPackages();
 await writeWorkflowBundle();
 await writeCommandBundles();
 await writeHttpBundle();

@@ -31,10 +31,16 @@ function installAt(path) {
   const draft = join(root, '.cache', 'command');
   mkdirSync(dirname(draft), { recursive: true });
   writeFileSync(draft, script);
-  const args = ['-D', '-m', '755', draft, path];
-  if (spawnSync('install', args).status === 0) return true;
+  // BSD's install cannot make a file's directory.
+  const steps = [
+    ...(existsSync(dirname(path)) ? [] : [['-d', dirname(path)]]),
+    ['-m', '755', draft, path],
+  ];
+  if (steps.every((args) => spawnSync('install', args).status === 0)) return true;
   console.log(`Trying sudo to write ${path}.`);
-  return spawnSync('sudo', ['install', ...args], { stdio: 'inherit' }).status === 0;
+  return steps.every(
+    (args) => spawnSync('sudo', ['install', ...args], { stdio: 'inherit' }).status === 0,
+  );
 }
 
 await launch(async () => {

@@ -4,7 +4,8 @@
  */
 import type { ProgramName } from '../../core/raft/programs.ts';
 import { Machines } from '../../remote/machines.ts';
-import { packUpload } from '../../remote/upload.ts';
+import { requireNodeArchives } from '../../remote/runtime/official-node.ts';
+import { uploadChoice } from '../../remote/upload-choice.ts';
 import { findJob } from '../migrate/find-job.ts';
 import { readGiven, requireSiteOptions, usage, type MigrateOptions } from '../migrate/options.ts';
 import { requireTemporal } from '../migrate/own-control-plane.ts';
@@ -34,7 +35,7 @@ export async function migrate(program: ProgramName | undefined, given: MigrateOp
     });
   }
   const tools = program === undefined ? [] : ['curl'];
-  const upload = await packUpload(say);
+  const upload = uploadChoice({ env: process.env, say, nodeArchives: options.nodeArchive });
   const beforeUpload = () => requireTemporal(say);
   const machines = new Machines({ upload, beforeUpload, password, directory, tools, say });
   let failure: unknown;
@@ -62,6 +63,7 @@ function requireUsable(options: MigrateOptions): void {
   if (program !== undefined && (inventory ?? policy ?? agentConfig) !== undefined)
     throw usage('name either a program, or --inventory and --policy');
   requireSiteOptions(options);
+  requireNodeArchives(options.nodeArchive);
   if (!(yes ?? dryRun ?? options.status ?? rollback ?? process.stdin.isTTY))
     throw usage('migrate needs a terminal to ask for confirmation; use --yes or --dry-run');
 }

@@ -35,6 +35,7 @@ export interface MigrateOptions extends PerMachine, Secrets {
   readonly status?: boolean;
   readonly allow?: readonly Override[];
   readonly remoteDir?: string;
+  readonly nodeArchive?: readonly string[];
   readonly sudoPasswordFile?: string;
   readonly takeOver?: boolean;
   /** Set by `enroll`, which shares the discovery. */

@@ -21,6 +21,7 @@ import type { Machines } from '../../remote/machines.ts';
 import { temporalGateway } from '../../remote/temporal-gateway.ts';
 import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import { controlConfigSchema } from '../../schemas/control-config.ts';
+import { isErrno } from '../../storage/files/durable-files.ts';
 import { startDev } from '../../worker/dev/dev.ts';
 import { portHolder } from '../../worker/dev/port-holder.ts';
 import { whyNoPrivateNetwork } from '../../worker/dev/private-network.ts';
@@ -74,6 +75,7 @@ export async function startControlPlane(machines: Machines, directory: string, s
     config: agentConfigSchema.parse({ host: 'operator', stateDir: directory, roots: [directory] }),
     agent: false,
     isPrivate: exposure === null,
+    isTied: true,
     control,
     port: await serverPort(directory),
     log: (line) => appendFileSync(logFile, `${new Date().toISOString()} ${line}\n`),
@@ -108,7 +110,8 @@ function exposedNote(reason: string): string {
   return `Warning: every user of this machine can reach the embedded Temporal server, end its runs
 and replay its orders, because it cannot have a private network namespace:
   ${oneLine(reason)}
-If you do not trust them, run the command as root or on another machine.`;
+That includes every account and every program on this machine, but no other machine.
+If you do not trust them, run the command on a machine that only you use.`;
 }
 
 /** Each private key is made where it is used, and never leaves that machine. */
@@ -127,7 +130,10 @@ async function enroll(machines: Machines, keyDir: string): Promise<void> {
   ]);
 }
 
-/** The port of the server that a killed command has left, which `dev` then ends, or a free one. */
+/**
+ * A free port, or that of the server which a killed command of an earlier release has left. `dev`
+ * then ends that server.
+ */
 async function serverPort(directory: string): Promise<number> {
   const file = join(directory, 'port');
   const last = Number(await readFile(file, 'utf8').catch(() => 0));
@@ -148,10 +154,18 @@ async function requireOwnNamespace(): Promise<void> {
   await connection.close();
   const other = pollers.find((poller) => {
     const [, pid, computer] = /(\d+)@([\w.-]+)/.exec(poller.identity ?? '') ?? [];
-    return computer !== hostname() || existsSync(`/proc/${pid}`);
+    return computer !== hostname() || isRunning(Number(pid));
   });
   if (other === undefined) return;
   throw usage(
     `the Temporal namespace ${namespace} has had a control worker in the last minutes (${other.identity}): set TEMPORAL_NAMESPACE to another one, or unset TEMPORAL_ADDRESS`,
   );
+}
+
+function isRunning(pid: number): boolean {
+  try {
+    return process.kill(pid, 0);
+  } catch (error) {
+    return isErrno(error, 'EPERM');
+  }
 }

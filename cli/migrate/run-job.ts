@@ -24,6 +24,7 @@ import { hasRun, keepOnlyLogs, noteError, retireRun, runDirectory } from './run-
 import { LowDisks } from './space/low-disks.ts';
 import { acceptsTrim, planJob } from './space/plan-with-trim.ts';
 import { StuckWorkflows } from './stuck-workflows.ts';
+import { agentNotes } from './text/agent-text.ts';
 import type { Display } from './text/display.ts';
 import { machineOf } from './text/progress-text.ts';
 import { ask } from './text/prompts.ts';
@@ -141,7 +142,8 @@ async function confirm(running: Running, draft: Draft): Promise<boolean> {
     return confirm(running, draft);
   }
   await showValidators(running);
-  for (const note of [...notes, ...plane.notes]) display.write(`\n${note}`);
+  const agents = agentNotes([...machines.links.values()]);
+  for (const note of [...agents, ...notes, ...plane.notes]) display.write(`\n${note}`);
   const soak = durationText(rollout.policy.soakSeconds * 1000);
   const question = `\nMigrate ${members.length === 1 ? 'this server' : 'one server at a time'}, and soak for ${soak}?`;
   const isPossible = !isRefused(plan) && options.dryRun !== true;

@@ -4,16 +4,12 @@ import { Argument, Option, type Command } from 'commander';
 import { overrideNames } from '../../core/migration/overrides.ts';
 import { addSiteOptions, ofProgram, repeated } from './site-options.ts';
 import { programNames } from '../../core/raft/programs.ts';
-import { requireLinux } from '../options/require-linux.ts';
+import { requireMigrateSystem } from '../options/require-linux.ts';
 import { outputOption, parseSeconds } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
 import { allowOption } from './shared-options.ts';
 
-// The check comes first, because the command's modules do not load on other systems.
-const run = onDemand(() => {
-  requireLinux('migrate');
-  return import('../commands/migrate.ts');
-});
+const run = onDemand(() => import('../commands/migrate.ts'));
 
 const help = `
 The servers need systemd, sshd, and root or sudo. The token and the certificates come from the
@@ -72,7 +68,14 @@ export function addCommands(program: Command): void {
     .optionsGroup('Options:')
     .option('--cluster <name>', 'name of the cluster; by default the program’s, or the only one')
     .option('--state-dir <dir>', 'keys and history; by default ~/.local/state/quorumshift')
+    .option(
+      '--node-archive <file>',
+      'Node’s .tar.gz for servers that cannot run yours, instead of its download',
+      repeated,
+    )
     .addOption(outputOption())
     .addHelpText('after', help)
+    // The command's modules do not load on every system.
+    .hook('preAction', () => requireMigrateSystem(command.opts()))
     .action(run(({ migrate }) => migrate));
 }

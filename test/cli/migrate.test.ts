@@ -99,12 +99,15 @@ describe('output', () => {
     expect(pipe.read()).toMatch(/^\S+ up\n\S+ down\n\S+ up\n$/);
   });
 
-  test('sends a user of macOS to a bastion', () => {
-    const asMac = 'data:text/javascript,Object.defineProperty(process,"platform",{value:"darwin"})';
-    const args = ['--import', asMac, 'bin/quorumshift.mjs', 'migrate', 'vault', '--compact'];
-    expect(() => execFileSync(process.execPath, args, { stdio: 'pipe' })).toThrow(
-      /macOS.*Linux bastion/,
-    );
+  test.for([
+    ['win32', 'migrate vault --ssh m1', /Windows; run it in WSL/],
+    ['darwin', 'migrate vault', /without --ssh cannot run on macOS/],
+    ['darwin', 'migrate vault --ssh m1 --cluster /', /never been run on a Mac/],
+    ['darwin', 'enroll vault --ssh m1', /macOS; run it on the control machine/],
+  ] as const)('on %s, "%s" says what works there', ([platform, words, text]) => {
+    const asOther = `data:text/javascript,Object.defineProperty(process,"platform",{value:"${platform}"})`;
+    const args = ['--import', asOther, 'bin/quorumshift.mjs', ...words.split(' ')];
+    expect(() => execFileSync(process.execPath, args, { stdio: 'pipe' })).toThrow(text);
   });
 });
 

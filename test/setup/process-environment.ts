@@ -31,6 +31,8 @@ export function standardizeProcesses({ env } = process): void {
   for (const name of Object.keys(env))
     if (proxyVariable.test(name) || /^(LC_|LANGUAGE$)/.test(name)) delete env[name];
   Object.assign(env, { TZ: 'UTC', LANG: 'C.UTF-8' });
+  // A test that needs a build of Node starts a mirror, and no other may download one.
+  env['NODEJS_ORG_MIRROR'] = 'http://127.0.0.1:1';
 }
 
 /** For a program that may download, such as Go. */

@@ -153,7 +153,7 @@ describe('nothing on this machine', () => {
       'list -m github.com/temporalio/cli@v1.5.1\n' +
         'install -v github.com/temporalio/cli/cmd/temporal@v1.5.1\n',
     );
-    expect(lines.join()).toContain('fetch failed');
+    expect(lines.join()).toContain('ECONNREFUSED');
   });
 
   test('with micromamba, the build of conda-forge is taken before Go builds one', async () => {

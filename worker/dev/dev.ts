@@ -44,6 +44,8 @@ export interface DevOptions {
   readonly uiPort?: number;
   /** Hides the Temporal server from other users. It then has no web UI. */
   readonly isPrivate?: boolean;
+  /** Ends the Temporal server even if this process is killed. */
+  readonly isTied?: boolean;
   /** Receives the agent's log. Defaults to this process's stderr. */
   readonly agentOutput?: (text: string) => void;
   /** Called, in addition to logging, when the agent has exited unexpectedly. */
@@ -152,6 +154,7 @@ async function startServer({
   port,
   uiPort,
   isPrivate,
+  isTied,
 }: DevOptions): Promise<RunningServer> {
   const { namespace } = temporalTarget();
   const given = { env: process.env, install: true, log };
@@ -175,6 +178,7 @@ async function startServer({
       bin: found.binary,
       dbFile,
       isPrivate,
+      isTied,
       namespace,
       ...(port !== undefined && { port }),
       ...(uiPort !== undefined && { uiPort }),

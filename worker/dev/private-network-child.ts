@@ -1,4 +1,7 @@
-/** Inside the namespace of private-network.ts: runs the server, and relays connections to it. */
+/**
+ * Runs the server of private-network.ts until its parent has ended. Inside a namespace, it also
+ * relays connections to it.
+ */
 import { spawn } from 'node:child_process';
 import { connect, Socket } from 'node:net';
 import { pipeline } from 'node:stream';

@@ -5,6 +5,7 @@
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
+import { existsSync } from 'node:fs';
 import { createServer, type Socket } from 'node:net';
 import { fileURLToPath } from 'node:url';
 
@@ -25,12 +26,25 @@ const unshareArguments = [
 
 /** Why this user cannot have such a namespace; null if it is possible. */
 export async function whyNoPrivateNetwork(): Promise<string | null> {
+  // That list tells whose connection arrives.
+  if (!existsSync('/proc/net/tcp')) return 'that needs Linux, with /proc';
   try {
     await runTool('unshare', [...unshareArguments, 'true']);
     return null;
   } catch (error) {
     return (error as { stderr?: string }).stderr?.trim() || messageOf(error);
   }
+}
+
+const relay = fileURLToPath(new URL('private-network-child.js', import.meta.url));
+
+/** Like {@link spawnPrivately}, but in this machine's network, where every user can reach it. */
+export function spawnTied(command: readonly string[], outputFd: number): ChildProcess {
+  const child = spawn(process.execPath, [relay, '0', ...command], {
+    stdio: ['ignore', outputFd, outputFd, 'ipc'],
+    detached: true,
+  });
+  return child.once('exit', () => endGroup(child));
 }
 
 /** @returns a process that ends with the server. The server ends with this process at the latest */
@@ -40,7 +54,6 @@ export async function spawnPrivately(
 ): Promise<ChildProcess> {
   const entrance = createServer({ pauseOnConnect: true }).listen(port, loopback);
   await once(entrance, 'listening');
-  const relay = fileURLToPath(new URL('private-network-child.js', import.meta.url));
   const args = [...unshareArguments, process.execPath, relay, String(port), ...command];
   const child = spawn('unshare', args, {
     stdio: ['ignore', outputFd, outputFd, 'ipc'],

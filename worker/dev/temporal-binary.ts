@@ -5,13 +5,12 @@
  */
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { once } from 'node:events';
-import { createWriteStream } from 'node:fs';
-import { mkdir, mkdtemp, readFile, rename, rm } from 'node:fs/promises';
+import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 
 import type { Log } from '../../core/log.ts';
 import { runTool } from '../../storage/os/run-command.ts';
+import { download, silenceMs } from './download.ts';
 
 /** The newest version that `go install` can build; newer ones have replace directives. */
 const temporalCliVersion = 'v1.5.1';
@@ -30,14 +29,14 @@ const condaPackage = 'temporalio-cli=1.7.0';
 /** For the channel's index and 50 MB. */
 const condaMs = 180_000;
 
-/** A source that has sent nothing for this long is skipped. */
-const firstByteMs = 15_000;
-
 /** Time between two lines of progress. */
 const progressMs = 5_000;
 
 /** The size limit for the description of a download. The real one is about 200 bytes. */
 const maxDescriptionBytes = 16 * 1024;
+
+/** The real archive has about 40 MB. */
+const maxArchiveBytes = 2 ** 29;
 
 export interface InstallOptions {
   /** Where the program is to be. */
@@ -57,18 +56,17 @@ export async function downloadTemporal(options: InstallOptions): Promise<string 
   const url = `${site}/cli/${temporalCliVersion}?platform=${platform}&arch=${architecture}`;
   options.log(`downloading the Temporal server: ${url}`);
   return installBy(options, async (directory) => {
-    const { archiveUrl, fileToExtract } = await describeDownload(url);
-    const archive = join(directory, 'archive.tar.gz');
-    await fetchTo(archiveUrl, archive, options.log);
-    const digest = createHash('sha256')
-      .update(await readFile(archive))
-      .digest('hex');
+    const { archiveUrl, fileToExtract } = await describeDownload(url, options);
+    const bytes = await download(archiveUrl, { ...options, maxBytes: maxArchiveBytes });
+    const digest = createHash('sha256').update(bytes).digest('hex');
     const expected =
       options.env['QUORUMSHIFT_TEMPORAL_SHA256'] ?? archiveDigests[`${platform}-${architecture}`];
     if (digest !== expected?.toLowerCase())
       throw new Error(
         `${archiveUrl} has the SHA-256 ${digest}, which is not that of ${temporalCliVersion} or QUORUMSHIFT_TEMPORAL_SHA256`,
       );
+    const archive = join(directory, 'archive.tar.gz');
+    await writeFile(archive, bytes);
     await runTool('tar', ['-xzf', archive, '-C', directory, '--', fileToExtract]);
     return join(directory, fileToExtract);
   });
@@ -103,7 +101,7 @@ export async function goInstallTemporal(options: InstallOptions): Promise<string
     // Answers as soon as the module proxy does, or from Go's own cache.
     await runTool('go', ['list', '-m', module], {
       cwd: directory,
-      timeout: firstByteMs,
+      timeout: silenceMs,
       env,
     });
     const target = module.replace('@', '/cmd/temporal@');
@@ -142,15 +140,12 @@ interface DownloadDescription {
   readonly fileToExtract: string;
 }
 
-async function describeDownload(url: string): Promise<DownloadDescription> {
-  const chunks: Buffer[] = [];
-  let bytes = 0;
-  for await (const chunk of fetchBytes(url)) {
-    bytes += chunk.length;
-    if (bytes > maxDescriptionBytes) throw new Error(`${url} returned more data than expected`);
-    chunks.push(chunk);
-  }
-  const answer: unknown = JSON.parse(Buffer.concat(chunks).toString('utf8'));
+async function describeDownload(
+  url: string,
+  options: InstallOptions,
+): Promise<DownloadDescription> {
+  const text = await download(url, { ...options, maxBytes: maxDescriptionBytes });
+  const answer: unknown = JSON.parse(text.toString('utf8'));
   if (!isDescription(answer)) throw new Error(`${url} does not describe a .tar.gz archive`);
   return answer;
 }
@@ -161,49 +156,6 @@ function isDescription(value: unknown): value is DownloadDescription {
   const { archiveUrl, fileToExtract } = value;
   if (typeof archiveUrl !== 'string' || typeof fileToExtract !== 'string') return false;
   return archiveUrl.endsWith('.tar.gz') && /^[\w.]+$/.test(fileToExtract);
-}
-
-async function fetchTo(url: string, path: string, log: Log): Promise<void> {
-  const file = createWriteStream(path);
-  let bytes = 0;
-  const timer = setInterval(() => {
-    log(`downloading … ${(bytes / 2 ** 20).toFixed(0)} MiB`);
-  }, progressMs);
-  try {
-    for await (const chunk of fetchBytes(url)) {
-      bytes += chunk.length;
-      if (!file.write(chunk)) await once(file, 'drain');
-    }
-    await new Promise<void>((ended, failed) => {
-      file.once('error', failed);
-      file.end(ended);
-    });
-  } finally {
-    clearInterval(timer);
-    file.destroy();
-  }
-}
-
-/** The body in pieces; gives up when the first, or any later one, takes longer than 15 s. */
-async function* fetchBytes(url: string): AsyncGenerator<Buffer> {
-  const silence = new AbortController();
-  const giveUp = (): void => {
-    silence.abort(new Error(`${url} sent nothing for ${firstByteMs / 1000} s`));
-  };
-  let timer = setTimeout(giveUp, firstByteMs);
-  try {
-    const response = await fetch(url, { signal: silence.signal });
-    if (!response.ok || response.body === null) {
-      throw new Error(`${url} responded with status ${response.status}`);
-    }
-    for await (const chunk of response.body) {
-      clearTimeout(timer);
-      timer = setTimeout(giveUp, firstByteMs);
-      yield Buffer.from(chunk);
-    }
-  } finally {
-    clearTimeout(timer);
-  }
 }
 
 async function goInstall(options: {

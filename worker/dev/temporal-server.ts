@@ -4,7 +4,7 @@
  * what the server has acknowledged survives `kill -9` and a power loss. Production uses a Temporal
  * cluster or Temporal Cloud instead; only the address and credentials change.
  */
-import { spawn } from 'node:child_process';
+import { spawn, type ChildProcess } from 'node:child_process';
 import { open, readFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { dirname } from 'node:path';
@@ -16,7 +16,7 @@ import { searchAttributeNames } from '../../core/temporal/search-attributes.ts';
 import { processStat, programOf } from '../../storage/os/process-info.ts';
 import { proxyChannelArgs } from '../temporal/grpc-proxy.ts';
 import { portHolder, type PortHolder } from './port-holder.ts';
-import { spawnPrivately } from './private-network.ts';
+import { spawnPrivately, spawnTied } from './private-network.ts';
 
 const loopback = '127.0.0.1';
 
@@ -67,6 +67,8 @@ export interface TemporalServerOptions {
   readonly settings?: Readonly<Record<string, number | boolean>>;
   /** Other users cannot reach it (private-network.ts). */
   readonly isPrivate?: boolean | undefined;
+  /** It ends with this process, however that ends. A private server always does. */
+  readonly isTied?: boolean | undefined;
   /** Called as soon as the process exists, which is seconds before it answers. */
   readonly onSpawn?: (pid: number) => void;
 }
@@ -101,14 +103,7 @@ export async function startTemporalServer(options: TemporalServerOptions): Promi
   const logFile = `${options.dbFile}.log`;
   const output = await open(logFile, 'w');
   const args = serverArguments({ ...options, port, namespace });
-  // It writes to a file, so that it survives a killed parent. It has its own process group, so that
-  // Ctrl-C reaches only this process, and the workers stop before their server.
-  const child = options.isPrivate
-    ? await spawnPrivately([options.bin, ...args], { port, outputFd: output.fd })
-    : spawn(options.bin, args, {
-        detached: true,
-        stdio: ['ignore', output.fd, output.fd],
-      });
+  const child = await spawnServer(args, { ...options, port, outputFd: output.fd });
   let spawnProblem = '';
   const exited = new Promise<void>((resolve) => {
     child.once('exit', () => resolve());
@@ -146,6 +141,20 @@ export async function startTemporalServer(options: TemporalServerOptions): Promi
     stop: () => end('SIGTERM'),
     kill: () => end('SIGKILL'),
   };
+}
+
+/**
+ * The server writes to a file, so that it can survive a killed parent. It has its own process
+ * group, so that Ctrl-C reaches only this process, and the workers stop before their server.
+ */
+async function spawnServer(
+  args: readonly string[],
+  options: TemporalServerOptions & { readonly port: number; readonly outputFd: number },
+): Promise<ChildProcess> {
+  const { bin, outputFd } = options;
+  if (options.isPrivate) return spawnPrivately([bin, ...args], options);
+  if (options.isTied) return spawnTied([bin, ...args], outputFd);
+  return spawn(bin, args, { detached: true, stdio: ['ignore', outputFd, outputFd] });
 }
 
 function holderText({ pid }: PortHolder): string {

@@ -14,10 +14,14 @@ const thisMachine = ['localhost', '127.0.0.0/8', '::1', '0.0.0.0', '::'];
 /** The variable that names the proxy for `host:port`; null for a direct connection. */
 export function proxyVariableFor(address: string, env = process.env): string | null {
   const variable = proxyVariables.find((name) => env[name]);
-  if (variable === undefined) return null;
+  return variable === undefined || bypassesProxy(address, env) ? null : variable;
+}
+
+/** Whether `host:port` is this machine, or is listed in `no_proxy`. */
+export function bypassesProxy(address: string, env: NodeJS.ProcessEnv): boolean {
   const target = splitPort(address.replace(/^dns:\/*/, ''));
   const listed = bypassVariables.flatMap((name) => env[name]?.split(/[\s,]+/) ?? []);
-  return [...thisMachine, ...listed].some((entry) => covers(entry, target)) ? null : variable;
+  return [...thisMachine, ...listed].some((entry) => covers(entry, target));
 }
 
 /** The channel arguments that make grpc-js follow {@link proxyVariableFor}. */

@@ -24,6 +24,8 @@ for shared in "${@:5}"; do
 done
 
 mount -t proc proc proc
+# In a user namespace, sshd may not take its port otherwise.
+[ ! -e etc/emulates-arm64 ] || echo 0 >proc/sys/net/ipv4/ip_unprivileged_port_start
 mount --bind -o ro proc/sys proc/sys
 cat /proc/sys/kernel/random/uuid >../boot-id
 mount --bind -o ro ../boot-id proc/sys/kernel/random/boot_id
@@ -38,4 +40,15 @@ pivot_root . mnt
 hash -r
 umount -l /mnt
 mount --make-rshared /
-exec env -i container=other setpriv --bounding-set -sys_module,-sys_time,-sys_rawio /lib/systemd/systemd
+init=(env -i container=other setpriv --bounding-set -sys_module,-sys_time,-sys_rawio /lib/systemd/systemd)
+[ -e /etc/emulates-arm64 ] || exec "${init[@]}"
+
+# A user namespace has its own binfmt_misc. Only a process outside can give it all users.
+# Entering it clears the signal by which the machine dies with this process.
+(
+  while [ /proc/1/ns/user -ef /proc/self/ns/user ]; do sleep 0.05; done
+  for map in uid_map gid_map; do echo 0 0 4294967295 >/proc/1/$map; done
+) &
+emulate='. /srv/emulate-arm64.sh /srv/qemu; exec "$@"'
+exec unshare --user sh -c 'until grep -q 0 /proc/self/gid_map; do sleep 0.05; done; exec "$@"' sh \
+  unshare --mount --cgroup --uts --ipc bash -ec "$emulate" bash setpriv --pdeathsig KILL "${init[@]}"

@@ -40,6 +40,9 @@ function uploads(): string {
 interface Shell {
   readonly variables?: Record<string, string>;
   readonly bin?: string;
+  readonly node?: string;
+  /** Runs the command, in the mount namespace that it has for itself. */
+  readonly prefix?: readonly string[];
 }
 
 /**
@@ -60,17 +63,17 @@ function inShell(cluster: InstalledCluster, variables = {}): string[] {
 export function startMigrate(
   cluster: InstalledCluster,
   words: string,
-  { variables, bin = resolve('bin/quorumshift.mjs') }: Shell = {},
+  {
+    variables,
+    bin = resolve('bin/quorumshift.mjs'),
+    node = process.execPath,
+    prefix = [],
+  }: Shell = {},
 ) {
   const args = `migrate --state-dir state -o json ${words}`.split(' ');
   return started(
     words,
-    cluster.network.operator.command(
-      ...inShell(cluster, variables),
-      process.execPath,
-      bin,
-      ...args,
-    ),
+    cluster.network.operator.command(...inShell(cluster, variables), ...prefix, node, bin, ...args),
   );
 }
 
@@ -151,7 +154,10 @@ export function started(words: string, [program, ...args]: [string, ...string[]]
  * Makes the next server that stops, or starts, hang there until `/run/hold` is gone.
  * @returns a function that waits for that server
  */
-export async function holdNext(cluster: InstalledCluster, at: 'ExecStopPost' | 'ExecStartPre') {
+export async function holdNext(
+  cluster: Pick<InstalledCluster, 'servers' | 'program'>,
+  at: 'ExecStopPost' | 'ExecStartPre',
+) {
   const { servers, program } = cluster;
   const wait = 'while [ -e /run/hold ]; do touch /run/held; sleep 0.2; done';
   for (const server of servers) {

@@ -12,11 +12,12 @@ import {
   underWrites,
   untilRescued,
 } from './migrate-journey.ts';
+import { withoutLinux } from './other-platforms.ts';
 
 const command = 'vault --to wal --ssh admin@vault-1 --soak 1 --yes';
 
-test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
-  'one command moves Vault to WAL and back and finalizes a compaction, although it is killed and loses its state [AVAIL-6]',
+test.skipIf(missing('machines') || missing('temporal') || missing('vault') || missing('cc'))(
+  'one command moves Vault to WAL and back and finalizes a compaction, although it has nothing of Linux, is killed and loses its state [AVAIL-6]',
   { timeout: timeLimits.longJourney },
   async () => {
     const cluster = await InstalledCluster.start('vault', { shared: installation() });
@@ -27,7 +28,8 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
     expect(withoutTemporal).not.toContain('uploading');
 
     const untilStopped = await holdNext(cluster, 'ExecStopPost');
-    let migrate = startMigrate(cluster, command);
+    const prefix = await withoutLinux(cluster.network);
+    let migrate = startMigrate(cluster, command, { prefix });
     const expectUnharmed = underWrites(cluster);
 
     const stopped = await migrate.before(untilStopped());
@@ -35,7 +37,8 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
       code: 3,
       text: expect.stringMatching(/@.* is running .*migrate/),
     });
-    const status = await startMigrate(cluster, '--ssh admin@vault-1 --status').result();
+    expect(migrate.said.text).toMatch(/every user of this machine.*needs Linux/s);
+    const status = await startMigrate(cluster, '--ssh admin@vault-1 --status', { prefix }).result();
     expect(status).toMatchObject({ outcome: 'open', isFollowed: true });
     expect(status.members.filter(({ server }) => server === 'down')).toMatchObject([
       { machine: stopped.name },
@@ -50,7 +53,10 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
     await stopped.run('systemctl is-active vault; test -f /opt/vault/data/raft/raft.db');
 
     // The stored token works, so that of the shell does not replace it.
-    migrate = startMigrate(cluster, command, { variables: { VAULT_TOKEN: 'of-another-cluster' } });
+    migrate = startMigrate(cluster, command, {
+      prefix,
+      variables: { VAULT_TOKEN: 'of-another-cluster' },
+    });
     const migrated = await migrate.result();
     expect(migrate.said.text).not.toMatch(/uploading|VAULT_TOKEN|ECONNREFUSED/);
     expect(migrated.outcome).toBe('soaked');
@@ -80,7 +86,7 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
       text: expect.stringContaining('has no record of the migration'),
     });
     await stopped.run('rm -rf /var/lib/quorumshift; mv /var/lib/unmounted /var/lib/quorumshift');
-    migrate = startMigrate(cluster, 'vault --ssh admin@vault-2 --rollback');
+    migrate = startMigrate(cluster, 'vault --ssh admin@vault-2 --rollback', { prefix });
     expect((await migrate.result()).outcome).toBe('rolled-back');
     for (const server of cluster.servers) {
       await server.run('test -f /opt/vault/data/raft/raft.db -a -d /var/lib/quorumshift/replicas');
