@@ -1,6 +1,7 @@
 // npm run release [-- DIRECTORY]: an archive that installs without a network. It has the package
 // and exactly the dependencies of package-lock.json, for this machine's platform. --as-built packs
-// dist/ as it is. The HTTP client is also packed alone, for every platform.
+// dist/ as it is. It also makes one package for `npm install -g` on every platform, unless
+// --no-package is given, and packs the HTTP client alone.
 import { execFileSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import {
@@ -22,7 +23,7 @@ import { build, install, launch, requireNode, root, run } from './prepare.mjs';
 
 await launch(async () => {
   requireNode();
-  const options = { 'as-built': { type: 'boolean' } };
+  const options = { 'as-built': { type: 'boolean' }, 'no-package': { type: 'boolean' } };
   const { values, positionals } = parseArgs({ options, allowPositionals: true });
   if (!values['as-built']) {
     await install();
@@ -31,6 +32,7 @@ await launch(async () => {
   }
   const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const name = `quorumshift-${version}-${process.platform}-${process.arch}.tar.gz`;
+  const packages = values['no-package'] ? [] : [`quorumshift-${version}.tgz`];
   const output = resolve(positionals[0] ?? '.');
   const work = mkdtempSync(join(tmpdir(), 'quorumshift-release-'));
   const exec = (cwd, ...[program, ...args]) =>
@@ -50,13 +52,16 @@ await launch(async () => {
     renameSync(join(work, 'package'), tree);
     cpSync(join(root, 'package-lock.json'), join(tree, 'package-lock.json'));
     exec(tree, 'npm', 'ci', '--omit=dev', '--ignore-scripts', '--no-audit', '--no-fund');
+    mkdirSync(output, { recursive: true });
+    // It imports the build.
+    const { writeInstallablePackage } = await import('./installable-package.mjs');
+    for (const file of packages) await writeInstallablePackage(tree, join(output, file));
     const bridges = join(tree, 'node_modules/@temporalio/core-bridge/releases');
     for (const target of readdirSync(bridges)) {
       if (target !== `${machine()}-unknown-linux-gnu`)
         rmSync(join(bridges, target), { recursive: true });
     }
     symlinkSync('quorumshift.mjs', join(tree, 'bin', 'quorumshift'));
-    mkdirSync(output, { recursive: true });
     const owner = ['--owner=0', '--group=0', '--numeric-owner', '--mode=go-w,a+rX'];
     exec(work, 'tar', '--sort=name', ...owner, '-czf', join(output, name), 'quorumshift');
   } finally {
@@ -70,7 +75,7 @@ await launch(async () => {
     '--pack-destination',
     output,
   );
-  for (const file of [client.trim(), name]) {
+  for (const file of [client.trim(), ...packages, name]) {
     const sum = createHash('sha256')
       .update(readFileSync(join(output, file)))
       .digest('hex');
