@@ -57,6 +57,7 @@ interface ReplicaStatus extends ReportedStatus {
   readonly requested?: 'rollback' | 'finalize' | null;
   readonly findings?: Parameters<typeof fullDiskAdvice>[0];
   readonly timeline?: readonly TimedStep[];
+  readonly unwatchedMs?: number;
 }
 
 export interface ReplicaReport extends ReportedRun<ReplicaStatus> {
@@ -188,9 +189,9 @@ function ownWait(report: ReplicaReport, status: ReplicaStatus): Wait | null {
   return { ...waiting, kind: 'rollout', reason: withoutRolloutText, remedy };
 }
 
-function soakEndsMs({ timeline = [], input }: ReplicaStatus): number | null {
+function soakEndsMs({ timeline = [], input, unwatchedMs = 0 }: ReplicaStatus): number | null {
   const soak = timeline.findLast(({ phase }) => phase === 'soak');
-  return soak === undefined ? null : soak.startedMs + input.policy.soakSeconds * 1000;
+  return soak === undefined ? null : soak.startedMs + input.policy.soakSeconds * 1000 + unwatchedMs;
 }
 
 function nextCommand(

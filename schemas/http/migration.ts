@@ -237,6 +237,8 @@ export const migrationStatusSchema = z
     /** A decision that has been accepted, and that the machine's record does not show yet. */
     requested: z.enum(['rollback', 'finalize']).nullable().exactOptional(),
     effect: effectSchema.exactOptional(),
+    /** The time without probes, by which its soak is longer than the policy's. */
+    unwatchedMs: z.number().exactOptional(),
     /** When this workflow ran its steps. */
     timeline: z
       .array(

@@ -40,6 +40,7 @@ import {
 } from './results.ts';
 import { afterOlderRecord, afterReversion, isOlder, isReverted, showFound } from './reversion.ts';
 import { rules } from './rules.ts';
+import { noteProbed } from './soak-time.ts';
 import { afterOtherComputer, afterRollCall, askAgents } from './second-agent.ts';
 import { noteFreeSpace, noteFreeSpaceOfStep, watchSpace } from './space-watch.ts';
 import {
@@ -219,9 +220,9 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
   },
 
   'withdraw-rollback': ({ state }) => {
-    const { startedMs } = state.soak;
+    const { startedMs, watchedMs, unwatchedMs, isUnwatched, isOver } = state.soak;
     cancelRollback(state);
-    state.soak.startedMs = startedMs;
+    Object.assign(state.soak, { startedMs, watchedMs, unwatchedMs, isUnwatched, isOver });
   },
   rescue({ state }) {
     state.rollback = {
@@ -350,7 +351,8 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     const { input, view, soak } = state;
     const { migrationId } = input;
     const { probedMs } = soak;
-    soak.probedMs = Date.now();
+    const askedMs = Date.now();
+    soak.probedMs = askedMs;
     const request = { ...addresseeOf(state), migrationId, lease: view?.lease ?? 0 };
     try {
       const site = addOverrides(state);
@@ -359,6 +361,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
         () => calls.probe.checkSoak({ ...request, site }),
       );
       delete soak.isUnanswered;
+      noteProbed(state, askedMs, Date.now());
       state.lastSeen ??= lastSeen;
       noteFreeSpace(state, disk);
       noteAlarms(state, alarms);

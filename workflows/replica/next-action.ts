@@ -40,6 +40,7 @@ import { whilePausedLocally } from './local-pause.ts';
 import type { ReadRecord } from './ownership.ts';
 import { whileReverted } from './reversion.ts';
 import { rules } from './rules.ts';
+import { soakEndsMs } from './soak-time.ts';
 import {
   isApproved,
   isAtRisk,
@@ -301,7 +302,7 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
     : Infinity;
   if (nowMs >= validateMs) return { do: 'step', phase: 'soak-validate' };
   const probeMs = dueMs(soak.probedMs ?? startedMs, policy.probeEverySeconds);
-  const endsMs = dueMs(startedMs, policy.soakSeconds);
+  const endsMs = soakEndsMs(state, nowMs);
   // A probe that takes as long as its interval is always due, so one passed probe after the soak's
   // end is enough to finalize.
   const mayAutoFinalize =
@@ -318,7 +319,8 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
   const alarms = (state.alarms ?? []).map((alarm) => `; alarm: ${alarmName(alarm)}`).join('');
   const but = problem === null ? '' : `; but: ${problem}`;
   if (nowMs < endsMs) {
-    const reason = `the replica runs on the target for ${durationText(policy.soakSeconds * 1000)}${alarms}${but}`;
+    const longer = soak.unwatchedMs === undefined ? '' : ', not counting the time without probes';
+    const reason = `the replica runs on the target for ${durationText(policy.soakSeconds * 1000)}${longer}${alarms}${but}`;
     return waitFor({ kind: 'soak', reason, remedy: 'wait, finalize or roll back' }, untilMs);
   }
   if (mayAutoFinalize) return finalize;

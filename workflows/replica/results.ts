@@ -15,6 +15,7 @@ import type { Failure } from '../shared/failures.ts';
 import { restoreHolds } from '../shared/holds.ts';
 import { foundRecord } from './ownership.ts';
 import { rules } from './rules.ts';
+import { noteWatched } from './soak-time.ts';
 import {
   canGoForward,
   canRollBack,
@@ -169,7 +170,9 @@ function askAfter(
 }
 
 /** Notes a comparison in the soak. @param reason null if both instances are equal */
-function afterComparison({ soak }: ReplicaState, reason: string | null, nowMs: number): void {
+function afterComparison(state: ReplicaState, reason: string | null, nowMs: number): void {
+  const { soak } = state;
+  noteWatched(state, nowMs);
   soak.validatedMs = nowMs;
   soak.problem = reason === null ? null : `the comparison with the source failed: ${reason}`;
 }

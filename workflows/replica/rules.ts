@@ -59,6 +59,8 @@ export const rules = {
    */
   givesUpStartInDoubt: since('0.14.0'),
 
+  /** Before 0.15.0, time without probes counted for the soak. */
+  countsOnlyProbedSoak: (): boolean => patched('probed-soak'),
   /** Before 0.14.1, a pause that crossed a failure hid it, or retried the failed request. */
   keepsFailureAtPause: (): boolean => patched('pause-keeps-failure'),
   /** Before 0.13.0, only `rescueAfterSeconds` led to a rescue. */

@@ -300,6 +300,14 @@ export class SoakState {
   mayBeUnhealthy?: boolean;
   /** No agent took the last probe. */
   isUnanswered?: true;
+  /** The time until which soak-time.ts has counted. */
+  watchedMs?: number;
+  /** The time without probes, by which the soak is longer. */
+  unwatchedMs?: number;
+  /** The soak stands still until a probe is answered. */
+  isUnwatched?: true;
+  /** Its whole time has been counted. */
+  isOver?: true;
 }
 
 interface WatchedSpace extends TightSpace {

@@ -58,6 +58,7 @@ export function replicaStatus(state: ReplicaState): MigrationStatus {
     requested: requestedOf(state),
     ...effectOf(state),
     timeline: [...(state.timeline ?? [])],
+    ...(state.soak.unwatchedMs !== undefined && { unwatchedMs: state.soak.unwatchedMs }),
   };
 }
 

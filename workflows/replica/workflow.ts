@@ -29,6 +29,7 @@ import { reportToRollout } from './reports.ts';
 import { cancelReplica, serveReplica } from './requests.ts';
 import { endReverted } from './reversion.ts';
 import { chooseRules, rules } from './rules.ts';
+import { countSoak } from './soak-time.ts';
 import { watchingSpace } from './space-watch.ts';
 import { phaseOf, ReplicaState, rollbackReasonOf } from './state.ts';
 import { warningOf } from './status.ts';
@@ -78,6 +79,7 @@ async function migrate(
   let refusal: unknown = null;
   while (state.outcome === null && refusal === null) {
     chooseRules(state);
+    countSoak(state, Date.now());
     const action = watchingSpace(state, nextAction(state, Date.now()), Date.now());
     show(state, action, Date.now());
     const auditOutcome = log.decided(action);

@@ -7,6 +7,7 @@ export const racesWithoutHistory: readonly string[] = [
   'held-node-is-reported',
   'lifted-pause-settles',
   'pause-keeps-failure',
+  'probed-soak',
   'refusal-after-comparison',
   'rollback-counts-once',
   'rollback-keeps-pause',

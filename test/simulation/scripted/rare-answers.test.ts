@@ -159,7 +159,10 @@ describe('a disk that fills in the soak [SPACE-6]', () => {
     const fleet = await openFleet();
     answering(fleet, 'checkSoak', () => refusal('io.failed', {}, facts));
     answering(fleet, 'watchSpace', () => ({ space }));
-    await fleet.waits(fleet.migrate('c1/n1', { probeEverySeconds: 20 }), 'finalize');
+    const run = fleet.migrate('c1/n1', { probeEverySeconds: 20 });
+    await fleet.waits(run, 'soak');
+    await fleet.pass(5 * minuteMs);
+    expect(await fleet.waits(run, 'soak')).toContain('not counting the time without probes');
     expect(warnings(fleet)).toEqual(shown);
   });
 

@@ -1,0 +1,53 @@
+/**
+ * Counts the time of a soak (CUT-25). Only time with probes counts, so the soak stands still while
+ * the control plane is down or asleep, the agent is unreachable, or the migration is paused.
+ *
+ * Time is counted in stretches, each from one answered probe to the next. A stretch is lost as a
+ * whole if its next probe, or the soak's end, is noticed too late. Pure.
+ */
+import { rules } from './rules.ts';
+import { isSoaking, type ReplicaState } from './state.ts';
+
+/** A busy control plane may be this late, and a probe may take this long. */
+const toleratedMs = 30_000;
+
+/** The time at which the soak ends; Infinity while it stands still. */
+export function soakEndsMs({ soak, input }: ReplicaState, nowMs: number): number {
+  if (soak.isUnwatched === true) return Infinity;
+  return (soak.startedMs ?? nowMs) + input.policy.soakSeconds * 1000 + (soak.unwatchedMs ?? 0);
+}
+
+/** Call it before each decision. */
+export function countSoak(state: ReplicaState, nowMs: number): void {
+  const { soak } = state;
+  const { probeEverySeconds, soakSeconds } = state.input.policy;
+  if (!isSoaking(state) || soak.startedMs === null || soak.isOver === true) return;
+  if (probeEverySeconds === null || soakSeconds === 0) return;
+  // The state of an earlier release has only the time of its last probe.
+  const sinceMs = (soak.watchedMs ??= soak.probedMs ?? soak.startedMs);
+  const endsMs = soakEndsMs(state, nowMs);
+  const isOver = sinceMs >= endsMs || state.waiting?.kind === 'finalize';
+  const isLate = nowMs > Math.min(sinceMs + probeEverySeconds * 1000, endsMs) + toleratedMs;
+  if (soak.isUnwatched === true || (isLate && !isOver && rules.countsOnlyProbedSoak())) {
+    soak.unwatchedMs = (soak.unwatchedMs ?? 0) + nowMs - sinceMs;
+    Object.assign(soak, { watchedMs: nowMs, isUnwatched: true });
+  } else if (nowMs >= endsMs) soak.isOver = true;
+}
+
+/** Notes the answer to a probe, whatever it has found. @param askedMs when it was sent */
+export function noteProbed(state: ReplicaState, askedMs: number, nowMs: number): void {
+  const { soak } = state;
+  // The answer may have waited for a control plane that was asleep.
+  const countedMs = soak.isUnwatched === true ? 0 : toleratedMs;
+  const lostMs = nowMs - askedMs - countedMs;
+  const isCounting = soak.watchedMs !== undefined && soak.isOver !== true;
+  if (lostMs > 0 && isCounting && rules.countsOnlyProbedSoak())
+    soak.unwatchedMs = (soak.unwatchedMs ?? 0) + lostMs;
+  noteWatched(state, nowMs);
+}
+
+/** Begins a stretch. The time of a comparison counts as a whole, and no probe runs during it. */
+export function noteWatched({ soak }: ReplicaState, nowMs: number): void {
+  if (soak.watchedMs !== undefined) soak.watchedMs = nowMs;
+  delete soak.isUnwatched;
+}
