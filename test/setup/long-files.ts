@@ -306,6 +306,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/machines/migrate-guide.test.ts':
     'e2e/machines/migrate runs these commands with a shorter soak',
   'e2e/machines/migrate-nomad.test.ts': 'Needs machines of its own. remote/first-run has the rules',
+  'e2e/machines/migrate-platforms.test.ts':
+    'Emulates arm64, packs a release and waits out a soak. remote/runtimes has the rules',
   'e2e/machines/migrate-stuck.test.ts':
     'Waits for failing workflow tasks. e2e/replay keeps the histories replayable',
   'e2e/machines/migrate-troubles.test.ts':
