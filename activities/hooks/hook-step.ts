@@ -106,7 +106,7 @@ async function runConfigured(
 
 /** The commands that this machine runs for `replica`. */
 export function hooksOf(
-  { config }: AgentContext,
+  { config }: Pick<AgentContext, 'config'>,
   replica: ReplicaName,
 ): AgentContext['config']['hooks'] {
   return config.replicas[replicaText(replica)]?.hooks ?? config.hooks;

@@ -15,7 +15,7 @@ import { StatusError } from '../members/adapters/http-call.ts';
 import { serverAccessOf, serverPrograms } from '../members/adapters/registry.ts';
 import { ServerApi } from '../members/adapters/server-api.ts';
 import type { StopManner } from '../members/adapters/server-program.ts';
-import type { Site, SiteCheck } from '../server/site.ts';
+import type { Dependent, Site, SiteCheck } from '../server/site.ts';
 import { shrunkenText } from '../../core/raft/stop-verdict.ts';
 import { Obstacle, uncheckable, unchecked, type Check, type Warning } from './findings.ts';
 
@@ -133,6 +133,25 @@ export function groupChecks(
   return [...own, { name: 'group complete', claim, override: 'shrunken-group', measure }];
 }
 
+/** Omits the units that lose nothing by the stop, and that systemd runs again with the server. */
+export function affected(dependents: readonly Dependent[]): Dependent[] {
+  return dependents.filter(({ isIdle, returns }) => isIdle !== true || returns !== true);
+}
+
+/** A one-shot unit, such as one that unseals Vault, must still run after each start. */
+function dependentRemedy({ unit }: Site, dependents: readonly Dependent[]): string {
+  const names = (isOneShot: boolean): string =>
+    dependents.flatMap(({ name, isIdle = false }) => (isIdle === isOneShot ? name : [])).join(' ');
+  return [
+    names(true) &&
+      `run "systemctl add-wants ${unit} ${names(true)}", so that each start repeats that`,
+    names(false) &&
+      `if they can outlast its restart, make them depend on it with Wants= instead ("systemctl edit --full ${names(false)}")`,
+  ]
+    .filter(Boolean)
+    .join('; ');
+}
+
 async function dependentChecks(site: Site, terms: SiteTerms): Promise<SiteCheck[]> {
   const found = site.dependents();
   const known = await found.catch(() => []);
@@ -143,19 +162,21 @@ async function dependentChecks(site: Site, terms: SiteTerms): Promise<SiteCheck[
     claim: 'the stop takes no other unit down',
     override: 'dependent-units',
     measure: async () => {
-      const names = (await found)?.map(({ name }) => name) ?? [];
-      if (names.length === 0) return 'none';
+      const all = (await found) ?? [];
+      const names = affected(all).map(({ name }) => name);
+      if (all.length === 0) return 'none';
+      if (names.length === 0) return `${all.map(({ name }) => name).join(', ')} runs again with it`;
       const text = `stopping the server also stops ${names.join(', ')}`;
-      if (!isAccepted) throw new Obstacle(text, 'make them depend on it with Wants= instead');
+      if (!isAccepted) throw new Obstacle(text, dependentRemedy(site, affected(all)));
       throw new Obstacle(
         `${text}; they are started again before the next server, but Quorumshift does not know their quorum or seal`,
         'make sure that they recover from a restart on one machine after another',
       );
     },
   };
-  if (!isAccepted || known.length === 0) return [stops];
+  if (!isAccepted || affected(known).length === 0) return [stops];
   const measure = async () => {
-    const lost = known.flatMap(({ name, obstacle }) =>
+    const lost = affected(known).flatMap(({ name, obstacle }) =>
       obstacle === null ? [] : `${name} would stay down, because ${obstacle}`,
     );
     if (lost.length > 0) throw new Obstacle(lost.join('; '), 'correct that');

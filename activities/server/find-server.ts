@@ -8,11 +8,11 @@ import { readFile, readlink, stat } from 'node:fs/promises';
 import { uptime } from 'node:os';
 import { basename } from 'node:path';
 
-import type { ProgramName } from '../../core/raft/programs.ts';
+import { hasVaultApi, type ProgramName } from '../../core/raft/programs.ts';
 import { serverProcesses } from '../../core/raft/server-processes.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
 import { processStat } from '../../storage/os/process-info.ts';
-import type { AgentContext } from '../agent-context.ts';
+import type { ReadingContext } from '../agent-context.ts';
 import { hooksOf } from '../hooks/hook-step.ts';
 import { serverAccessOf } from '../members/adapters/registry.ts';
 import { processes, procText } from './processes.ts';
@@ -42,13 +42,13 @@ export interface Server {
 
 /** USER_HZ, in which /proc counts, is 100 on every architecture that Node supports. */
 const tickMs = 10;
-const longestScriptBytes = 256 * 1024;
+export const longestScriptBytes = 256 * 1024;
 
 export const statOf = (path: string): Promise<Stats | null> => stat(path).catch(() => null);
 
 export const isSameFile = (a: Stats, b: Stats): boolean => a.dev === b.dev && a.ino === b.ino;
 
-export async function findServer(context: AgentContext, node: NodeOnStorage): Promise<Server> {
+export async function findServer(context: ReadingContext, node: NodeOnStorage): Promise<Server> {
   const program = serverAccessOf(context.config, node.replica)?.kind ?? null;
   const { stop, repoint, start, probe } = hooksOf(context, node.replica);
   const hasSystemd = existsSync('/run/systemd/system');
@@ -96,9 +96,13 @@ export async function runningProcess(
     pid,
     argv: (await procText(pid, 'cmdline')).split('\0').slice(0, -1),
     cwd: await readlink(`/proc/${pid}/cwd`).catch(() => declared),
-    // Both clocks are rounded down, so one more tick keeps this after the real start.
-    startedMs: Date.now() - uptime() * 1000 + (Number(found.startTicks) + 1) * tickMs,
+    startedMs: startedMsOf(found),
   };
+}
+
+/** Both clocks are rounded down, so one more tick keeps this after the real start. */
+export function startedMsOf({ startTicks }: { readonly startTicks: string }): number {
+  return Date.now() - uptime() * 1000 + (Number(startTicks) + 1) * tickMs;
 }
 
 /** A command line, and the scripts that it names without their comments. */
@@ -136,22 +140,44 @@ const runs = (program: ProgramName | null, path = '') =>
 /** The main process may be a wrapper that has not replaced itself with the server. */
 async function pidIn(unit: Unit, program: ProgramName | null): Promise<number | undefined> {
   const main = Number(unit.value('MainPID')) || undefined;
-  if (program === null || main === undefined) return main;
-  for (const { pid, argv } of await processes()) {
-    if (!runs(program, argv[0]) || !['agent', 'server'].includes(argv[1] ?? '')) continue;
-    if (`${unitOf(await procText(pid, 'cgroup'))}.service` === unit.name) return pid;
-  }
-  return main;
+  if (program === null || (main === undefined && !unit.isActive)) return main;
+  const found = await serversIn(unit, program);
+  return found.find((pid) => pid === main) ?? found[0] ?? main;
+}
+
+/** By their command lines. A process that the unit's stop has missed is still in it. */
+export async function serversIn(unit: Unit, program: ProgramName): Promise<number[]> {
+  const found = [];
+  for (const { pid, argv } of await processes())
+    if (runs(program, argv[0]) && isServing(program, argv) && (await isInUnit(pid, unit)))
+      found.push(pid);
+  return found;
+}
+
+/** The same executable is also the program's command line, and `vault agent` a wrapper. */
+export function isServing(program: ProgramName, argv: readonly string[]): boolean {
+  return argv[1] === (hasVaultApi(program) ? 'server' : 'agent');
+}
+
+export async function isInUnit(pid: number, unit: Unit): Promise<boolean> {
+  return `${unitOf(await procText(pid, 'cgroup'))}.service` === unit.name;
 }
 
 export async function holderOf(
-  context: AgentContext,
+  ...asked: Parameters<typeof holdersOf>
+): Promise<number | undefined> {
+  return (await holdersOf(...asked))[0];
+}
+
+export async function holdersOf(
+  context: ReadingContext,
   { uris }: NodeOnStorage,
   program: ProgramName | null,
-): Promise<number | undefined> {
+): Promise<number[]> {
   const paths = ownPaths(context.families, uris);
   const holders = await context.findHolders(paths, { mayNotLook: 'pass-over', inUse: true });
-  return holders.find(
+  const own = holders.filter(
     ({ pid, command }) => pid > 0 && pid !== process.pid && runs(program, command),
-  )?.pid;
+  );
+  return [...new Set(own.map(({ pid }) => pid))];
 }

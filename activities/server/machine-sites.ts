@@ -3,9 +3,10 @@ import { hasVaultApi } from '../../core/raft/programs.ts';
 import type { AgentContext } from '../agent-context.ts';
 import { serverAccessOf, serverPrograms } from '../members/adapters/registry.ts';
 import { ServerApi } from '../members/adapters/server-api.ts';
-import { Obstacle, uncheckable } from '../preflight/findings.ts';
+import { Obstacle, uncheckable, type Warning } from '../preflight/findings.ts';
 import { findServer, holderOf, type Server } from './find-server.ts';
 import { requireKeyPairs } from './key-pairs.ts';
+import { machineSupervision } from './machine-supervision.ts';
 import { procText } from './processes.ts';
 import { requireFiles, type Started } from './required-files.ts';
 import { sealCheck } from './seal-check.ts';
@@ -14,14 +15,20 @@ import { serverOutputFile } from './server-output.ts';
 import { unitOf } from './server-settings.ts';
 import { examineSetting, requireAccepted, requireLasting } from './setting-checks.ts';
 import type { Change, Dependent, NodeOnStorage, Site, SiteCheck, Sites } from './site.ts';
+import { requireStartNotice } from './start-notice.ts';
+import { requireCleanStop } from './stop-signal.ts';
 import { selectedStore } from './store-setting.ts';
-import { clearStartLimit, startObstacle, startUnits, stoppedWith } from './systemd.ts';
+import { clearStartLimit, startObstacle, startUnits, stoppedWith, type Unit } from './systemd.ts';
 import { executableOf, isReplaced, passes, stopManner, unmetRequirements } from './unit-checks.ts';
-import { processesIn, requireOwnUnit } from './unit-processes.ts';
+import { processesIn, requireOwnUnit, type UnitContents } from './unit-processes.ts';
 import { requireValid } from './validator.ts';
 
 export function machineSites(context: AgentContext): Sites {
-  return { find: (node) => find(context, node), startUnits };
+  return {
+    find: (node) => find(context, node),
+    startUnits,
+    supervision: machineSupervision(context),
+  };
 }
 
 async function find(context: AgentContext, node: NodeOnStorage): Promise<Site | null> {
@@ -38,12 +45,14 @@ async function find(context: AgentContext, node: NodeOnStorage): Promise<Site | 
     access &&
     (async () => (await serverPrograms[access.kind].cluster(new ServerApi(access))).version);
   return {
+    unit: unit?.name,
     isRunning: unit === null ? running !== null : unit.value('ActiveState') === 'active',
     stopManner: { ...(await stopManner(server)), lacksJoin: lacksJoin(seen) },
     dependents: () => dependentsOf(server),
     checks: (change) => [
       ...processChecks(context, node, server),
       ...unitChecks({ ...seen, askVersion }, change),
+      ...noticeChecks({ ...seen, askVersion }),
       ...configChecks(seen, change),
       ...(hasVaultApi(access?.kind) ? [sealCheck({ access, config, running })] : []),
     ],
@@ -84,9 +93,24 @@ async function dependentsOf({ unit }: Server): Promise<Dependent[] | null> {
     found.push({
       name: one.name,
       obstacle: obstacle ?? (unmet === undefined ? null : `it lacks ${unmet}`),
+      isIdle: await isIdle(one),
+      returns: unmet === undefined && unit.words('Wants', 'Requires').includes(one.name),
     });
   }
   return found.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+}
+
+async function isIdle(unit: Unit): Promise<boolean> {
+  const hasStop = unit.commands('ExecStop', 'ExecStopPost').length > 0;
+  return unit.value('SubState') === 'exited' && !hasStop && (await processesIn(unit)).length === 0;
+}
+
+function noticeChecks(seen: Started): SiteCheck[] {
+  const { unit, program } = seen;
+  if (unit === null || program === null) return [];
+  const claim = 'systemd counts the start as a success';
+  const measure = () => requireStartNotice({ ...seen, unit });
+  return [{ name: 'start confirmed', claim, override: 'unconfirmed-start', measure }];
 }
 
 function unitChecks(seen: Started, change: Change): SiteCheck[] {
@@ -113,19 +137,37 @@ function unitChecks(seen: Started, change: Change): SiteCheck[] {
 function processChecks(context: AgentContext, node: NodeOnStorage, server: Server): SiteCheck[] {
   const { program, unit, running } = server;
   if (unit === null || !unit.isActive) return [];
-  const claim = 'the stop ends no other process';
-  const measure = async () => {
+  const read = async (): Promise<UnitContents | null> => {
     const processes = await processesIn(unit);
     // Only its storage tells an unknown program from the unit's other processes.
     const holder = program === null ? await holderOf(context, node, null) : undefined;
     const serverPid = [holder, running?.pid].find((one) =>
       processes.some(({ pid }) => pid === one),
     );
-    if (serverPid === undefined)
-      return uncheckable(`whether ${claim}: the server’s process is not found in ${unit.name}`);
-    return requireOwnUnit({ unit, program, serverPid, processes });
+    return serverPid === undefined ? null : { unit, program, serverPid, processes };
   };
-  return [{ name: 'other processes', claim, override: 'process-manager', measure }];
+  let contents: ReturnType<typeof read> | undefined;
+  const judging = (claim: string, judge: (found: UnitContents) => string | Warning) => ({
+    claim,
+    measure: async () => {
+      const found = await (contents ??= read());
+      return found === null
+        ? uncheckable(`whether ${claim}: the server’s process is not found in ${unit.name}`)
+        : judge(found);
+    },
+  });
+  return [
+    {
+      name: 'other processes',
+      override: 'process-manager',
+      ...judging('the stop ends no other process', requireOwnUnit),
+    },
+    {
+      name: 'server ends',
+      override: 'unclean-stop',
+      ...judging('the stop ends the server', (found) => requireCleanStop(found, server.stopHook)),
+    },
+  ];
 }
 
 function configChecks(seen: Seen, change: Change): SiteCheck[] {

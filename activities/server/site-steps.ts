@@ -21,7 +21,7 @@ import { readJournal } from '../../storage/binding/record/journal.ts';
 import type { AgentContext } from '../agent-context.ts';
 import type { Finding } from '../contract.ts';
 import { gatherFindings } from '../preflight/findings.ts';
-import { checkSite, groupChecks, judge, settingCheck } from '../preflight/site-checks.ts';
+import { affected, checkSite, groupChecks, judge, settingCheck } from '../preflight/site-checks.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import type { Site } from './site.ts';
 
@@ -150,7 +150,9 @@ export function notingDependents(stop: StepBody): StepBody {
       if (isStrict) throw error;
       warnings.push(`the dependent units are unknown: ${messageOf(error)}`);
     });
-    const units = dependents?.map(({ name }) => name).join(' ') ?? '';
+    const units = affected(dependents ?? [])
+      .map(({ name }) => name)
+      .join(' ');
     if (units !== '') await guard.note({}, { event: stopEvent, by: claim, details: { units } });
     const ending = warned(step, await stop(step), warnings);
     const checked = isStrict && ({ siteChecked: true } satisfies StepFacts['stop']);

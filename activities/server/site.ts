@@ -19,6 +19,10 @@ export interface Dependent {
   readonly name: string;
   /** Why the agent could not start it again; null if it could. */
   readonly obstacle: string | null;
+  /** It has run once, and its stop does nothing. */
+  readonly isIdle?: boolean;
+  /** The server's own start also starts it. */
+  readonly returns?: boolean;
 }
 
 export interface SiteCheck {
@@ -34,6 +38,8 @@ export type Change = 'program' | 'setting' | 'nothing';
 
 /** One look at a node. Only `afterFailure` changes anything. */
 export interface Site {
+  /** The name of its unit, if it has one. */
+  readonly unit?: string | undefined;
   readonly isRunning: boolean;
   readonly stopManner: StopManner;
   /** The active units that its stop takes down; null if it has no unit. */
@@ -47,10 +53,31 @@ export interface Site {
   afterFailure(hook: 'start' | 'probe'): Promise<void>;
 }
 
+/** A server's process that has outlived its stop, or that its unit has not started. */
+export interface Stray {
+  readonly pid: number;
+  /** Of its unit. */
+  readonly state: string;
+  /** Ends the process. */
+  readonly command: string;
+}
+
+/** What a stop and a start have really done. Each finds no fault in what it cannot see. */
+export interface Supervision {
+  /** Notes the server's process. @returns a function that waits for its end, for a limited time */
+  beforeStop(node: NodeOnStorage): Promise<(signal: AbortSignal) => Promise<Stray | null>>;
+  stray(node: NodeOnStorage): Promise<Stray | null>;
+  /** Resolves with the unit's state once it restarts in a loop. @throws at the signal */
+  untilLooping(node: NodeOnStorage, signal: AbortSignal): Promise<string>;
+  /** @returns the unit's state if it does not become active, or does not stay so */
+  untilActive(node: NodeOnStorage, signal: AbortSignal): Promise<string | null>;
+}
+
 /** The machine's own, or those of a simulation. */
 export interface Sites {
   /** Null for a node that has neither a unit nor a known program. */
   find(node: NodeOnStorage): Promise<Site | null>;
   /** @returns the units that did not start */
   startUnits(names: readonly string[], how: { readonly waits: boolean }): Promise<string[]>;
+  readonly supervision?: Supervision;
 }

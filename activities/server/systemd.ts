@@ -1,6 +1,7 @@
 /** Reads systemd's units, finds those that stop together, and starts them (SITE-2). */
 import { setTimeout as delay } from 'node:timers/promises';
 
+import { countText } from '../../core/text/amount-text.ts';
 import { runCommand } from '../../storage/os/run-command.ts';
 import { commandEnvironment } from '../hooks/command-environment.ts';
 
@@ -53,6 +54,19 @@ export class Unit {
     const atMs = (Number(this.value(`${event}TimestampMonotonic`)) || NaN) / 1000;
     return Date.now() - (Number(process.hrtime.bigint()) / 1e6 - atMs);
   }
+}
+
+/** Such as `consul.service is activating (auto-restart), result timeout, after 2 restarts`. */
+export function stateText(unit: Unit): string {
+  const [result, restarts] = [unit.value('Result'), Number(unit.value('NRestarts'))];
+  const awaitsNotice =
+    unit.value('SubState') === 'start' && unit.value('Type').startsWith('notify');
+  return [
+    `${unit.name} is ${unit.value('ActiveState')} (${unit.value('SubState')})`,
+    ...(['', 'success'].includes(result) ? [] : [`result ${result}`]),
+    ...(restarts > 0 ? [`after ${countText(restarts, 'restart')}`] : []),
+    ...(awaitsNotice ? ['and systemd waits for the server’s notification'] : []),
+  ].join(', ');
 }
 
 const answerMs = 30_000;
@@ -166,7 +180,7 @@ function reachesLimit(unit: Unit): boolean {
 const unitsMs: Readonly<Record<string, number>> = { us: 0.001, ms: 1, s: 1e3, min: 6e4, h: 3.6e6 };
 
 /** Such as `1min 30s`. Days and more count as `infinity`. */
-function spanMs(text: string): number {
+export function spanMs(text: string): number {
   return [...text.matchAll(/([\d.]+)?([a-z]+)/g)].reduce(
     (sum, [, count = 1, unit = '']) => sum + Number(count) * (unitsMs[unit] ?? Infinity),
     0,

@@ -183,7 +183,11 @@ export async function stopManner({
     const [, leave, word = leave] = leaving.exec(text) ?? [];
     return word === undefined ? [] : `${by} runs "${word}"`;
   });
-  const sent = [...ofUnit.matchAll(/kill(?:all)? +(?:(?:-s |--signal[ =]|-)(?:SIG)?([A-Z\d]+))?/g)];
+  // A wrapper may pass the unit's signal on as another.
+  const senders = `${ofUnit}\n${await commandsText(unit, 'ExecStart')}`;
+  const sent = [
+    ...senders.matchAll(/kill(?:all)? +(?:(?:-s |--signal[ =]|-)(?:SIG)?([A-Z\d]+))?/g),
+  ];
   const used = [unit?.value('KillSignal'), ...sent.map(([, signal = 'TERM']) => signal)];
   const isSent = (name: 'INT' | 'TERM') =>
     unit === null || used.includes(name) || used.includes(String(constants.signals[`SIG${name}`]));

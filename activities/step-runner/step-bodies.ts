@@ -8,6 +8,7 @@ import type { CopyName } from '../../storage/binding/migration/copies.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import { hookOn } from '../hooks/hook-step.ts';
 import { notingDependents, thenDependents } from '../server/site-steps.ts';
+import { supervisedStart, supervisedStop } from '../server/supervised-steps.ts';
 import { makeRoomForCopy, makeRoomForSoak } from '../space/trim-steps.ts';
 import { thenMeasureRoom } from '../space/watch-space.ts';
 import { admit } from '../steps/admit.ts';
@@ -109,7 +110,7 @@ const liveCopyBack: Table = {
 const stopped: Table = {
   stop: {
     before: [unlessRecovering, notingDependents, ifStillAbsent],
-    run: hookOn('stop', 'original'),
+    run: supervisedStop('original'),
     after: [thenRecordSource],
   },
   fence: { before: [unlessRecovering, parkVaultDb], run: fence, after: [thenRecordSource] },
@@ -135,7 +136,7 @@ const stopped: Table = {
 
   'rollback-stop': {
     before: [unlessRecovering, checkWayBack, notingDependents, ifStillAbsent],
-    run: hookOn('stop', 'new'),
+    run: supervisedStop('new'),
   },
   'rollback-fence': { before: [unlessRecovering], run: fenceTarget },
   'rollback-stop-again': { run: hookOn('stop', 'new') },
@@ -184,7 +185,7 @@ const stoppedCopyBack: Table = {
 const binary: Table = {
   stop: {
     before: [unlessRecovering, notingDependents, ifStillAbsent],
-    run: hookOn('stop', 'original'),
+    run: supervisedStop('original'),
     after: [thenRecordState],
   },
   replace: { run: hookOn('replace', 'new') },
@@ -197,7 +198,7 @@ const binary: Table = {
 
   'rollback-stop': {
     before: [unlessRecovering, checkWayBack, notingDependents, ifStillAbsent],
-    run: hookOn('stop', 'new'),
+    run: supervisedStop('new'),
   },
   'replace-back': { run: hookOn('replace', 'original') },
   'start-back': {
@@ -234,7 +235,7 @@ function bodyOf({ before = [], run, after = [] }: Row): StepBody {
 
 /** Runs the node's hook, and then starts the units that stopped with the node. */
 function withDependents(hook: 'start' | 'probe', on: CopyName): StepBody {
-  return thenDependents(hook, hookOn(hook, on));
+  return thenDependents(hook, supervisedStart(hook, on));
 }
 
 /** Repeats the start, with its checks, if a resumed probe finds no process. */

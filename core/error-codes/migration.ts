@@ -121,6 +121,16 @@ export const migrationErrors = {
     remedy:
       'Find the cause with "journalctl -u" on its machine, fix it, then resume. To continue without them, resume with "--allow unstartable-units".',
   },
+  'site.still-running': {
+    ...needsOperator,
+    message:
+      'The server of {replica} runs as process {pid}, which its stop does not end, and {state}. "{command}" ends it',
+    ...advising(
+      'Its storage was left as it is. Set KillMode=control-group in its unit, and run "systemctl daemon-reload", or else correct the stop hook. End that process once its cluster can spare it, then ',
+      retry('resume'),
+      '.',
+    ),
+  },
   'request.refused': {
     ...needsOperator,
     message: '{reason}. {remedy}',

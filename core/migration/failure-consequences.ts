@@ -10,6 +10,7 @@ const forbiddingStart: readonly (ErrorCode | null)[] = [
   'record.conflict',
   'record.corrupt',
   'hook.still-running',
+  'site.still-running',
 ];
 
 export function consequencesOf(

@@ -20,6 +20,8 @@ export const standingNames = [
   'trim-source',
   'process-manager',
   'drains-client',
+  'unclean-stop',
+  'unconfirmed-start',
 ] as const;
 
 /** Each answers one situation that the operator has seen, and is used up by it (OPS-10). */

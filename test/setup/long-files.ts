@@ -299,6 +299,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'Waits out the restarts of systemd. simulation/scripted/unattended has the rules',
   'e2e/machines/enroll-timer.test.ts':
     'Replaces every server of two clusters. cli/enroll-replacements has the rules',
+  'e2e/machines/logins.test.ts': 'Boots two machines. remote/waits has the rules',
   'e2e/machines/migrate-faults.test.ts':
     'Waits out a cut connection and a reboot. e2e/machines/migrate has a rescue too',
   'e2e/machines/migrate-full-disk.test.ts':
@@ -325,6 +326,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'Starts some sixty real servers. activities/preflight/start-files has the same cases',
   'e2e/machines/sites.test.ts':
     'activities/preflight/ and simulation/availability have the checks of a site',
+  'e2e/machines/unit-stops.test.ts':
+    'Boots four clusters, and waits out systemd. activities/preflight/unit-stops has the rules',
   'e2e/replica/adopt.test.ts':
     'simulation/stopped loses workflows in any phase, and e2e/replica/operator resumes from a record',
   'e2e/replica/group-lease.test.ts': 'workflows/group-next-action has its decisions',

@@ -25,6 +25,8 @@ const consulSchema = z.object({
   DebugConfig: z.object({ DNSPort: z.number().optional() }).nullish(),
 });
 
+const peersSchema = z.object({ Servers: z.array(z.unknown()) });
+
 const eligible = 'nomad node eligibility -enable -self';
 
 /** @throws Obstacle if the server is also a client, which this stop would drain (SITE-12) */
@@ -37,19 +39,24 @@ export async function nomadWork(api: ServerApi, manner?: StopManner): Promise<st
   const isSignaled = (interrupts && LeaveOnInt) || (terminates && LeaveOnTerm);
   const by = drainedBy ?? (Client.Drain != null && isSignaled ? 'drain_on_shutdown' : null);
   if (by === null) {
+    // Only a leader misses heartbeats, and a new one gives each client five minutes.
+    const { Servers } = await api.get('operator/raft/configuration?stale', peersSchema);
+    if (Servers.length === 1)
+      return 'it is also a client, and the only server keeps its allocations';
     const seconds = [Server.MinHeartbeatTTL, Server.HeartbeatGrace].reduce<number>(
       (sum, nanoseconds) => sum + (nanoseconds ? nanoseconds / 1e9 : 10),
       0,
     );
     return {
       warning: `the server is also a client, whose tasks keep running during the stop; if that outlasts its heartbeat, about ${Math.round(seconds)} s, Nomad counts its allocations as lost, starts them elsewhere, and stops them here when it returns`,
-      remedy: 'drain it first, or give a job that must not run twice a "disconnect" block',
+      remedy: `give a job that must not run twice a "disconnect" block, or, if other clients have room, drain this one first, and run "${eligible}" there afterwards`,
     };
   }
   const drains = `the server is also a client, and this stop drains it (${by})`;
   if (undoesDrain === true)
     return { warning: drains, remedy: 'make sure that its allocations fit on the other clients' };
-  const signal = LeaveOnInt ? (LeaveOnTerm ? 'SIGKILL' : 'SIGTERM') : 'SIGINT';
+  // At SIGQUIT, Nomad prints its stacks and exits without leaving.
+  const signal = LeaveOnInt ? (LeaveOnTerm ? 'SIGQUIT' : 'SIGTERM') : 'SIGINT';
   const avoid =
     drainedBy === undefined
       ? `set KillSignal=${signal} in its unit until the migration has ended`

@@ -38,6 +38,7 @@ test.for([
   ['mixed', '1 0 bash run.sh, 2 1 consul agent >a, 3 1 gawk <a >b, 4 1 shipper <b', /^passed/],
   ['mixed', '1 0 tini, 2 1 sudo, 3 2 consul agent, 4 0 logger', /^passed/],
   ['mixed', '1 0 python3 run.py @do_wait, 2 1 consul agent', /^passed/],
+  ['mixed', '1 0 python3 run.py @pipe_wait, 2 1 consul agent', /^passed/],
   ['mixed', '1 0 python3 run.py, 2 1 consul agent', /^unchecked: .*python3 in u only waits/],
   ['process', '1 0 python3 supervisord @do_wait, 2 1 consul agent', /^refused: .*--inventory/],
   ['process', '1 0 sh, 2 1 runsvdir, 3 2 runsv, 4 3 consul agent', /^refused/],
@@ -45,6 +46,8 @@ test.for([
   ['process', '1 0 keeper @do_wait, 2 1 consul agent, 3 1 web', /^refused/],
   ['process', '1 0 web @do_wait, 2 0 consul agent', /^refused/],
   ['control-group', '1 0 sh, 2 1 consul agent, 3 1 web secret', /^warned: .* ends web \(3\), bec/],
+  ['process', '1 0 sh, 2 1 consul agent, 3 1 web', /^warned: .* may also end web \(3\), which sh/],
+  ['process', '1 0 sh, 2 1 consul agent, 3 1 sleep, 4 2 check', /^passed/],
   ['mixed', '1 0 consul agent, 2 0 envoy', /^warned: .* ends envoy \(2\)/],
   ['process', '1 0 consul agent, 2 0 envoy', /^passed/],
   ['process', '1 0 nomad agent, 2 1 nomad executor, 3 2 task', /^passed/],
@@ -77,7 +80,7 @@ const client = { Client: { Enabled: true, Drain: null }, LeaveOnInt: true };
 test.for([
   [{ ...draining, Client: { Enabled: false, Drain: {} } }, 'KillSignal=2', /^passed/],
   [draining, 'KillSignal=2', /^refused: .*drain_on_shutdown.*=SIGTERM.*eligibility -enable/],
-  [{ ...draining, LeaveOnTerm: true }, 'KillSignal=15', /^refused: .*=SIGKILL/],
+  [{ ...draining, LeaveOnTerm: true }, 'KillSignal=15', /^refused: .*=SIGQUIT/],
   [draining, 'KillSignal=15', /^warned: .*about 20 s.*lost/],
   [{ ...client, Server: { HeartbeatGrace: 60e9 } }, 'KillSignal=2', /^warned: .*about 70 s/],
   [client, command('ExecStop', 'nomad node drain -self -enable'), /^refused: .*the ExecStop/],
@@ -90,6 +93,12 @@ test.for([
   const api = await apiOf('nomad', nomad('1.11.3', config));
   const manner = await stopManner({ unit: new Unit(`Id=u\n${shown}`), stopHook: '' });
   expect(await verdictOf(() => nomadWork(api, manner))).toMatch(expected);
+});
+
+test('the only Nomad server keeps the allocations of its own client [SITE-12]', async () => {
+  const alone = { 'operator/raft/configuration': { Servers: [{}] } };
+  const api = await apiOf('nomad', { ...nomad('1.11.3', client), ...alone });
+  expect(await verdictOf(() => nomadWork(api))).toBe('passed');
 });
 
 test.for([

@@ -107,6 +107,14 @@ export class InstalledCluster {
     this.#isPlain = isPlain;
   }
 
+  get rootToken(): string {
+    return this.#rootToken;
+  }
+
+  get unsealKeys(): readonly string[] {
+    return this.#unsealKeys;
+  }
+
   /** With which the program's own command line works on the operator's computer. */
   get variables(): Record<string, string> {
     const tls = `${this.network.operator.directory}/tls`;

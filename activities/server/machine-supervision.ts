@@ -1,0 +1,176 @@
+/**
+ * Looks at the server's process and unit after a hook, whatever the hook has reported (SITE-13,
+ * SITE-14). A process that a stop has missed stays in the unit's cgroup, and answers every probe,
+ * so only its age tells it from one that the unit has started.
+ */
+import { basename } from 'node:path';
+import { setTimeout as delay } from 'node:timers/promises';
+
+import { serverProcesses } from '../../core/raft/server-processes.ts';
+import { processStat } from '../../storage/os/process-info.ts';
+import type { AgentContext } from '../agent-context.ts';
+import {
+  findServer,
+  holdersOf,
+  isInUnit,
+  isServing,
+  serversIn,
+  startedMsOf,
+  variableOf,
+  type Server,
+} from './find-server.ts';
+import { procText } from './processes.ts';
+import type { NodeOnStorage, Stray, Supervision } from './site.ts';
+import { killCommand } from './stop-signal.ts';
+import { readUnits, spanMs, stateText, type Unit } from './systemd.ts';
+
+const pollMs = 100;
+const watchEveryMs = 1_000;
+
+/** A wrapper may exit before the server that it has signaled, which then gets the unit's time. */
+const endingMs = { least: 5_000, withoutUnit: 30_000, most: 90_000 };
+
+/** A start hook may not wait for systemd, and a probe may pass before the server notifies it. */
+const activatingMs = 30_000;
+
+/** A server that systemd had to restart must then last this long. */
+const steadyMs = 10_000;
+
+/** One restart may be bad luck, such as a port that was still in use. */
+const restartsOfLoop = 2;
+
+/** The start of a process and of its unit come from two clocks. */
+const clockSlackMs = 100;
+
+export function machineSupervision(context: AgentContext): Supervision {
+  // A site that cannot be read must not keep a node from coming back.
+  const look = (node: NodeOnStorage) => lookAt(context, node).catch(() => null);
+  return {
+    beforeStop: async (node) => {
+      const seen = await look(node);
+      return async (signal) => seen && survivorOf(seen, signal);
+    },
+    stray: async (node) => {
+      const seen = await look(node);
+      return seen && strayOf(seen);
+    },
+    untilLooping: async (node, signal) => {
+      let fewest = Infinity;
+      for (let name: string | undefined; ;) {
+        await delay(watchEveryMs, null, { signal });
+        name ??= (await look(node))?.ownUnit?.name;
+        const unit = name === undefined ? undefined : await reread(name);
+        if (unit === undefined) continue;
+        // A start by a hook resets the count.
+        fewest = Math.min(fewest, restartsOf(unit));
+        if (restartsOf(unit) - fewest >= restartsOfLoop)
+          return `the unit restarts in a loop: ${stateText(unit)}`;
+      }
+    },
+    untilActive: async (node, signal) => {
+      let unit = (await look(node))?.ownUnit ?? undefined;
+      const endMs = performance.now() + activatingMs;
+      while (unit !== undefined && !isSteady(unit)) {
+        if (!unit.isActive || performance.now() > endMs) return stateText(unit);
+        await delay(watchEveryMs / 2, null, { signal });
+        unit = await reread(unit.name);
+      }
+      return null;
+    },
+  };
+}
+
+interface Seen {
+  readonly unit: Unit | null;
+  /** The same, if it surely runs the server. An operator's hook may stop another unit first. */
+  readonly ownUnit: Unit | null;
+  readonly processes: readonly {
+    readonly pid: number;
+    readonly startTicks: string;
+    /** It is the unit's main process, or descends from that. */
+    readonly isOfMain?: boolean;
+  }[];
+}
+
+async function lookAt(context: AgentContext, node: NodeOnStorage): Promise<Seen | null> {
+  const server = await findServer(context, node);
+  const { program, unit } = server;
+  if (program === null && unit === null) return null;
+  const processes = [];
+  let isInside = false;
+  for (const pid of await pidsOf(context, node, server)) {
+    const found = await processStat(pid);
+    const isOfMain = await descendsFrom(pid, Number(unit?.value('MainPID')));
+    if (found !== null) processes.push({ pid, startTicks: found.startTicks, isOfMain });
+    isInside ||= unit !== null && (await isInUnit(pid, unit));
+  }
+  return { unit, ownUnit: isInside || isDeclared(server) ? unit : null, processes };
+}
+
+/** Those that have the storage open, or else, as an unprivileged agent sees it, the unit's. */
+async function pidsOf(
+  context: AgentContext,
+  node: NodeOnStorage,
+  { program, unit }: Server,
+): Promise<number[]> {
+  const pids = [];
+  for (const pid of await holdersOf(context, node, program)) {
+    // An unknown program outside the unit may be a backup, or the storage host.
+    const isServer =
+      program === null
+        ? unit !== null && (await isInUnit(pid, unit))
+        : isServing(program, (await procText(pid, 'cmdline')).split('\0'));
+    if (isServer) pids.push(pid);
+  }
+  return pids.length > 0 || program === null || unit === null ? pids : serversIn(unit, program);
+}
+
+async function descendsFrom(pid: number, ancestor: number): Promise<boolean> {
+  if (pid <= 1) return false;
+  return pid === ancestor || descendsFrom((await processStat(pid))?.parent ?? 0, ancestor);
+}
+
+function isDeclared({ program, unit, stopHook }: Server): boolean {
+  const command = basename(unit?.commands('ExecStart')[0]?.path ?? '');
+  const runsProgram = program !== null && serverProcesses[program].executable.test(command);
+  return runsProgram || variableOf(stopHook, 'unit') !== undefined;
+}
+
+async function survivorOf({ unit, processes }: Seen, signal: AbortSignal): Promise<Stray | null> {
+  const { least, withoutUnit, most } = endingMs;
+  const allowedMs = unit === null ? withoutUnit : spanMs(unit.value('TimeoutStopUSec'));
+  const endMs = performance.now() + Math.min(most, Math.max(least, allowedMs));
+  for (const { pid, startTicks } of processes) {
+    for (;;) {
+      const found = await processStat(pid);
+      if (found?.startTicks !== startTicks || found.state === 'Z') break;
+      if (performance.now() > endMs)
+        return described(pid, (unit && (await reread(unit.name))) ?? null);
+      await delay(pollMs, null, { signal });
+    }
+  }
+  return null;
+}
+
+export function strayOf({ ownUnit: unit, processes }: Seen): Stray | null {
+  if (unit === null) return null;
+  const isStarted = !/^(inactive|failed)$/.test(unit.value('ActiveState'));
+  const sinceMs = isStarted ? unit.timeMs('InactiveExit') - clockSlackMs : Infinity;
+  const stray = processes.find((one) => one.isOfMain !== true && startedMsOf(one) < sinceMs);
+  return stray === undefined ? null : described(stray.pid, unit);
+}
+
+function described(pid: number, unit: Unit | null): Stray {
+  const state = unit === null ? 'its stop hook has succeeded' : stateText(unit);
+  return { pid, state, command: killCommand(unit, pid) };
+}
+
+const reread = async (name: string): Promise<Unit | undefined> =>
+  (await readUnits([name]).catch(() => []))[0];
+
+const restartsOf = (unit: Unit): number => Number(unit.value('NRestarts'));
+
+function isSteady(unit: Unit): boolean {
+  if (!unit.isActive || unit.value('ActiveState') === 'activating') return false;
+  return restartsOf(unit) === 0 || !(Date.now() - unit.timeMs('ActiveEnter') < steadyMs);
+}
