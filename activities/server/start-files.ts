@@ -135,14 +135,14 @@ const rules: readonly Rule[] = [
     need: ofConsulTls(block),
   })),
   { names: /^addresses\/(https?|grpc(_tls)?)$/, need: required, scheme: 'unix://', isParent: true },
-  // Nomad, which since 1.11.3 reads the certificates for its metrics even if it does not use them.
+  // Nomad, which reads unused certificates for its metrics since 1.11.3, and their key since 2.0.
   {
     names: /^tls\/(ca|cert|key)_file$/,
     need: (scope) =>
       requiredIf(
-        scope.beside('rpc') !== 'false' ||
+        isOn(scope.beside('rpc')) ||
           isOn(scope.beside('http')) ||
-          (scope.key !== 'key_file' && isSince(scope, [1, 11, 3])),
+          isSince(scope, scope.key === 'key_file' ? [2, 0] : [1, 11, 3]),
       ),
   },
   {
@@ -166,7 +166,10 @@ const rules: readonly Rule[] = [
     names: /^(storage|backend)\/consul\/tls_(ca|cert|key)_file$/,
     need: (scope) => (usesHttps(scope) ? ofTls(scope) : 'elsewhere'),
   },
-  { names: /^plugin_directory$/, need: ({ isOpenBao }) => requiredIf(isOpenBao) },
+  {
+    names: /^plugin_directory$/,
+    need: (scope) => requiredIf(scope.isOpenBao && isSince(scope, [2, 6])),
+  },
   { names: inSeal('transit/tls_(ca_cert|ca_path|client_cert|client_key)'), need: ofTransit },
   { names: inSeal('transit/token'), need: ofTransit, scheme: 'file://' },
   { names: inSeal('kmip/(ca_cert|client_cert|client_key)'), need: required },
@@ -241,7 +244,7 @@ function filesOf([setting, value]: Setting, scope: Scope): StartFile[] {
 
 type Shared = Omit<Scope, 'key' | 'beside'>;
 
-/** OpenBao runs the plug-in of a seal at each start. It may download an image again. */
+/** OpenBao runs the plug-in of a seal at each start. By default, it downloads no image again. */
 function pluginsOf({ files, cwd, merged, variable }: Shared): StartFile[] {
   const types = new Set([...sealsIn(files).map(({ type }) => type), variable('BAO_SEAL_TYPE')]);
   const directory = resolve(cwd, merged.get('plugin_directory') ?? '');
@@ -253,7 +256,7 @@ function pluginsOf({ files, cwd, merged, variable }: Shared): StartFile[] {
       const file = get('image')
         ? get('version') && `kms-${name}-${get('version')}`
         : get('command');
-      const isRequired = !get('image') || merged.get('plugin_auto_download') === 'false';
+      const isRequired = !get('image') || !isOn(merged.get('plugin_auto_download') ?? '');
       return file === '' ? [] : { path: join(directory, file), setting, isRequired };
     });
 }

@@ -90,6 +90,7 @@ export const startCases: Readonly<Record<ProgramName, readonly StartCase[]>> = {
       'refused',
       'tls { rpc = true, ca_file = "@cert", cert_file = "@cert", key_file = "@missing" }',
     ],
+    ['warned', 'tls { ca_file = "@cert", cert_file = "@cert", key_file = "@missing" }'],
     ['refused', 'consul { ssl = true, ca_file = "@missing" }'],
     ['refused', 'consul { ssl = true, cert_file = "@missing", key_file = "@key" }'],
     ['refused', 'consul { ssl = true, cert_file = "@cert", key_file = "@missing" }'],

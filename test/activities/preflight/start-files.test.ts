@@ -62,6 +62,9 @@ describe.for(programNames)('%s', (program) => {
 const before = (line: string): string =>
   `ExecStartPre={ path=/bin/sh ; argv[]=/bin/sh -c ${line} ; ignore_errors=no }`;
 const protocols = ['https', 'grpc', 'internal_rpc'].map((one) => `${one} { ca_file = "@cert" }`);
+const image = `plugin_directory = "@directory"
+plugin "kms" "pkcs11" { image = "registry.invalid/kms", version = "v1.0.0" }
+seal "pkcs11" {}`;
 
 test.for<readonly [string, ProgramName, string, Site]>([
   ['refused', 'consul', 'log_file = "@missing/log"', { version: [1, 16, 0] }],
@@ -76,6 +79,11 @@ test.for<readonly [string, ProgramName, string, Site]>([
   ['refused', 'consul', '', { flags: '-config-file a.hcl -pid-file missing/pid' }],
   ['passed', 'consul', 'pid_file = "@missing/pid"', { flags: '-config-file a.hcl -pid-file pid' }],
   ['warned', 'nomad', 'tls { rpc = false, ca_file = "@missing" }', { version: [1, 9, 0] }],
+  ['warned', 'nomad', 'tls { ca_file = "@missing" }', { version: [1, 9, 0] }],
+  ['refused', 'nomad', 'tls { key_file = "@missing" }', { version: [2, 0, 0] }],
+  ['warned', 'openbao', 'plugin_directory = "@missing"', { version: [2, 5, 5] }],
+  ['refused', 'openbao', image, {}],
+  ['warned', 'openbao', `plugin_auto_download = true\n${image}`, {}],
   ['refused', 'nomad', 'client { enabled = true, host_volume "v" { path = "@missing" } }', {}],
   ['refused', 'vault', 'license_path = "@missing"', {}],
   ['warned', 'vault', 'license_path = "@missing"', { env: { VAULT_LICENSE: 'text' } }],
