@@ -20,6 +20,8 @@ const mostLogins = 30;
 /** `ufw limit` refuses the sixth connection in 30 s, and counts those that it has refused. */
 const usualPauses = [10, 25];
 
+const pauseSpread = 0.1;
+
 interface LoginOptions {
   readonly password: SudoPassword;
   readonly say: Log;
@@ -78,7 +80,8 @@ export class Logins {
       const pause = shell.isTurnedAway() ? pauses.shift() : undefined;
       if (pause !== undefined) {
         say(`the connection was refused, perhaps by a rate limit; trying again in ${pause} s`);
-        await delay(pause * 1000);
+        // Logins that were dropped together would otherwise meet again.
+        await delay(pause * 1000 * (1 + Math.random() * pauseSpread));
         continue;
       }
       const isOwn = isUnshared || (socket ?? failed) !== undefined;

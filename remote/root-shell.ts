@@ -118,7 +118,8 @@ export async function sharesItself(destination: string): Promise<boolean> {
   const { stdout } = await runTool(ssh, ['-G', ...args], { timeout: 10_000 }).catch(() => ({
     stdout: '',
   }));
-  if (!/^controlpath /m.test(stdout)) return false;
+  // With `yes` or `ask`, each `ssh` tries to become a master, and uses none that runs.
+  if (!/^controlpath /m.test(stdout) || /^controlmaster (true|ask)$/m.test(stdout)) return false;
   return !/^(controlmaster false|controlpersist no)$/m.test(stdout) || hasMaster(destination);
 }
 
@@ -275,11 +276,17 @@ export async function toEnd(
   return { output, reason };
 }
 
-/** By a firewall, or by sshd's `MaxStartups`. A jump host may have refused a login before that. */
+/**
+ * By a firewall, or by sshd's `MaxStartups`. Behind a jump host, every failure ends with a closed
+ * connection, so that counts only if no other cause is named.
+ */
 function isRefusedConnection(said: string): boolean {
+  if (/Permission denied|authentication failures|verification failed/.test(said)) return false;
+  const closed = /^(\w+_identification: )?Connection closed by (remote host|\S+ port \d+)$/;
+  const lines = said.trim().split(/\r?\n/);
   return (
-    /Connection refused|kex_exchange_identification: read: Connection reset/.test(said) &&
-    !/Permission denied|authentication failures|verification failed/.test(said)
+    /Connection refused|_exchange_identification: read: Connection reset/.test(said) ||
+    (/_identification|UNKNOWN/.test(said) && lines.every((line) => closed.test(line)))
   );
 }
 

@@ -163,6 +163,7 @@ test('scripts share a private connection, until it leads to another machine', as
 test.for([
   ['controlmaster auto\ncontrolpath /m\ncontrolpersist 600\n', true],
   ['controlmaster auto\ncontrolpath /m\ncontrolpersist no\n', false],
+  ['controlmaster true\ncontrolpath /m\ncontrolpersist 600\n', false],
 ] as const)('with %j, the user’s own master is used: %s', async ([settings, isUsed]) => {
   const connections = sshShares();
   writeFileSync(join(directory, 'settings'), settings);
@@ -176,7 +177,9 @@ test.for([
   [`ssh: connect to host jump port 22: Connection refused ${closed}`, 2, 3, true],
   ['ssh: connect to host m1 port 22: Connection refused', 9, 3, false],
   [`admin@jump: Permission denied (publickey). ${closed}`, 9, 1, false],
-  [closed, 9, 1, false],
+  [`channel 0: open failed: connect failed: No route to host ${closed}`, 9, 1, false],
+  [`${closed}\r\nConnection closed by UNKNOWN port 65535`, 2, 3, true],
+  ['Connection closed by 10.0.0.1 port 22', 9, 1, false],
 ] as const)(
   'after %j, up to %i times, it connects %i times',
   async ([text, most, count, works]) => {
