@@ -158,6 +158,10 @@ export interface MemberRecord {
   readonly condition: Condition;
   /** The last start that no probe has confirmed. It lasts until `atMs` unless it was given up. */
   readonly unprovenStart: Period | null;
+  /** For how long it has been in the present step, with all attempts. Absent in the soak. */
+  readonly stepMs?: number;
+  /** The state of the server's unit, once the step of a hook has lasted long. */
+  readonly unit?: string;
   readonly atMs: number;
   readonly storage: string;
   /** As `du` counts them, now. */

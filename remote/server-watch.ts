@@ -10,6 +10,9 @@ import type { Machines } from './machines.ts';
 /** Each reading makes a few requests to the server, which its audit log may record. */
 const readEveryMs = 2_000;
 
+/** After this long, the command says what it waits for. */
+export const longWaitMs = 30_000;
+
 export interface Servers {
   readonly records: readonly MemberRecord[];
   /** The members whose records are old, because the last reading of their machine has failed. */

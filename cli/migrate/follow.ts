@@ -7,7 +7,8 @@ import { hasCode, messageOf } from '../../core/errors.ts';
 import { addOverrides, type Override } from '../../core/migration/overrides.ts';
 import type { Job } from '../../remote/contract.ts';
 import type { Machines } from '../../remote/machines.ts';
-import type { Servers, ServerWatch } from '../../remote/server-watch.ts';
+import { ServerWatch, type Servers } from '../../remote/server-watch.ts';
+import { Wait } from '../../remote/waits.ts';
 import { rolloutOfJob } from './job-rollout.ts';
 import {
   attemptsOf,
@@ -61,16 +62,18 @@ export async function follow(run: Followed, given: Wish): Promise<Ending> {
   let disconnectedLooks = 0;
   for (let wish = given; ; await delay(lookEveryMs, null, { signal })) {
     try {
-      await run.stuck?.attend();
-      if (!hasOverrides) await passOverrides(run);
-      hasOverrides = true;
-      let seen = await look(run);
+      let seen = await awaiting(run, 'the status of the migration', async () => {
+        await run.stuck?.attend();
+        if (!hasOverrides) await passOverrides(run);
+        hasOverrides = true;
+        return look(run);
+      });
       if (await continueReverted(run, seen, wish)) continue;
       if (nextMove(seen, wish).do !== 'wait') seen = { ...seen, ...(await watch.refresh()) };
       if (nextMove(seen, wish).do === 'finalize')
         seen = { ...seen, blocksFinalize: await blocksFinalize(run) };
       const move = nextMove(seen, wish);
-      show(run, seen);
+      show(run, seen, wish);
       await showUnitLogs(run, seen, shownLogs);
       disconnectedLooks = seen.unreachable.length > 0 ? disconnectedLooks + 1 : 0;
       const isReconnecting = disconnectedLooks > 0 && disconnectedLooks <= reconnectLooks;
@@ -85,7 +88,7 @@ export async function follow(run: Followed, given: Wish): Promise<Ending> {
         if (answer === null) return { ...ending, question: move.question };
         wish = answer;
       } else {
-        await request(run, move);
+        await awaiting(run, `the control plane to ${move.do}`, () => request(run, move));
         // A new rollout would otherwise move forward until the next look.
         if (move.do === 'start' && wish.decision === 'rollback')
           await request(run, { do: 'rollback' });
@@ -100,6 +103,28 @@ export async function follow(run: Followed, given: Wish): Promise<Ending> {
       run.display.say('waiting for the control plane, which is busy');
     }
   }
+}
+
+/**
+ * Says what the machines themselves know of a continued migration, while its control plane starts
+ * and replays the histories.
+ */
+export async function tellRecords(
+  { job, machines, display }: Pick<Followed, 'job' | 'machines' | 'display'>,
+  isFinalizing: boolean,
+): Promise<void> {
+  const servers = await new ServerWatch(machines, job.rollout).refresh();
+  display.tell(progressEvents({ ...servers, job, report: null, isFinalizing }));
+}
+
+/** Says what the work waits for if it takes long. */
+export async function awaiting<T>(
+  { display }: Pick<Followed, 'display'>,
+  what: string,
+  work: () => Promise<T>,
+): Promise<T> {
+  const wait = new Wait({ what, limitSeconds: Infinity }, display.say);
+  return work().finally(() => wait.end());
 }
 
 /**
@@ -171,8 +196,8 @@ async function blocksFinalize({ machines, display }: Followed): Promise<boolean>
   return found.flat().length > 0;
 }
 
-function show({ display, job, page }: Followed, seen: Look): void {
-  const progress = { ...seen, job };
+function show({ display, job, page }: Followed, seen: Look, { decision }: Wish): void {
+  const progress = { ...seen, job, isFinalizing: decision === 'finalize' };
   display.show(`${progressTable(progress)}\nweb page ${page}`, progressEvents(progress));
 }
 

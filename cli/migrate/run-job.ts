@@ -16,7 +16,7 @@ import { confirmName } from '../options/confirm-name.ts';
 import { clusterPlanText, isRefused } from '../text/cluster-text.ts';
 import { durationText, print } from '../text/output.ts';
 import type { Draft } from './declared-cluster.ts';
-import { follow, type Ending } from './follow.ts';
+import { awaiting, follow, tellRecords, type Ending } from './follow.ts';
 import { attemptsOf } from './next-move.ts';
 import { goalOf, type MigrateOptions } from './options.ts';
 import { startControlPlane, type OwnControlPlane } from './own-control-plane.ts';
@@ -59,7 +59,11 @@ export async function runJob(command: Command, found: Job | Draft): Promise<void
   let plane: OwnControlPlane | undefined;
   let hasEnded = false;
   try {
-    plane = await startControlPlane(machines, directory, display.say);
+    const told = isContinued && tellRecords({ ...command, job }, options.finalize === true);
+    plane = await awaiting(command, 'the control plane to start', () =>
+      startControlPlane(machines, directory, display.say),
+    );
+    await told;
     const running = { ...command, job, plane, client: new ClusterClient(plane.clientOptions) };
     if (isContinued || (await confirm(running, found)))
       hasEnded = await carryOut(running, isContinued);

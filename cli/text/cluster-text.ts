@@ -122,7 +122,7 @@ export function clusterPlanText(
   const bytes = sizes.reduce((sum, size) => sum + size.bytes, 0);
   lines.push(
     '',
-    `${bytesText(bytes)} in total; the rollout takes about ${durationText(rolloutEstimateMs(sizes, limit))}, plus the soak and any unsealing`,
+    `${bytesText(bytes)} of Raft storage to migrate in total; the rollout takes about ${durationText(rolloutEstimateMs(sizes, limit))}, plus the soak and any unsealing`,
     ...planNotes(members.filter((plan) => !isLeftAlone(plan)).map((plan) => plan.findings)),
   );
   return lines.join('\n');

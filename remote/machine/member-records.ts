@@ -2,10 +2,12 @@
 import { isDeepStrictEqual } from 'node:util';
 
 import { recordStore, type ReadingContext } from '../../activities/agent-context.ts';
+import { findServer } from '../../activities/server/find-server.ts';
+import { stateText } from '../../activities/server/systemd.ts';
 import { replicaText, rolloutIdOf } from '../../core/ids.ts';
 import { quiet } from '../../core/log.ts';
 import { downtimeOf } from '../../core/migration/downtime.ts';
-import { isNodeDown, phases } from '../../core/phases.ts';
+import { isInTransition, isNodeDown, phases, type Phase } from '../../core/phases.ts';
 import type { ClusterRollout, RolloutMember } from '../../schemas/cluster-rollout.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
 import { rescuer } from '../../storage/binding/migration/operator-recovery.ts';
@@ -15,6 +17,7 @@ import { allocatedBytes, DiskUsage } from '../../storage/files/disk-usage.ts';
 import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
 import { readingContext } from '../../worker/agent/configured-agent.ts';
 import { agentConfigFile, type DiskUse, type MemberRecord, type Period } from '../contract.ts';
+import { longWaitMs } from '../server-watch.ts';
 import { requireCurrentRecords } from './current-records.ts';
 import { keptBeside, measureKept } from './kept-copies.ts';
 import { readOutages } from './outages.ts';
@@ -91,16 +94,25 @@ async function memberRecord(
   const atMs = Date.now();
   const isRollingBack = open?.rollback != null;
   const { endedMs, sinceMs } = downtimeOf(lines.flatMap(timedPhase));
+  const phase = open?.phase ?? null;
+  const stepMs = phase !== null && isInTransition(phase) ? atMs - begunMs(last, phase, atMs) : null;
+  const waitsForHook =
+    phase !== null && phases[phase].kind === 'hook' && (stepMs ?? 0) >= longWaitMs;
+  const server = waitsForHook
+    ? await findServer(context, { replica, uris }).catch(() => null)
+    : null;
   return {
     member,
     migrationId,
     state: migrationId === null ? 'untouched' : ended,
     isRescued: last.some(isRescue),
     rescues: lines.filter(isRescue).length,
-    phase: open?.phase ?? null,
+    phase,
     isRollingBack,
     condition,
     unprovenStart: unprovenStart(last, atMs),
+    ...(stepMs !== null && { stepMs }),
+    ...(server?.unit && { unit: stateText(server.unit) }),
     atMs,
     storage: families.familyOf(uris).name,
     bytes: await allocatedBytes(files, [...ownPaths(families, uris), ...compacted]),
@@ -129,6 +141,13 @@ function unprovenStart(lines: readonly JournalLine[], nowMs: number): Period | n
     } else if (outcome === 'done') sinceMs = null;
   }
   return sinceMs === null ? givenUp : { sinceMs, untilMs: nowMs };
+}
+
+/** When the first of the attempts began that no other step has followed. */
+function begunMs(lines: readonly JournalLine[], phase: Phase, nowMs: number): number {
+  const steps = lines.flatMap(timedPhase);
+  const before = steps.findLastIndex((one) => one.phase !== phase || one.outcome !== null);
+  return steps[before + 1]?.startedMs ?? nowMs;
 }
 
 function sizesAtCutover(lines: readonly JournalLine[]): MemberRecord['sizes'] {

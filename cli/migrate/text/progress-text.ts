@@ -9,12 +9,15 @@ import { textTable } from '../../text/text-table.ts';
 import { progressNews } from '../../watch/watched.ts';
 import { isDenied } from '../next-move.ts';
 import type { ProgressEvent } from './display.ts';
-import { failureLines, soakEvents, waitLines } from './wait-text.ts';
+import { longWaitLine } from './long-waits.ts';
+import { failureLines, finalizingText, soakEvents, waitLines } from './wait-text.ts';
 
 export interface Progress extends Servers {
   readonly job: Pick<Job, 'rollout' | 'addresses'>;
   /** Null without a control plane. */
   readonly report: ClusterReportSeen | null;
+  /** The operator has decided to finalize, so the soak is over whatever the status says. */
+  readonly isFinalizing?: boolean;
 }
 
 /** An election, a restart or an automatic unseal takes less. */
@@ -84,7 +87,7 @@ export function progressEvents(progress: Progress): ProgressEvent[] {
   const reached = reachedOf(progress);
   const ordinary = [
     `quorum: ${quorumText(progress)}`,
-    ...reached.flatMap((record) => stepEvents(record, viewOf(progress, record.member))),
+    ...reached.flatMap((record) => stepEvents(record, progress)),
     ...waitsOf(progress).map((line) => `waiting: ${line}`),
   ];
   const troubles = [
@@ -122,26 +125,34 @@ function waitsOf(progress: Progress): string[] {
       ({ member, condition: { keys, command = 'vault' } }) =>
         `${member} is sealed: run "${command} operator unseal" on ${machineOf(progress.job, member)}${keys ? ` (${keys.entered} of ${keys.needed} keys entered)` : ''}`,
     );
-  return [...sealed, ...(progress.report === null ? [] : waitLines(progress.report))];
+  const long = reachedOf(progress).flatMap(
+    (record) => longWaitLine(record, viewOf(progress, record.member)) ?? [],
+  );
+  const { report, isFinalizing = false } = progress;
+  const without = isFinalizing ? [finalizingText] : [];
+  return [...sealed, ...long, ...(report === null ? without : waitLines(report, isFinalizing))];
 }
 
 function quorumText(progress: Progress): string {
   const { members } = progress.job.rollout;
   const reached = reachedOf(progress);
-  const count = (...kinds: Condition['kind'][]): number =>
-    reached.filter(
-      ({ condition }) => kinds.includes(condition.kind) && condition.role !== 'learner',
-    ).length;
-  if (reached.length === 0 || count('unknown') > 0) return 'unknown';
   const voters =
-    Math.max(...progress.records.map(({ condition }) => condition.voters)) || members.length;
+    Math.max(0, ...progress.records.map(({ condition }) => condition.voters)) || members.length;
+  // A server that is leaving the group still answers, but without a role.
+  const mayVote = ({ kind, role }: Condition): boolean =>
+    role !== 'learner' &&
+    (voters >= members.length || kind !== 'up' || (role !== null && role !== 'unknown'));
+  const count = (...kinds: Condition['kind'][]): number =>
+    reached.filter(({ condition }) => kinds.includes(condition.kind) && mayVote(condition)).length;
+  if (reached.length === 0 || count('unknown') > 0) return 'unknown';
   const needed = Math.floor(voters / 2) + 1;
   const leader = reached.find(({ condition }) => condition.role === 'leader')?.member;
   const hasLeader = reached.some(({ condition }) => condition.hasLeader);
-  const up = count('up', 'denied');
+  // The servers are read at different moments.
+  const up = Math.min(voters, count('up', 'denied'));
   const leads =
     leader === undefined ? `${hasLeader ? 'a' : 'no'} leader is known` : `${leader} leads`;
-  const unknown = count('silent') + progress.unreachable.length;
+  const unknown = Math.min(voters - up, count('silent') + progress.unreachable.length);
   const known = unknown === 0 ? `${up} up` : `${up} up, ${unknown} unknown`;
   if (voters > members.length)
     return `${members.length} of ${voters} voters watched, ${known}; ${leads}`;
@@ -165,11 +176,10 @@ function barText(percent: number | null): string {
   return `${'█'.repeat(Math.floor((percent * barCells) / 100)).padEnd(barCells, '░')} ${percent}%`;
 }
 
-function stepEvents(
-  { member, state, condition }: MemberRecord,
-  view: MemberView | undefined,
-): string[] {
-  const phase = view?.phase ?? null;
+function stepEvents({ member, state, condition }: MemberRecord, progress: Progress): string[] {
+  const view = viewOf(progress, member);
+  const phase =
+    progress.isFinalizing === true && view?.phase === 'soak' ? null : (view?.phase ?? null);
   const ended = state === 'open' || state === 'untouched' ? [] : [stepTexts[state] ?? state];
   const steps =
     phase === null

@@ -107,9 +107,9 @@ function endingLines(
   { goal, addresses, isRollingBack }: Job,
 ): string[] {
   const isLocal = Object.values(addresses).every((address) => address === '');
-  const stays = `Until then, ${isLocal ? 'the agent stays' : 'the agents stay'} in ${home}, and the keys in ${directory}.`;
+  const stays = `Until then, ${isLocal ? 'the agent stays' : 'the agents stay'} in ${home}, and Quorumshift’s own signing keys in ${directory}.`;
   const removed = [
-    `The ${isLocal ? 'agent, its token' : 'agents, tokens'} and the keys are removed. These records and files stay:`,
+    `Quorumshift has removed its ${isLocal ? 'agent, its copy' : 'agents, their copies'} of the token, and its own signing keys. These records and files stay:`,
     ...members.flatMap(keptLines),
     `  here: ${directory} (audit log)`,
   ];

@@ -12,7 +12,9 @@ import { isHeldForRoom } from '../space/low-disks.ts';
 import { adviceFor } from './advice.ts';
 import type { ProgressEvent } from './display.ts';
 
-export function waitLines(report: ClusterReportSeen): string[] {
+export const finalizingText = 'each server is checked and finalized';
+
+export function waitLines(report: ClusterReportSeen, isFinalizing = false): string[] {
   const { members, soakEndsMs } = clusterView(report);
   const { waiting = null, refusals = [], stage } = report.status ?? {};
   if (report.run !== 'running') return [];
@@ -22,7 +24,8 @@ export function waitLines(report: ClusterReportSeen): string[] {
     return own?.kind === 'host-unreachable' ? `the agent of ${member} does not answer` : [];
   });
   if (stage === 'preflight' && waiting === null) return ['the servers are being checked'];
-  if (stage === 'finalizing') return [...ofMembers, 'each server is checked and finalized'];
+  const isSoaked = waiting?.kind === 'soak' || waiting?.kind === 'finalize';
+  if (stage === 'finalizing' || (isFinalizing && isSoaked)) return [...ofMembers, finalizingText];
   if (isHeldForRoom(report)) return [...ofMembers, 'no other server starts while a disk is low'];
   if (waiting?.kind === 'health' && refusals.length === 0)
     return [...ofMembers, 'the group is healthy; if the next server leads, it hands over first'];
