@@ -3,7 +3,8 @@
  * nothing, because a control worker of an earlier release fails in the same way.
  *
  * Temporal records only a task's first attempt. The SDK lets the later ones time out, so a history
- * may show no cause, and Temporal then refuses queries.
+ * may show no cause, and Temporal then refuses queries. Each signal makes the next attempt a first
+ * one again, so the attempts since the last completed task are counted.
  */
 import type { Client, WorkflowExecutionDescription } from '@temporalio/client';
 import proto from '@temporalio/proto';
@@ -15,13 +16,22 @@ import { isOlder } from '../../core/text/versions.ts';
 import type { Unanswered } from '../../core/view/run-view.ts';
 import { recentPollers } from './recent-pollers.ts';
 
-const { WorkflowTaskFailedCause } = proto.temporal.api.enums.v1;
+const { TimeoutType, WorkflowTaskFailedCause } = proto.temporal.api.enums.v1;
 
 /** The attempt from which a recorded failure has repeated itself. */
 const failedAttempt = 3;
 
 /** The same if every attempt has timed out, as a few also do on a busy machine. */
 const silentAttempt = 6;
+
+/**
+ * While one run loops, the tasks of all others on its worker time out too. That worker has ended
+ * within this time (worker/temporal/create-worker.ts).
+ */
+const silentMs = 75_000;
+
+/** The newest events that are searched for failed tasks, among which are the signals. */
+const newestEvents = 250;
 
 /** How the SDK says that the code does not match the history. */
 const mismatch = /nondetermin|TMPRL1100/i;
@@ -47,14 +57,15 @@ export async function failingTask(
   unanswered?: Unanswered | null,
 ): Promise<FailingTask | null> {
   const { workflowId, runId, taskQueue } = run;
-  const attempt = run.raw.pendingWorkflowTask?.attempt ?? 0;
+  if (run.status.name !== 'RUNNING') return null;
+  const { attempt, sinceMs } = await attemptsOf(client, run);
   const ofQuery = unanswered && mismatch.test(unanswered.reason) ? unanswered.reason : null;
-  if (run.status.name !== 'RUNNING' || (attempt < failedAttempt && ofQuery === null)) return null;
+  if (attempt < failedAttempt && ofQuery === null) return null;
   const workers = await recentPollers(client, { name: taskQueue, kind: 'workflow' });
   if (workers.length === 0) return null;
   const { failure, release } = await readTasks(client, run);
   const cause = failure ?? ofQuery;
-  if (cause === null && attempt < silentAttempt) return null;
+  if (cause === null && (attempt < silentAttempt || Date.now() < sinceMs + silentMs)) return null;
   const reason =
     cause === null
       ? `its workflow task keeps timing out, and a control worker's log may have the cause`
@@ -78,6 +89,48 @@ export async function explained(
   return failing ? { kind: 'failed', reason: failing.reason, remedy: failing.remedy } : unanswered;
 }
 
+/** Which attempt since the last completed task is pending, and when the first one failed. */
+async function attemptsOf(
+  { workflowService, options: { namespace } }: Client,
+  { workflowId, runId, raw }: WorkflowExecutionDescription,
+): Promise<{ readonly attempt: number; readonly sinceMs: number }> {
+  const pending = raw.pendingWorkflowTask?.attempt ?? 0;
+  const failedMs: number[] = [];
+  let nextPageToken: Uint8Array | null = null;
+  for (let left = pending === 0 ? 0 : newestEvents; left > 0;) {
+    const asked = { namespace, execution: { workflowId, runId }, maximumPageSize: 25 };
+    const page: ReversePage = await workflowService.getWorkflowExecutionHistoryReverse({
+      ...asked,
+      nextPageToken,
+    });
+    const events = page.history?.events ?? [];
+    const completed = events.findIndex((one) => one.workflowTaskCompletedEventAttributes);
+    const later = completed === -1 ? events : events.slice(0, completed);
+    failedMs.push(
+      ...later.filter(isFailedTask).map((one) => Number(one.eventTime?.seconds) * 1000),
+    );
+    nextPageToken = page.nextPageToken?.length ? page.nextPageToken : null;
+    left = completed === -1 && nextPageToken !== null ? left - Math.max(1, events.length) : 0;
+  }
+  // The history has the first of the pending task's failures, but no later one.
+  const attempt = Math.max(pending, failedMs.length + Math.max(1, pending - 1));
+  return { attempt, sinceMs: failedMs.at(-1) ?? 0 };
+}
+
+type ReversePage =
+  proto.temporal.api.workflowservice.v1.IGetWorkflowExecutionHistoryReverseResponse;
+
+/** A task that no worker has taken has not failed, nor has one that a late signal has undone. */
+function isFailedTask(event: proto.temporal.api.history.v1.IHistoryEvent): boolean {
+  const { workflowTaskFailedEventAttributes: failed, workflowTaskTimedOutEventAttributes: late } =
+    event;
+  if (late) return late.timeoutType === TimeoutType.TIMEOUT_TYPE_START_TO_CLOSE;
+  return (
+    failed != null &&
+    failed.cause !== WorkflowTaskFailedCause.WORKFLOW_TASK_FAILED_CAUSE_UNHANDLED_COMMAND
+  );
+}
+
 /** The failure since the last completed task, and the newest release that has completed one. */
 async function readTasks(
   client: Client,
@@ -92,12 +145,7 @@ async function readTasks(
     const by = releaseOfPoller(completed?.identity ?? '') ?? '0';
     if (isOlder(release, by)) release = by;
     if (completed) failure = null;
-    // That cause only means that a signal arrived while the run was ending.
-    if (
-      failed &&
-      failed.cause !== WorkflowTaskFailedCause.WORKFLOW_TASK_FAILED_CAUSE_UNHANDLED_COMMAND
-    )
-      failure = failed.failure?.message || failure;
+    if (isFailedTask(event)) failure = failed?.failure?.message || failure;
   }
   return { failure, release };
 }

@@ -8,8 +8,12 @@ import { QueryGuardedWorker } from './early-queries.ts';
 /** How long a failure waits for running tasks, which get 5 s before they are cancelled. */
 export const drainWithinMs = 15_000;
 
-/** Workflow code that has not returned after this many seconds of a running process never will. */
-const longestActivation = 120;
+/**
+ * Workflow code that has not returned after this many seconds of a running process never will. All
+ * runs share its thread, so the worker must end before the others are reported as timing out
+ * (client/temporal/failing-task.ts).
+ */
+const longestActivation = 45;
 
 /**
  * The SDK aborts workflow code after 5 s, also if the process was only frozen. The aborted code's
@@ -39,7 +43,8 @@ type Handler = Worker['handleActivation'];
  */
 class ReportingWorker extends QueryGuardedWorker {
   #failure: unknown = null;
-  #activations = 0;
+  /** The workflow ids of the running activations. The thread works on the oldest. */
+  readonly #activations = new Map<object, string>();
   /** The seconds for which an activation has been running, and none has ended. */
   #busySeconds = 0;
 
@@ -49,8 +54,12 @@ class ReportingWorker extends QueryGuardedWorker {
     const stuck = new Promise<void>((resolve) => {
       let failedMs = 0;
       look = setInterval(() => {
-        if (this.#activations > 0) this.#busySeconds += 1;
-        if (this.#busySeconds > longestActivation) this.#fail('its workflow code does not return');
+        const [oldest] = this.#activations.values();
+        if (oldest !== undefined) this.#busySeconds += 1;
+        if (this.#busySeconds > longestActivation)
+          this.#fail(
+            `the code of workflow ${oldest} does not return. If that happens again, run "temporal workflow terminate --namespace ${this.options.namespace} --workflow-id ${oldest}", and resume its run`,
+          );
         if (this.getState() === 'FAILED' || this.#failure !== null) failedMs += 1_000;
         if (failedMs > drainWithinMs) resolve();
       }, 1_000).unref();
@@ -67,11 +76,16 @@ class ReportingWorker extends QueryGuardedWorker {
   }
 
   protected override async handleActivation(...given: Parameters<Handler>): ReturnType<Handler> {
-    this.#activations += 1;
+    const [cached, { activation }] = given;
+    const first = activation.jobs.find((job) => job.initializeWorkflow)?.initializeWorkflow;
+    this.#activations.set(
+      activation,
+      cached?.info.workflowId ?? first?.workflowId ?? activation.runId,
+    );
     try {
       return await super.handleActivation(...given);
     } finally {
-      this.#activations -= 1;
+      this.#activations.delete(activation);
       this.#busySeconds = 0;
     }
   }
