@@ -5,26 +5,21 @@ import type { Client } from '@temporalio/client';
 
 import { openControlStore, type ControlStore } from '../../control/store/control-store.ts';
 import { messageOf } from '../../core/errors.ts';
-import type { Log } from '../../core/log.ts';
 import { dayMs } from '../../core/time/time-zone.ts';
 import type { ControlConfig } from '../../schemas/control-config.ts';
-import { connectClient } from '../../worker/temporal/temporal-connection.ts';
-import { HoldDelivery } from '../resume/deliver-holds.ts';
+import { connected, type BackgroundWork } from '../background-work.ts';
+import { keepDeliveringHolds } from '../resume/delivery-loop.ts';
 import { storeReader } from '../resume/store-reader.ts';
 import { TemporalSources } from '../temporal/temporal-sources.ts';
 import { checkFleet } from './check-fleet.ts';
 import { FailingRunWatch } from './failing-runs.ts';
 import { LostRolloutWatch } from './lost-rollouts.ts';
-import { withOwnSignal } from '../../worker/temporal/own-signal.ts';
 
 /** The pause before each round. After a restart, the agents have this long to reconnect. */
 const roundMs = 5 * 60_000;
 
 /** The pause between two searches for rollouts that have no workflow. */
 const watchMs = 60_000;
-
-/** The pause between two searches for holds that were kept while Temporal was down. */
-const holdsMs = 10_000;
 
 /** So many rounds must fail in a row, so that a restart of Temporal sends no notification. */
 const notifiedFailures = 3;
@@ -37,15 +32,8 @@ export function checkIntervalMs({
   return fleetCheckSeconds * 1000;
 }
 
-interface Checker {
-  readonly target: Parameters<typeof connectClient>[0];
-  readonly config: ControlConfig;
-  readonly log: Log;
-  readonly signal: AbortSignal;
-}
-
-/** Checks the fleet and its rollouts repeatedly until `signal` is aborted. It never rejects. */
-export async function keepChecking(given: Checker): Promise<void> {
+/** Checks the fleet and its rollouts and delivers holds, until `signal` aborts. Never rejects. */
+export async function keepChecking(given: BackgroundWork): Promise<void> {
   await Promise.all([
     keepCheckingFleet(given),
     keepWatchingRollouts(given),
@@ -53,24 +41,7 @@ export async function keepChecking(given: Checker): Promise<void> {
   ]);
 }
 
-async function connected(
-  { target, config, signal }: Checker,
-  work: (client: Client, store: ControlStore) => Promise<unknown>,
-): Promise<void> {
-  const client = await connectClient(target);
-  try {
-    const store = await openControlStore(config);
-    try {
-      await withOwnSignal(signal, (own) => client.withAbortSignal(own, () => work(client, store)));
-    } finally {
-      await store.close();
-    }
-  } finally {
-    await client.connection.close();
-  }
-}
-
-async function keepWatchingRollouts(given: Checker): Promise<void> {
+async function keepWatchingRollouts(given: BackgroundWork): Promise<void> {
   const { config, log, signal } = given;
   if (config.notify === null) return;
   const watch = new LostRolloutWatch();
@@ -87,26 +58,7 @@ async function keepWatchingRollouts(given: Checker): Promise<void> {
   }
 }
 
-async function keepDeliveringHolds(given: Checker): Promise<void> {
-  const { log, signal } = given;
-  const delivery = new HoldDelivery();
-  let hasFailed = false;
-  while (await delay(holdsMs, true, { signal, ref: false }).catch(() => false)) {
-    try {
-      await connected(given, async (client, store) => {
-        const sources = new TemporalSources({ client });
-        do await delivery.deliver(store, (to, sent) => sources.signalHold(to, sent));
-        while (await delay(holdsMs, true, { signal, ref: false }).catch(() => false));
-      });
-    } catch (error) {
-      if (!signal.aborted && !hasFailed)
-        log(`kept holds could not be delivered: ${messageOf(error)}`, {}, 'warn');
-      hasFailed = true;
-    }
-  }
-}
-
-async function keepCheckingFleet(given: Checker): Promise<void> {
+async function keepCheckingFleet(given: BackgroundWork): Promise<void> {
   const { config, log, signal } = given;
   const everyMs = checkIntervalMs(config);
   const round = (): Promise<void> =>

@@ -1,13 +1,13 @@
 /**
  * The pauses and stops that no workflow took when they were requested (OPS-20). Each is a line of
- * the audit log. A workflow takes it by writing its own line for the same operation, and the next
- * `resume` line after that lifts it. So a resume lifts no hold that its workflow has not seen.
+ * the audit log, and run-past.ts has the table of their states.
  */
 import { runIdOf } from '../../core/ids.ts';
-import { isInherited, type Hold, type KeptHold } from '../../core/migration/holds.ts';
+import { isInherited, keepActions, type KeptHold } from '../../core/migration/holds.ts';
 import type { AuditLine } from '../audit/audit-chain.ts';
 import type { ControlStore } from '../store/control-store.ts';
 import type { RunName } from './kept-run-table.ts';
+import { keepsHold, keptHoldsIn, pastActions, type StandingKeptHold } from './run-past.ts';
 
 type Audited = Pick<ControlStore, 'audit'>;
 
@@ -20,21 +20,7 @@ export interface KeepAnswer {
   readonly hold: KeptHold | null;
 }
 
-export interface StandingKeptHold {
-  readonly hold: KeptHold;
-  readonly seq: number;
-  readonly isTaken: boolean;
-}
-
-export const keepActions: Readonly<Record<Hold['kind'], string>> = {
-  paused: 'keep-pause',
-  stopped: 'keep-stop',
-};
-
-const readActions: readonly string[] = [
-  ...Object.values(keepActions),
-  ...'start refuse-start pause stop resume lift-fleet-pause abandon end'.split(' '),
-];
+export { keepActions, type StandingKeptHold };
 
 /** Durably keeps the hold, once for each operation. */
 export async function keepHold(store: Audited, request: KeepRequest): Promise<KeepAnswer> {
@@ -47,7 +33,7 @@ export async function keepHold(store: Audited, request: KeepRequest): Promise<Ke
 }
 
 export async function readKeptHolds(store: Audited, run: RunName): Promise<StandingKeptHold[]> {
-  return standingIn(await linesOf(store, run));
+  return keptHoldsIn(await linesOf(store, run), run);
 }
 
 /** The run of a line that keeps a hold. */
@@ -57,57 +43,10 @@ export function runOfLine({ id, subject }: Pick<AuditLine, 'id' | 'subject'>): R
 
 async function linesOf({ audit }: Audited, run: RunName): Promise<AuditLine[]> {
   const { subject } = run;
-  const lines = await audit.latest({ subject, actions: readActions });
+  const lines = await audit.latest({ subject, actions: pastActions });
   return lines.filter(
     (line) => line.id.startsWith(`${subject}/`) && runIdOf(runOfLine(line)) === runIdOf(run),
   );
-}
-
-/** @param all the lines of one run, oldest first */
-function standingIn(all: readonly AuditLine[]): StandingKeptHold[] {
-  const lines = withoutRefusedWorkflows(all);
-  return lines.flatMap((line) => {
-    const hold = holdIn(line);
-    if (hold === null) return [];
-    // The request itself may have reached the workflow after all, even before this line.
-    const taken = lines.find(
-      ({ action, id }) => ['pause', 'stop'].includes(action) && id.endsWith(`/${hold.operationId}`),
-    );
-    const isLifted = lines.some(
-      ({ action, seq }) => action === 'resume' && seq > (taken?.seq ?? Infinity),
-    );
-    if (isLifted || hasEndedAfter(lines, line.seq)) return [];
-    return [{ hold, seq: line.seq, isTaken: taken !== undefined }];
-  });
-}
-
-function holdIn({ id, subject, action, by, reason, at }: AuditLine): KeptHold | null {
-  if (action !== keepActions.paused && action !== keepActions.stopped) return null;
-  const kind = action === keepActions.paused ? 'paused' : 'stopped';
-  const [, , ...operation] = id.slice(subject.length + 1).split('/');
-  return { kind, by, reason, atMs: Date.parse(at), operationId: operation.join('/') };
-}
-
-/** A workflow that was refused its id has taken and lifted nothing. */
-function withoutRefusedWorkflows(lines: readonly AuditLine[]): AuditLine[] {
-  let counted: AuditLine[] = [];
-  let startSeq = 0;
-  for (const line of lines) {
-    if (line.action === 'start') startSeq = line.seq;
-    if (line.action !== 'refuse-start') counted.push(line);
-    else counted = counted.filter((one) => one.seq < startSeq || holdIn(one) !== null);
-  }
-  return counted;
-}
-
-/** An abandoned workflow writes an `end` line too, but its run can continue. */
-function hasEndedAfter(lines: readonly AuditLine[], keptSeq: number): boolean {
-  let isAbandoned = false;
-  for (const { action, seq } of lines) {
-    if (action === 'start' || action === 'abandon') isAbandoned = action === 'abandon';
-    if (action === 'end' && !isAbandoned && seq > keptSeq) return true;
-  }
-  return false;
 }
 
 /**
@@ -117,7 +56,7 @@ function hasEndedAfter(lines: readonly AuditLine[], keptSeq: number): boolean {
 export async function holdsToTake(store: Audited, run: RunName): Promise<KeptHold[]> {
   const lines = await linesOf(store, run);
   const isMember = run.subject.startsWith('replica/') && runIdOf(run) !== run.id;
-  return standingIn(lines).flatMap(({ hold, isTaken }) => (isMember || !isTaken ? hold : []));
+  return keptHoldsIn(lines, run).flatMap(({ hold, isTaken }) => (isMember || !isTaken ? hold : []));
 }
 
 /**
@@ -154,5 +93,5 @@ export async function fleetHoldsToTake(
 
 /** Whether the store has ever kept a hold of this run. */
 export async function hasKeptAny(store: Audited, run: RunName): Promise<boolean> {
-  return (await linesOf(store, run)).some((line) => holdIn(line) !== null);
+  return (await linesOf(store, run)).some(keepsHold);
 }

@@ -21,6 +21,12 @@ export interface KeptHold extends Hold {
   readonly operationId: string;
 }
 
+/** The action of the audit line that keeps a hold. */
+export const keepActions: Readonly<Record<Hold['kind'], string>> = {
+  paused: 'keep-pause',
+  stopped: 'keep-stop',
+};
+
 /** Whether an answer with this error code means that the store keeps the hold. */
 export function isKeptCode(code: string | undefined): boolean {
   return code === 'hold.kept' || code === 'hold.not-on-machine';

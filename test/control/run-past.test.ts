@@ -1,8 +1,12 @@
 /** What the control store says of a run whose workflow is gone, on both databases [OPS-16]. */
+import { readFileSync } from 'node:fs';
+import { gunzipSync } from 'node:zlib';
+
 import { expect, test } from 'vitest';
 
+import type { AuditLine } from '../../control/audit/audit-chain.ts';
 import { recallRun } from '../../control/runs/recall-run.ts';
-import { runPasts } from '../../control/runs/run-past.ts';
+import { keptHoldsIn, runPasts } from '../../control/runs/run-past.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { storedCluster } from '../../workflows/cluster/stored-run.ts';
 import { ClusterState } from '../../workflows/cluster/state.ts';
@@ -54,6 +58,26 @@ test.each([
   ['fleet/f', 'start fleet.stop!', ['r1 stopped:ann']],
 ])('the lines of %s, "%s", leave %j', (subject, story, pasts) => {
   expect(pastsOf(subject, story)).toEqual(pasts);
+});
+
+/** A subject's lines from the simulator, and what c980ecb has read after each of them. */
+interface Story {
+  readonly lines: readonly AuditLine[];
+  readonly id: string;
+  readonly read: readonly unknown[];
+}
+
+test('runs and kept holds are read as c980ecb has read them [OPS-20]', () => {
+  const bytes = gunzipSync(readFileSync('test/golden/control/holds-c980ecb.json.gz'));
+  const stories = JSON.parse(bytes.toString()) as Story[];
+  expect(stories.length).toBeGreaterThan(20);
+  for (const { lines, id, read } of stories) {
+    const now = lines.map(({ subject }, i) => {
+      const before = lines.slice(0, i + 1);
+      return { pasts: runPasts(before), kept: keptHoldsIn(before, { subject, id }) };
+    });
+    expect(now).toEqual(read);
+  }
 });
 
 test('a run that is started again keeps its first start', () => {
