@@ -9,6 +9,7 @@ import {
 } from 'prom-client';
 
 import { runKinds, type Overview } from '../client/temporal/overview.ts';
+import { scopeText, standingAt, type Freeze } from '../core/migration/freezes.ts';
 import { withTimeLimit } from '../core/time/time-limit.ts';
 import type { ClusterHealth } from '../schemas/http/cluster-health.ts';
 
@@ -120,6 +121,22 @@ export class ApiMetrics {
           const [kind = '', name = ''] = workflowId.split('/');
           this.set({ kind, name, cause }, 1);
         }
+      },
+    });
+  }
+
+  showFreezes(read: () => Promise<readonly Freeze[]>): void {
+    const freezes = inTime(read);
+    addGauge({
+      name: 'quorumshift_freeze_standing',
+      help: '1 for each freeze that is in effect',
+      labelNames: ['id', 'scope'],
+      registers: [this.#registry],
+      async collect() {
+        const seen = await freezes();
+        this.reset();
+        for (const one of standingAt(seen ?? [], Date.now()))
+          this.set({ id: one.id, scope: scopeText(one) }, 1);
       },
     });
   }

@@ -4,6 +4,7 @@
  */
 import type { DeclaredInventory } from '../control/inventory/inventory-file.ts';
 import type { Selection } from '../control/rollouts/rollout-input.ts';
+import type { WithFreezes } from '../core/migration/freezes.ts';
 import type { ClusterRollout } from '../schemas/cluster-rollout.ts';
 import type { FleetSchedule } from '../schemas/fleet-schedule.ts';
 import type { Migrations } from './migrations.ts';
@@ -94,9 +95,10 @@ export interface ControlPlane {
   ): Promise<StartedFleet & { readonly snapshot: string }>;
   /**
    * Runs the checks of {@link startFleet} that concern all machines, and changes nothing.
+   * @returns the freezes of the clusters
    * @throws `agent.duplicate`
    */
-  checkFleet?(fleet: string, rollouts: readonly ClusterRollout[]): Promise<void>;
+  checkFleet?(fleet: string, rollouts: readonly ClusterRollout[]): Promise<WithFreezes | void>;
   /**
    * Pins the rollouts' configuration, and creates a schedule that runs it.
    * @throws as {@link ScheduleClient.create}

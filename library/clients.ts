@@ -5,6 +5,8 @@
  */
 export * from './http.ts';
 export type { Clusters, ControlPlane, Fleets, Schedules } from '../client/control-plane.ts';
+export { FreezeClient } from '../client/freezes/freeze-client.ts';
+export type { FreezeClientOptions } from '../client/freezes/freeze-client.ts';
 export type {
   ClusterRolloutRequest,
   FleetStart,

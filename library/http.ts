@@ -3,12 +3,20 @@
  * types may reach Temporal or a native module, which scripts/http-bundle.mjs checks.
  */
 export type { ScheduleChange, ScheduleGiven } from '../client/control-plane.ts';
+export type {
+  CreatedFreeze,
+  CreateFreeze,
+  Freeze,
+  Freezes,
+  LiftedFreeze,
+} from '../client/freezes/freezes.ts';
 export type { ApiPlace } from '../client/http/api-connection.ts';
 export { HttpClusterClient } from '../client/http/http-cluster-client.ts';
 export type { PresentClusterRollout } from '../client/http/http-cluster-client.ts';
 export { HttpControlPlane } from '../client/http/http-control-plane.ts';
 export { HttpFleetClient } from '../client/http/http-fleet-client.ts';
 export type { StartFleetRequest } from '../client/http/http-fleet-client.ts';
+export { HttpFreezeClient } from '../client/http/http-freeze-client.ts';
 export { HttpMigrationClient } from '../client/http/http-migration-client.ts';
 export type { HttpMigrationRequest } from '../client/http/http-migration-client.ts';
 export { HttpScheduleClient } from '../client/http/http-schedule-client.ts';

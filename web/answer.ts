@@ -76,14 +76,19 @@ export function useTask<Data>(): Task<Data> {
 
 /**
  * Sends a change, and sends it again after a failure. The key stays while no answer has come, so
- * that the change counts once. After a refusal it is new, or the server would repeat that refusal.
+ * that the change counts once. After an answer it is new, or the server would repeat that answer.
  */
 export function useChange() {
   const key = useRef(newKey());
   return ({ path, ...given }: { path: string; body?: unknown; method?: string }) =>
-    change(path, { key: key.current, ...given }).catch((error: unknown) => {
-      const { problem } = refusalOf(error);
-      if (problem !== null && problem.code !== 'idempotency.in-progress') key.current = newKey();
-      throw error;
-    });
+    change(path, { key: key.current, ...given })
+      .catch((error: unknown) => {
+        const { problem } = refusalOf(error);
+        if (problem !== null && problem.code !== 'idempotency.in-progress') key.current = newKey();
+        throw error;
+      })
+      .then((operation) => {
+        key.current = newKey();
+        return operation;
+      });
 }

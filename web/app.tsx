@@ -1,10 +1,12 @@
 import type { ComponentChildren } from 'preact';
 
 import { timeText } from './clock.ts';
+import { FreezeBanner } from './freezes/banner.tsx';
 import { connection, unansweredSince, updatedAt } from './live.ts';
 import { Audit } from './pages/audit.tsx';
 import { Cluster } from './pages/cluster.tsx';
 import { Fleet } from './pages/fleet.tsx';
+import { Freezes } from './pages/freezes.tsx';
 import { Inventory } from './pages/inventory.tsx';
 import { Machines } from './pages/machines.tsx';
 import { Overview } from './pages/overview.tsx';
@@ -21,6 +23,7 @@ const sections = [
   { page: 'inventory', link: '#/inventory', text: 'Inventory' },
   { page: 'machines', link: '#/machines', text: 'Machines' },
   { page: 'schedules', link: '#/schedules', text: 'Schedules' },
+  { page: 'freezes', link: '#/freezes', text: 'Freezes' },
   { page: 'audit', link: '#/audit', text: 'Audit log' },
 ] as const;
 
@@ -59,6 +62,7 @@ export function App() {
         {who.warning !== undefined && (
           <p class="callout tone-failed">You can only read, because {who.warning}.</p>
         )}
+        <FreezeBanner />
         {pageOf(route.value)}
         <Toast />
       </main>
@@ -82,6 +86,8 @@ function pageOf(at: Route): ComponentChildren {
       return <Machines />;
     case 'schedules':
       return <Schedules />;
+    case 'freezes':
+      return <Freezes />;
     case 'inventory':
       return <Inventory />;
     case 'audit':

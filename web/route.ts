@@ -2,7 +2,16 @@
 import { signal } from '@preact/signals';
 
 export type Route =
-  | { readonly page: 'overview' | 'machines' | 'schedules' | 'inventory' | 'audit' | 'unknown' }
+  | {
+      readonly page:
+        | 'overview'
+        | 'machines'
+        | 'schedules'
+        | 'freezes'
+        | 'inventory'
+        | 'audit'
+        | 'unknown';
+    }
   /** `#/start/cluster/kv` has the names `cluster` and `kv`. */
   | { readonly page: 'start'; readonly names: readonly string[] }
   | { readonly page: 'fleet' | 'cluster'; readonly name: string }
@@ -29,7 +38,7 @@ function routeOf(hash: string): Route {
   if (first === 'clusters' && name !== '') return { page: 'cluster', name };
   if (first === 'replicas' && member !== '') return { page: 'replica', cluster: name, member };
   if (first === 'start') return { page: 'start', names };
-  if (first === 'machines') return { page: first };
+  if (first === 'machines' || first === 'freezes') return { page: first };
   if (first === 'schedules' || first === 'inventory' || first === 'audit') return { page: first };
   return { page: 'unknown' };
 }

@@ -380,7 +380,9 @@ interface OfFleet extends Operation, OfSlot, WithSiteTerms, Lifting {
 
 export type ClusterOrder = OfFleet &
   (
-    | { readonly order: 'pause' | 'approve' | 'complete' }
+    | { readonly order: 'pause' | 'approve' }
+    /** With `isOfWave`, the policy has decided it, so it waits during a freeze. */
+    | { readonly order: 'complete'; readonly isOfWave?: true }
     /** With `needsSlot`, it brings its stopped member back, and then waits for a slot. */
     | { readonly order: 'resume'; readonly needsSlot?: true }
     /** Gives the cluster the slot that it waits for. */

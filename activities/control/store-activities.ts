@@ -6,6 +6,7 @@ import { lossAction, restoreAction } from '../../control/audit/audit-chain.ts';
 import { windowAt } from '../../control/rollouts/windows.ts';
 import { keepHold } from '../../control/runs/kept-holds.ts';
 import { openRollouts, recallRun } from '../../control/runs/recall-run.ts';
+import { scheduleObstacle } from '../../control/runs/schedule-obstacle.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { fail } from '../../core/errors.ts';
 import { dueMsOf, scheduledRolloutId } from '../../core/ids.ts';
@@ -43,10 +44,16 @@ export function createStoreActivities(context: StoreContext): StoreActivities {
     openRollout: asActivity((request) => rollouts.open(request)),
     recordResult: asActivity((request) => rollouts.record(request)),
     endedClusters: asActivity((request) => rollouts.results(request)),
-    describeSchedule: asActivity(async ({ schedule, run }) => ({
-      ...(await describeSchedule(client, schedule)),
-      ...(run && { freeRolloutId: await freeRolloutId(store, run) }),
-    })),
+    describeSchedule: asActivity(async ({ schedule, run }) => {
+      const { fleet = '', snapshot } = run ?? {};
+      const obstacle =
+        snapshot !== undefined && (await scheduleObstacle(store, { fleet, snapshot }));
+      return {
+        ...(await describeSchedule(client, schedule)),
+        ...(run && { freeRolloutId: await freeRolloutId(store, run) }),
+        ...(obstacle && { obstacle }),
+      };
+    }),
     describeRuns: asActivity((request) => describeRuns(context, request)),
     recallRun: asActivity((request) => recallRun(store, request)),
     keepRun: asActivity((request) => store.runs.put(request)),

@@ -322,4 +322,6 @@ export interface StepProgress {
   readonly bytesTotal: number;
   readonly bytesPerSecond: number;
   readonly paused: boolean;
+  /** The step continues, but the next one waits (OPS-19). Absent before 0.15.0. */
+  readonly isPausedLocally?: true;
 }

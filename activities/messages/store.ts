@@ -9,6 +9,7 @@ import type {
   Recalled,
   RecallRequest,
 } from '../../control/runs/recall-run.ts';
+import type { ScheduleObstacle } from '../../control/runs/schedule-obstacle.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { MaintenanceWindow } from '../../schemas/rollout-policy.ts';
 
@@ -72,6 +73,8 @@ export interface ScheduleAnswer {
   readonly createdMs?: number;
   /** For a `run`: its id or, if its fleet has used that, the id of the next free second. */
   readonly freeRolloutId?: string;
+  /** For a `run` with its `snapshot`: why it must not begin. */
+  readonly obstacle?: ScheduleObstacle;
 }
 
 /** Activities on `quorumshift-store`, which run on the machine that has the control store. */
@@ -132,7 +135,11 @@ export interface StoreActivities {
    */
   describeSchedule(request: {
     readonly schedule: string;
-    readonly run?: { readonly fleet: string; readonly rolloutId: string };
+    readonly run?: {
+      readonly fleet: string;
+      readonly rolloutId: string;
+      readonly snapshot?: string;
+    };
   }): Promise<ScheduleAnswer>;
   describeRuns(request: DescribeRunsRequest): Promise<RunAnswer[]>;
   /** Reads what earlier workflows of a run have left (OPS-16). */

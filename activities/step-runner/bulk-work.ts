@@ -1,4 +1,5 @@
 /** Runs bulk work that obeys `control.json` and reports its progress. */
+import { readLocalPause } from '../../storage/binding/migration/local-pause.ts';
 import { withPace } from '../../storage/binding/record/control-file.ts';
 import type { RateLimit } from '../../storage/image/rate-limit.ts';
 import type { TransferOptions, TransferProgress } from '../../storage/image/state-stream.ts';
@@ -6,6 +7,9 @@ import type { Step } from './step.ts';
 
 /** How often progress is reported. */
 const reportMs = 250;
+
+/** The workflow waits for the step, so only the heartbeat can tell a status of a local pause. */
+const localPauseMs = 2_000;
 
 /**
  * The rate is averaged over this time, because slow work moves in pieces that are seconds apart.
@@ -36,6 +40,7 @@ export async function underControl<T>(
   work: (options: TransferOptions) => Promise<T>,
 ): Promise<T> {
   let progress: TransferProgress | null = null;
+  let isPausedLocally = false;
   const recent: Sample[] = [];
   const passed = new PassedBytes();
   const { files } = step.context;
@@ -54,10 +59,16 @@ export async function underControl<T>(
         bytesTotal: passes * bytesTotal,
         bytesPerSecond: paused ? 0 : bytesPerSecond,
         paused,
+        ...(isPausedLocally && { isPausedLocally }),
       });
     };
     report();
     const timer = setInterval(report, reportMs);
+    const look = setInterval(() => {
+      void readLocalPause(step.store, step.guard.record).then(
+        (pause) => (isPausedLocally = pause !== null),
+      );
+    }, localPauseMs);
     try {
       return await work({
         rateLimit: pace.rateLimit,
@@ -68,6 +79,7 @@ export async function underControl<T>(
       });
     } finally {
       clearInterval(timer);
+      clearInterval(look);
     }
   });
 }

@@ -6,6 +6,7 @@
 import { sameInstance } from '../../client/current-sources.ts';
 import { findInterrupted, inputIn, outermost } from '../../client/resume/find-interrupted.ts';
 import { revivalOf } from '../../client/resume/rollout-revival.ts';
+import { isOfTemporal } from '../../client/temporal/holds.ts';
 import { surveyMachine, type MachineSurvey } from '../../client/temporal/machine-survey.ts';
 import { TemporalSources } from '../../client/temporal/temporal-sources.ts';
 import { WorkflowCalls } from '../../client/temporal/workflow-calls.ts';
@@ -89,7 +90,10 @@ export class FootprintReader {
     const claiming = touched.filter(({ isRunning }) => isStart && isRunning !== true);
     const hosts = claiming.map(({ host }) => host);
     const [fleet, surveys, pinned] = await Promise.all([
-      this.#once(`fleet of ${cluster} ${rolloutId}`, () => this.#fleetOf(cluster, rolloutId)),
+      // A fleet does not restrict a pause, which must also work while Temporal is down.
+      request === 'pause'
+        ? null
+        : this.#once(`fleet of ${cluster} ${rolloutId}`, () => this.#fleetOf(cluster, rolloutId)),
       Promise.all(asked.map(({ host }) => this.#survey(cluster, host))),
       this.#once(`pinned on ${hosts.join(' ')}`, () =>
         pinnedOn(this.#context, hosts, this.#inventory),
@@ -104,7 +108,11 @@ export class FootprintReader {
     if (change.kind === 'start-rollout') return this.#newRollout(change);
     const interrupted = change.request === 'resume' ? await this.#interruptedRun(change) : null;
     if (interrupted !== null) return interrupted;
-    if (change.request === 'pause') return this.#pausedRun(change);
+    if (change.request === 'pause')
+      return this.#pausedRun(change).catch((error: unknown) => {
+        if (!isOfTemporal(error)) throw error;
+        return this.#storedRun(change);
+      });
     if (change.kind === 'steer-rollout') return this.#runningRollout(change);
     if (change.request === 'resume-from-record') return this.#recordedMigration(change);
     return this.#runningMigration(change);
@@ -224,6 +232,30 @@ export class FootprintReader {
       ({ replica }) => isRollout || replica.member === change.member,
     );
     return { touched, rolloutId: kept.input.rolloutId };
+  }
+
+  /** Without Temporal, a pause is kept for the run that the store has as open (hold-run.ts). */
+  async #storedRun(change: MigrationSteering | RolloutSteering): Promise<Found> {
+    const { cluster } = change;
+    const member = change.kind === 'steer-migration' ? change.member : null;
+    const single =
+      member && (await this.#sources.recall({ subject: replicaWorkflowId({ cluster, member }) }));
+    if (single && single.past?.endedMs === null) {
+      // The store has only the machine of a single migration.
+      const replica = { cluster, member };
+      const { host = '', source } = declaredMember(this.#inventory, replica) ?? {};
+      if (source === undefined || single.past.host !== host)
+        return {
+          doubt: `the stored inventory does not have ${replicaText(replica)} on its machine`,
+        };
+      return { touched: [{ replica, host, source, target: source, mode: null }] };
+    }
+    const { past, kept } =
+      (await this.#sources.recall({ subject: clusterWorkflowId(cluster) })) ?? {};
+    if (past?.endedMs !== null || kept?.kind !== 'cluster')
+      return { doubt: 'Temporal does not answer, and no open run of it is stored', mayPass: true };
+    const all = touchedBy(kept.input, kept);
+    return { touched: all.filter(({ replica }) => replica.member === (member ?? replica.member)) };
   }
 
   async #runningRollout({ cluster, request, body }: RolloutSteering): Promise<Found> {

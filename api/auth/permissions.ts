@@ -17,6 +17,7 @@ import { storedClusters, type Placement } from '../requests/replica-placement.ts
 import { identityOf, principalOf } from './authentication.ts';
 import { changeKindOf, clusterChangeOf, type ClusterChange } from './cluster-change.ts';
 import { FootprintReader, type ReaderContext } from './footprint-reader.ts';
+import { freezeVerdict, isFreezeRoute } from './freeze-verdict.ts';
 import { limitRefusal, ownFootprint } from './limit-verdict.ts';
 import { revivedBy } from './revival-role.ts';
 import { roleToStart, type Start } from './start-role.ts';
@@ -53,13 +54,13 @@ export class Permissions {
    */
   async checkRoute(request: FastifyRequest): Promise<void> {
     const role = roleOf(request);
-    if (role !== null && changeKindOf(request) === null)
+    if (role !== null && changeKindOf(request) === null && !isFreezeRoute(request))
       await this.#requireUnlimited(request, role);
   }
 
   /**
    * @throws `auth.approval`, `auth.override`, `auth.revival`, `auth.limited`, `auth.cluster`,
-   *   `auth.undecided`
+   *   `auth.undecided`, `auth.freeze`
    */
   readonly checkChange = async (
     request: FastifyRequest,
@@ -67,6 +68,7 @@ export class Permissions {
   ): Promise<FastifyReply | undefined> => {
     const ofRoute = roleOf(request);
     if (ofRoute === null) return undefined;
+    if (isFreezeRoute(request)) return this.#checkFreeze(request, reply);
     const ofBody = (await this.#roleOfStart(request)) ?? ofRoute;
     const principal = principalOf(request);
     const mayAll = unlimited(principal.grants, 'approve') !== undefined;
@@ -104,6 +106,21 @@ export class Permissions {
     request.members = verdict.members;
     return undefined;
   };
+
+  async #checkFreeze(
+    request: FastifyRequest,
+    reply: FastifyReply,
+  ): Promise<FastifyReply | undefined> {
+    const verdict = await freezeVerdict(this.#context.store, request);
+    if (verdict.grant === null) {
+      if (await this.#context.changes.repeatDone(request, reply)) return reply;
+      const details = { ...callOf(request), reason: verdict.reason };
+      throw await this.#audited(request, fail('auth.freeze', details));
+    }
+    request.principal = { ...principalOf(request), role: verdict.grant.role };
+    request.body = verdict.body ?? request.body;
+    return undefined;
+  }
 
   /** Null for anything but a start. A plan changes nothing, so the role of its route suffices. */
   async #roleOfStart(request: FastifyRequest): Promise<Role | null> {

@@ -57,9 +57,12 @@ export async function revivedBy(
   if (found !== null) {
     // A start continues only its own run.
     const run = isStart ? { ...found, parent: null, above: null } : found;
-    const { approval } = await readSituation(sources, run, { isWhole: true });
+    const { approval, next } = await readSituation(sources, run, { isWhole: true });
     const { parent, workflowId: own } = outermost(run);
     const isByParent = wanted.ifInterrupted === true && parent !== null && 'running' in parent;
+    // The running parent continues it unasked, or is held, so the request changes nothing.
+    if (isByParent && next?.ifInterrupted !== true)
+      return { workflowId: parent.running, reason: null };
     return { workflowId: isByParent ? parent.running : own, reason: approval };
   }
   if (wanted.selection === undefined || (await sources.recall({ subject: workflowId, id }))?.past)

@@ -21,14 +21,22 @@ export async function fleetDetails(
     .slice(0, mostAsked);
   const [pinned, answers] = await Promise.all([
     pinnedClusters(store, status),
-    Promise.all(mixed.map(({ cluster }) => clusters.ownStatus(cluster))),
+    Promise.all(mixed.map(({ cluster }) => reportOf(clusters, cluster, status.rolloutId))),
   ]);
-  const reports = answers.flatMap((own) =>
-    own?.rollout.rolloutId === status.rolloutId
-      ? [{ cluster: own.rollout.cluster, run: 'running', status: own, migrations: [] }]
-      : [],
-  );
-  return { pinned, reports };
+  return { pinned, reports: answers.flat() };
+}
+
+/** A cluster that does not answer is listed only if its workflow's task keeps failing. */
+async function reportOf(
+  clusters: ClusterClient,
+  cluster: string,
+  rolloutId: string,
+): Promise<NonNullable<FleetDetails['reports']>> {
+  const report = { cluster, run: 'running', migrations: [] };
+  const own = await clusters.ownStatus(cluster);
+  if (own !== null) return own.rollout.rolloutId === rolloutId ? [{ ...report, status: own }] : [];
+  const unanswered = await clusters.whyStuck({ cluster, rolloutId });
+  return unanswered === null ? [] : [{ ...report, status: null, unanswered }];
 }
 
 async function pinnedClusters(

@@ -3,6 +3,7 @@ import type { ApiApp, ApiContext } from '../context.ts';
 import { addAudit } from './audit.ts';
 import { addClusters } from './clusters.ts';
 import { addFleets } from './fleets.ts';
+import { addFreezes } from './freezes.ts';
 import { addHealth } from './health.ts';
 import { addHosts } from './hosts.ts';
 import { addInventory } from './inventory.ts';
@@ -29,6 +30,7 @@ export function addRoutes(app: ApiApp, context: ApiContext): void {
   addClusters(app, context);
   addFleets(app, context);
   addSchedules(app, context);
+  addFreezes(app, context);
   addResults(app, context);
   addSchedulePlans(app, context);
   addOperations(app, context);

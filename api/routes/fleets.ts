@@ -1,10 +1,12 @@
 /** Rollouts of fleets. */
 import { fleetSubject, idIn, type FleetRun } from '../../client/run-names.ts';
 import { fleetRequests } from '../../client/steering-requests.ts';
+import { freezesOf } from '../../control/freezes/freeze-coverage.ts';
 import { pinForStart } from '../../control/rollouts/pin-for-start.ts';
 import { assert } from '../../core/errors.ts';
 import { fleetWorkflowId } from '../../core/ids.ts';
 import { planWaves } from '../../core/migration/fleet-plan.ts';
+import { withFreezes } from '../../core/migration/freezes.ts';
 import { fleetView } from '../../core/view/fleet-view.ts';
 import { dryRunSchema } from '../../schemas/http/paging.ts';
 import { rolloutQuerySchema } from '../../schemas/http/result.ts';
@@ -140,6 +142,9 @@ function addStart(app: ApiApp, context: ApiContext): void {
       members: members.length,
       hosts: hosts.length,
       waves: waves.map(({ name, to }) => ({ name, upTo: to })),
+      ...withFreezes(
+        await freezesOf(context.store, { clusters: rollouts.map(({ cluster }) => cluster) }),
+      ),
     };
   }
 

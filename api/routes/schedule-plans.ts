@@ -1,8 +1,10 @@
 /** What a schedule would do, before it is created. */
 import { specOf } from '../../client/temporal/schedule-client.ts';
+import { freezesOf } from '../../control/freezes/freeze-coverage.ts';
 import { fail, hasCode } from '../../core/errors.ts';
 import { scheduleId } from '../../core/ids.ts';
 import { planWaves } from '../../core/migration/fleet-plan.ts';
+import { withFreezes } from '../../core/migration/freezes.ts';
 import { clockChangeNotes } from '../../core/time/clock-changes.ts';
 import { parseCron } from '../../core/time/cron.ts';
 import { nextCronRuns, nextIntervalRuns } from '../../core/time/next-runs.ts';
@@ -63,6 +65,9 @@ async function plan(context: ApiContext, given: CreateSchedule, as: Asker) {
     waves: planWaves(policy.waves, rollouts.length).map(({ name, to }) => ({ name, upTo: to })),
     next: times.next.map((ms) => new Date(ms).toISOString()),
     notes: times.notes,
+    ...withFreezes(
+      await freezesOf(context.store, { clusters: rollouts.map(({ cluster }) => cluster) }),
+    ),
   };
 }
 

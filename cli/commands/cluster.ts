@@ -59,7 +59,7 @@ export async function plan(cluster: string, options: InputOptions): Promise<void
     limit: input.policy.replica.bytesPerSecond,
   }));
   const refused = isRefused(answer);
-  const end = planEndText({ refused, start: `quorumshift cluster start ${cluster}` });
+  const end = planEndText({ ...answer, refused, start: `quorumshift cluster start ${cluster}` });
   print(options.output, { t: 'plan', cluster, ...answer }, () =>
     forOutput(`${clusterPlanText(answer, limit)}\n${end}`),
   );

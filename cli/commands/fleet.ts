@@ -59,12 +59,15 @@ async function withFleetRollouts<T>(
 export async function plan(fleet: string, options: InputOptions & { readonly measure: number }) {
   const { measure } = options;
   const answer = await withFleetRollouts(fleet, options, async (plane, rollouts) => {
-    await plane.checkFleet?.(fleet, rollouts);
-    return planFleet({ fleet, rollouts, measure, clusters: plane.clusters });
+    const frozen = await plane.checkFleet?.(fleet, rollouts);
+    return {
+      ...(await planFleet({ fleet, rollouts, measure, clusters: plane.clusters })),
+      ...frozen,
+    };
   });
   if (answer === null) return;
   const refused = answer.clusters.some(({ refusals }) => refusals.length > 0);
-  const end = planEndText({ refused, start: `quorumshift fleet start ${fleet}` });
+  const end = planEndText({ ...answer, refused, start: `quorumshift fleet start ${fleet}` });
   print(options.output, { t: 'plan', ...answer }, () =>
     forOutput(`${fleetPlanText(answer)}\n${end}`),
   );

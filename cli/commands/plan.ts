@@ -5,15 +5,28 @@ import type { MigrationInput } from '../../schemas/migration.ts';
 import type { PlanAnswer } from '../../workflows/replica/plan-replica.ts';
 import { withMigrations } from '../connection/connection.ts';
 import { bytesText, print } from '../text/output.ts';
-import { downtimeText, findingLines, planEndText, planEstimateText } from '../text/plan-text.ts';
+import {
+  downtimeText,
+  findingLines,
+  freezeLines,
+  isFrozen,
+  planEndText,
+  planEstimateText,
+} from '../text/plan-text.ts';
 import { forOutput } from '../watch/fit-lines.ts';
 import { migrationInput, type StartOptions } from './start.ts';
 
 export async function plan(replica: string, options: StartOptions): Promise<void> {
   const input = await migrationInput(replica, options);
   const answer = await withMigrations(options, (client) => client.plan(input));
-  const refused = answer.findings.some(({ ok }) => !ok);
-  const end = planEndText({ refused, start: `quorumshift start ${replica}` });
+  const hasFailed = answer.findings.some(({ ok }) => !ok);
+  const refused = hasFailed || isFrozen(answer);
+  const end =
+    refused && !hasFailed
+      ? [...freezeLines(answer), 'refused: a single migration does not start during a freeze'].join(
+          '\n',
+        )
+      : planEndText({ ...answer, refused, start: `quorumshift start ${replica}` });
   print(options.output, { t: 'plan', ...answer }, () =>
     forOutput(`${planText(answer, input, options.verbose)}\n${end}`),
   );

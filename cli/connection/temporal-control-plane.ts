@@ -1,5 +1,6 @@
 /** The control plane through Temporal directly. Its client takes most of a short command's time. */
 import type { ControlPlane } from '../../client/control-plane.ts';
+import { FreezeReader } from '../../client/freezes/freeze-reader.ts';
 import { ClusterClient } from '../../client/temporal/cluster-client.ts';
 import { FleetClient } from '../../client/temporal/fleet-client.ts';
 import { MachineClient } from '../../client/temporal/machine-client.ts';
@@ -49,11 +50,11 @@ function byTemporal(given: ClientOptions, options: ControlStoreOptions): Control
       const start = { fleet, rollouts, hosts: hostsOf(rollouts), ...pinned };
       return { ...(await fleets.start(start)), snapshot: start.snapshot };
     },
-    checkFleet: (fleet, rollouts) =>
-      new MachineClient(given.client).requireOneAgent(
-        hostsOf(rollouts),
-        `plan the rollout of fleet ${fleet}`,
-      ),
+    checkFleet: async (fleet, rollouts) => {
+      const action = `plan the rollout of fleet ${fleet}`;
+      await new MachineClient(given.client).requireOneAgent(hostsOf(rollouts), action);
+      return new FreezeReader(given).read({ clusters: rollouts.map(({ cluster }) => cluster) });
+    },
     createSchedule: async (schedule, rollouts, source) => {
       const { withControlStore } = await import('../options/control-store-options.ts');
       const { createSchedule } = await import('../../client/schedules/edit-schedule.ts');

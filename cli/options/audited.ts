@@ -1,8 +1,6 @@
 /** The audit lines of a command that changes the control plane on its own machine. */
-import { randomUUID } from 'node:crypto';
-
+import { auditedChange } from '../../control/audit/audited-change.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
-import { QuorumshiftError } from '../../core/errors.ts';
 import { identity } from '../connection/identity.ts';
 
 /**
@@ -22,16 +20,5 @@ export async function audited<T>(
   const { action, name, reason } = change;
   const [kind] = action.split('.');
   const { subject = `${kind}/${name}` } = change;
-  const id = `${kind}/${randomUUID()}`;
-  const fact = { by: identity(), action, subject, reason, digests: [] };
-  await store.audit.append({ id, ...fact });
-  const ended = (outcome: string) => store.audit.append({ id: `${id}/outcome`, ...fact, outcome });
-  try {
-    const result = await work();
-    await ended('done');
-    return result;
-  } catch (error) {
-    if (error instanceof QuorumshiftError) await ended(`failed: ${error.code}`);
-    throw error;
-  }
+  return auditedChange(store, { by: identity(), action, subject, reason }, work);
 }

@@ -72,6 +72,7 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
       ['cluster', 'migrate a Raft group, member by member', () => import('./cluster.ts')],
       ['fleet', 'migrate many clusters, in waves', () => import('./fleet.ts')],
       ['schedule', 'compact or migrate a fleet at set times', () => import('./schedule.ts')],
+      ['freeze', 'keep new work from starting, now or on given dates', () => import('./freeze.ts')],
     ],
   ],
   [

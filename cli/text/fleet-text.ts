@@ -5,6 +5,7 @@ import type { ClusterReportSeen } from '../../client/temporal/cluster-client.ts'
 import type { FleetReport } from '../../client/temporal/fleet-client.ts';
 import type { ScheduleReport } from '../../client/temporal/schedule-client.ts';
 import type { PlannedWave } from '../../core/migration/fleet-plan.ts';
+import { freezeText, frozenRunText } from '../../core/migration/freezes.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import { zonedText } from '../../core/text/zoned-time.ts';
 import {
@@ -149,10 +150,11 @@ const shownClusters = 10;
 export function scheduleText(report: ScheduleReport): string {
   const { schedule, fleet, overlap, paused, note, next, recent, running, missed, skipped } = report;
   const at = (iso: string) => zonedText(iso, report.timeZone);
+  const due = (iso: string): string => `${at(iso)}${frozenRunText(report.freezes, iso)}`;
   const lines = [
     `${pc.bold(schedule)}  rolls out fleet ${fleet}${paused ? pc.yellow('  paused') : ''}`,
     `when     ${whenText(report.when, report.timeZone)}; overlap ${overlap}`,
-    `next     ${paused ? 'none while it is paused' : next.length === 0 ? 'never again' : next.slice(0, 3).map(at).join(', ')}`,
+    `next     ${paused ? 'none while it is paused' : next.length === 0 ? 'never again' : next.slice(0, 3).map(due).join(', ')}`,
   ];
   if (report.revision !== undefined)
     lines.push(`clusters ${selectionText(report)}`, `revision ${report.revision}`);
@@ -184,8 +186,10 @@ export function scheduleNotes({
   paused,
   next,
   timesInTemporal,
+  freezes = [],
 }: ScheduleReport): readonly string[] {
-  return next.length === 0 && !paused && timesInTemporal === undefined ? [] : notes;
+  const isOver = next.length === 0 && !paused && timesInTemporal === undefined;
+  return isOver ? [] : [...notes, ...freezes.map((one) => oneLine(freezeText(one)))];
 }
 
 export function whenText(when: FleetSchedule['when'], timeZone: string): string {

@@ -2,10 +2,11 @@
 import pc from 'picocolors';
 
 import type { Finding } from '../../activities/contract.ts';
+import { freezeText, standingAt, type WithFreezes } from '../../core/migration/freezes.ts';
 import { isUncheckable, isWarning, passedText } from '../../core/migration/warnings.ts';
 import type { MigrationMode } from '../../core/phases.ts';
 import { isNews, planNotes } from '../../core/view/plan-notes.ts';
-import { durationText } from './output.ts';
+import { durationText, oneLine } from './output.ts';
 
 /** Bytes that are read or written for each byte of state: by a copy, a validation, a digest. */
 const passes = 5;
@@ -78,16 +79,24 @@ export function findingLines(findings: readonly Finding[], verbose: boolean): st
   return [...shown.map(findingText), ...planNotes([findings]), passedText(findings)];
 }
 
+export function freezeLines({ freezes = [] }: WithFreezes): string[] {
+  return freezes.map((one) => `${pc.yellow('frozen')}  ${oneLine(freezeText(one))}`);
+}
+
+export function isFrozen({ freezes = [] }: WithFreezes): boolean {
+  return standingAt(freezes, Date.now()).length > 0;
+}
+
 /** The last lines of every plan; `start` is the command that it was made for. */
 export function planEndText({
   refused,
   start,
-}: {
-  readonly refused: boolean;
-  readonly start: string;
-}): string {
-  return refused
+  ...frozen
+}: WithFreezes & { readonly refused: boolean; readonly start: string }): string {
+  const waits = isFrozen(frozen) ? '; a frozen cluster then waits for the end of its freeze' : '';
+  const end = refused
     ? `${pc.red('refused')}: fix the failed checks above, then plan again`
-    : `${pc.green('ready')}: run "${start}" with the same options
+    : `${pc.green('ready')}: run "${start}" with the same options${waits}
 a rollback is possible until finalize`;
+  return [...freezeLines(frozen), end].join('\n');
 }

@@ -16,7 +16,13 @@ export const rolloutOutcomes: readonly RolloutOutcome[] = [
   'partly',
   'abandoned',
 ];
-const waits: readonly RolloutWaiting['kind'][] = ['approval', 'finalize', 'paused', 'window'];
+const waits: readonly RolloutWaiting['kind'][] = [
+  'approval',
+  'finalize',
+  'paused',
+  'window',
+  'frozen',
+];
 
 /** The values of `--until`, the usual ones first. */
 export const clusterStates: readonly string[] = [

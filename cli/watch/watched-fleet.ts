@@ -13,7 +13,13 @@ const stages: readonly FleetStatus['stage'][] = [
   'finalizing',
   'rolling-back',
 ];
-const waits: readonly RolloutWaiting['kind'][] = ['wave-approval', 'finalize', 'paused', 'window'];
+const waits: readonly RolloutWaiting['kind'][] = [
+  'wave-approval',
+  'finalize',
+  'paused',
+  'window',
+  'frozen',
+];
 
 /** The values of `--until`, the usual ones first. */
 export const fleetStates: readonly string[] = [...waits, 'soaking', ...rolloutOutcomes, ...stages];

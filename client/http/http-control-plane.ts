@@ -7,6 +7,7 @@ import type { AuditFilter } from '../../control/audit/audit-table.ts';
 import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
 import type { Selection } from '../../control/rollouts/rollout-input.ts';
 import { assert, fail } from '../../core/errors.ts';
+import { withFreezes, type WithFreezes } from '../../core/migration/freezes.ts';
 import type { Inventory } from '../../schemas/inventory.ts';
 import type { Asked } from '../../workflows/questions/read-machines.ts';
 import type { ScheduleSource } from '../control-plane.ts';
@@ -18,6 +19,7 @@ import { ApiConnection, type ApiPlace } from './api-connection.ts';
 import type { components } from './gen/paths.ts';
 import { HttpClusterClient, type PresentClusterRollout } from './http-cluster-client.ts';
 import { HttpFleetClient } from './http-fleet-client.ts';
+import { HttpFreezeClient } from './http-freeze-client.ts';
 import { HttpMigrationClient } from './http-migration-client.ts';
 import { HttpScheduleClient, type CreateScheduleRequest } from './http-schedule-client.ts';
 
@@ -29,6 +31,7 @@ export class HttpControlPlane {
   readonly clusters: HttpClusterClient;
   readonly fleets: HttpFleetClient;
   readonly schedules: HttpScheduleClient;
+  readonly freezes: HttpFreezeClient;
   readonly #api: ApiConnection;
 
   constructor(place: ApiPlace) {
@@ -37,6 +40,7 @@ export class HttpControlPlane {
     this.clusters = new HttpClusterClient(place);
     this.fleets = new HttpFleetClient(place);
     this.schedules = new HttpScheduleClient(place);
+    this.freezes = new HttpFreezeClient(place);
   }
 
   /** Connects as the commands do, by `QUORUMSHIFT_API` and `QUORUMSHIFT_API_TOKEN`. */
@@ -176,13 +180,14 @@ export class HttpControlPlane {
     fleet: string,
     rollouts: readonly PresentClusterRollout[],
     options?: CallOptions,
-  ): Promise<void> {
+  ): Promise<WithFreezes | void> {
     const query = { dryRun: 'true' } as const;
     const body = startOf(fleet, rollouts);
-    await this.#api.change(
+    const plan = await this.#api.change(
       ({ POST }, header, signal) => POST('/v1/fleets', { params: { header, query }, body, signal }),
       options,
     );
+    return withFreezes('waves' in plan ? plan.freezes : []);
   }
 
   async createSchedule(

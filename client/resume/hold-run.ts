@@ -156,9 +156,9 @@ function notKept({ text }: RunSubject, request: HoldRequest, reason: string): Er
   return fail('hold.not-kept', { action: requestText(request), subject: text, reason });
 }
 
-function keptError(
+export function keptError(
   { workflowId, text }: RunSubject,
-  hold: KeptHold,
+  hold: Pick<KeptHold, 'kind'>,
   { why, unreached }: { readonly why: string; readonly unreached: readonly PlacedReplica[] | null },
 ): Error {
   const details = { action: requestText(hold), subject: text, reason: why };

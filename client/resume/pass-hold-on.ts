@@ -97,7 +97,11 @@ async function toParts(messenger: Messenger, run: HeldRun, hold: KeptHold): Prom
 }
 
 /** Temporal lists a phase some seconds late, so only a soak, which lasts, rules a stop out. */
-function mayHaveStoppedNode({ run, outcome, phase = '' }: LatestRun): boolean {
+export function mayHaveStoppedNode({
+  run,
+  outcome,
+  phase = '',
+}: Pick<LatestRun, 'run' | 'outcome' | 'phase'>): boolean {
   const hasEnded = run === 'completed' && outcome !== 'abandoned';
   return !hasEnded && (!isPhase(phase) || isInTransition(phase));
 }

@@ -8,6 +8,7 @@ import { hasCode } from '../../core/errors.ts';
 import { clusterWorkflowId, controlTaskQueue } from '../../core/ids.ts';
 import { haveSameMembers, rolloutDifference } from '../../core/migration/input-difference.ts';
 import { strictTerms, type Override, type WithSiteTerms } from '../../core/migration/overrides.ts';
+import type { Unanswered } from '../../core/view/run-view.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { rolloutDigest } from '../../schemas/input-digest.ts';
 import type { ClusterPlan, planCluster } from '../../workflows/cluster/plan-cluster.ts';
@@ -25,6 +26,7 @@ import { withLiveAccounts } from '../resume/source-facts.ts';
 import type { ClusterRolloutRequest } from '../rollout-request.ts';
 import { clusterSubject, idIn, type CallOptions, type ClusterRun } from '../run-names.ts';
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
+import { failingTask } from './failing-task.ts';
 import { Holds } from './holds.ts';
 import { Interruptions, type ResumeOptions } from './interruptions.ts';
 import { MachineClient } from './machine-client.ts';
@@ -248,7 +250,7 @@ export class ClusterClient {
     const input = await this.#inputOf(request);
     const { cluster, members } = input;
     await this.#requireOneAgent('plan', input);
-    return runPlan<typeof planCluster>(this.#client, {
+    const plan = await runPlan<typeof planCluster>(this.#client, {
       workflow: 'planCluster',
       signer: this.#calls.signer,
       site,
@@ -256,6 +258,7 @@ export class ClusterClient {
       subject: { workflowId: clusterWorkflowId(cluster), text: `cluster ${cluster}` },
       host: members.map(({ host }) => host).join(', '),
     });
+    return { ...plan, ...(await this.#interruptions.freezes.read({ clusters: [cluster] })) };
   }
 
   #requireOneAgent(verb: string, { cluster, members }: ClusterRollout): Promise<void> {
@@ -298,6 +301,15 @@ export class ClusterClient {
   /** Reads only the workflow's own status, in one call; null if it does not answer soon. */
   ownStatus(cluster: string): Promise<ClusterStatus | null> {
     return this.#calls.query<ClusterStatus>(clusterWorkflowId(cluster), 'clusterStatus');
+  }
+
+  /** The cause and the remedy if the rollout's workflow task keeps failing; otherwise null. */
+  async whyStuck(cluster: ClusterRun): Promise<Unanswered | null> {
+    const { workflowId, id } = clusterSubject(cluster);
+    const run = await this.#calls.describe(workflowId);
+    if (run === null || (id !== null && idIn(run.memo) !== id)) return null;
+    const failing = await failingTask(this.#client, run);
+    return failing && { kind: 'failed', reason: failing.reason, remedy: failing.remedy };
   }
 
   /**

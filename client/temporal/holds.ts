@@ -1,11 +1,13 @@
 /** A pause or a stop through Temporal, the same for each kind of run (OPS-20). */
 import { randomUUID } from 'node:crypto';
+import { setTimeout as delay } from 'node:timers/promises';
 
 import { isGrpcServiceError, NamespaceNotFoundError, ServiceError } from '@temporalio/client';
 
 import { clusterWorkflowId, runIdOf } from '../../core/ids.ts';
 import type { Hold } from '../../core/migration/holds.ts';
 import type { Accepted } from '../../workflows/messages.ts';
+import { confirmHold, type Confirmer } from '../resume/confirm-hold.ts';
 import { holdRun, holdWithoutTemporal, isUntaken } from '../resume/hold-run.ts';
 import type { RunSubject } from '../run-names.ts';
 import { TemporalSources, type StoreReader } from './temporal-sources.ts';
@@ -29,14 +31,28 @@ export class Holds {
     { kind, reason = '', operationId = randomUUID(), signal }: PauseOptions & Pick<Hold, 'kind'>,
     update: (options: OperationOptions) => Promise<Accepted>,
   ): Promise<Accepted> {
-    const send = (): Promise<Accepted> => update({ operationId, signal });
+    const request = { kind, by: this.#by, reason, operationId };
+    const send = async (): Promise<Accepted> => {
+      const accepted = await update({ operationId, signal });
+      return confirmHold(this.#confirmer(), subject, { request, accepted });
+    };
     try {
       return await send();
     } catch (failure) {
       if (!isUntaken(failure) && !isOfTemporal(failure)) throw failure;
-      const request = { kind, by: this.#by, reason, operationId };
       return this.#keep(subject, { request, failure }, send);
     }
+  }
+
+  #confirmer(): Confirmer {
+    const sources = new TemporalSources(this.#options);
+    return {
+      sources,
+      store: sources,
+      signal: (workflowId, sent) => sources.signalHold(workflowId, sent),
+      status: (workflowId) => sources.status(workflowId),
+      sleep: delay,
+    };
   }
 
   async #keep(
@@ -79,7 +95,8 @@ export class Holds {
   }
 }
 
-function isOfTemporal(error: unknown): boolean {
+/** Whether Temporal itself has failed the call. */
+export function isOfTemporal(error: unknown): boolean {
   return (
     error instanceof ServiceError ||
     error instanceof NamespaceNotFoundError ||

@@ -13,6 +13,7 @@ import { interruptionIn, mayBeInterrupted } from '../../core/view/interruption.t
 import { sinceFirstStart } from '../../core/view/situation-view.ts';
 import { rolloutDigest } from '../../schemas/input-digest.ts';
 import type { Accepted, Resuming } from '../../workflows/messages.ts';
+import { FreezeReader } from '../freezes/freeze-reader.ts';
 import { findInterrupted, type InterruptedRun } from '../resume/find-interrupted.ts';
 import { readSituation } from '../resume/read-situation.ts';
 import { continueRun, type ResumeRequest } from '../resume/resume-run.ts';
@@ -36,33 +37,51 @@ type Resume = Required<Resuming>;
 /** The report of a run that Temporal does not have. */
 export type LostReport = RunReport<never> & { readonly id: string };
 
+interface Reading<Report> {
+  readonly read: () => Promise<Report>;
+  /** Completes the report of a run that Temporal does not have. */
+  readonly lost: (report: LostReport) => Report;
+  readonly accounts?: (report: Report) => readonly Account[] | undefined;
+  /** Those that the workflow names, in case the store does not. */
+  readonly replicas?: (report: Report) => PlacedReplica[];
+}
+
 export class Interruptions {
   readonly sources: TemporalSources;
+  readonly freezes: FreezeReader;
   readonly #calls: WorkflowCalls;
   readonly #keyDir: string | undefined;
   readonly #store: ClientOptions['runs'];
 
   constructor(options: ClientOptions, calls: WorkflowCalls) {
     this.sources = new TemporalSources(options);
+    this.freezes = new FreezeReader(options);
     this.#calls = calls;
     this.#keyDir = options.keyDir;
     this.#store = options.runs;
   }
 
   /**
-   * Reads a report, and adds the run's situation.
-   * @param given.lost completes the report of a run that Temporal does not have
-   * @param given.replicas those that the workflow names, in case the store does not
+   * Reads a report, and adds the run's situation and its freezes.
    * @throws what `given.read` throws, unless the run was lost
    */
   async report<Report extends RunReport<unknown>>(
     subject: RunSubject,
-    given: {
-      readonly read: () => Promise<Report>;
-      readonly lost: (report: LostReport) => Report;
-      readonly accounts?: (report: Report) => readonly Account[] | undefined;
-      readonly replicas?: (report: Report) => PlacedReplica[];
-    },
+    given: Reading<Report>,
+  ): Promise<Report> {
+    const report = await this.#withSituation(subject, given);
+    // Without the store in this process, the question would wait for a worker that is silent.
+    const canAsk = report.status !== null || this.#store !== undefined;
+    if (report.interruption === undefined && (report.run !== 'running' || !canAsk)) return report;
+    const [kind, name = ''] = subject.workflowId.split('/');
+    const rolloutId = String((report as Record<string, unknown>)[subject.idName]);
+    const scope = kind === 'fleet' ? { fleet: name, rolloutId } : { clusters: [name] };
+    return { ...report, ...(await this.freezes.recent(scope)) };
+  }
+
+  async #withSituation<Report extends RunReport<unknown>>(
+    subject: RunSubject,
+    given: Reading<Report>,
   ): Promise<Report> {
     const sources = askingOnce(this.sources);
     const { workflowId, idName } = subject;

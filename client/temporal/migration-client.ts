@@ -59,7 +59,12 @@ export class MigrationClient implements Migrations {
     this.#calls = new WorkflowCalls(options);
     this.#holds = new Holds(options, this.#calls.identity);
     this.#interruptions = new Interruptions(options, this.#calls);
-    this.#starter = new MigrationStarter(options.client, this.#calls, this.#interruptions.sources);
+    this.#starter = new MigrationStarter(
+      options.client,
+      this.#calls,
+      this.#interruptions.sources,
+      options,
+    );
   }
 
   /**
@@ -103,7 +108,9 @@ export class MigrationClient implements Migrations {
     await this.#starter.requireOneAgent('plan', input);
     try {
       const plan = { workflow: 'planReplica', input, subject, host, signer: this.#calls.signer };
-      return await runPlan<typeof planReplica>(this.#client, plan);
+      const answer = await runPlan<typeof planReplica>(this.#client, plan);
+      const frozen = await this.#interruptions.freezes.read({ clusters: [replica.cluster] });
+      return { ...answer, ...frozen };
     } catch (cause) {
       const reason = hasCode(cause, 'agent.unreachable') ? await this.missingAgent(host) : null;
       throw reason === null ? cause : fail('agent.unreachable', { host, reason }, { cause });
@@ -145,6 +152,7 @@ export class MigrationClient implements Migrations {
       replica: subject.path,
       migrationId: idIn(description.memo),
       ...report,
+      status: progress?.isPausedLocally ? askingMachine(report.status) : report.status,
       progress: step?.endedMs == null ? progress : null,
       attempt,
     };
@@ -284,15 +292,27 @@ export class MigrationClient implements Migrations {
     const subject = migrationSubject(replica);
     const notRunning = async () => {
       const report = await this.status(replica);
+      const { cluster } = subject.path;
+      const others = `; to hold a member whose turn has not come, run "quorumshift cluster pause ${cluster}" or "quorumshift freeze create --cluster ${cluster} --reason <text>"`;
+      const ended = `it is ${report.outcome ?? report.run}${name === 'pause' ? others : ''}`;
       return fail('migration.illegal-action', {
         action: name,
         replica: subject.text,
         required: 'it must be running',
-        actual: interruptedText(report) ?? `it is ${report.outcome ?? report.run}`,
+        actual: interruptedText(report) ?? ended,
       });
     };
     return this.#calls.update(subject, { name, options, extra, decides, notRunning });
   }
+}
+
+/** Makes the situation ask the machine, which knows more than the workflow. */
+function askingMachine(status: MigrationStatus | null): MigrationStatus | null {
+  if (status?.accounts === undefined) return status;
+  return {
+    ...status,
+    accounts: status.accounts.map((own) => ({ ...own, ask: status.input.host })),
+  };
 }
 
 function nameOf({ workflowId, memo, attribute, run }: Run) {

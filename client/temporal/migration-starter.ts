@@ -11,6 +11,7 @@ import { inputDigest } from '../../schemas/input-digest.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type { MigrateReplicaResult, Resuming } from '../../workflows/messages.ts';
 import type { migrateReplica } from '../../workflows/replica/workflow.ts';
+import { FreezeReader } from '../freezes/freeze-reader.ts';
 import type { MigrationRequest } from '../migration-request.ts';
 import type { StartedMigration } from '../migrations.ts';
 import { inputIn, type InterruptedRun } from '../resume/find-interrupted.ts';
@@ -19,9 +20,9 @@ import { lastSeenBy } from './last-seen.ts';
 import { MachineClient } from './machine-client.ts';
 import { isLeftByRollout, ownInput, recordedInput } from './orphaned-migrations.ts';
 import { runResult } from './run-result.ts';
-import { hasStore } from './recent-pollers.ts';
+import { hasControlWorker, hasStore } from './recent-pollers.ts';
 import { SearchAttributes } from './search-attributes.ts';
-import { runState, type WorkflowCalls } from './workflow-calls.ts';
+import { runState, type ClientOptions, type WorkflowCalls } from './workflow-calls.ts';
 import type { TemporalSources } from './temporal-sources.ts';
 
 export interface StartOptions {
@@ -41,9 +42,16 @@ export class MigrationStarter {
   readonly #client: Client;
   readonly #calls: WorkflowCalls;
   readonly #sources: TemporalSources;
+  readonly #options: ClientOptions;
   readonly #searchAttributes: SearchAttributes;
 
-  constructor(client: Client, calls: WorkflowCalls, sources: TemporalSources) {
+  constructor(
+    client: Client,
+    calls: WorkflowCalls,
+    sources: TemporalSources,
+    options: ClientOptions = { client },
+  ) {
+    this.#options = options;
     this.#client = client;
     this.#calls = calls;
     this.#sources = sources;
@@ -69,13 +77,17 @@ export class MigrationStarter {
       isSame: (run) => this.#isSame(run, input, options),
       start: async () => {
         await this.requireOneAgent('start', input);
-        const notifies = await hasStore(this.#client);
+        const notifies = await this.#expectsStore();
         const seen = await this.#seenByLastRun(workflowId, migrationId);
         const isNamed = notifies && request.migrationId !== undefined;
         const recalled = isNamed
           ? await this.#sources.recall({ subject: workflowId, id: migrationId })
           : null;
         const heldBy = recalled?.past?.hold;
+        const isContinued =
+          options.isFromRecord === true || resume !== undefined || recalled?.past?.endedMs === null;
+        if (!isContinued && rollback === null)
+          await new FreezeReader(this.#options).requireUnfrozen(replica);
         const back = { kind: 'rollback', subject: workflowId, id: migrationId } as const;
         const signed = await this.#calls.signed(async (signer) => ({
           ...(options.isFromRecord !== true &&
@@ -110,6 +122,12 @@ export class MigrationStarter {
       },
     });
     return { replica, migrationId, workflowId, fresh };
+  }
+
+  /** While no worker runs at all, a process with the store knows that a worker will serve it. */
+  async #expectsStore(): Promise<boolean> {
+    if (await hasStore(this.#client)) return true;
+    return this.#options.runs !== undefined && !(await hasControlWorker(this.#client));
   }
 
   async continue(

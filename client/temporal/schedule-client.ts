@@ -35,6 +35,7 @@ import { schedulesOf } from '../../worker/control/move-schedules.ts';
 import { hasStatus } from '../../worker/temporal/grpc-status.ts';
 import type { RunNews, ScheduledFleetRequest, ScheduleStop } from '../../workflows/messages.ts';
 import type { watchSchedule } from '../../workflows/schedule/watch-schedule.ts';
+import { FreezeReader } from '../freezes/freeze-reader.ts';
 import { ownIdentity } from '../own-identity.ts';
 import { asSent, unfit } from '../request-fields.ts';
 import type { RolloutPolicyRequest } from '../rollout-request.ts';
@@ -83,9 +84,12 @@ export class ScheduleClient {
   readonly #client: Client;
   readonly #identity: string;
   readonly #sources: TemporalSources;
+  readonly #freezes: FreezeReader;
   readonly #searchAttributes: SearchAttributes;
 
-  constructor({ client, identity = ownIdentity(), runs }: ClientOptions) {
+  constructor(options: ClientOptions) {
+    const { client, identity = ownIdentity(), runs } = options;
+    this.#freezes = new FreezeReader(options);
     this.#sources = new TemporalSources({ client, runs });
     this.#client = client;
     this.#identity = identity;
@@ -256,7 +260,8 @@ export class ScheduleClient {
         ...(state === 'began' && { beganAt: new Date(atMs).toISOString() }),
       };
     });
-    return { ...report, recent, missed: report.missed + late };
+    const frozen = await this.#freezes.recent({ snapshot: report.snapshot });
+    return { ...report, recent, missed: report.missed + late, ...frozen };
   }
 
   /** What only the schedule's watcher knows: more missed runs, and what became of each run. */

@@ -5,6 +5,7 @@ import { z } from 'zod';
 import type { Selection } from '../../control/rollouts/rollout-input.ts';
 import { fail } from '../../core/errors.ts';
 import { scheduledRolloutId, scheduleId } from '../../core/ids.ts';
+import type { WithFreezes } from '../../core/migration/freezes.ts';
 import { clockChangeNotes } from '../../core/time/clock-changes.ts';
 import { parseCron, serverDifference, type Cron } from '../../core/time/cron.ts';
 import { isKnownZone } from '../../core/time/time-zone.ts';
@@ -30,7 +31,7 @@ export interface ScheduledRun {
   readonly beganAt?: string;
 }
 
-export interface ScheduleReport {
+export interface ScheduleReport extends WithFreezes {
   readonly schedule: string;
   readonly fleet: string;
   readonly snapshot: string;

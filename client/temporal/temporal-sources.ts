@@ -72,10 +72,15 @@ export class TemporalSources implements RunSources {
   }
 
   async accounts(workflowId: string): Promise<readonly Account[] | undefined> {
+    return (await this.status<{ accounts?: Account[] }>(workflowId))?.accounts;
+  }
+
+  /** Null if the workflow does not answer soon. */
+  async status<Status>(workflowId: string): Promise<Status | null> {
     const [kind] = workflowId.split('/');
     const name = kind === 'replica' ? 'status' : `${kind}Status`;
     const query = { workflowId, name, withinMs: answerMs };
-    return (await queryRun<{ accounts?: Account[] }>(this.#client, query)).status?.accounts;
+    return (await queryRun<Status>(this.#client, query)).status;
   }
 
   async argumentOf(workflowId: string): Promise<unknown> {

@@ -20,6 +20,7 @@ import { ApplicationFailure } from '@temporalio/common';
 import { describeWorkflow, isUndecodable } from '../../activities/control/describe-workflow.ts';
 import { OrderSigner, type Decided } from '../../control/signing/order-signer.ts';
 import { fail, isErrorCode, QuorumshiftError } from '../../core/errors.ts';
+import type { WithFreezes } from '../../core/migration/freezes.ts';
 import { isExplicit, type Override } from '../../core/migration/overrides.ts';
 import type { Signed, SignedOrders } from '../../core/signed-orders.ts';
 import type { Situation } from '../../core/situation/situation.ts';
@@ -98,7 +99,7 @@ export interface Subject {
 }
 
 /** What the reports of replicas, clusters and fleets have in common. */
-export interface RunReport<Status> {
+export interface RunReport<Status> extends WithFreezes {
   readonly run: RunState;
   readonly startedAt: string;
   readonly closedAt: string | null;

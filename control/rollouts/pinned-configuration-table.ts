@@ -136,6 +136,12 @@ export class PinnedConfigurationTable {
     });
   }
 
+  /** Whether any pinned configuration has the cluster. */
+  hasCluster(cluster: string): boolean {
+    const sql = 'SELECT 1 FROM snapshot_cluster WHERE cluster = ? LIMIT 1';
+    return this.#tables.one(sql, cluster) !== null;
+  }
+
   #unknown(digest: string, actual: string) {
     return fail('snapshot.unknown', { digest, store: this.#tables.file, actual });
   }

@@ -6,6 +6,7 @@ import {
   parseReplica,
   type ReplicaName,
 } from '../../core/ids.ts';
+import type { RunFreeze } from '../../core/migration/freezes.ts';
 import { authored, unknownAuthor, withHold, type KeptHold } from '../../core/migration/holds.ts';
 import { firstDifference, rolloutDifference } from '../../core/migration/input-difference.ts';
 import type { Account } from '../../core/situation/answers.ts';
@@ -14,6 +15,7 @@ import { rolloutDigest } from '../../schemas/input-digest.ts';
 import type { KeptCluster, KeptRun } from '../../schemas/kept-run.ts';
 import { rolloutPolicySchema, type RolloutPolicy } from '../../schemas/rollout-policy.ts';
 import { restoreAction } from '../audit/audit-chain.ts';
+import { freezesOf, type FreezeScope } from '../freezes/freeze-coverage.ts';
 import { pinnedClusters } from '../rollouts/outdated-schedule.ts';
 import { ClusterTree } from '../signing/membership.ts';
 import type { ControlStore } from '../store/control-store.ts';
@@ -40,6 +42,8 @@ export interface RecallRequest {
   readonly fleet?: string | null | undefined;
   /** Only {@link Recalled.keptHolds} is wanted. A store worker before 0.14.0 ignores it. */
   readonly onlyHolds?: boolean | undefined;
+  /** With `onlyHolds`, adds {@link Recalled.freezes}. A store worker before 0.15.0 ignores it. */
+  readonly freezesOf?: FreezeScope | undefined;
 }
 
 export interface PlacedReplica {
@@ -66,6 +70,8 @@ export interface Recalled {
   } | null;
   /** The kept holds that the run's workflow has to take. Absent before 0.14.0. */
   readonly keptHolds?: readonly KeptHold[];
+  /** The standing and the coming freezes of the request's clusters. Absent if there are none. */
+  readonly freezes?: readonly RunFreeze[];
   readonly details?: RunDetails;
 }
 
@@ -98,7 +104,9 @@ export async function recallRun(store: ControlStore, request: RecallRequest): Pr
   const { subject, input, withDetails } = request;
   if (request.onlyHolds === true) {
     const keptHolds = await keptHoldsOf(store, { ...request, id: request.id ?? '' });
-    return { past: null, kept: null, version: 0, difference: null, fleet: null, keptHolds };
+    const freezes = request.freezesOf && (await freezesOf(store, request.freezesOf));
+    const unread = { past: null, kept: null, version: 0, difference: null, fleet: null };
+    return { ...unread, keptHolds, ...(freezes?.length && { freezes }) };
   }
   const past = await pastOf(store, request);
   const id = request.id ?? past?.id ?? '';

@@ -3,6 +3,7 @@ import type { ErrorCode } from '../../core/errors.ts';
 import type { PostgresConfig } from '../../schemas/control-config.ts';
 import type { AuditTable } from '../audit/audit-table.ts';
 import type { StoreCopies } from '../backup/store-copies.ts';
+import type { FreezeTable } from '../freezes/freeze-table.ts';
 import type { InventoryTable } from '../inventory/inventory-table.ts';
 import type { NoticeTable } from '../notifications/notification-table.ts';
 import type { PinnedConfigurationTable } from '../rollouts/pinned-configuration-table.ts';
@@ -23,6 +24,7 @@ export interface Tables {
   readonly notices: NoticeTable;
   readonly rollouts: RolloutTable;
   readonly runs: KeptRunTable;
+  readonly freezes: FreezeTable;
   readonly schedules: ScheduleTable;
   readonly health: HealthTable;
   readonly copies: StoreCopies;
@@ -37,6 +39,7 @@ export const tableNames = [
   'notices',
   'rollouts',
   'runs',
+  'freezes',
   'schedules',
   'health',
   'copies',

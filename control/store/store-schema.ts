@@ -86,6 +86,13 @@ const versions = (auditRules: string): readonly string[] => [
     PRIMARY KEY(run_id, subject)
   ) STRICT, WITHOUT ROWID;
   `,
+  `
+  CREATE TABLE change_freeze(
+    id TEXT PRIMARY KEY, by TEXT NOT NULL, reason TEXT NOT NULL, cluster TEXT, labels TEXT,
+    created_at INTEGER NOT NULL, from_at INTEGER, until_at INTEGER, lifted_at INTEGER,
+    lifted_by TEXT
+  ) STRICT, WITHOUT ROWID;
+  `,
 ];
 
 /** Every table with its primary key. Backups and moves copy these, in this order. */
@@ -103,6 +110,7 @@ export const tableKeys: Readonly<Record<string, readonly string[]>> = {
   last_check: ['kind', 'name'],
   cluster_size: ['cluster', 'at'],
   kept_run: ['run_id', 'subject'],
+  change_freeze: ['id'],
 };
 
 export const sqliteMigrations = versions(`

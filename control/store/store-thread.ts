@@ -5,6 +5,7 @@ import { assert, fail, QuorumshiftError, messageOf } from '../../core/errors.ts'
 import { postgresPlace } from '../../schemas/control-config.ts';
 import { AuditTable } from '../audit/audit-table.ts';
 import { StoreCopies } from '../backup/store-copies.ts';
+import { FreezeTable } from '../freezes/freeze-table.ts';
 import { InventoryTable } from '../inventory/inventory-table.ts';
 import { NoticeTable } from '../notifications/notification-table.ts';
 import { PostgresDatabase } from '../postgres/postgres-database.ts';
@@ -80,6 +81,7 @@ class StoreThread {
         notices: new NoticeTable(database),
         rollouts: new RolloutTable(database),
         runs: new KeptRunTable(database),
+        freezes: new FreezeTable(database),
         health: new HealthTable(database),
         schedules: new ScheduleTable(database),
         copies: new StoreCopies(database, { audit, controlDir }),

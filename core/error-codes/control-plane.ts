@@ -159,6 +159,13 @@ export const controlPlaneErrors = {
     remedy:
       'Correct the request or the stored inventory. Otherwise an unlimited caller must make this change.',
   },
+  'auth.freeze': {
+    ...refused,
+    httpStatus: 403,
+    message: 'Cannot {action} as {actual}: {reason}',
+    remedy:
+      'A limited caller can freeze only its own clusters. A freeze is lifted by its author, or by an unlimited caller with the role approve.',
+  },
   'auth.undecided': {
     ...away,
     message: 'Cannot check yet whether {actual} may change cluster {cluster} ({action}): {reason}',

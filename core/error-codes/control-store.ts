@@ -1,5 +1,5 @@
 /** Errors of the control store, with its backups, audit log and tokens. */
-import { away, corrupt, exitCodes, refused, type ErrorDefinition } from './definition.ts';
+import { away, corrupt, exitCodes, invalid, refused, type ErrorDefinition } from './definition.ts';
 
 export const controlStoreErrors = {
   'store.unusable': {
@@ -53,6 +53,23 @@ export const controlStoreErrors = {
     message: 'Cannot trust the audit log {place}: {reason}',
     remedy:
       'Quorumshift does not append to a log that has lost its last lines. "quorumshift audit verify" shows what is left. If no newer copy exists, "quorumshift restore --in-place" records the loss and lets the log continue.',
+  },
+  'freeze.invalid': {
+    ...invalid,
+    message: 'Cannot create the freeze: {reason}',
+    remedy: 'Nothing was frozen. Correct the request, and send it again.',
+  },
+  'freeze.not-found': {
+    ...refused,
+    httpStatus: 404,
+    message: 'Cannot find freeze {id}',
+    remedy: 'See "quorumshift freeze list".',
+  },
+  'freeze.standing': {
+    ...refused,
+    message: 'Cannot start a migration of {replica}, because {reason}',
+    remedy:
+      'Nothing was changed. Start it after the freeze, or ask its author to run "quorumshift freeze lift <id>".',
   },
   'token.unknown': {
     retryable: false,

@@ -28,6 +28,10 @@ export function remedyFor(
   return adviceText(advice, reader, occasion);
 }
 
+/** For somebody who has tried to pause a member that has no migration. */
+export const holdUnbegun =
+  'To hold a member whose turn has not come, run "quorumshift cluster pause <cluster>" or "quorumshift freeze create --cluster <cluster> --reason <text>".';
+
 /** Process exit codes of the command line; documented in docs/reference/errors.md. */
 export const exitCodes = {
   ok: 0,

@@ -7,6 +7,7 @@ import {
   exitCodes,
   needsOperator,
   refused,
+  holdUnbegun,
   type ErrorDefinition,
 } from './definition.ts';
 
@@ -156,8 +157,7 @@ export const migrationErrors = {
   'local-pause.refused': {
     ...refused,
     message: 'Cannot pause {replica} on this machine: {actual}',
-    remedy:
-      'Nothing was changed. Pause its run without "--local". If Temporal is unavailable, stop the agent on this machine, which then begins no step and no rescue.',
+    remedy: `Nothing was changed. Pause its run without "--local". ${holdUnbegun} If Temporal is unavailable, stop the agent on this machine, which then begins no step and no rescue.`,
   },
   'migration.no-copy': {
     ...needsOperator,
@@ -238,6 +238,7 @@ export const migrationErrors = {
       { installed: '"quorumshift list", or ' },
       onMachine('status --local <replica>'),
       ' on the replica’s machine.',
+      { installed: ` ${holdUnbegun}` },
     ),
   },
   'run.failed': {

@@ -1,13 +1,15 @@
 /** Errors of the binding record. */
 import { onMachine } from '../text/advice.ts';
-import { advising, corrupt, refused, type ErrorDefinition } from './definition.ts';
+import { advising, corrupt, refused, holdUnbegun, type ErrorDefinition } from './definition.ts';
 
 export const recordErrors = {
   'record.missing': {
     ...refused,
     message: 'Cannot {action} replica {replica}: there is no binding record at {path}',
-    remedy:
+    ...advising(
       'Check the cluster and member names. If the agent uses another state directory, name it with --state-dir or QUORUMSHIFT_STATE_DIR. "status --local" also accepts the agent’s configuration with --config.',
+      { installed: ` ${holdUnbegun}` },
+    ),
   },
   'record.corrupt': {
     ...corrupt,

@@ -26,6 +26,7 @@ import {
   shownDown,
   usefulActions,
   waitOf,
+  withFreezeNotes,
   type Attention,
   type ReportedRun,
   type ReportedStatus,
@@ -98,6 +99,10 @@ export interface ClusterView extends RunView {
 }
 
 export function clusterView(report: ClusterReport): ClusterView {
+  return withFreezeNotes(ownView(report), report);
+}
+
+function ownView(report: ClusterReport): ClusterView {
   if (report.status === null)
     return { ...bareView(report, ['pause']), members: [], moved: 0, soakEndsMs: null };
   const status = { ...report.status, members: report.status.members.map(asShown) };

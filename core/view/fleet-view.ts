@@ -15,6 +15,7 @@ import {
   openHeadline,
   usefulActions,
   waitOf,
+  withFreezeNotes,
   type Attention,
   type ReportedRun,
   type ReportedStatus,
@@ -119,6 +120,10 @@ export function fleetView(
   report: ReportedRun<ReportedFleet>,
   details: FleetDetails = {},
 ): FleetView {
+  return withFreezeNotes(ownView(report, details), report);
+}
+
+function ownView(report: ReportedRun<ReportedFleet>, details: FleetDetails): FleetView {
   const { status } = report;
   if (status === null)
     return { ...bareView(report, holdRequests), total: 0, counts: null, waves: [] };

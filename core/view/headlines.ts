@@ -30,6 +30,7 @@ const headlines: Readonly<Record<string, readonly [Tone, string]>> = {
   'waiting-budget': ['failed', 'Failure budget exceeded'],
   'waiting-stopped': ['held', 'Stopped'],
   'waiting-paused': ['held', 'Paused'],
+  'waiting-frozen': ['held', 'Frozen'],
   'waiting-cancelled': ['held', 'Cancelled'],
   'waiting-host-unreachable': ['failed', 'Machine unreachable'],
   'waiting-interrupted': ['failed', 'Interrupted'],

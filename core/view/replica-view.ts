@@ -22,6 +22,7 @@ import {
   soakSetting,
   usefulActions,
   waitOf,
+  withFreezeNotes,
   type ReportedRun,
   type ReportedStatus,
   type RunView,
@@ -77,6 +78,10 @@ export interface ReplicaView extends RunView {
 }
 
 export function replicaView(report: ReplicaReport): ReplicaView {
+  return withFreezeNotes(ownView(report), report);
+}
+
+function ownView(report: ReplicaReport): ReplicaView {
   const { status } = report;
   const progress = isOpen(report) && report.progress ? progressView(report.progress) : null;
   const bare = { ...bareView(report, ['pause']), progress, soakEndsMs: null };

@@ -8,6 +8,7 @@
  */
 import { clusterWorkflowId, replicaText, replicaWorkflowId, type ReplicaName } from '../ids.ts';
 import { effectText, totalEffectText, type WithEffect } from '../migration/compaction.ts';
+import { freezeText, type WithFreezes } from '../migration/freezes.ts';
 import { holdText, type Hold } from '../migration/holds.ts';
 import { lossNames } from '../migration/losses.ts';
 import type { Account } from '../situation/answers.ts';
@@ -35,7 +36,7 @@ export function unansweredText({ reason, remedy }: Unanswered): string {
 }
 
 /** What the reports of replicas, clusters and fleets have in common. */
-export interface ReportedRun<Status> {
+export interface ReportedRun<Status> extends WithFreezes {
   readonly run: string;
   readonly status: Status | null;
   /** The outcome from the run's result, which needs no worker. */
@@ -148,6 +149,15 @@ export function bareView(
   };
 }
 
+/** Adds a note for each freeze that the run's wait does not name. */
+export function withFreezeNotes<View extends RunView>(
+  view: View,
+  { freezes = [] }: WithFreezes,
+): View {
+  const unsaid = freezes.map(freezeText).filter((text) => !view.waiting?.reason.includes(text));
+  return unsaid.length === 0 ? view : { ...view, notes: [...(view.notes ?? []), ...unsaid] };
+}
+
 function hasOwnHold(
   { situation }: Pick<ReportedRun<unknown>, 'situation'>,
   request: string,
@@ -191,7 +201,7 @@ export function openHeadline(stage: string, waiting: Wait | null): Headline {
     return { ...headlineOf('waiting-health'), text: 'Preflight checks failed' };
   if (waiting.code === 'replica.disk-full')
     return { ...headlineOf(`waiting-${waiting.kind}`), text: 'Disk full', tone: 'failed' };
-  const isUrgent = [...troubles, 'paused'].includes(waiting.kind);
+  const isUrgent = [...troubles, 'paused', 'frozen'].includes(waiting.kind);
   const isStageFirst = ['rolling-back', 'finalizing'].includes(stage) || waiting.kind === 'member';
   return headlineOf(isStageFirst && !isUrgent ? stage : `waiting-${waiting.kind}`);
 }

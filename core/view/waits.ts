@@ -31,6 +31,7 @@ export const waitRules = {
   lease: { person: 'if-it-lasts', deadline: 'ends' },
   slot: { person: 'without-fleet', deadline: 'ends', answer: 'resume' },
   window: { person: 'never', deadline: 'ends' },
+  frozen: { person: 'never', deadline: 'skips-untouched' },
   member: { person: 'never', deadline: 'ends' },
   soak: { person: 'never', deadline: 'nothing' },
 } as const satisfies Record<string, WaitRule>;

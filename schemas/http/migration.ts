@@ -13,6 +13,7 @@ import {
 import { nameSchema } from '../names.ts';
 import { requestMigrationPolicySchema } from '../policy-file.ts';
 import { accountsSchema, situationSchema } from '../situation.ts';
+import { freezeFields } from './freeze.ts';
 import { operationOf, reasonSchema } from './operation.ts';
 import { cursorSchema, limitSchema, pageOf } from './paging.ts';
 import {
@@ -120,6 +121,7 @@ export const reportFields = {
     .describe('why `status` is null'),
   interruption: interruptionSchema.exactOptional(),
   situation: situationSchema.exactOptional(),
+  ...freezeFields,
 };
 
 const migrationRunFields = {
@@ -198,6 +200,7 @@ export const waitingKinds = [
   'failed',
   'held',
   'cancelled',
+  'frozen',
 ] as const;
 
 export const waitingFields = {
@@ -224,6 +227,8 @@ export const migrationStatusSchema = z
     waiting: waitingSchema.nullable(),
     paused: z.boolean(),
     heldBy: holdSchema.exactOptional(),
+    /** Its agent starts the node if the workflow stays silent, unless the machine has a pause. */
+    mayBeRescued: z.boolean().exactOptional(),
     accounts: accountsSchema.exactOptional(),
     bytesPerSecond: z.number().nullable(),
     approved: proofNameSchema.nullable(),
@@ -269,6 +274,10 @@ export const migrationSchema = z
         bytesTotal: z.number(),
         bytesPerSecond: z.number(),
         paused: z.boolean(),
+        isPausedLocally: z
+          .boolean()
+          .exactOptional()
+          .describe('the next step waits for a local resume'),
       })
       .nullable(),
     attempt: z
@@ -310,6 +319,7 @@ export const planSchema = z
     mode: migrationModeSchema,
     space: spaceSchema.exactOptional(),
     steps: z.array(phase),
+    ...freezeFields,
   })
   .meta({ id: 'Plan' });
 

@@ -8,6 +8,7 @@ import { nameSchema } from '../names.ts';
 import { requestPolicySchema } from '../policy-file.ts';
 import { rolloutPolicySchema } from '../rollout-policy.ts';
 import { accountsSchema } from '../situation.ts';
+import { freezeFields } from './freeze.ts';
 import {
   findingSchema,
   listedFields,
@@ -274,6 +275,7 @@ const clusterPlanSchema = z
       }),
     ),
     warnings: z.array(z.object({ member: z.string(), reason: z.string() })).exactOptional(),
+    ...freezeFields,
   })
   .meta({ id: 'ClusterPlan' });
 
@@ -385,6 +387,7 @@ export const fleetPlanSchema = z
     members: count,
     hosts: count,
     waves: z.array(z.object({ name: z.string(), upTo: count })),
+    ...freezeFields,
   })
   .meta({ id: 'FleetPlan' });
 

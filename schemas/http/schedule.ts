@@ -5,6 +5,7 @@ import { fleetScheduleSchema, requestTimesSchema, scheduleTimesSchema } from '..
 import { nameSchema } from '../names.ts';
 import { requestPolicySchema } from '../policy-file.ts';
 import { rolloutPolicySchema } from '../rollout-policy.ts';
+import { freezeFields } from './freeze.ts';
 import { operationOf, reasonSchema } from './operation.ts';
 import { fleetPlanSchema, selectionSchema } from './rollout.ts';
 
@@ -66,6 +67,7 @@ export const scheduleSchema = z
     selection: selectionSchema.exactOptional(),
     pinnedClusters: z.array(z.string()).describe('in the order of a run').exactOptional(),
     outdated: z.boolean().describe('the inventory differs, as its notes say').exactOptional(),
+    ...freezeFields,
   })
   .meta({ id: 'Schedule' });
 

@@ -49,6 +49,8 @@ async function expectGolden(store: ControlStore, { version = 3 } = {}): Promise<
   expect((await store.health.history('kv')).sizes).toHaveLength(version >= 4 ? 1 : 0);
   const kept = (await store.runs.withId('r1')).map(({ run }) => run?.kind);
   expect(new Set(kept)).toEqual(new Set(version >= 7 ? ['cluster', 'fleet'] : []));
+  const frozen = (await store.freezes.open()).map(({ labels }) => labels);
+  expect(frozen).toEqual(version >= 8 ? [{ env: 'prod' }] : []);
   await store.audit.append(auditFact('next'));
 }
 
@@ -70,7 +72,7 @@ function commandsOf(location: { readonly controlDir: string }) {
   };
 }
 
-test.each([1, 2, 3, 4, 5, 6, 7])(
+test.each([1, 2, 3, 4, 5, 6, 7, 8])(
   'a SQLite store of version %i opens with all that it holds',
   (version) =>
     withSqlite(async (_, beside) => {

@@ -61,6 +61,7 @@ export const gateAndAll: readonly string[] = [
   'control/control-commands.test.ts',
   'control/control-store.test.ts',
   'control/doctor-and-diff.test.ts',
+  'control/freezes.test.ts',
   'control/inventory-file.test.ts',
   'control/notifications.test.ts',
   'control/postgres.test.ts',
@@ -255,6 +256,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'Migrates 24 replicas. simulation/rollout checks the same limits',
   'e2e/fleet/fleet.test.ts':
     'workflows/fleet-next-action and simulation/rollout have its decisions, and e2e/demo runs a fleet',
+  'e2e/fleet/freezes.test.ts': 'simulation/scripted/freezes has the rules',
   'e2e/fleet/gone-workflows.test.ts': 'simulation/rollout terminates runs too',
   'e2e/fleet/hand-over.test.ts':
     'e2e/replica/continued-as-new continues a run too, and e2e/replay has the histories',
@@ -371,6 +373,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'web/host-alarms.test.ts': 'decisions/mirror and core/view/replica-view have the alarms',
   'web/steering.test.ts': 'web/starting starts and approves runs from the page too',
   'worker/certificate-rotation.test.ts': 'Waits for each process to read its certificates again',
+  'worker/unruly-runs.test.ts': 'Waits for timeouts of workflow tasks, and for a worker to give up',
   'worker/worker-failures.test.ts':
     'Waits out the limits of the SDK. e2e/failures/process-start starts the workers',
 };

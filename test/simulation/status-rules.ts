@@ -25,7 +25,9 @@ function offersExactly(updates: Readonly<Record<string, string>>): Rules<Status>
 const ofEveryRun: Rules<Status> = {
   'a run is held exactly if its account names a hold': ({ paused, accounts, stage }) => {
     const holds = accounts?.[0]?.holds;
-    return holds === undefined || holds.length > 0 === (paused || stage === 'stopped');
+    // The stage of a run that has ended no longer shows a stop.
+    if (holds === undefined || (stage === 'ended' && !paused)) return true;
+    return holds.length > 0 === (paused || stage === 'stopped');
   },
   'a run that takes requests can be paused or resumed': ({ actions, paused, stage }) =>
     !actions.includes('throttle') ||

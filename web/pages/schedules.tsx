@@ -1,4 +1,5 @@
 /** Schedules of fleets' rollouts: when they run next, and which runs were missed. */
+import { freezeText, frozenRunText } from '../../core/migration/freezes.ts';
 import { zonedText } from '../../core/text/zoned-time.ts';
 import { everyText, missedText, scheduledRunText } from '../../core/view/schedule-view.ts';
 import { Actions } from '../actions/actions.tsx';
@@ -44,7 +45,13 @@ export function Schedules() {
 function One({ schedule, onDone }: { readonly schedule: Schedule; readonly onDone: () => void }) {
   const { schedule: name, fleet, paused, note, next, recent, missed, skipped, notes } = schedule;
   const times = (all: readonly string[]) => (
-    <Lines texts={all.slice(0, shownTimes).map((iso) => zonedText(iso, schedule.timeZone))} />
+    <Lines
+      texts={all
+        .slice(0, shownTimes)
+        .map(
+          (iso) => `${zonedText(iso, schedule.timeZone)}${frozenRunText(schedule.freezes, iso)}`,
+        )}
+    />
   );
   const runs = recent.slice(0, shownTimes).map((run) => scheduledRunText(run, schedule.timeZone));
   const hasRun = recent.length > 0;
@@ -75,6 +82,7 @@ function One({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
               : times(next),
           'Last runs': hasRun ? <Lines texts={runs} /> : null,
           Remarks: notes?.length ? <Lines texts={notes} /> : null,
+          Freezes: schedule.freezes && <Lines texts={schedule.freezes.map(freezeText)} />,
           Missed: missed > 0 ? missedText(name, missed) : null,
           Skipped:
             skipped > 0 ? `${skipped}, because the previous run was still in progress` : null,

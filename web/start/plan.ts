@@ -1,5 +1,6 @@
 /** Asks the server for the plan of a draft. The plans of all kinds get one shape. */
 import { isLeftAlone } from '../../core/migration/compaction.ts';
+import { withFreezes, type WithFreezes } from '../../core/migration/freezes.ts';
 import { isWarning } from '../../core/migration/warnings.ts';
 import { change, newKey, type Schemas } from '../api.ts';
 import { migrationOf, requestOf, rolloutPolicyOf, selectedOf } from './draft.ts';
@@ -9,7 +10,7 @@ type SchedulePlan = NonNullable<Schemas['SchedulePlanOperation']['result']>;
 
 export type MemberPlan = Schemas['ClusterPlan']['members'][number];
 
-export interface CheckedCluster {
+export interface CheckedCluster extends WithFreezes {
   readonly cluster: string;
   /** In the order of their migration. */
   readonly members: readonly MemberPlan[];
@@ -18,7 +19,7 @@ export interface CheckedCluster {
   readonly warnings: readonly string[];
 }
 
-export interface Plan {
+export interface Plan extends WithFreezes {
   readonly checked: readonly CheckedCluster[];
   /** Of a fleet or a schedule. */
   readonly waves: readonly { readonly name: string; readonly clusters: readonly string[] }[];
@@ -38,9 +39,12 @@ async function resultOf<Result>(path: string, body: object): Promise<Result> {
 export async function planOf(draft: Draft, clusters: readonly Cluster[]): Promise<Plan> {
   const { planPath, body } = requestOf(draft, clusters);
   const alone = { waves: [], left: [], times: null };
-  if (draft.kind === 'cluster') return { ...alone, checked: [await check(draft, draft.cluster)] };
+  if (draft.kind === 'cluster') {
+    const checked = await check(draft, draft.cluster);
+    return { ...alone, checked: [checked], ...withFreezes(checked.freezes) };
+  }
   if (draft.kind === 'replica') {
-    const { findings, mode, entries, bytes, space } = await resultOf<Schemas['Plan']>(
+    const { findings, mode, entries, bytes, space, freezes } = await resultOf<Schemas['Plan']>(
       planPath,
       body,
     );
@@ -55,7 +59,11 @@ export async function planOf(draft: Draft, clusters: readonly Cluster[]): Promis
         problem: null,
       },
     ];
-    return { ...alone, checked: [{ cluster, members, refusals: [], warnings: [] }] };
+    return {
+      ...alone,
+      checked: [{ cluster, members, refusals: [], warnings: [] }],
+      ...withFreezes(freezes),
+    };
   }
   const plan = await resultOf<Schemas['FleetPlan'] | SchedulePlan>(planPath, body);
   const names = selectedOf(draft, clusters).map(({ cluster }) => cluster);
@@ -70,6 +78,7 @@ export async function planOf(draft: Draft, clusters: readonly Cluster[]): Promis
     })),
     left: names.slice(migrated.length),
     times: 'next' in plan ? plan : null,
+    ...withFreezes(plan.freezes),
   };
 }
 
@@ -86,6 +95,7 @@ export async function check(draft: Draft, cluster: string): Promise<CheckedClust
     cluster,
     members: members.toSorted((a, b) => order.indexOf(a.member) - order.indexOf(b.member)),
     refusals: refusals.map(textOf),
+    ...withFreezes(plan.freezes),
     warnings: warnings.filter(({ reason }) => !shown.has(reason)).map(textOf),
   };
 }

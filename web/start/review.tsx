@@ -1,6 +1,7 @@
 /** The plan of a draft with its checks, and the button that starts it. */
 import { useEffect, useState } from 'preact/hooks';
 
+import { freezeText, frozenRunText, standingAt } from '../../core/migration/freezes.ts';
 import { bytesText, countText } from '../../core/text/amount-text.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
 import { zonedText } from '../../core/text/zoned-time.ts';
@@ -41,7 +42,9 @@ export function Review(reviewed: Reviewed) {
   const checkNext = (known: Plan, name: string) =>
     planning.run(async () => ({ ...known, checked: [...known.checked, await check(draft, name)] }));
   const [next] = unchecked;
-  const isReady = plan !== null && !plan.checked.some((one) => isRefused(one, draft));
+  const isFrozen =
+    draft.kind === 'replica' && standingAt(plan?.freezes ?? [], Date.now()).length > 0;
+  const isReady = plan !== null && !isFrozen && !plan.checked.some((one) => isRefused(one, draft));
   return (
     <div class="columns">
       <div>
@@ -49,6 +52,11 @@ export function Review(reviewed: Reviewed) {
           {refusal === null && <Verdict isReady={plan === null ? null : isReady} />}
         </div>
         {refusal !== null && <Refused refusal={refusal} />}
+        {plan?.freezes?.map((one) => (
+          <p key={one.id} class="callout tone-held">
+            {freezeText(one)}
+          </p>
+        ))}
         {plan !== null && plan.waves.length > 0 && <Waves plan={plan} draft={draft} />}
         {plan?.checked.map((one) => (
           <Checks key={one.cluster} checked={one} draft={draft} />
@@ -85,7 +93,10 @@ function Verdict({ isReady }: { readonly isReady: boolean | null }) {
 
 function Waves({ plan, draft }: { readonly plan: Plan; readonly draft: Draft }) {
   const { waves, left, times } = plan;
-  const runs = times?.next.map((iso) => zonedText(iso, draft.timeZone)) ?? [];
+  const runs =
+    times?.next.map(
+      (iso) => `${zonedText(iso, draft.timeZone)}${frozenRunText(plan.freezes, iso)}`,
+    ) ?? [];
   return (
     <Panel title={times === null ? 'Waves' : 'Waves and times'}>
       {waves.map(({ name, clusters }) => (

@@ -52,6 +52,7 @@ import { sendOrder } from './orders.ts';
 import { endEarly, noteTouched, postponeEarlyEnd } from './parts/early-end.ts';
 import { forgetFinalize, stopRepeatingFinalize } from './parts/finalizing.ts';
 import { noteAmended, oweReport, requireSlot } from './parts/fleet-link.ts';
+import { nextFreezeMs } from './parts/freezes.ts';
 import { noteFinding, requirePreflight, rollbackOf, rollsBackAll } from './parts/stages.ts';
 import { noteVerified } from './parts/takeover.ts';
 import { holdLeader, noteTransfer } from './parts/transfer.ts';
@@ -275,10 +276,12 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
 
   async permit({ state, log }, { member: name, proof }) {
     const member = theMember(state, name);
+    const decidedMs = Date.now();
     const closesMs = state.window?.changesAtMs ?? null;
     const line = permitLine(state, { member, proof, untilMs: closesMs });
     if (!(await log.permits(line))) return;
     const nowMs = Date.now();
+    const expiresMs = Math.min(nowMs + permitMs, nextFreezeMs(state, decidedMs));
     const by =
       state.controls.approvedBy ??
       state.takeover.decisions.approvedBy ??
@@ -286,12 +289,12 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     if (rules.tracksRecords(state)) noteRecorded(member, 'maybe');
     grantPermission(member, proof?.digest ?? '', nowMs);
     if (proof === null) {
-      const notAfterMs = Math.min(closesMs ?? Infinity, nowMs + permitMs);
+      const notAfterMs = Math.min(closesMs ?? Infinity, expiresMs);
       sendOrder(state, member, { order: 'begin', by, notAfterMs });
     } else {
       const until = closesMs === null ? {} : { notAfterMs: closesMs };
       // A stopped member is already out of the group, and the cutover is its way back in.
-      const checked = candidateOf(member).staysUp ? { checkedUntilMs: nowMs + permitMs } : {};
+      const checked = candidateOf(member).staysUp ? { checkedUntilMs: expiresMs } : {};
       sendOrder(state, member, { order: 'approveCutover', by, proof, ...until, ...checked });
     }
   },

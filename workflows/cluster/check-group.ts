@@ -17,6 +17,8 @@ export interface MemberCheck extends SeenMember {
   readonly binding: BindingView | null;
   /** Its agent does not respond, or its answer does not count, so its record is unknown. */
   readonly isAway: boolean;
+  /** The other clusters that have a member in its process. Absent if there are none. */
+  readonly sharing?: readonly string[];
 }
 
 export interface GroupCheck extends GroupHealth {
@@ -105,6 +107,7 @@ async function checkMember(
     const { raft, problem, binding, absence, isDeleted } = answer;
     const phase = binding?.phase ?? null;
     const halfWay = isInTransition(phase) ? phase : null;
+    const sharing = answer.sharesProcessWith.map((one) => one.cluster);
     return {
       member,
       raftId,
@@ -113,6 +116,7 @@ async function checkMember(
       halfWay,
       binding,
       isAway: false,
+      ...(sharing.length > 0 && { sharing }),
       ...(absence && { absence }),
       ...(isDeleted && { isDeleted }),
       ...(withPeers && answer.hasAdapter === false && { hasAdapter: false }),

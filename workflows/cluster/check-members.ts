@@ -6,6 +6,7 @@ import { checkGroup, type GroupCheck } from './check-group.ts';
 import { noteHealth, noteMode } from './member/checked.ts';
 import { candidateOf } from './members.ts';
 import { noteCheck, noteGroup, noteOrder, noteRefusals, noteUnsealed } from './parts/checks.ts';
+import { noteSharing } from './parts/freezes.ts';
 import { withRules } from './rules.ts';
 import {
   givenUpOf,
@@ -27,6 +28,10 @@ export async function checkMembers(state: ClusterState): Promise<GroupCheck> {
     ),
   );
   noteGroup(state, check);
+  noteSharing(
+    state,
+    check.members.flatMap(({ sharing = [] }) => sharing),
+  );
   const atMs = Date.now();
   for (const seen of check.members) {
     const member = memberNamed(state, seen.member);

@@ -1,21 +1,21 @@
 /**
  * Before a rollout puts a member at risk, it asks the control store for the holds that are kept for
- * it or its fleet (OPS-20). A signal would not do, because the cluster may wake before its fleet.
+ * it or its fleet (OPS-20), and for its freezes (OPS-21). A signal would not do, because the
+ * cluster may wake before its fleet.
  */
 import { condition, workflowInfo } from '@temporalio/workflow';
 
+import { freezesFreshMs } from '../../core/migration/freezes.ts';
 import { isInherited, type KeptHold } from '../../core/migration/holds.ts';
 import { untilStored } from '../shared/audit-log.ts';
+import { pollForLift } from '../shared/freezes.ts';
 import { rules } from '../shared/rules.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import type { ClusterAction } from './action.ts';
+import { noteFreezes, standingFreeze } from './parts/freezes.ts';
 import { takeOrder, type ClusterLog } from './requests.ts';
+import { rules as clusterRules } from './rules.ts';
 import { memberNamed, rolloutOf, type ClusterState } from './state.ts';
-
-/**
- * An answer expires this long after the request was sent, since it may have waited for a worker.
- */
-const freshMs = 15_000;
 
 /** Applies the hold as the original pause request, so that it counts once if both arrive. */
 export function takeKeptHold(state: ClusterState, log: ClusterLog, hold: KeptHold): void {
@@ -44,10 +44,20 @@ export class HoldCheck {
   delays(action: ClusterAction): boolean {
     const need = needOf(this.#state, action);
     if (need === null || !rules.takesKeptHolds()) return false;
-    if (Date.now() < this.#askedMs + freshMs) return false;
+    // The time counts from the request, since that may have waited for a worker.
+    if (Date.now() < this.#askedMs + freezesFreshMs) return false;
     // Outside the loop, so that restarting a stopped member does not wait for the store.
     if (!this.#isAsking) void this.#ask();
     return need === 'always' || this.#state.log.problem === null;
+  }
+
+  /** Runs until the workflow ends. */
+  watchForLift(): Promise<never> {
+    const state = this.#state;
+    return pollForLift(
+      () => state.waiting?.kind === 'frozen' && standingFreeze(state, Date.now()) !== undefined,
+      async () => (this.#isAsking ? undefined : this.#ask()),
+    );
   }
 
   async #ask(): Promise<void> {
@@ -57,8 +67,12 @@ export class HoldCheck {
     const [askedMs, { resumes }] = [Date.now(), state.controls];
     const { workflowId: subject } = workflowInfo();
     const { coordinator: fleet } = state.fleet;
-    const request = { subject, id: rolloutOf(state).rolloutId, fleet, onlyHolds: true };
-    const { keptHolds = [] } = await untilStored(state, () => storeCalls().recallRun(request));
+    const { cluster, rolloutId: id } = rolloutOf(state);
+    const freezesOf = { clusters: [cluster, ...(state.freezes?.sharing ?? [])] };
+    const request = { subject, id, fleet, onlyHolds: true, freezesOf };
+    const answer = await untilStored(state, () => storeCalls().recallRun(request));
+    const { keptHolds = [], freezes = [] } = answer;
+    if (clusterRules.obeysFreezes(state)) noteFreezes(state, freezes);
     const isOvertaken = state.controls.resumes !== resumes || isResumePending(state);
     if (!isOvertaken) {
       for (const hold of keptHolds) takeKeptHold(state, this.#log, hold);
@@ -75,6 +89,7 @@ export class HoldCheck {
  */
 function needOf(state: ClusterState, action: ClusterAction): 'always' | 'if-it-answers' | null {
   if (action.do === 'begin' || action.do === 'permit') return 'always';
+  if (action.do === 'end-soak') return clusterRules.obeysFreezes(state) ? 'always' : null;
   if (action.do === 'transfer') return action.isRollback ? 'if-it-answers' : 'always';
   if (action.do === 'finalize') return 'if-it-answers';
   if (action.do !== 'roll-back') return null;

@@ -31,6 +31,9 @@
  * that was decided before it waits. The failure policy still applies, and so do the rollbacks at a
  * deadline or a window's end (`toCutOver`). Every rollback waits for a member's own pause.
  *
+ * During a freeze (frozen.ts), `toMove` begins and permits nothing unless the member is down, and
+ * only an operator's finalize is carried out. Every other rule applies as usual.
+ *
  * Two things are decided outside this loop: departures.ts finds the members that are gone, and
  * replaced-members.ts gives up those that were replaced. After a workflow was lost, a resume or the
  * fleet starts a new one, which continues through `take-over` (stored-run.ts) and `find-members`.
@@ -42,6 +45,7 @@ import { windowWaiting } from '../shared/windows.ts';
 import { memberWait, paused, sendAgainMs, withoutSlot, type ClusterAction } from './action.ts';
 import { giveUpMs, toGiveUp } from './blocked.ts';
 import { afterRefusedFinalize } from './finalize-check.ts';
+import { whileFinalizeIsFrozen, whileFrozen, whileFrozenAndUp } from './frozen.ts';
 import { atRisk, freshCheck } from './group-risk.ts';
 import { lowSpaceText, untilRoom } from './low-space.ts';
 import { isGone } from './member/removal.ts';
@@ -157,8 +161,9 @@ function toMigrate(state: ClusterState, nowMs: number): ClusterAction {
     toStop(state, nowMs) ??
     toMove(state, nowMs) ??
     untilUnsealed(state, nowMs) ??
+    whileFinalizeIsFrozen(state, nowMs) ??
     afterRefusedFinalize(state, nowMs) ??
-    toSoak(state)
+    toSoak(state, nowMs)
   );
 }
 
@@ -254,7 +259,7 @@ function toBringBack(state: ClusterState, nowMs: number): ClusterAction | null {
 
 function toFinalize(state: ClusterState, nowMs: number): ClusterAction | null {
   const final = membersAt(state, 'soaking').filter((one) => one.ordered.final !== null);
-  if (final.length === 0) return null;
+  if (final.length === 0 || whileFinalizeIsFrozen(state, nowMs) !== null) return null;
   const untilMs = Math.min(...final.map((one) => (one.ordered.final?.sentMs ?? 0) + silenceMs));
   // The checks may take long, and a stopped member would wait for them (AVAIL-5).
   const isOneDown =
@@ -328,7 +333,7 @@ function toMove(state: ClusterState, nowMs: number): ClusterAction | null {
     const reason = 'it reads its part of the fleet’s signed order';
     return waitFor({ kind: 'member', reason, remedy: 'wait' });
   }
-  const closed = untilRoom(state) ?? untilOpen(state, nowMs);
+  const closed = whileFrozen(state, nowMs) ?? untilRoom(state) ?? untilOpen(state, nowMs);
   if (closed !== null) return closed;
   const checked = freshCheck(state, nowMs);
   const next = memberNamed(state, state.checks.order[0] ?? '');
@@ -400,6 +405,8 @@ function toCutOver(state: ClusterState, member: Member, nowMs: number): ClusterA
   }
   if (state.controls.paused) return paused;
   if (lacksSlot(state, nowMs) && !awaitsCutoverDown(member)) return withoutSlot;
+  const frozen = whileFrozenAndUp(state, member, nowMs);
+  if (frozen !== null) return frozen;
   const needsApproval = proof !== null || isApprovedAtStop(state, member);
   // The member was stopped under an interrupted workflow's approval, which covers its cutover.
   const wasApproved = awaitsCutoverDown(member) && state.takeover.decisions.approvedBy != null;
@@ -426,7 +433,7 @@ function toRestartUnapproved(
   return goBack(member, { next: 'again', reason: 'no approval of its cutover is known' }, nowMs);
 }
 
-function toSoak(state: ClusterState): ClusterAction {
+function toSoak(state: ClusterState, nowMs: number): ClusterAction {
   const { finalize } = rolloutOf(state).policy;
   const soaking = membersAt(state, 'soaking');
   const standing = untilResumed(state, soaking);
@@ -439,7 +446,8 @@ function toSoak(state: ClusterState): ClusterAction {
   }
   const unwell = soaking.filter(({ report }) => report?.soakProblem != null);
   const byFleet = finalize === 'per-wave' && state.fleet.coordinator !== null;
-  if (finalize !== 'manual' && !byFleet && unwell.length === 0) return { do: 'end-soak' };
+  if (finalize !== 'manual' && !byFleet && unwell.length === 0)
+    return whileFrozen(state, nowMs) ?? { do: 'end-soak' };
   const reason = `all members have soaked; the sources are kept until finalize${soakProblemsText(unwell)}${lowSpaceText(state)}`;
   return waitFor({ kind: 'finalize', reason, remedy: 'finalize or roll back' });
 }

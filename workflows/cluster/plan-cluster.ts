@@ -2,6 +2,7 @@
 import type { Finding, PreflightAnswer, PreflightScope } from '../../activities/contract.ts';
 import { contractVersion } from '../../core/ids.ts';
 import { belowThreshold, isLeftAlone } from '../../core/migration/compaction.ts';
+import type { WithFreezes } from '../../core/migration/freezes.ts';
 import { memberInput, memberMigrationId } from '../../core/migration/member-input.ts';
 import { addOverrides } from '../../core/migration/overrides.ts';
 import { isWarning } from '../../core/migration/warnings.ts';
@@ -29,7 +30,7 @@ export interface MemberPlan {
   readonly lacksDefaultRescue?: true;
 }
 
-export interface ClusterPlan {
+export interface ClusterPlan extends WithFreezes {
   readonly order: readonly string[];
   /** The reasons against starting with the first member now. */
   readonly refusals: readonly Refusal[];

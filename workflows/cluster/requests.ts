@@ -229,8 +229,9 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       if (membersAt(state, 'soaking').length > 0) return;
       refuseIn(state, 'finalize', 'a member must be soaking', 'none is');
     },
-    apply: (state, { by }) => {
-      for (const member of membersAt(state, 'soaking')) decideFinalize(member, { by });
+    apply: (state, { by, isOfWave }) => {
+      for (const member of membersAt(state, 'soaking'))
+        decideFinalize(member, { by, ...(isOfWave && { isOfWave }) });
       checkAgain(state);
     },
   },

@@ -19,6 +19,7 @@ const releases = [
   '0.12.0',
   '0.13.0',
   '0.14.0',
+  '0.15.0',
 ] as const;
 
 /** Whether the rules of each release hold. */
@@ -142,6 +143,10 @@ export const rules = {
   countsCancelledAsMoved: since('0.14.0'),
   /** Before 0.14.0, a resumed rollout did not say that a member with a silent agent may be down. */
   namesUnfoundMembers: since('0.14.0'),
+  /** Before 0.15.0, there were no freezes. */
+  obeysFreezes: since('0.15.0'),
+  /** Before 0.15.0, a pause that an interrupted workflow had not delivered was not sent again. */
+  repeatsStoredPause: since('0.15.0'),
 
   /** Before 0.14.1, a stopped node was reported only once its own migration was paused. */
   reportsHeldNode: (): boolean => patched('held-node-is-reported'),
@@ -223,6 +228,7 @@ export function chooseRules(state: Whole): void {
     '0.12.0': patched('unattended'),
     '0.13.0': patched('nodes-come-back'),
     '0.14.0': patched('crossed-requests'),
+    '0.15.0': patched('freezes'),
   };
 }
 

@@ -30,6 +30,7 @@ import { Departed } from './parts/departed.ts';
 import { EarlyEnd } from './parts/early-end.ts';
 import { Finalizing } from './parts/finalizing.ts';
 import { FleetLink } from './parts/fleet-link.ts';
+import type { Freezes } from './parts/freezes.ts';
 import { Rescues } from './parts/rescues.ts';
 import { areFound, becomeFinding, isOver, rollsBackAll, Stages } from './parts/stages.ts';
 import { Takeover } from './parts/takeover.ts';
@@ -65,7 +66,7 @@ export interface ClusterRequests {
   /** Replaces the list of members, after the group's membership has changed. */
   amend: { readonly members: readonly RolloutMember[] };
   /** Finalizes all members in their soak. */
-  complete: object;
+  complete: { readonly isOfWave?: true };
   /** Ends the workflow; the members' migrations continue independently. */
   abandon: { readonly reason: string };
 }
@@ -97,6 +98,7 @@ export class ClusterState extends ReplayedRules {
   readonly takeover: Readonly<Takeover> = new Takeover();
   readonly rescues: Readonly<Rescues> = new Rescues();
   readonly fleet: Readonly<FleetLink>;
+  declare readonly freezes?: Readonly<Freezes>;
 
   // Changed in shared/, as in a fleet.
   readonly storing?: Readonly<Storing>;

@@ -21,7 +21,15 @@ import { amend } from './amendment.ts';
 import { noteOrdered, suspectPause } from './member/ordered.ts';
 import { acceptRollback, restoreDowntimes, skipForOperator } from './member/progress.ts';
 import { giveUpAsGone } from './member/removal.ts';
-import { canBeSkipped, canGoBack, isOpen, isSpent, type Member } from './members.ts';
+import {
+  canBeSkipped,
+  canGoBack,
+  isGoingBack,
+  isOpen,
+  isSpent,
+  isWaitingPaused,
+  type Member,
+} from './members.ts';
 import { sendOrder } from './orders.ts';
 import { allowOverrides, restorePause, throttleTo } from './parts/controls.ts';
 import { noteAmended } from './parts/fleet-link.ts';
@@ -199,14 +207,21 @@ export function continueDecisions(state: ClusterState): void {
       rollBack(state, member.spec.member, back, beforeAnyPause);
     // The member's machine keeps the interrupted workflow's pause, which the first report may omit.
     if (state.storing?.wasHeld !== true) continue;
-    if (state.controls.paused) suspectPause(member);
-    else if (member.stage !== 'failed')
-      sendOrder(state, member, {
-        order: 'resume',
-        by: rolloutOf(state).requestedBy,
-        liftsOnlyOwn: true,
-      });
+    const by = rolloutOf(state).requestedBy;
+    if (state.controls.paused) {
+      suspectPause(member);
+      if (lacksPause(member) && rules.repeatsStoredPause(state))
+        sendOrder(state, member, { order: 'pause', by });
+    } else if (member.stage !== 'failed')
+      sendOrder(state, member, { order: 'resume', by, liftsOnlyOwn: true });
   }
+}
+
+/** The interrupted workflow may have ended before its order was sent. A rollback needs none. */
+function lacksPause(member: Member): boolean {
+  const { stage, back, ordered } = member;
+  const isForward = stage === 'moving' && back === null && !isGoingBack(member);
+  return isForward && !ordered.isPaused && !isWaitingPaused(member);
 }
 
 /** The name in 0.12.0. @public */

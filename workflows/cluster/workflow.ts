@@ -50,8 +50,9 @@ import { readMembership } from './membership.ts';
 import { MemberMigrations } from './migrations.ts';
 import { alarmMs, nextAction } from './next-action.ts';
 import { takeOverCheck } from './parts/checks.ts';
-import { noteWait } from './parts/early-end.ts';
+import { forgetObstacle, noteWait } from './parts/early-end.ts';
 import { requireSlot } from './parts/fleet-link.ts';
+import { standingFreeze } from './parts/freezes.ts';
 import { rescueByDefault } from './parts/rescues.ts';
 import {
   becomeEnded,
@@ -114,6 +115,7 @@ async function migrate(
   void readStored(state);
   void readMembership(state);
   void watchDepartures(state, log);
+  void holdCheck.watchForLift();
   const { firstExecutionRunId: runId } = workflowInfo();
   // Only the run that started a migration is notified of its termination, so ask each one now.
   for (const member of state.members.filter(isOpen)) askAtOnce(member.contact);
@@ -176,12 +178,18 @@ function whyEnded(state: ClusterState): string | null {
 /** Sets the status that is shown while `action` is carried out. */
 function show(state: ClusterState, action: ClusterAction, nowMs: number): void {
   // Other actions leave the last wait on display, so that it does not vanish during each check.
-  if (!('waiting' in action)) return;
+  if (!('waiting' in action)) {
+    if (state.waiting?.kind === 'frozen' && standingFreeze(state, nowMs) === undefined) {
+      forgetObstacle(state);
+      showWait(state, null);
+    }
+    return;
+  }
   const { waiting } = action;
   noteWait(state, waiting, nowMs);
   // Keep showing the failure, or a fleet would count the cluster as running without a slot.
   const hidesFailure =
-    state.waiting?.kind === 'failed' && ['paused', 'window'].includes(waiting.kind);
+    state.waiting?.kind === 'failed' && ['paused', 'window', 'frozen'].includes(waiting.kind);
   if (hidesFailure && holdsLeader(state) && rules.keepsShowingHold()) return;
   showWait(state, { ...waiting, sinceMs: waitingSince(state.waiting, waiting, nowMs) });
 }

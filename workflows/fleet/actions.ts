@@ -1,6 +1,8 @@
 /** Carries out what a fleet's rollout does next. */
 import type { ClusterResult, RunAnswer } from '../../activities/contract.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
+import { freezeText } from '../../core/migration/freezes.ts';
+import { listText } from '../../core/situation/sentences.ts';
 import type { ActionTable } from '../shared/actions.ts';
 import { untilStored } from '../shared/audit-log.ts';
 import { storeCalls } from '../shared/store-calls.ts';
@@ -21,8 +23,10 @@ import {
   isResumed,
   leaveOut,
   noteEnded,
+  notify,
   passPosition,
   sendOrder,
+  skipCandidate,
   wavesOf,
   type Candidate,
   type FleetState,
@@ -159,6 +163,19 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
       );
   },
 
+  'skip-frozen'({ state }, { clusters }) {
+    const byReason = new Map<string, string[]>();
+    for (const { candidate, freeze } of clusters) {
+      const reason = freezeText(freeze);
+      skipCandidate(state, candidate, reason);
+      byReason.set(reason, [...(byReason.get(reason) ?? []), candidate.cluster]);
+    }
+    for (const [reason, names] of byReason) {
+      const fate = names.length === 1 ? 'was skipped, and is' : 'were skipped, and are';
+      notify(state, 'failed', `${listText(names)} ${fate} unchanged: ${reason}`);
+    }
+  },
+
   /** Resumes the clusters, or starts those whose workflows do not run. */
   async retry({ state, rollouts }, { clusters }) {
     const retryOne = async (member: FleetCluster) => {
@@ -202,7 +219,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
     for (const member of clustersNamed(state, clusters)) {
       member.finalizes = true;
       member.hasRefused = undefined;
-      sendOrder(state, member, { order: 'complete' });
+      sendOrder(state, member, { order: 'complete', isOfWave: true });
     }
   },
 

@@ -193,7 +193,8 @@ function standingOf({ isUnapproved }: FleetCluster, { stage, waiting }: ClusterR
   if (waiting?.kind === 'slot') return 'between-steps';
   // While it waits for its wave's approval, a cluster must not hold a slot that earlier waves need.
   if (waiting?.kind === 'wave-approval' && isUnapproved) return 'between-steps';
-  const hasSoaked = stage === 'soaking' && waiting?.kind === 'finalize';
+  // In that stage, a freeze holds back only the finalize.
+  const hasSoaked = stage === 'soaking' && ['finalize', 'frozen'].includes(waiting?.kind ?? '');
   return hasSoaked ? 'soaked' : standings[stage];
 }
 

@@ -20,15 +20,19 @@
  * toResumeDown      it has a node down, and no slot      restart              unchanged
  * toGoOn            too many clusters have failed        wait                 budget-spent
  *                   no window is open, or time is up     wait                 unchanged
+ * toSkipFrozen      a freeze has held a wave for long    skip-frozen          running
  * toTakeSecondStep  a begun cluster waits for a slot     begin-second-step    running
  * toTakeFirstStep   an approved wave has a free slot     begin-wave, begin    running
  * nextAction        all have begun, and none moves       wait                 finalizing
+ *
+ * A frozen cluster gets no slot for its first or second step (frozen.ts).
  */
 import { Slots, whoBegins, type PlannedWave } from '../../core/migration/fleet-plan.ts';
 import type { RolloutOutcome } from '../messages.ts';
 import type { ActionOf } from '../shared/actions.ts';
 import { skipMs, stallTimes } from './attention.ts';
 import { silenceMs, type FleetCluster } from './clusters.ts';
+import { freezeFinder, freezeTimes, passedOver, skipFrozenMs, type PassedOver } from './frozen.ts';
 import { rules } from './rules.ts';
 import {
   clustersAt,
@@ -64,6 +68,8 @@ export interface FleetActions {
   ask: { readonly clusters: readonly string[] };
   /** Skips clusters that another rollout has owned for too long. */
   'give-up': { readonly clusters: readonly string[] };
+  /** Skips clusters that a freeze has kept from beginning for too long. */
+  'skip-frozen': { readonly clusters: readonly PassedOver[] };
   /** Restarts or resumes failed clusters, each with a slot. */
   retry: { readonly clusters: readonly string[] };
   /** Restarts or resumes clusters without a slot, only to bring a stopped member back. */
@@ -170,7 +176,17 @@ function toGoOn(state: FleetState, nowMs: number): FleetAction | null {
   }
   const retry = toRetry(state);
   if (retry !== null || hasSpentBudget(state)) return retry;
-  return toTakeSecondStep(state) ?? toTakeFirstStep(state);
+  return (
+    toSkipFrozen(state, nowMs) ?? toTakeSecondStep(state, nowMs) ?? toTakeFirstStep(state, nowMs)
+  );
+}
+
+function toSkipFrozen(state: FleetState, nowMs: number): FleetAction | null {
+  const overdue = passedOver(state, nowMs).filter(
+    ({ freeze }) => nowMs >= skipFrozenMs(state, freeze.id),
+  );
+  // Their results are recorded at once, and Temporal limits a workflow's pending activities.
+  return overdue.length === 0 ? null : { do: 'skip-frozen', clusters: overdue.slice(0, lookahead) };
 }
 
 /**
@@ -263,7 +279,7 @@ function finalizeAgainMs({ finalizes, hasRefused, heardMs }: FleetCluster): numb
 }
 
 /** Clusters that have begun take precedence over those that have not. */
-function toTakeSecondStep(state: FleetState): FleetAction | null {
+function toTakeSecondStep(state: FleetState, nowMs: number): FleetAction | null {
   // The limit on soaking clusters does not apply, because these clusters have soaked once already,
   // and their wave is finalized only after all of them have soaked again.
   const limits = { ...state.request.policy.concurrency, soaking: null };
@@ -272,21 +288,26 @@ function toTakeSecondStep(state: FleetState): FleetAction | null {
   const wave = wavesOf(state)[number];
   const isDue = (one: FleetCluster): boolean =>
     !one.isUnapproved || (isWaveApproved(state, one) && one.position < (wave?.to ?? 0));
-  const chosen = whoBegins(clustersAt(state, 'between-steps').filter(isDue), slots);
+  const freezeOf = freezeFinder(state, nowMs);
+  const free = clustersAt(state, 'between-steps').filter((one) => freezeOf(one) === undefined);
+  const chosen = whoBegins(free.filter(isDue), slots);
   if (wave && number >= state.announcedWaves && chosen.some(({ isUnapproved }) => isUnapproved))
     return { do: 'begin-wave', wave, number };
   return chosen.length === 0 ? null : { do: 'begin-second-step', clusters: namesOf(chosen) };
 }
 
-function toTakeFirstStep(state: FleetState): FleetAction | null {
+function toTakeFirstStep(state: FleetState, nowMs: number): FleetAction | null {
   const number = waveNumber(state);
   const wave = wavesOf(state)[number];
   if (wave === undefined || state.approvedWaves <= number) return null;
   const { candidates, nextPage } = state;
-  if (nextPage !== null && candidates.length < lookahead) {
+  const freezeOf = freezeFinder(state, nowMs);
+  const free = candidates.filter((one) => freezeOf(one) === undefined);
+  // Frozen clusters must not hide the rest of their wave.
+  if (nextPage !== null && (nextPage < wave.to ? free : candidates).length < lookahead) {
     return { do: 'read-clusters', from: nextPage };
   }
-  const inWave = candidates.filter(({ position }) => position < wave.to);
+  const inWave = free.filter(({ position }) => position < wave.to);
   const unsoaked = clustersAt(state, 'under-way', 'between-steps', 'soaking').filter(
     ({ isUnapproved }) => !isUnapproved,
   ).length;
@@ -305,12 +326,13 @@ function slotsOf(state: FleetState): Slots {
 }
 
 /** When the next action may change even without any news. */
-function alarmMs(state: FleetState, nowMs: number): number {
+export function alarmMs(state: FleetState, nowMs: number): number {
   const times = [
     deadlineMsOf(state),
     state.window?.untilMs ?? Infinity,
     ...state.clusters.map(finalizeAgainMs),
     ...stallTimes(state),
+    ...freezeTimes(state),
   ];
   return Math.min(...times.filter((ms) => ms > nowMs), ...state.clusters.map(silentUntilMs));
 }

@@ -14,6 +14,7 @@ const releases = [
   '0.10.0 b',
   '0.12.0',
   '0.13.0',
+  '0.15.0',
 ] as const;
 
 /** Whether the rules of each release hold. */
@@ -25,7 +26,12 @@ const allRuleSets: RuleSets = Object.fromEntries(releases.map((name) => [name, t
  * A fleet handles the signals that came with its start before `chooseRules`. They see these sets,
  * or those that the previous run has handed over. Every later release must be off here too.
  */
-const firstRuleSets: RuleSets = { ...allRuleSets, '0.12.0': false, '0.13.0': false };
+const firstRuleSets: RuleSets = {
+  ...allRuleSets,
+  '0.12.0': false,
+  '0.13.0': false,
+  '0.15.0': false,
+};
 
 /** The part of the state that this file changes. */
 export class ReplayedRules {
@@ -76,6 +82,8 @@ export const rules = {
   reportsSituation: since('0.13.0'),
   /** Before 0.13.0, a cluster with a node down waited for a window and its turn like any other. */
   putsDownNodesFirst: since('0.13.0'),
+  /** Before 0.15.0, there were no freezes. */
+  obeysFreezes: since('0.15.0'),
 
   /** Before 0.13.0, every cluster that had begun counted as approved. */
   approvesOnlyByWave: (): boolean => patched('nodes-come-back'),
@@ -127,6 +135,7 @@ export function chooseRules(state: Whole): void {
     '0.10.0 b': patched('lost-rollback-continues'),
     '0.12.0': patched('unattended'),
     '0.13.0': patched('nodes-come-back'),
+    '0.15.0': patched('freezes'),
   };
 }
 

@@ -5,6 +5,7 @@
 import type { ClusterResult, FleetCluster as Listed, Notice } from '../../activities/contract.ts';
 import type { Effect } from '../../core/migration/compaction.ts';
 import { isBudgetSpent, planWaves, type PlannedWave } from '../../core/migration/fleet-plan.ts';
+import type { RunFreeze } from '../../core/migration/freezes.ts';
 import type { Hold } from '../../core/migration/holds.ts';
 import { addOverrides, type SiteTerms } from '../../core/migration/overrides.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
@@ -162,6 +163,13 @@ export class FleetState extends ReplayedRules {
   /** An operator has removed the limit. Otherwise null above means the limit of the policy. */
   isLimitRemoved?: boolean;
   window: WindowState | null = null;
+  /** The store's last answer (freeze-check.ts). Absent while no freeze is known. */
+  declare freezes?: readonly RunFreeze[];
+  /** Since when each freeze, by its id, has kept clusters of this wave from beginning. */
+  declare frozenWave?: {
+    readonly wave: number;
+    readonly sinceMs: Readonly<Record<string, number>>;
+  };
   waiting: RolloutWaiting | null = null;
   outcome: RolloutOutcome | null = null;
   operationIds: readonly string[] = [];
@@ -386,13 +394,19 @@ function wasPausedSince({ accounts = [] }: FleetCluster, sinceMs = Infinity): bo
 
 /** Ends the clusters that an operator has skipped before they began. */
 export function leaveOut(state: FleetState): void {
-  for (const { cluster, position } of state.candidates) {
-    if (!state.skip.includes(cluster)) continue;
-    passPosition(state, position);
-    const result = { cluster, outcome: 'skipped', reason: 'an operator skipped it' } as const;
-    noteEnded(state, position, result);
-    state.endings = [...state.endings, result];
-  }
+  for (const one of state.candidates)
+    if (state.skip.includes(one.cluster)) skipCandidate(state, one, 'an operator skipped it');
+}
+
+export function skipCandidate(
+  state: FleetState,
+  { cluster, position }: Candidate,
+  reason: string,
+): void {
+  passPosition(state, position);
+  const result = { cluster, outcome: 'skipped', reason } as const;
+  noteEnded(state, position, result);
+  state.endings = [...state.endings, result];
 }
 
 export function notify(state: FleetState, kind: Notice['kind'], text: string): void {

@@ -1,5 +1,6 @@
 /** Builds a fleet rollout's status: its state, and why it waits. Pure. */
 import { totalEffect, type WithEffect } from '../../core/migration/compaction.ts';
+import { frozenWaiting } from '../../core/migration/freezes.ts';
 import { holdText } from '../../core/migration/holds.ts';
 import type { PlannedWave } from '../../core/migration/fleet-plan.ts';
 import { listText } from '../../core/situation/sentences.ts';
@@ -11,6 +12,7 @@ import { windowWaiting } from '../shared/windows.ts';
 import { fleetAccounts, holdAdvice } from './accounts.ts';
 import { attentionOf } from './attention.ts';
 import { isPaused, isUnread, reportOf, type FleetCluster, type Standing } from './clusters.ts';
+import { freezeFinder, passedOver } from './frozen.ts';
 import { rules } from './rules.ts';
 import {
   clustersAt,
@@ -154,12 +156,44 @@ function reasonOf(state: FleetState, nowMs: number): Reason | null {
     const reason = `${spent}, more than ${failureBudget}: ${listText(failed)}`;
     return { kind: 'budget', reason, remedy };
   }
-  const next = ofNextWave(state, nowMs);
+  const next = ofFreeze(state, nowMs) ?? ofNextWave(state, nowMs);
   if (next !== undefined) return next;
   const { moving } = countsOf(state);
   if (moving > 0) return null;
   if (failed.length > 0) return { kind: 'failed', reason: `failed: ${listText(failed)}`, remedy };
   return ofSoak(state);
+}
+
+/** Says which clusters a freeze holds back. Null while another one moves, or is about to. */
+function ofFreeze(state: FleetState, nowMs: number): Reason | null {
+  if (!rules.obeysFreezes(state)) return null;
+  const freezeOf = freezeFinder(state, nowMs);
+  const waitOf = (one: FleetCluster): Reason | null => {
+    const freeze = one.standing === 'between-steps' ? freezeOf(one) : undefined;
+    if (freeze !== undefined) return frozenWaiting(freeze);
+    return one.report?.waiting?.kind === 'frozen' ? one.report.waiting : null;
+  };
+  const moving = clustersAt(state, 'under-way', 'between-steps', 'foreign');
+  if (!moving.every(waitOf)) return null;
+  const unbegun = passedOver(state, nowMs);
+  const { pending = 0 } = presentCounts(state);
+  if (moving.length === 0 && pending > unbegun.length) return null;
+  // A finalize is the fleet's own wait only if nothing else is left.
+  const isLast = state.cursor >= (wavesOf(state).at(-1)?.to ?? 0) && state.clusters.every(waitOf);
+  const held = [
+    ...(isLast ? state.clusters : moving).map((one) => [one.cluster, waitOf(one)] as const),
+    ...unbegun.map((one) => [one.candidate.cluster, frozenWaiting(one.freeze)] as const),
+  ];
+  const wait = held[0]?.[1];
+  if (wait == null) return null;
+  const reason = `${listText(held.map(([cluster]) => cluster))}: ${wait.reason}`;
+  return { kind: 'frozen', reason, remedy: wait.remedy };
+}
+
+function presentCounts(state: FleetState): Partial<Tally> {
+  const number = waveNumber(state);
+  const wave = wavesOf(state)[number];
+  return wave === undefined ? {} : waveCounts(state, wave, number);
 }
 
 /** Says why a rollback waits. Null while any cluster is rolling back, or is about to. */

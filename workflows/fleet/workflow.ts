@@ -37,11 +37,14 @@ import {
   keepStored,
   wasStored,
 } from '../shared/stored-run.ts';
+import { untilNews } from '../shared/wait-for-event.ts';
 import { fleetActions, type FleetRun } from './actions.ts';
 import { noteStalls, notifyOfWait } from './attention.ts';
 import { fleetLine } from './audit-lines.ts';
 import { presentFleetState, type HandedOver } from './earlier-state.ts';
-import { nextAction } from './next-action.ts';
+import { FreezeCheck } from './freeze-check.ts';
+import { noteFrozenWave } from './frozen.ts';
+import { alarmMs, nextAction } from './next-action.ts';
 import { cancelFleet, fleetRequests, serveFleet, type FleetLog } from './requests.ts';
 import { ClusterRollouts } from './rollouts.ts';
 import { chooseReportRules, chooseRules, rules } from './rules.ts';
@@ -128,10 +131,13 @@ async function migrate(
 
 async function untilEnd(run: FleetRun): Promise<RolloutOutcome> {
   const { state, rollouts, log } = run;
+  const freezeCheck = new FreezeCheck(state);
+  void freezeCheck.watchForLift();
   for (;;) {
     chooseRules(state);
     beginStoring(state);
     noteStalls(state, Date.now());
+    noteFrozenWave(state, Date.now());
     const action = nextAction(state, Date.now());
     show(state, log, Date.now());
     if (action.do === 'end') return action.outcome;
@@ -142,7 +148,8 @@ async function untilEnd(run: FleetRun): Promise<RolloutOutcome> {
       if (state.abandon !== undefined) return 'abandoned';
       return continueAsNew<typeof migrateFleet>({ state: packFleet(state) });
     }
-    await carryOut(fleetActions, run, action);
+    if (freezeCheck.delays(action)) await untilNews(state, alarmMs(state, Date.now()));
+    else await carryOut(fleetActions, run, action);
   }
 }
 

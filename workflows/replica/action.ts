@@ -23,6 +23,7 @@ export interface ReplicaActions {
   'find-adoption': object;
   /** Finds out whether the pause on its machine was lifted. */
   'read-local-pause': object;
+  'read-freezes': object;
   /** Discards the last reading of the record, because a rescue has changed the record. */
   'forget-record': object;
   /** Starts a node again that its rollback could not start. */

@@ -19,6 +19,7 @@ import {
 import { signedOf } from '../shared/signed-orders.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
 import { probeUnlessSkipped } from './excused-probe.ts';
+import { refreshFreezes } from './freezes.ts';
 import { findGroups, releaseLocks, requestLock, type LockRun } from './group-locks.ts';
 import { expectAlarms, noteAlarms, noteAlarmsOfStep } from './host-alarms.ts';
 import { noteLocalPause, noteRefusedStep } from './local-pause.ts';
@@ -192,6 +193,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     machine.checkedMs = Date.now();
   },
 
+  'read-freezes': refreshFreezes,
   'check-stop': checkStop,
   'read-node': (run) => readNode(run),
 
@@ -241,6 +243,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     const { state, calls } = run;
     const { input, inputDigest, machine } = state;
     run.claims += 1;
+    const isNew = foundRecord(machine)?.migrationId !== input.migrationId;
     const answer = await calls.change.own({
       agentId: addresseeOf(state).agentId,
       ...(machine.computer !== undefined && { computer: machine.computer }),
@@ -268,6 +271,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     if (answer.rescue && state.view !== null && rules.followsRescue(state))
       state.rescue = answer.rescue;
     if (answer.kind === 'owned') {
+      if (isNew) machine.isUntouched = true;
       if (answer.declinesRescue) delete state.rescues;
       if (answer.isRescued && state.rescues) state.isRescued = true;
       afterOwn(state, answer, Date.now());
@@ -326,6 +330,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     // A step may change the node, so earlier answers about it no longer count.
     delete state.node.verdict;
     delete state.node.readMs;
+    delete state.machine.isUntouched;
     noteBeginning(state, phase, Date.now());
     const scope = new CancellationScope();
     const running = scope.run(() => calls.step(phase)(request));

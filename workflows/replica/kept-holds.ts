@@ -1,11 +1,18 @@
 /**
  * A migration takes the pauses that the control store keeps for it (OPS-20). A member has no audit
- * log of its own, so it writes only that such a pause was taken, and that it was lifted.
+ * log of its own, so it writes only that such a pause was taken, and that it was lifted. It also
+ * has the store keep each pause that it gets directly, because its retry is another workflow.
  */
-import { condition } from '@temporalio/workflow';
+import { condition, uuid4 } from '@temporalio/workflow';
 
 import { replicaWorkflowId, runIdOf } from '../../core/ids.ts';
-import { holdId, isInherited, type KeptHold } from '../../core/migration/holds.ts';
+import {
+  holdId,
+  isInherited,
+  keepActions,
+  type Hold,
+  type KeptHold,
+} from '../../core/migration/holds.ts';
 import { AuditLog } from '../shared/audit-log.ts';
 import { holdsOf } from '../shared/holds.ts';
 import { serveKeptHolds } from '../shared/kept-holds.ts';
@@ -14,6 +21,7 @@ import { rules } from '../shared/rules.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import type { MigrationLog } from './audit-lines.ts';
 import { replicaRequests } from './requests.ts';
+import { rules as replicaRules } from './rules.ts';
 import type { KeptPauses, ReplicaState } from './state.ts';
 
 /** A new workflow waits this long for the store, and then continues while it keeps asking. */
@@ -21,6 +29,11 @@ const answerMs = 5_000;
 
 /** How long an ended run waits for the store. The replica's next run cannot start meanwhile. */
 const lastLinesMs = 30_000;
+
+/** The store and the machine have different times for the same pause. */
+function timelessId(hold: Hold): string {
+  return holdId({ ...hold, atMs: 0 });
+}
 
 export class KeptHolds {
   readonly #state: ReplicaState;
@@ -47,6 +60,7 @@ export class KeptHolds {
 
   /** Runs alongside the workflow. @returns the wait before its first decision, if there is one */
   follow(): Promise<unknown> | null {
+    void this.#recordPauses();
     void this.#recordLifts();
     if (this.#kept.liftedUnread === null) return null;
     void this.#read();
@@ -58,6 +72,10 @@ export class KeptHolds {
   }
 
   async untilWritten(): Promise<void> {
+    const isUnkept = (): boolean =>
+      this.#kept.log.lines.some(({ entry }) => entry.action === keepActions.paused);
+    // Without that line the retry would stop the node, and it needs the store anyway.
+    if (isUnkept()) await condition(() => !isUnkept());
     await condition(() => this.isWritten, lastLinesMs);
   }
 
@@ -70,6 +88,7 @@ export class KeptHolds {
     // An operator may already have lifted a kept pause, because the machine showed it too.
     for (const hold of keptHolds) this.#take(hold, lifted.includes(holdId(hold)));
     this.#kept.liftedUnread = null;
+    if (replicaRules.passesPauseToRetry(this.#state)) this.#state.news += 1;
   }
 
   #take(hold: KeptHold, isLifted = false): void {
@@ -85,6 +104,30 @@ export class KeptHolds {
     }
     this.#addLine({ action: 'pause', by: hold.by, reason: hold.reason }, hold.operationId);
     this.#kept.standing = hold.operationId;
+    this.#kept.recorded = [...(this.#kept.recorded ?? []), timelessId(hold)];
+  }
+
+  async #recordPauses(): Promise<void> {
+    const [state, kept] = [this.#state, this.#kept];
+    if (state.log !== undefined || state.notified === undefined) return;
+    const ownHolds = (): Hold[] =>
+      holdsOf(state, state.rollout.coordinator).filter((hold) => !isInherited(hold));
+    const isUnrecorded = (hold: Hold): boolean =>
+      kept.recorded?.includes(timelessId(hold)) !== true;
+    const { subject } = this.#run;
+    for (;;) {
+      await condition(
+        () => replicaRules.passesPauseToRetry(state) && ownHolds().some(isUnrecorded),
+      );
+      for (const { by, reason, kind } of ownHolds().filter(isUnrecorded)) {
+        const operationId = uuid4();
+        const id = `${subject}/${runIdOf(this.#run)}/kept/${operationId}`;
+        this.#memberLog.add({ id, subject, action: keepActions[kind], by, reason, digests: [] });
+        this.#addLine({ action: 'pause', by, reason }, operationId);
+        kept.standing = operationId;
+      }
+      kept.recorded = ownHolds().map(timelessId);
+    }
   }
 
   async #recordLifts(): Promise<never> {
@@ -95,6 +138,7 @@ export class KeptHolds {
       const line = { action: 'resume', by: 'quorumshift', reason: 'its kept pause was lifted' };
       this.#addLine(line, kept.standing ?? '');
       kept.standing = null;
+      delete kept.recorded;
     }
   }
 

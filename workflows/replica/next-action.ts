@@ -17,7 +17,8 @@
  * Nothing changes before `own`, which needs the locks of the Raft groups that lose a voter.
  *
  * It may wait for its machine, for its group (stop-rules.ts), for its rollout, for the end of the
- * soak, and for an operator: to approve, to resume, to finalize, or to repair what has failed.
+ * soak or of a freeze, and for an operator: to approve, to resume, to finalize, or to repair what
+ * has failed.
  */
 import type { BindingView } from '../../activities/contract.ts';
 import { alarmName } from '../../core/migration/host-alarms.ts';
@@ -36,6 +37,7 @@ import {
 } from '../../core/phases.ts';
 import { waitFor, waitingSince } from '../shared/actions.ts';
 import type { ReplicaAction } from './action.ts';
+import { standingFreeze, untilFreezesRead, whileFrozen } from './freezes.ts';
 import { whilePausedLocally } from './local-pause.ts';
 import type { ReadRecord } from './ownership.ts';
 import { whileReverted } from './reversion.ts';
@@ -141,14 +143,18 @@ function toOwn(
   }
   if (state.rollback !== null) return { do: 'end', outcome: 'rolled-back' };
   if (!machine.isChecked) return { do: 'preflight' };
+  const frozen = whileFrozen(state, nowMs);
+  // Another member may need the group's lock for its rollback.
+  if (frozen !== null) return state.locks.held.length > 0 ? { do: 'release-locks' } : frozen;
   const locking =
     machine.mode === 'live'
       ? untilLocked(state, nowMs)
       : untilSpared(state, { nowMs, isRollback: false });
   return (
     locking ??
-    untilAllowed(state, machine.mode, nowMs) ?? {
-      do: isPreflightOld(state, nowMs) ? 'preflight' : 'own',
+    untilAllowed(state, machine.mode, nowMs) ??
+    (isPreflightOld(state, nowMs) ? { do: 'preflight' } : untilFreezesRead(state, nowMs)) ?? {
+      do: 'own',
     }
   );
 }
@@ -183,13 +189,19 @@ function untilRecovered(found: BindingView | null, nowMs: number): ReplicaAction
  * when its permission has expired.
  */
 function untilAllowed(
-  { rollout }: ReplicaState,
+  state: ReplicaState,
   mode: MigrationMode,
   nowMs: number,
 ): ReplicaAction | null {
-  const { coordinator, isMember, mayStopUntilMs } = rollout;
+  const { coordinator, isMember, mayStopUntilMs } = state.rollout;
   const isAlone = coordinator === null && !isMember;
-  if (mode === 'live' || isAlone || nowMs < mayStopUntilMs) return null;
+  // The store may have the pause of an earlier attempt.
+  const isUnread =
+    state.kept?.liftedUnread != null &&
+    coordinator !== null &&
+    phaseOf(state) === null &&
+    rules.passesPauseToRetry(state);
+  if (mode === 'live' || isAlone || (nowMs < mayStopUntilMs && !isUnread)) return null;
   if (coordinator === null) {
     const reason = 'its rollout was abandoned before this migration started';
     return { do: 'end', outcome: 'abandoned', reason };
@@ -219,11 +231,22 @@ function toMove(state: ReplicaState, view: BindingView, nowMs: number): ReplicaA
   if (local !== null) return local;
   if (isSoaking(state)) return toSoak(state, nowMs);
   if (!isStepPhase(phase)) throw new Error(`no step is called ${phase}`);
+  const obeysFreeze = isHeldByFreeze(state, phase);
   return (
+    (obeysFreeze && whileFrozen(state, nowMs)) ||
     (phase === 'stop' && untilAllowed(state, view.mode ?? 'stopped', nowMs)) ||
     (phase === 'swap' && untilApproved(state, nowMs)) ||
-    (isInTransition(phase) && untilSafe(state, phase, nowMs)) || { do: 'step', phase }
+    (isInTransition(phase) && untilSafe(state, phase, nowMs)) ||
+    (obeysFreeze && untilFreezesRead(state, nowMs)) || { do: 'step', phase }
   );
+}
+
+/** An interrupted `stop` step may have ended the node, so a freeze holds only one that is up. */
+function isHeldByFreeze(state: ReplicaState, phase: StepPhase): boolean {
+  const { view, machine, node } = state;
+  if (phase === 'stop') return machine.isUntouched === true || node.verdict?.isAbsent === false;
+  const isForward = view?.direction === 'forward' && !view.rollingBack;
+  return phase === 'swap' && modeOf(state) === 'live' && isForward;
 }
 
 function toTurn(state: ReplicaState, to: 'forward' | 'rollback', nowMs: number): ReplicaAction {
@@ -307,7 +330,8 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
   // end is enough to finalize.
   const mayAutoFinalize =
     policy.finalize === 'auto' && soak.failures === 0 && state.node.seal === undefined;
-  const isProbed = mayAutoFinalize && nowMs >= endsMs && (soak.probedMs ?? 0) >= endsMs;
+  const isDue = mayAutoFinalize && nowMs >= endsMs && standingFreeze(state, nowMs) === undefined;
+  const isProbed = isDue && (soak.probedMs ?? 0) >= endsMs;
   if (nowMs >= probeMs && !isProbed) return { do: 'probe' };
   const untilMs = Math.min(
     validateMs,
@@ -323,7 +347,10 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
     const reason = `the replica runs on the target for ${durationText(policy.soakSeconds * 1000)}${longer}${alarms}${but}`;
     return waitFor({ kind: 'soak', reason, remedy: 'wait, finalize or roll back' }, untilMs);
   }
-  if (mayAutoFinalize) return finalize;
+  if (mayAutoFinalize)
+    return (
+      whileFrozen(state, nowMs, untilMs) ?? sealed ?? untilFreezesRead(state, nowMs) ?? finalize
+    );
   const reason = `the soak has ended${alarms || '; the source is kept until finalize'}${but}`;
   return waitFor({ kind: 'finalize', reason, remedy: 'finalize or roll back' }, untilMs);
 }

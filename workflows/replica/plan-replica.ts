@@ -2,6 +2,7 @@
 import type { Finding, PreflightScope } from '../../activities/contract.ts';
 import { contractVersion } from '../../core/ids.ts';
 import type { Space } from '../../core/migration/compaction.ts';
+import type { WithFreezes } from '../../core/migration/freezes.ts';
 import { addOverrides, isAllowed } from '../../core/migration/overrides.ts';
 import { firstPhase, stepsFrom, type MigrationMode, type Phase } from '../../core/phases.ts';
 import { stopVerdict } from '../../core/raft/stop-verdict.ts';
@@ -10,7 +11,7 @@ import { agentCalls } from '../shared/agent-calls.ts';
 import { groupFinding, sightOf } from './node-checks.ts';
 import { rules } from './rules.ts';
 
-export interface PlanAnswer {
+export interface PlanAnswer extends WithFreezes {
   readonly agentId: string;
   readonly findings: readonly Finding[];
   readonly entries: string;

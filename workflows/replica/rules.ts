@@ -4,7 +4,7 @@
  */
 import { patched } from '@temporalio/workflow';
 
-const releases = ['0.6.0', '0.12.0', '0.13.0', '0.14.0'] as const;
+const releases = ['0.6.0', '0.12.0', '0.13.0', '0.14.0', '0.15.0'] as const;
 
 /** Whether the rules of each release hold. */
 export type RuleSets = Readonly<Partial<Record<(typeof releases)[number], boolean>>>;
@@ -58,6 +58,10 @@ export const rules = {
    * Before 0.14.0, an automatic start was still announced although the agent could never allow it.
    */
   givesUpStartInDoubt: since('0.14.0'),
+  /** Before 0.15.0, there were no freezes. */
+  obeysFreezes: since('0.15.0'),
+  /** Before 0.15.0, a member's own pause ended with its migration, unless the store had kept it. */
+  passesPauseToRetry: since('0.15.0'),
 
   /** Before 0.15.0, time without probes counted for the soak. */
   countsOnlyProbedSoak: (): boolean => patched('probed-soak'),
@@ -114,5 +118,6 @@ export function chooseRules(state: Whole): void {
     '0.12.0': patched('unattended'),
     '0.13.0': patched('nodes-come-back'),
     '0.14.0': patched('machine-view'),
+    '0.15.0': patched('freezes'),
   };
 }

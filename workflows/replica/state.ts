@@ -11,6 +11,7 @@ import type {
   ProofName,
 } from '../../activities/contract.ts';
 import type { Downtime } from '../../core/migration/downtime.ts';
+import type { Freeze } from '../../core/migration/freezes.ts';
 import type { Hold } from '../../core/migration/holds.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import type { LocalPause } from '../../core/migration/machine-notes.ts';
@@ -122,6 +123,12 @@ export class ReplicaState extends ReplayedRules {
   hasLifted?: true;
   /** Absent before 0.14.0. */
   kept?: KeptPauses;
+  /** The store's last answer about these clusters (freezes.ts). Absent until it is first asked. */
+  declare freezes?: {
+    readonly known: readonly Freeze[];
+    readonly clusters: readonly string[];
+    readonly readMs: number;
+  };
   /** When the migration first began. Absent before 0.13.0. */
   startedMs?: number;
   /** The downtime in the machine's journal when this workflow last took the replica over. */
@@ -189,6 +196,8 @@ export interface KeptPauses {
   liftedUnread: readonly string[] | null;
   /** The operation of a member's last kept pause, until its lifting is recorded. */
   standing: string | null;
+  /** The ids of a member's pauses that the store has, or is about to get. */
+  recorded?: readonly string[];
   readonly log: LogState<never>;
 }
 
@@ -222,6 +231,8 @@ export class MachineState {
   /** The migration's mode, from the preflight or the record. */
   mode: MigrationMode = 'stopped';
   plannedStopSeconds?: number | undefined;
+  /** This workflow has begun the migration, and has requested no step since. */
+  declare isUntouched?: true;
   /** Number of the newest step. */
   step = 0;
 }

@@ -3,11 +3,13 @@ import type { Finding } from '../../activities/contract.ts';
 import { pausedLocally } from '../../core/migration/machine-notes.ts';
 import { commonFactsOf, factsOf } from '../../core/migration/step-facts.ts';
 import { rollbackPlan } from '../../core/phases.ts';
+import type { Account } from '../../core/situation/answers.ts';
 import type { StepResult } from '../../schemas/binding-record.ts';
 import type { MigrationStatus, Waiting } from '../messages.ts';
 import { replicaAccount } from './account.ts';
 import { effectOf } from './effect.ts';
 import { alarmFindings } from './host-alarms.ts';
+import { mayBeRescued } from './keep-alive.ts';
 import { isReverted } from './reversion.ts';
 import { spaceFindings } from './space-watch.ts';
 import {
@@ -41,7 +43,8 @@ export function replicaStatus(state: ReplicaState): MigrationStatus {
     waiting,
     paused,
     ...(state.heldBy && { heldBy: state.heldBy }),
-    accounts: [replicaAccount(state)],
+    ...(stage === 'running' && mayBeRescued(state) && { mayBeRescued: true }),
+    accounts: [shownAccount(state)],
     bytesPerSecond,
     approved: approval && { digest: approval.digest, generation: approval.generation },
     findings: [
@@ -60,6 +63,12 @@ export function replicaStatus(state: ReplicaState): MigrationStatus {
     timeline: [...(state.timeline ?? [])],
     ...(state.soak.unwatchedMs !== undefined && { unwatchedMs: state.soak.unwatchedMs }),
   };
+}
+
+/** A step that runs hides the wait for a local pause, so the status asks the machine. */
+function shownAccount(state: ReplicaState): Account {
+  const isHidden = state.localPause !== undefined && state.waiting?.code !== pausedLocally;
+  return { ...replicaAccount(state), ...(isHidden && { ask: state.input.host }) };
 }
 
 /** What the steps and the soak have found at the site since the preflight. */

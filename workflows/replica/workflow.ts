@@ -118,6 +118,7 @@ const queries: readonly ReplicaAction['do'][] = [
   'read-node',
   'find-adoption',
   'read-local-pause',
+  'read-freezes',
   'repeat-start',
 ];
 

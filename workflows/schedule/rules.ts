@@ -15,6 +15,8 @@ export const rules = {
   followsSchedule: (): boolean => patched('run-follows-schedule'),
   /** Before 0.11.0, two runs could share a rollout id, and a buffered one outlived a pause. */
   separatesRuns: (): boolean => patched('runs-are-separate'),
+  /** Before 0.15.0, a run began during a freeze, and replaced a held, interrupted rollout. */
+  obeysStore: (): boolean => patched('freezes'),
   /** Before 0.10.0, the watcher did not know what became of a run. */
   keepsRunNews: (): boolean => patched('run-news'),
 };

@@ -5,6 +5,7 @@
  */
 import { setHandler, workflowInfo } from '@temporalio/workflow';
 
+import type { ScheduleAnswer } from '../../activities/contract.ts';
 import { dueMsOf, scheduleId } from '../../core/ids.ts';
 import {
   scheduleStoppedSignal,
@@ -21,12 +22,16 @@ export class RunPermit {
   isTriggeredInPause: boolean | undefined;
   /** An id that no rollout of the fleet had at the last reading. */
   freeRolloutId: string | undefined;
+  /** What the store had against the run at the last reading. */
+  obstacle: ScheduleAnswer['obstacle'];
   readonly #schedule: string;
   readonly #fleet: string;
+  readonly #snapshot: string;
 
-  constructor({ schedule, fleet, isTriggeredInPause }: ScheduledFleetRequest) {
+  constructor({ schedule, fleet, snapshot, isTriggeredInPause }: ScheduledFleetRequest) {
     this.#schedule = schedule;
     this.#fleet = fleet;
+    this.#snapshot = snapshot;
     this.isTriggeredInPause = isTriggeredInPause;
     setHandler(scheduleStoppedSignal, ({ how, atMs }) => {
       // The client's clock may be ahead, and the workflow's is late if no worker ran.
@@ -37,12 +42,15 @@ export class RunPermit {
   /** Null if the run may begin now. */
   async refusal(rolloutId: string): Promise<ScheduleStop['how'] | null> {
     const { workflowId, startTime, lastResult } = workflowInfo();
-    const run = rules.separatesRuns() && { run: { fleet: this.#fleet, rolloutId } };
+    const run = rules.separatesRuns() && {
+      run: { fleet: this.#fleet, rolloutId, snapshot: this.#snapshot },
+    };
     const found = await storeCalls().describeSchedule({
       schedule: scheduleId(this.#schedule),
       ...run,
     });
     this.freeRolloutId = found.freeRolloutId;
+    this.obstacle = found.obstacle && rules.obeysStore() ? found.obstacle : undefined;
     if (this.stop !== null) return this.stop.how;
     const { exists, paused = false, createdMs = 0, triggeredAtMs } = found;
     if (!exists || createdMs > startTime.getTime()) return 'deleted';

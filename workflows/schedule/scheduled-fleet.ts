@@ -12,13 +12,17 @@ import {
   type ChildWorkflowHandle,
 } from '@temporalio/workflow';
 
+import type { ScheduleAnswer } from '../../activities/contract.ts';
 import {
   fleetWorkflowId,
   scheduledRolloutId,
   scheduleId,
   scheduleWatchWorkflowId,
 } from '../../core/ids.ts';
+import { freezeText } from '../../core/migration/freezes.ts';
+import { holdText } from '../../core/migration/holds.ts';
 import { strictTerms } from '../../core/migration/overrides.ts';
+import { subjectText } from '../../core/situation/commands.ts';
 import { triggerRemedy } from '../../core/view/schedule-view.ts';
 import type { migrateFleet } from '../fleet/workflow.ts';
 import {
@@ -101,14 +105,17 @@ async function runInTurn(
       const why = `did not begin, because schedule ${schedule} was ${refusal}.${remedy}`;
       return { ...(await giveUp(run, 'dropped', why)), busyUntilMs: Date.now() };
     }
+    const { obstacle } = permit;
+    if (obstacle !== undefined && 'freeze' in obstacle) return skipFor(run, obstacle);
     const ownId = permit.freeRolloutId ?? rolloutId;
     // A run that waits for another rollout has its whole deadline afterwards.
-    const started = await start(run, ownId, hasWaited ? undefined : dueMs);
+    const started = obstacle ? null : await start(run, ownId, hasWaited ? undefined : dueMs);
     if (started !== null) {
       await report(run, 'began', ownId);
       return { ...(await started.result()), rolloutId: ownId, busyUntilMs: Date.now() };
     }
     const [other] = await storeCalls().describeRuns({ workflowIds: [fleetWorkflowId(fleet)] });
+    if (obstacle !== undefined && other?.state !== 'running') return skipFor(run, obstacle);
     const isAnother = other?.rolloutId !== rolloutId || rules.separatesRuns();
     if (other?.state === 'running' && overlap === 'skip' && isAnother) {
       const why = `was skipped, because rollout ${other.rolloutId ?? '?'} of fleet ${fleet} is in progress`;
@@ -123,6 +130,18 @@ async function runInTurn(
       await continueAsNew<typeof scheduledFleet>({ ...run, isTriggeredInPause });
     }
   }
+}
+
+function skipFor(
+  run: Run,
+  obstacle: NonNullable<ScheduleAnswer['obstacle']>,
+): Promise<ScheduledFleetResult> {
+  if ('freeze' in obstacle)
+    return giveUp(run, 'skipped', `was skipped, because ${freezeText(obstacle.freeze)}`);
+  const { rolloutId, subject, hold } = obstacle;
+  const held = holdText(hold, subject.startsWith('fleet/') ? 'it' : subjectText(subject));
+  const why = `was skipped, because rollout ${rolloutId} of fleet ${run.fleet} is interrupted, and ${held}. Every run is skipped until that rollout has continued: follow "quorumshift fleet status ${run.fleet}".`;
+  return giveUp(run, 'skipped', why);
 }
 
 async function report(

@@ -22,6 +22,7 @@ import type { MigrationStatus } from '../../../workflows/messages.ts';
 import type { MigrationReport } from '../../migrations.ts';
 import type { AttemptReport } from '../attempt-report.ts';
 import { GrpcSession } from './grpc-session.ts';
+import { quickFreezes, type Call } from './quick-freezes.ts';
 import { payloadValue, ReceivedMessage } from './received-message.ts';
 
 const service = '/temporal.api.workflowservice.v1.WorkflowService';
@@ -57,16 +58,17 @@ export async function quickStatus(
     'temporal-namespace': namespace,
   };
   const own = replicaWorkflowId(replica);
-  const ask = async (method: string, workflowId: string, ...fields: Buffer[]) => {
-    const message = Buffer.concat([
-      textField(1, namespace),
-      bytesField(2, textField(1, workflowId)),
-      ...fields,
-    ]);
-    const call = { path: `${service}/${method}`, message, headers, withinMs: answerWithinMs };
-    const answer = await session.call(call);
+  const call: Call = async (method, ...fields) => {
+    const message = Buffer.concat([textField(1, namespace), ...fields]);
+    const path = `${service}/${method}`;
+    const answer = await session.call({ path, message, headers, withinMs: answerWithinMs });
     return answer && new ReceivedMessage(answer);
   };
+  const ask: (method: string, workflowId: string, ...fields: Buffer[]) => ReturnType<Call> = (
+    method,
+    workflowId,
+    ...fields
+  ) => call(method, bytesField(2, textField(1, workflowId)), ...fields);
   try {
     const [run, status] = await Promise.all([
       ask('DescribeWorkflowExecution', own),
@@ -78,7 +80,9 @@ export async function quickStatus(
       const info = (await ask('DescribeWorkflowExecution', parent))?.message(2);
       if (runStateByNumber(info?.number(5)) !== 'running') return null;
     }
-    return report && withSituation(report);
+    const whole = report && withSituation(report);
+    if (whole?.run !== 'running') return whole;
+    return { ...whole, ...(await quickFreezes(call, replica.cluster)) };
   } finally {
     session.close();
   }
@@ -88,7 +92,7 @@ export async function quickStatus(
 function withSituation(report: MigrationReport): MigrationReport | null {
   const accounts = report.status?.accounts ?? [];
   const isWhole = accounts.every(({ holds, ask }) => holds?.length === 0 && ask === undefined);
-  if (!isWhole || mayBeInterrupted(report)) return null;
+  if (!isWhole || mayBeInterrupted(report) || report.progress?.isPausedLocally) return null;
   const isKnown = report.run === 'running' && accounts.length > 0;
   const situation = isKnown && { situation: ownSituation(accounts) };
   return sinceFirstStart({ ...report, ...situation }, accounts[0]?.startedMs);

@@ -8,7 +8,7 @@ import { resolve } from 'node:path';
 import { z } from 'zod';
 
 import { fail, QuorumshiftError } from '../../../core/errors.ts';
-import { replicaText } from '../../../core/ids.ts';
+import { replicaText, rolloutIdOf } from '../../../core/ids.ts';
 import { authored, unknownAuthor, type Authored } from '../../../core/migration/holds.ts';
 import { pausedLocally, type LocalPause } from '../../../core/migration/machine-notes.ts';
 import { printedWord } from '../../../core/text/shell-word.ts';
@@ -20,7 +20,7 @@ const format = 'quorumshift-local-pause/1';
 
 const fileSchema = z.object({
   format: z.literal(format),
-  /** The pause ends with this migration. */
+  /** The pause ends with this migration, but a member's also holds its rollout's retries. */
   migrationId: z.string(),
   by: z.string(),
   reason: z.string(),
@@ -38,13 +38,21 @@ export async function readLocalPause(
   { migration }: BindingRecord,
 ): Promise<LocalPause | null> {
   if (migration === null) return null;
+  const runOf = (id: string): string => rolloutIdOf(id) ?? `${id} alone`;
+  return storedPause(store, (id) => runOf(id) === runOf(migration.id));
+}
+
+async function storedPause(
+  store: RecordStore,
+  isOfMigration: (migrationId: string) => boolean,
+): Promise<LocalPause | null> {
   const path = store.directory.localPause;
   const command = liftCommand(store);
   try {
     const bytes = await readWhole(store.files, path, maxBytes);
     if (bytes === null) return null;
     const { format: _format, migrationId, ...author } = fileSchema.parse(JSON.parse(String(bytes)));
-    return migrationId === migration.id ? { ...author, command } : null;
+    return isOfMigration(migrationId) ? { ...author, command } : null;
   } catch {
     return { ...unknownAuthor, reason: `${path} cannot be read`, command };
   }
@@ -104,7 +112,10 @@ export function resumeLocally(
   onJournalError: OnJournalError = () => {},
 ): Promise<LocalPause | null> {
   return store.locked(async ({ record, note }) => {
-    const pause = record && (await readLocalPause(store, record));
+    // Between two of a rollout's attempts, a member's pause waits for the next one.
+    const pause = await (record?.migration == null
+      ? storedPause(store, (id) => rolloutIdOf(id) !== null)
+      : readLocalPause(store, record));
     await removeDurably(store.files, store.directory.localPause);
     if (pause !== null) await note({ event: 'resume-local', by }).catch(onJournalError);
     return pause;

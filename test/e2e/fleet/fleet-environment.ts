@@ -156,6 +156,11 @@ export class FleetEnvironment extends ProductEnvironment {
     }
   }
 
+  async leaderOf(cluster: string): Promise<string> {
+    const view = await readFile(this.path('views', cluster, 'now', firstMember), 'utf8');
+    return (JSON.parse(view) as { leader: string }).leader;
+  }
+
   target(cluster: string, member: string): string {
     return `rocksdb://${this.path('data', this.#hostOf(cluster, member), `${cluster}-${member}-new`)}`;
   }
@@ -237,11 +242,16 @@ export class FleetEnvironment extends ProductEnvironment {
     await Promise.all(names.map((name) => this.#runOne(name)));
   }
 
-  async #runOne(name: string): Promise<void> {
+  /** Starts a machine's agent, which reaches Temporal at another address. */
+  async runVia(machine: string, address: string): Promise<void> {
+    await this.#runOne(machine, ['--address', address]);
+  }
+
+  async #runOne(name: string, more: readonly string[] = []): Promise<void> {
     const ofMachine = this.machines.includes(name);
     const config = ['--config', this.path(ofMachine ? `${name}.json` : 'control.json')];
     const kind = ofMachine ? 'agent' : name.startsWith('api') ? 'api' : 'control';
-    const args = [kind, ...(name === storeless ? [] : config)];
+    const args = [kind, ...(name === storeless ? [] : config), ...more];
     const said = await this.launch(name, args, this.#commandOf(name));
     if (kind === 'api') this.apiUrl = /ready at (http:\S+),/.exec(said)?.[1] ?? '';
   }
@@ -249,6 +259,10 @@ export class FleetEnvironment extends ProductEnvironment {
   /** kill -9 of everything at once, the Temporal server included. */
   override async killAll(): Promise<void> {
     await Promise.all([this.#server.kill(), super.killAll()]);
+  }
+
+  async killServer(): Promise<void> {
+    await this.#server.kill();
   }
 
   async restartServer({ emptied = false } = {}): Promise<void> {

@@ -2,10 +2,12 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
 
 import { openControlStore } from '../../../control/store/control-store.ts';
+import { scheduleId } from '../../../core/ids.ts';
 import { TwoTeams } from '../../api/two-teams.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { accessibilityProblems, TestBrowser } from '../../web/browser.ts';
+import { linkTo } from '../support/cuttable-link.ts';
 import { eventually } from '../support/eventually.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
 
@@ -97,6 +99,125 @@ describe.skipIf(missing('temporal'))('a hold', { timeout: timeLimits.journey }, 
     );
     await follow(await fleet.cli('status', 'held/n2'));
     await fleet.untilCluster('held', 'it ends', ({ outcome }) => outcome === 'finalized');
+  });
+
+  test.for(['terminated', 'lost'])(
+    'of a scheduled rollout that was %s keeps the next run from beginning [OPS-13]',
+    async (cause) => {
+      const { fleet, failing, follow } = await open({
+        machines: 1,
+        clusters: ['kv'],
+        withOneLeft: ['kv'],
+      });
+      const files = await fleet.files({ finalize: 'per-cluster' });
+      const create = () =>
+        fleet.cli('schedule', 'create', 's', '--fleet', 'prod', '--cron', '0 4 29 feb *', ...files);
+      await create();
+      await fleet.changeViews('kv', { changePending: true });
+      await fleet.cli('schedule', 'trigger', 's');
+      await fleet.until('prod', 'it has begun', ({ counts }) => counts.moving === 1);
+      await fleet.cli('fleet', 'stop', 'prod', '--reason', 'errors');
+      await eventually('the stored stop', async () =>
+        (await fleet.cli('audit', 'list')).includes('errors'),
+      );
+      if (cause === 'lost') {
+        await fleet.killAll();
+        await fleet.restartServer({ emptied: true });
+        await fleet.run();
+        // The store worker recreates the schedule if it has made its copy in time.
+        await create().catch(() => fleet.cli('schedule', 'show', 's'));
+      } else {
+        await fleet.workflow('fleet/prod').terminate('test');
+        await eventually('the end of the run', async () => {
+          const { info } = await fleet.temporal.schedule.getHandle(scheduleId('s')).describe();
+          return info.runningActions.length === 0;
+        });
+      }
+      await fleet.changeViews('kv', { changePending: false });
+      await fleet.cli('schedule', 'trigger', 's');
+      await fleet.untilNotified(
+        /was skipped, because .* is interrupted, and .* stopped it: errors/,
+      );
+      expect(await fleet.storeOf('kv', 'n2').read()).toBeNull();
+      expect(await failing('orphans')).toMatchObject({ stdout: expect.stringContaining('errors') });
+      await follow(await fleet.cli('fleet', 'status', 'prod'));
+      await fleet.until('prod', 'it is stopped', ({ stage }) => stage === 'stopped');
+      await follow(await fleet.cli('fleet', 'status', 'prod'));
+      expect(await fleet.outcome('prod')).toBe('finalized');
+    },
+  );
+
+  test('of a member whose agent is cut off is not confirmed, and holds its retry [AVAIL-6]', async () => {
+    const kv = ['kv'];
+    const fleet = await FleetEnvironment.create({
+      machines: 1,
+      clusters: kv,
+      withOneLeft: kv,
+      withPrograms: kv,
+    });
+    onTestFinished(() => fleet.close());
+    const link = await linkTo(fleet.address);
+    await Promise.all([fleet.run(['control']), fleet.runVia('m1', link.address)]);
+    const stopHook = await fleet.holdStop('kv');
+    const replica = { probeEverySeconds: null, rescueAfterSeconds: 30 };
+    await fleet.startCluster('kv', { finalize: 'per-cluster', replica });
+    await stopHook.reached();
+    link.cut();
+    await stopHook.release();
+    await expect(fleet.cli('pause', 'kv/n2', '--reason', 'a new disk')).rejects.toMatchObject({
+      code: 15,
+      stderr: expect.stringMatching(/pause\s+--local\s+kv\/n2/),
+    });
+    const record = () => fleet.storeOf('kv', 'n2').read();
+    const rescued = await eventually('the rescue', async () => (await record())?.lastEnded);
+    link.mend();
+    const member = { cluster: 'kv', member: 'n2' };
+    await fleet.untilReplica(member, 'its retry is paused', ({ input, waiting }) => {
+      return input.migrationId !== rescued.id && waiting?.kind === 'paused';
+    });
+    expect((await record())?.migration?.results ?? []).toEqual([]);
+    expect(await fleet.cli('cluster', 'status', 'kv')).toContain('a new disk');
+    await fleet.cli('resume', 'kv/n2');
+    await fleet.untilCluster('kv', 'it ends', ({ outcome }) => outcome === 'finalized');
+  });
+
+  test('of a member whose turn has not come names the commands that hold it', async () => {
+    const { fleet, failing } = await open({ machines: 1, clusters: ['kv'] });
+    await fleet.startCluster('kv', { approval: 'per-cluster' });
+    for (const where of [[], ['--local', '--config', fleet.path('m1.json')]])
+      expect(await failing('pause', 'kv/n3', ...where)).toMatchObject({
+        stderr: expect.stringMatching(/cluster\s+pause[^]*freeze\s+create/),
+      });
+  });
+
+  test('of a team is kept while Temporal is down, and its resume can be repeated [AUTH-2]', async () => {
+    const teams = await TwoTeams.start();
+    onTestFinished(() => teams.close());
+    const { fleet } = teams;
+    await teams.storeInventory();
+    const operator = await teams.token('operate', null);
+    await teams.call(operator, 'POST /v1/clusters', { cluster: 'orders', policy: teams.policy });
+    await fleet.untilCluster('orders', 'approval', ({ waiting }) => waiting?.kind === 'approval');
+    await fleet.workflow('cluster/orders').terminate('test');
+    const resumes = [];
+    for (const _ of [1, 2, 3])
+      resumes.push(
+        await teams.call(operator, 'POST /v1/clusters/orders/resume', { ifInterrupted: true }),
+      );
+    expect(resumes.map(({ status, body }) => [status, body['result']])).toMatchObject([
+      [202, { fresh: true }],
+      [202, { fresh: false }],
+      [202, { fresh: false }],
+    ]);
+
+    await fleet.untilCluster('orders', 'approval', ({ waiting }) => waiting?.kind === 'approval');
+    await fleet.killServer();
+    const pause = async (team: string) =>
+      teams.call(await teams.token('operate', { team }), 'POST /v1/clusters/orders/pause', {});
+    expect(await pause('b')).toMatchObject({ status: 403 });
+    expect(await pause('a')).toMatchObject({ body: { code: 'hold.kept' } });
+    await fleet.restartServer();
+    await fleet.untilCluster('orders', 'it is paused', ({ paused }) => paused);
   });
 
   test('outlasts the command of a failure’s notification [OPS-18]', async () => {

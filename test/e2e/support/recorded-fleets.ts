@@ -2,6 +2,7 @@
 import type { Client, WorkflowExecutionInfo } from '@temporalio/client';
 import { expect } from 'vitest';
 
+import { FreezeClient } from '../../../client/freezes/freeze-client.ts';
 import { MachineClient } from '../../../client/temporal/machine-client.ts';
 import { requirePinned } from '../../../client/temporal/require-pinned.ts';
 import { ScheduleClient } from '../../../client/temporal/schedule-client.ts';
@@ -203,6 +204,15 @@ export const recordedFleets: Readonly<Record<string, RecordedFleet>> = {
       'cluster-finalized': clusterWorkflowId('b'),
     },
   },
+  'a freeze': {
+    clusters: ['a', 'b', 'c'],
+    withPrograms: [],
+    record: recordFreeze,
+    runs: {
+      'fleet-frozen': fleetWorkflowId('frozen'),
+      'cluster-frozen': clusterWorkflowId('c'),
+    },
+  },
   'a window': { clusters: ['a', 'b'], withPrograms: [], record: recordWindow, runs: windowRuns },
   'what was gone': { clusters: ['a'], withPrograms: ['a'], record: recordGone, runs: goneRuns },
   'a lost machine': lostMachine,
@@ -210,6 +220,20 @@ export const recordedFleets: Readonly<Record<string, RecordedFleet>> = {
   'a returning machine': returningMachine,
   'two steps': { clusters: ['a'], withPrograms: ['a'], record: recordStaged, runs: stagedRuns },
 };
+
+/** A fleet passes over its first cluster, and a cluster waits by itself. */
+async function recordFreeze(environment: FleetEnvironment): Promise<void> {
+  const freezes = new FreezeClient({ store: { controlDir: environment.controlDir } });
+  await environment.cli('inventory', 'put', environment.path('inventory.yaml'));
+  for (const cluster of ['a', 'c']) await freezes.create({ cluster, reason: 'recorded' });
+  await environment.startCluster('c', { finalize: 'per-cluster' });
+  const files = await environment.files({ waves: [{ clusters: '100%' }], finalize: 'per-wave' });
+  await environment.cli('fleet', 'start', 'frozen', ...files, '--clusters', 'a', 'b');
+  await environment.until('frozen', 'it is frozen', ({ waiting }) => waiting?.kind === 'frozen');
+  for (const { id } of await freezes.list()) await freezes.lift(id);
+  expect(await environment.outcome('frozen')).toBe('finalized');
+  await environment.clusters.result('c');
+}
 
 /** The only history of its type, by that. */
 export const othersByType = {

@@ -1,4 +1,5 @@
 /** Carries out the faults of a plan, each at its moment. */
+import type { Freezing } from '../rollout/freezing.ts';
 import type { RaftGroup } from '../rollout/raft-group.ts';
 import type { Server } from '../temporal/server.ts';
 import type { Member } from './member.ts';
@@ -16,6 +17,7 @@ interface Targets {
   readonly members: readonly Member[];
   readonly model: Model;
   readonly operator: ClusterOperator;
+  readonly freezing: Freezing;
 }
 
 interface Strike extends Targets {
@@ -98,6 +100,7 @@ const strikes: Readonly<Record<FaultKind, (strike: Strike) => unknown>> = {
     operator.request(member.workflowId, 'rollback --cancel'),
   'operator finalizes': ({ operator }) => operator.requestOfAll('complete'),
   'operator finalizes unhealthy nodes': ({ operator }) => operator.finalizeUnhealthy(),
+  'operator freezes': ({ freezing, member }) => freezing.atRandom(member.cluster),
   'operator pauses': ({ operator, members, model }) => {
     for (const member of members) model.of(member).isPaused = true;
     return operator.requestOfAll('pause');

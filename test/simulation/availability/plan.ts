@@ -27,6 +27,7 @@ const weights = {
   'operator finalizes': 2,
   'operator finalizes unhealthy nodes': 2,
   'operator pauses': 2,
+  'operator freezes': 0,
 } as const;
 
 export type FaultKind = keyof typeof weights;
@@ -80,7 +81,7 @@ const momentsOf: Partial<Record<FaultKind, readonly Fault['at'][]>> = {
 /** What enough seeds should reach. */
 export const reachable = [
   ...kinds.map((kind) => `fault ${kind}`),
-  ...['approval', 'health', 'window'].map((kind) => `cluster waits: ${kind}`),
+  ...['approval', 'health', 'window', 'frozen'].map((kind) => `cluster waits: ${kind}`),
   ...['finalized', 'rolled-back'].map((outcome) => `outcome ${outcome}`),
   ...siteTraits.map((trait) => `site: ${trait}`),
   'a server is unsealed',
@@ -133,7 +134,11 @@ export function planOf(seed: number): Plan {
     faults,
     site: siteTraits.filter(() => world.oneIn(4)),
   };
-  return voters <= 2 && world.oneIn(2) ? { ...plan, by: 'rollout' } : plan;
+  const whole: Plan = voters <= 2 && world.oneIn(2) ? { ...plan, by: 'rollout' } : plan;
+  if (!world.oneIn(3)) return whole;
+  const skip = world.random.below(6 * voters);
+  const freeze = { kind: 'operator freezes', at: 'step', skip, delayMs: 0, choice: 0 } as const;
+  return { ...whole, faults: [...faults, freeze] };
 }
 
 /** Most outages need two faults at about the same time. */

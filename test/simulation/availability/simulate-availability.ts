@@ -5,6 +5,7 @@ import { InvariantError, messageOf } from '../../../core/errors.ts';
 import { isPhase } from '../../../core/phases.ts';
 import type { AgentObserver } from '../machine/agent-process.ts';
 import { ControlPlane } from '../rollout/control-plane.ts';
+import { Freezing } from '../rollout/freezing.ts';
 import { isForward, isRollback } from '../rollout/model.ts';
 import { RaftGroup } from '../rollout/raft-group.ts';
 import { Server } from '../temporal/server.ts';
@@ -37,6 +38,7 @@ class ClusterSimulation implements Surroundings {
   readonly #model: Model;
   readonly #operator: ClusterOperator;
   readonly #faults: Faults;
+  readonly #freezing: Freezing;
 
   constructor(world: World, plan: Plan) {
     const server = (this.server = new Server(world));
@@ -51,7 +53,11 @@ class ClusterSimulation implements Surroundings {
     const group = (this.#group = new RaftGroup(world, members, program));
     const model = (this.#model = new Model(world, plan, members));
     const operator = (this.#operator = new ClusterOperator(server, { plan, members, model }));
-    this.#faults = new Faults({ server, plan, group, members, model, operator }, plan.faults);
+    const freezing = (this.#freezing = new Freezing(world, this.#control));
+    this.#faults = new Faults(
+      { server, plan, group, members, model, operator, freezing },
+      plan.faults,
+    );
   }
 
   async run(): Promise<void> {
@@ -89,7 +95,9 @@ class ClusterSimulation implements Surroundings {
 
   observerOf(member: Member): AgentObserver {
     return {
-      beforeTask: async ({ name }) => {
+      beforeTask: async (task) => {
+        const { name } = task;
+        if (this.#group.isUp(member)) this.#freezing.beforeTask(member, task);
         if (name === 'stop' || name === 'rollback-stop') this.#faults.reach('stop', member);
         if (isForward(name)) this.#faults.reach('step', member);
         else if (isRollback(name)) this.#faults.reach('rollback step', member);

@@ -10,6 +10,7 @@ import type { AuditPageRequest } from '../../../control/audit/audit-table.ts';
 import type { KeptVersion, RunName } from '../../../control/runs/kept-run-table.ts';
 import type { ControlStore } from '../../../control/store/control-store.ts';
 import { storeTaskQueue } from '../../../core/ids.ts';
+import type { Freeze } from '../../../core/migration/freezes.ts';
 import type { ClusterRollout } from '../../../schemas/cluster-rollout.ts';
 import { NotificationModel } from '../notification-model.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
@@ -41,6 +42,8 @@ export class ControlPlane {
   /** By the id of each entry. */
   readonly auditLog = new Map<string, AuditEntry & { seq: number; at: string }>();
   readonly keptRuns = new Map<string, KeptVersion>();
+  /** By id, those that are not lifted. */
+  readonly freezes = new Map<string, Freeze>();
   readonly store: ControlStore;
   onAudit: (entry: AuditEntry) => void = () => {};
   readonly #server: Server;
@@ -167,7 +170,11 @@ function storeOf(rollouts: readonly ClusterRollout[], control: ControlPlane): Co
       subjects: async () => [...kept.values()].map(({ subject }) => subject),
       withId: async (id: string) => [...kept.values()].filter((one) => one.id === id),
     },
-    inventories: { current: async () => null },
+    freezes: {
+      open: async () =>
+        [...control.freezes.values()].filter(({ untilMs }) => Date.now() < (untilMs ?? Infinity)),
+    },
+    inventories: { current: async () => null, history: async () => [] },
     snapshots: {
       info: async () => rollouts[0],
       first: async () => rollouts,

@@ -2,6 +2,7 @@
 import type { Server } from '../temporal/server.ts';
 import type { Agents } from './agents.ts';
 import type { ControlPlane } from './control-plane.ts';
+import type { Freezing } from './freezing.ts';
 import type { Holding } from './holding.ts';
 import type { Model } from './model.ts';
 import type { Operator } from './operator.ts';
@@ -18,6 +19,7 @@ export interface Targets {
   readonly model: Model;
   readonly operator: Operator;
   readonly holding: Holding;
+  readonly freezing: Freezing;
   readonly afterFault: () => void;
 }
 
@@ -71,6 +73,11 @@ const strikes: Readonly<Record<FaultKind, (strike: Strike) => unknown>> = {
   'operator pauses, and the run is terminated': async (strike) =>
     terminate(strike, await hold(strike)),
   'operator holds during an outage': holdDuringOutage,
+  'operator freezes': ({ freezing, node }) => freezing.atRandom(node.cluster),
+  'operator freezes during an outage': (strike) => {
+    beginOutage(strike);
+    return strike.freezing.atRandom(strike.node.cluster);
+  },
   'operator steers the member': ({ operator, node: { cluster }, choice }) =>
     operator.doAnything(`replica/${cluster}/n${1 + (choice % 3)}`, { cluster, member: null }),
   'operator steers the cluster': ({ operator, node: { cluster }, choice }) =>
@@ -128,6 +135,12 @@ function stopWorker({ server, control, model, untilMs, choice }: Strike): void {
   model.workerIsDown();
 }
 
+function beginOutage(strike: Strike): void {
+  const [name, outage] = strike.server.world.pick(Object.entries(outages));
+  strike.server.world.note('fault', name);
+  outage(strike);
+}
+
 async function holdDuringOutage(strike: Strike): Promise<void> {
   const { server, operator, holding, model, rootId, node } = strike;
   const { world } = server;
@@ -143,13 +156,13 @@ async function holdDuringOutage(strike: Strike): Promise<void> {
   outage(strike);
   await world.sleep(world.pick([1, 5_000, 40_000]));
   const action = kind === 'stopped' ? 'stop' : 'pause';
-  const [{ lifts }, hadWorkflow] = [model.promises, server.isRunning(workflowId)];
+  const { lifts } = model.promises;
   model.requested(workflowId, action);
   operator.onRequest(workflowId, action);
   holding.deliversLateUpdates = world.oneIn(2);
   const answer = await holding.hold(workflowId, { kind });
   world.note('operator', `${workflowId}: ${action}: ${answer}`);
-  const isMember = workflowId.startsWith('replica/') && !hadWorkflow;
+  const isMember = workflowId.startsWith('replica/');
   if (model.promises.lifts === lifts)
     model.promises.answered(workflowId, answer, isMember ? node : null);
 }
@@ -189,8 +202,8 @@ export class Faults {
 
   #strike({ kind, choice }: Fault, node: RaftNode): unknown {
     const { world, hasWorker } = this.#targets.server;
-    // Only a hold gets through then.
-    if (!hasWorker && kind.startsWith('operator')) return null;
+    // Only a hold or a freeze gets through then.
+    if (!hasWorker && kind.startsWith('operator') && kind !== 'operator freezes') return null;
     const forMs = durationsMs[choice % durationsMs.length] ?? 0;
     const untilMs = world.nowMs + forMs;
     const lasts = kind.endsWith('while') ? `, ${forMs / 1000} s` : '';

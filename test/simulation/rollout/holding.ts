@@ -1,8 +1,10 @@
 /** `pause` and `stop` during an outage: the clients' own code, on the simulated server. */
+import { confirmHold, type Confirmer } from '../../../client/resume/confirm-hold.ts';
 import { HoldDelivery } from '../../../client/resume/deliver-holds.ts';
 import {
   holdRun,
   holdWithoutTemporal,
+  isUntaken,
   type Holder,
   type HoldRequest,
 } from '../../../client/resume/hold-run.ts';
@@ -36,10 +38,12 @@ export class Holding {
     const request = { ...usual, operationId: this.#server.newId(), ...given };
     const holder = this.#holder(workflowId, request);
     const subject = subjectOf(workflowId);
+    const keep = (failure: unknown): Promise<Accepted> =>
+      isUntaken(failure) ? holdRun(holder, subject, { request, failure }) : Promise.reject(failure);
     const answer =
       this.#server.world.nowMs < this.temporalDownUntilMs
         ? this.#withoutTemporal(holder, workflowId, request)
-        : holder.send().catch((failure: unknown) => holdRun(holder, subject, { request, failure }));
+        : holder.send().catch(keep);
     try {
       return (await answer).fresh ? 'in effect' : 'lifted already';
     } catch (error) {
@@ -70,7 +74,7 @@ export class Holding {
   #holder(workflowId: string, request: HoldRequest): Holder {
     const server = this.#server;
     const { sources } = new Resuming(server, this.#control);
-    return {
+    const holder: Holder = {
       sources,
       store: {
         recall: (asked) => sources.recall(asked),
@@ -83,8 +87,24 @@ export class Holding {
         const closing = await server.start({ ...start, args: [pauses] });
         return closing.as === 'completed' ? (closing.result as boolean[]) : [];
       },
-      send: () => this.#update(workflowId, request),
+      send: async () => {
+        const subject = subjectOf(workflowId);
+        const id = server.memoOf(workflowId)?.[subject.idName];
+        const accepted = { ...(await this.#update(workflowId, request)), [subject.idName]: id };
+        return confirmHold(confirmer, subject, { request, accepted });
+      },
     };
+    const confirmer: Confirmer = {
+      ...holder,
+      status: async (id) => {
+        const [kind] = id.split('/');
+        const query = kind === 'replica' ? 'status' : `${kind}Status`;
+        const status = server.hasWorker ? server.runOf(id)?.query(query) : null;
+        return (status ?? null) as Awaited<ReturnType<Confirmer['status']>>;
+      },
+      sleep: (ms) => server.world.sleep(ms),
+    };
+    return holder;
   }
 
   async #update(workflowId: string, { kind, ...given }: HoldRequest): Promise<Accepted> {

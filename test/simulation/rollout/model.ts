@@ -149,6 +149,10 @@ export class Model {
     this.#orderedBack.add(node);
   }
 
+  isBypassed(cluster: string): boolean {
+    return this.#bypassed.has(cluster);
+  }
+
   leftOut(cluster: string): void {
     this.#steered.add(cluster);
     this.#leftOut.add(cluster);

@@ -25,6 +25,8 @@ const weights = {
   'operator pauses, and Temporal is lost': [2, 2],
   'operator pauses, and the run is terminated': [2, 2],
   'operator holds during an outage': [0, 0],
+  'operator freezes': [0, 0],
+  'operator freezes during an outage': [0, 0],
   'operator steers the member': [4, 1],
   'operator steers the cluster': [6, 1],
   'operator steers the fleet': [0, 5],
@@ -106,7 +108,9 @@ function kindsIn(scope: Scope): FaultKind[] {
 export function reachableIn(scope: Scope): string[] {
   return [
     ...new Set(kindsIn(scope).map((kind) => `fault ${kind}`)),
-    ...[...waits[scope], 'soak', 'stopped', 'window'].map((kind) => `${scope} waits: ${kind}`),
+    ...[...waits[scope], 'soak', 'stopped', 'window', 'frozen'].map(
+      (kind) => `${scope} waits: ${kind}`,
+    ),
     ...['finalized', 'partly', 'rolled-back'].map((outcome) => `outcome ${outcome}`),
     scope === 'fleet' ? 'cluster waits: slot' : 'replica waits: lease',
     'continue-as-new',
@@ -155,9 +159,14 @@ export function planOf(seed: number, scope: Scope): Plan {
     faults,
   };
   const whole = scope === 'fleet' && world.oneIn(3) ? atNight(world, plan) : plan;
-  if (!world.oneIn(3)) return whole;
-  const held = faultOf(world, { kind: 'operator holds during an outage', steps, before: [] });
-  return { ...whole, faults: [...whole.faults, held] };
+  const sometimes = (oneIn: number, kind: FaultKind): Fault[] =>
+    world.oneIn(oneIn) ? [faultOf(world, { kind, steps, before: [] })] : [];
+  const held = [
+    ...sometimes(3, 'operator holds during an outage'),
+    ...sometimes(4, 'operator freezes'),
+    ...sometimes(8, 'operator freezes during an outage'),
+  ];
+  return { ...whole, faults: [...whole.faults, ...held] };
 }
 
 /** Adds an early interruption, with windows or a deadline, and often with nobody there. */

@@ -30,7 +30,7 @@ export class PromisedHolds {
     this.#world = world;
   }
 
-  /** @param node the member, if the hold is of a migration that had no workflow */
+  /** @param node the member, if the hold is of a migration */
   answered(workflowId: string, answer: HoldAnswer, node: RaftNode | null): void {
     const world = this.#world;
     world.reached.add(`a hold in an outage: ${answer}`);

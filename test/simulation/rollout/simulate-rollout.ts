@@ -9,6 +9,7 @@ import type { World } from '../world.ts';
 import { Agents, families, type AgentObserver } from './agents.ts';
 import { ControlPlane } from './control-plane.ts';
 import { Faults } from './faults.ts';
+import { Freezing } from './freezing.ts';
 import { Holding } from './holding.ts';
 import { isForward, isRollback, Model } from './model.ts';
 import { Operator } from './operator.ts';
@@ -38,6 +39,7 @@ class RolloutSimulation implements AgentObserver {
   readonly #plan: Plan;
   readonly #control: ControlPlane;
   readonly #resuming: Resuming;
+  readonly #freezing: Freezing;
   #isOver = false;
 
   constructor(world: World, plan: Plan) {
@@ -77,7 +79,9 @@ class RolloutSimulation implements AgentObserver {
     if (plan.readsStatus) operator.onRequest = (...request) => situations.requested(...request);
     if (plan.readsStatus && plan.resumes) operator.client = this.#resuming;
     const holding = new Holding(server, control);
+    this.#freezing = new Freezing(world, control);
     const targets = {
+      freezing: this.#freezing,
       afterFault,
       rootId,
       server,
@@ -139,6 +143,7 @@ class RolloutSimulation implements AgentObserver {
     const { name } = task;
     this.#model.beforeTask(node, task);
     this.#model.downtimes.began(node, task);
+    this.#freezing.beforeTask(node, task, this.#model.isBypassed(node.cluster));
     if (isForward(name) && !name.endsWith('-again')) this.#faults.reach('step', node);
     else if (isRollback(name)) this.#faults.reach('rollback step', node);
     else if (name === 'finalize') this.#faults.reach('finalize', node);

@@ -190,6 +190,41 @@ test('a running member of a terminated cluster gets its cluster’s pause [AVAIL
   expect(await fleet.ends(run)).toBe('finalized');
 });
 
+test.for([run, cluster, member])(
+  'a hold of %s is not in effect while the stopped node’s agent is cut off [AVAIL-6]',
+  async (name) => {
+    const { fleet, hold } = await fleetAfter('fence');
+    fleet.break('agent m1');
+    expect(await hold(name, name === run ? stop : pause)).toBe('hold.not-on-machine');
+    fleet.repair();
+    await fleet.pass(2 * minuteMs);
+    expect(await hold(name, { ...pause, by: 'eve' })).toBe('in effect');
+  },
+);
+
+test('a member’s own pause holds its retry, and one resume lifts it', async () => {
+  const { fleet, authors, follow } = await fleetAfter('fence');
+  await fleet.request(member, 'pause', pause);
+  await fleet.pass(5_000);
+  fleet.server.terminate(member);
+  await fleet.pass(20 * minuteMs);
+  expect([fleet.did('start'), await authors()]).toEqual([[], ['bob']]);
+  expect(fleet.audited(member)).toBe('keep-pause pause pause');
+  await follow();
+  expect(await fleet.ends(run)).toBe('finalized');
+});
+
+test('a cluster’s new workflow sends the pause that its member has not got', async () => {
+  const { fleet } = await fleetAfter('stop');
+  const line = { id: `${cluster}/r1/pause/unsent`, subject: cluster, action: 'pause', digests: [] };
+  fleet.server.terminate(run);
+  fleet.server.terminate(cluster);
+  await fleet.during(fleet.control.store.audit.append({ ...line, by: 'bob', reason: '' }));
+  await fleet.resume(cluster);
+  await fleet.pass(minuteMs);
+  expect(fleet.status(member)).toMatchObject({ paused: true });
+});
+
 test('an operator can continue one cluster of a terminated fleet that stays stopped', async () => {
   const { fleet, hold } = await fleetAfter('probe');
   fleet.server.terminate(run);

@@ -48,6 +48,7 @@ export class LoneRollout implements ServerOfRun {
       raft: raft(host),
       problem: null,
       binding: null,
+      sharesProcessWith: [],
       ...this.seen[host],
     }),
     preflight: () => ({ findings: [], entries: 1, bytes: 1, mode: 'stopped' }),

@@ -4,6 +4,8 @@ import { describe, expect, test } from 'vitest';
 import { minuteMs, openFleet } from './open-fleet.ts';
 import type { ScriptedFleet } from './scripted-fleet.ts';
 
+const { Freezing } = await import('../rollout/freezing.ts');
+
 const watch = 'schedule/weekly';
 
 interface Due {
@@ -54,6 +56,39 @@ describe('a schedule’s run [OPS-13]', () => {
     expect(fleet.server.isRunning('fleet/prod')).toBe(state === 'began');
     expect(fleet.server.runOf(watch)?.shown['late']).toBe(state === 'missed' ? 1 : undefined);
   });
+
+  test.for([
+    [null, 'skipped'],
+    ['c1', 'began'],
+  ] as const)('during a freeze of cluster %s is %s [OPS-21]', async ([cluster, state]) => {
+    const fleet = await openFleet({ ...unapproved, clusters: 2 });
+    new Freezing(fleet.world, fleet.control).create({ cluster });
+    becomeDue(fleet, { overlap: 'buffer-one' });
+    await expectRun(fleet, state);
+    expect(fleet.control.notifications[0]?.text.includes('ann has frozen everything')).toBe(
+      cluster === null ? true : undefined,
+    );
+  });
+
+  test.for([
+    ['fleet/prod', 'stop', 'skipped'],
+    ['cluster/c1', 'pause', 'skipped'],
+    ['fleet/prod', 'stop resume', 'began'],
+    ['fleet/prod', 'stop abandon', 'began'],
+  ] as const)(
+    'after a lost rollout whose %s had "%s" is %s [OPS-20]',
+    async ([name, requests, state]) => {
+      const fleet = await openFleet({ finalize: 'manual' });
+      fleet.rollOut('fleet');
+      await fleet.waits('cluster/c1', 'finalize');
+      for (const request of requests.split(' ')) await fleet.request(name, request);
+      await fleet.pass(minuteMs);
+      fleet.server.loseAll();
+      becomeDue(fleet, { overlap: 'skip' });
+      await expectRun(fleet, state);
+      expect(fleet.server.isRunning('fleet/prod')).toBe(state === 'began');
+    },
+  );
 
   test('is skipped beside another rollout', async () => {
     const fleet = await openFleet(unapproved);

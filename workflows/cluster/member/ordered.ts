@@ -15,6 +15,10 @@ export class Ordered {
     readonly by: string;
     readonly sentMs: number | null;
     readonly isAutomatic?: true;
+    /** Its fleet finalizes the wave by its policy. */
+    readonly isOfWave?: true;
+    /** An operator has requested it too. */
+    readonly isRequested?: true;
   } | null = null;
 }
 
@@ -43,8 +47,19 @@ export function forgetPermission({ ordered }: Whole): void {
 }
 
 /** The first decision stands. */
-export function decideFinalize({ ordered }: Whole, how: { by: string; isAutomatic?: true }): void {
-  ordered.final ??= { ...how, sentMs: null };
+export function decideFinalize(
+  { ordered }: Whole,
+  how: { by: string; isAutomatic?: true; isOfWave?: true },
+): void {
+  const decided = { ...how, sentMs: null };
+  ordered.final ??= decided;
+  if (isAutomaticFinalize(ordered.final) && !isAutomaticFinalize(decided))
+    ordered.final = { ...ordered.final, isRequested: true };
+}
+
+/** Whether no operator has asked for it, and it has not been sent. */
+export function isAutomaticFinalize(final: NonNullable<Ordered['final']>): boolean {
+  return (final.isAutomatic ?? final.isOfWave) === true && final.isRequested !== true;
 }
 
 export function noteFinalizeSent({ ordered }: Whole, by: string): void {

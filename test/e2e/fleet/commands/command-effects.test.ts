@@ -30,6 +30,7 @@ const withoutCase = {
     'fleet status',
     'fleet list',
     'fleet health',
+    'freeze list',
     'schedule list',
     'schedule show',
   ],

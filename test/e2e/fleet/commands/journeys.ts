@@ -3,6 +3,7 @@ import { cp, mkdir, readFile, rename, rm, writeFile } from 'node:fs/promises';
 
 import { expect } from 'vitest';
 
+import { FreezeClient } from '../../../../client/freezes/freeze-client.ts';
 import {
   ScheduleClient,
   type ScheduleReport,
@@ -292,6 +293,22 @@ const schedule: Case[] = [
   { line: 'schedule delete s', holds: async (fleet) => !(await exists(fleet)) },
 ];
 
+async function openFreezes({ controlDir }: FleetEnvironment): Promise<string[]> {
+  return (await new FreezeClient({ store: { controlDir } }).list()).map(({ id }) => id);
+}
+
+const freeze: readonly Case[] = [
+  {
+    line: 'freeze create --all --reason drill',
+    holds: async (fleet) => (await openFreezes(fleet)).length === 1,
+  },
+  {
+    line: 'freeze lift',
+    more: openFreezes,
+    holds: async (fleet) => (await openFreezes(fleet)).length === 0,
+  },
+];
+
 export const journeys: Readonly<Record<string, readonly Case[]>> = {
   // It comes first, because it reverts the machine that all of them share.
   'a reverted machine': revertedMachine,
@@ -299,4 +316,5 @@ export const journeys: Readonly<Record<string, readonly Case[]>> = {
   'a migration': migration,
   'a cluster': cluster,
   'a fleet': wholeFleet,
+  'a freeze': freeze,
 };

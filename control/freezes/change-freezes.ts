@@ -1,0 +1,82 @@
+/** Creates and lifts freezes, with nothing but the store (OPS-21). The caller audits both. */
+import { createHash } from 'node:crypto';
+
+import { fail } from '../../core/errors.ts';
+import { clusterWorkflowId } from '../../core/ids.ts';
+import type { Freeze } from '../../core/migration/freezes.ts';
+import { labelsText } from '../../core/roles.ts';
+import type { CreateFreeze, LiftedFreeze } from '../../schemas/http/freeze.ts';
+import type { ControlStore } from '../store/control-store.ts';
+import { coverageOf } from './freeze-coverage.ts';
+import { periodOf } from './freeze-period.ts';
+import type { StoredFreeze } from './freeze-table.ts';
+
+/** A repeated operation arrives at the same freeze. */
+export function freezeIdOf(operationId: string): string {
+  return createHash('sha256').update(operationId).digest('hex').slice(0, 12);
+}
+
+/** Checks the request, and changes nothing. @throws `freeze.invalid` */
+export async function plannedFreeze(
+  store: ControlStore,
+  request: CreateFreeze,
+  { id, by }: Pick<Freeze, 'id' | 'by'>,
+): Promise<Freeze> {
+  const stored = await store.freezes.get(id);
+  if (stored !== null) return withoutLift(stored);
+  const { cluster = null, labels = null } = request;
+  // SQLite would end the text there.
+  const reason = request.reason.replaceAll('\0', '\u{fffd}');
+  const createdMs = Date.now();
+  const period = periodOf(request, createdMs);
+  const problem = await scopeProblem(store, { cluster, labels });
+  if (problem !== null) throw fail('freeze.invalid', { reason: problem });
+  return { id, by, reason, cluster, labels, createdMs, ...period };
+}
+
+async function scopeProblem(
+  store: ControlStore,
+  scope: Pick<Freeze, 'cluster' | 'labels'>,
+): Promise<string | null> {
+  const { cluster, labels } = scope;
+  if (cluster !== null && labels !== null) return 'it takes a cluster or labels, not both';
+  if (cluster === null && labels === null) return null;
+  if (labels !== null && Object.keys(labels).length === 0) return 'its labels are empty';
+  if ((await coverageOf(store)).named(scope).length > 0) return null;
+  if (cluster === null)
+    return `no cluster of the stored inventory has the labels ${labelsText(labels ?? {})}`;
+  return (await isInAnyRun(store, cluster))
+    ? null
+    : `cluster ${cluster} is neither in the stored inventory, nor in any run or schedule`;
+}
+
+/** A run may follow an inventory file instead of the stored inventory. */
+async function isInAnyRun({ audit, snapshots }: ControlStore, cluster: string): Promise<boolean> {
+  for (const subject of [clusterWorkflowId(cluster), `replica/${cluster}`])
+    if ((await audit.page({ subject, action: 'start', limit: 1 })).length > 0) return true;
+  return snapshots.hasCluster(cluster);
+}
+
+/** @throws `freeze.not-found` */
+export async function storedFreeze(store: ControlStore, id: string): Promise<Freeze> {
+  const stored = await store.freezes.get(id);
+  if (stored === null) throw fail('freeze.not-found', { id });
+  return withoutLift(stored);
+}
+
+export async function liftFreeze(
+  store: ControlStore,
+  freeze: Freeze,
+  by: string,
+): Promise<LiftedFreeze> {
+  const isLifted = await store.freezes.lift({ id: freeze.id, by });
+  return { freeze, fresh: isLifted && Date.now() < (freeze.untilMs ?? Infinity) };
+}
+
+function withoutLift({
+  liftedMs: _liftedMs,
+  liftedBy: _liftedBy,
+  ...freeze
+}: StoredFreeze): Freeze {
+  return freeze;
+}

@@ -1,0 +1,48 @@
+/** Reads the start and the end of a freeze, as people write them. Pure. */
+import { fail } from '../../core/errors.ts';
+import { momentText, type Freeze } from '../../core/migration/freezes.ts';
+import { dayMs, isKnownZone, minuteMs, zoneOf } from '../../core/time/time-zone.ts';
+import type { CreateFreeze } from '../../schemas/http/freeze.ts';
+
+const pattern =
+  /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(:\d\d)?(\.\d+)? ?(Z|UTC|[+-]\d\d:?[0-5]\d)?)?$/i;
+
+/** A start in the past counts as now. @throws `freeze.invalid` */
+export function periodOf(
+  { from, until, timeZone = 'UTC' }: Pick<CreateFreeze, 'from' | 'until' | 'timeZone'>,
+  nowMs: number,
+): Pick<Freeze, 'fromMs' | 'untilMs'> {
+  if (!isKnownZone(timeZone))
+    refuse(`the time zone "${timeZone}" is unknown: use a name such as Europe/Berlin`);
+  const fromMs = from === undefined ? nowMs : momentOf(from, { timeZone, days: 0 });
+  const untilMs = until === undefined ? null : momentOf(until, { timeZone, days: 1 });
+  if (untilMs !== null && untilMs <= nowMs) refuse(`its end, ${momentText(untilMs)}, has passed`);
+  if (untilMs !== null && untilMs <= fromMs)
+    refuse(`its end, ${momentText(untilMs)}, is not after its start, ${momentText(fromMs)}`);
+  return { fromMs: fromMs > nowMs ? fromMs : null, untilMs };
+}
+
+/** @param given.days are added to a date without a time */
+function momentOf(
+  text: string,
+  given: { readonly timeZone: string; readonly days: number },
+): number {
+  const [, date, time, seconds = ':00', fraction = '', offset] = pattern.exec(text.trim()) ?? [];
+  const written = `${date}T${time ?? '00:00'}${seconds}`;
+  const local = Date.parse(`${written}${fraction.slice(0, 4)}Z`);
+  // The parser accepts 30 February.
+  if (Number.isNaN(local) || !new Date(local).toISOString().startsWith(written))
+    refuse(`"${text}" is not a date or a time: write 2027-11-25, or 2027-11-25T18:00`);
+  if (offset !== undefined) return local - offsetMs(offset);
+  return zoneOf(given.timeZone).instantOf(local + (time === undefined ? given.days * dayMs : 0));
+}
+
+function offsetMs(offset: string): number {
+  if (!/^[+-]/.test(offset)) return 0;
+  const minutes = Number(offset.slice(1, 3)) * 60 + Number(offset.slice(-2));
+  return (offset.startsWith('-') ? -minutes : minutes) * minuteMs;
+}
+
+function refuse(reason: string): never {
+  throw fail('freeze.invalid', { reason });
+}

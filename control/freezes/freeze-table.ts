@@ -1,0 +1,74 @@
+/** The freezes (OPS-21). A row stays after its end, so that a repeated request changes nothing. */
+import type { Freeze } from '../../core/migration/freezes.ts';
+import type { Labels } from '../../core/roles.ts';
+import { count, countOrNull, text, textOrNull } from '../store/control-tables.ts';
+import type { Row, StoreDatabase } from '../store/store-database.ts';
+
+export interface StoredFreeze extends Freeze {
+  /** Both are null unless somebody has lifted it. */
+  readonly liftedMs: number | null;
+  readonly liftedBy: string | null;
+}
+
+export class FreezeTable {
+  readonly #tables: StoreDatabase;
+
+  constructor(tables: StoreDatabase) {
+    this.#tables = tables;
+  }
+
+  /** Durably stores the freeze, once for each id. */
+  put({ id, by, reason, cluster, labels, createdMs, fromMs, untilMs }: Freeze): void {
+    this.#tables.run(
+      `INSERT INTO change_freeze(id, by, reason, cluster, labels, created_at, from_at, until_at)
+         VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING`,
+      id,
+      by,
+      reason,
+      cluster,
+      labels && JSON.stringify(labels),
+      createdMs,
+      fromMs,
+      untilMs,
+    );
+    // Another process may have stored it just now.
+    this.#tables.syncLog();
+  }
+
+  /** Durable when it returns. @returns false if the freeze is unknown, or was lifted already */
+  lift({ id, by }: Pick<Freeze, 'id' | 'by'>): boolean {
+    const sql = `UPDATE change_freeze SET lifted_at = ?, lifted_by = ?
+      WHERE id = ? AND lifted_at IS NULL`;
+    const changed = this.#tables.run(sql, this.#tables.now(), by, id);
+    this.#tables.syncLog();
+    return changed > 0;
+  }
+
+  get(id: string): StoredFreeze | null {
+    const row = this.#tables.one('SELECT * FROM change_freeze WHERE id = ?', id);
+    if (row === null) return null;
+    const liftedMs = countOrNull(row, 'lifted_at');
+    return { ...freezeOf(row), liftedMs, liftedBy: textOrNull(row, 'lifted_by') };
+  }
+
+  /** The standing and the coming freezes, oldest first. */
+  open(): Freeze[] {
+    const sql = `SELECT * FROM change_freeze
+      WHERE lifted_at IS NULL AND (until_at IS NULL OR until_at > ?) ORDER BY created_at, id`;
+    return this.#tables.all(sql, this.#tables.now()).map(freezeOf);
+  }
+}
+
+function freezeOf(row: Row): Freeze {
+  const labels = textOrNull(row, 'labels');
+  return {
+    id: text(row, 'id'),
+    by: text(row, 'by'),
+    reason: text(row, 'reason'),
+    cluster: textOrNull(row, 'cluster'),
+    labels: labels === null ? null : (JSON.parse(labels) as Labels),
+    createdMs: count(row, 'created_at'),
+    fromMs: countOrNull(row, 'from_at'),
+    untilMs: countOrNull(row, 'until_at'),
+  };
+}

@@ -1,0 +1,102 @@
+/** A freeze keeps new work from starting in the clusters that it covers (OPS-21). Pure. */
+import { labelsText, type Labels } from '../roles.ts';
+import { holdText } from './holds.ts';
+
+export interface Freeze {
+  readonly id: string;
+  readonly by: string;
+  readonly reason: string;
+  /** It covers everything if both `cluster` and `labels` are null. */
+  readonly cluster: string | null;
+  readonly labels: Labels | null;
+  readonly createdMs: number;
+  /** Null if it began when it was created, so that no other machine's clock can delay it. */
+  readonly fromMs: number | null;
+  /** Exclusive. Null if it lasts until it is lifted. */
+  readonly untilMs: number | null;
+}
+
+/** A freeze as a run sees it. */
+export interface RunFreeze extends Freeze {
+  /** The positions of a fleet's clusters that it covers. Absent if it covers the whole run. */
+  readonly positions?: readonly number[];
+}
+
+/** The part of a report, a plan or a schedule that names its standing and coming freezes. */
+export interface WithFreezes {
+  /** Absent if there are none, or if the control store has not answered. */
+  readonly freezes?: readonly Freeze[];
+}
+
+export function withFreezes(freezes: readonly RunFreeze[] = []): WithFreezes {
+  if (freezes.length === 0) return {};
+  return { freezes: freezes.map(({ positions: _positions, ...freeze }) => freeze) };
+}
+
+/** A workflow may act on the store's answer for this long after it has asked. */
+export const freezesFreshMs = 15_000;
+
+/** That time, and the minute for which a permission to stop or cut over is valid. */
+export const freezeTakesEffectMs = freezesFreshMs + 60_000;
+
+export function isStanding({ fromMs, untilMs }: Freeze, atMs: number): boolean {
+  return (fromMs ?? -Infinity) <= atMs && atMs < (untilMs ?? Infinity);
+}
+
+export function coversEverything({ cluster, labels }: Pick<Freeze, 'cluster' | 'labels'>): boolean {
+  return cluster === null && labels === null;
+}
+
+/** The freezes in effect at that time. The one that ends last comes first. */
+export function standingAt<One extends Freeze>(freezes: readonly One[], atMs: number): One[] {
+  const endOf = ({ untilMs }: Freeze): number => untilMs ?? Number.MAX_SAFE_INTEGER;
+  return freezes.filter((one) => isStanding(one, atMs)).toSorted((a, b) => endOf(b) - endOf(a));
+}
+
+/** The freezes that begin later. The next one comes first. */
+export function comingAfter<One extends Freeze>(freezes: readonly One[], atMs: number): One[] {
+  return freezes
+    .filter(({ fromMs }) => fromMs !== null && fromMs > atMs)
+    .toSorted((a, b) => (a.fromMs ?? 0) - (b.fromMs ?? 0));
+}
+
+/** `everything`, `cluster kv`, or `the clusters with env=prod`. */
+export function scopeText({ cluster, labels }: Pick<Freeze, 'cluster' | 'labels'>): string {
+  if (cluster !== null) return `cluster ${cluster}`;
+  return labels === null ? 'everything' : `the clusters with ${labelsText(labels)}`;
+}
+
+/** Such as `ann has frozen everything until 2027-12-01 00:00 UTC (freeze 5d41c0de): sale`. */
+export function freezeText(freeze: Freeze): string {
+  const { id, by, reason, fromMs, untilMs } = freeze;
+  const from = fromMs === null ? '' : ` from ${momentText(fromMs)}`;
+  const until = untilMs === null ? 'without an end' : `until ${momentText(untilMs)}`;
+  const what = `${scopeText(freeze)}${from} ${until} (freeze ${id})`;
+  return holdText({ kind: 'has frozen', by, reason }, what);
+}
+
+export function liftCommand({ id }: Pick<Freeze, 'id'>): string {
+  return `quorumshift freeze lift ${id}`;
+}
+
+/** Marks a schedule's run that is due during one of its freezes; empty for any other. */
+export function frozenRunText(freezes: readonly Freeze[] = [], dueAt: string): string {
+  const [freeze] = standingAt(freezes, Date.parse(dueAt));
+  return freeze === undefined ? '' : ` (in freeze ${freeze.id})`;
+}
+
+/** The wait of a run that a freeze holds back. */
+export function frozenWaiting(freeze: Freeze): {
+  readonly kind: 'frozen';
+  readonly reason: string;
+  readonly remedy: string;
+} {
+  const remedy = `wait, or run "${liftCommand(freeze)}"`;
+  return { kind: 'frozen', reason: freezeText(freeze), remedy };
+}
+
+/** Such as `2027-12-01 00:00 UTC`, with seconds only if there are some. */
+export function momentText(ms: number): string {
+  const time = new Date(ms).toISOString().slice(0, 19).replace('T', ' ');
+  return `${time.replace(/:00$/, '')} UTC`;
+}

@@ -1,0 +1,26 @@
+/** What the terminal and the web page say about a new freeze. Pure. */
+import { momentText, type Freeze } from '../migration/freezes.ts';
+import { listText } from '../situation/sentences.ts';
+
+interface Created {
+  readonly freeze: Freeze;
+  readonly effectiveMs: number;
+  readonly down: readonly string[] | null;
+}
+
+export function createdFreezeTexts({ freeze, effectiveMs, down }: Created): string[] {
+  const moment = momentText(effectiveMs);
+  return [
+    freeze.fromMs === effectiveMs
+      ? `It is in effect from ${moment}.`
+      : `It is in effect by ${moment}. Until then, a node that has its permission may still be stopped.`,
+    downText(down),
+    '"migrate" and "recover" do not ask for freezes, and a freeze is no security boundary.',
+  ];
+}
+
+function downText(down: Created['down']): string {
+  if (down === null) return 'It is not known which nodes are down now.';
+  if (down.length === 0) return 'No node was found down now.';
+  return `Down now: ${listText(down)}. A freeze does not keep a node down.`;
+}

@@ -1,0 +1,12 @@
+/** The freezes as the server has last listed them. The banner asks, and their page shares them. */
+import { signal } from '@preact/signals';
+
+import { answered, calls, type Schemas } from '../api.ts';
+
+/** Null until the server has answered. A later failure leaves the last list in place. */
+export const freezes = signal<readonly Schemas['Freeze'][] | null>(null);
+
+/** @throws {Refusal} */
+export async function readFreezes(): Promise<void> {
+  freezes.value = (await answered(calls.GET('/v1/freezes'))).items;
+}

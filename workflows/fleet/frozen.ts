@@ -1,0 +1,80 @@
+/** Which clusters of a fleet a freeze keeps from beginning, and for how long (OPS-21). Pure. */
+import { standingAt, type RunFreeze } from '../../core/migration/freezes.ts';
+import {
+  clustersAt,
+  deadlineMsOf,
+  hasSpentBudget,
+  isHeld,
+  waveNumber,
+  wavesOf,
+  type Candidate,
+  type FleetState,
+} from './state.ts';
+
+export interface PassedOver {
+  readonly candidate: Candidate;
+  readonly freeze: RunFreeze;
+}
+
+/** @returns a function that finds the standing freeze of the cluster at a position */
+export function freezeFinder(
+  { freezes = [] }: FleetState,
+  nowMs: number,
+): (cluster: { readonly position: number }) => RunFreeze | undefined {
+  const standing = standingAt(freezes, nowMs).map((freeze) => ({
+    freeze,
+    covered: freeze.positions && new Set(freeze.positions),
+  }));
+  return ({ position }) => standing.find(({ covered }) => covered?.has(position) ?? true)?.freeze;
+}
+
+/** The clusters that are due to begin in the present wave, but are frozen. */
+export function passedOver(state: FleetState, nowMs: number): PassedOver[] {
+  if (state.freezes === undefined) return [];
+  const number = waveNumber(state);
+  const wave = wavesOf(state)[number];
+  const isDue = state.approvedWaves > number && nowMs < deadlineMsOf(state);
+  const isHalted = isHeld(state) || state.rollback !== null || hasSpentBudget(state);
+  if (wave === undefined || !isDue || isHalted) return [];
+  const freezeOf = freezeFinder(state, nowMs);
+  return state.candidates.flatMap((candidate) => {
+    const freeze = candidate.position < wave.to ? freezeOf(candidate) : undefined;
+    return freeze === undefined ? [] : { candidate, freeze };
+  });
+}
+
+/** Whether only a lift or the end of a freeze lets some cluster begin or take its second step. */
+export function waitsForLift(state: FleetState, nowMs: number): boolean {
+  if (state.freezes === undefined) return false;
+  const freezeOf = freezeFinder(state, nowMs);
+  return [...state.candidates, ...clustersAt(state, 'between-steps')].some(freezeOf);
+}
+
+/** Call it before each decision. A freeze that no longer holds the wave back is forgotten. */
+export function noteFrozenWave(state: FleetState, nowMs: number): void {
+  // A run that has continued as new reads its candidates again.
+  if (state.candidates.length === 0 && state.nextPage !== null) return;
+  const wave = waveNumber(state);
+  const before = state.frozenWave?.wave === wave ? state.frozenWave.sinceMs : {};
+  const ids = new Set(passedOver(state, nowMs).map(({ freeze }) => freeze.id));
+  const isReading = (state.nextPage ?? Infinity) < (wavesOf(state)[wave]?.to ?? 0);
+  const unread = standingAt(state.freezes ?? [], nowMs).filter(({ id }) => id in before);
+  for (const { id } of isReading && !isHeld(state) ? unread : []) ids.add(id);
+  const sinceMs = Object.fromEntries([...ids].map((id) => [id, before[id] ?? nowMs]));
+  if (ids.size === 0) delete state.frozenWave;
+  else state.frozenWave = { wave, sinceMs };
+}
+
+/** When the clusters that wait for this freeze are skipped (ROLL-7); Infinity if they are not. */
+export function skipFrozenMs({ request, frozenWave }: FleetState, id: string): number {
+  const patienceMs = (request.policy.skipBlockedAfterSeconds ?? Infinity) * 1000;
+  return (frozenWave?.sinceMs[id] ?? Infinity) + patienceMs;
+}
+
+/** The times at which a known freeze ends, or its clusters are skipped. */
+export function freezeTimes(state: FleetState): number[] {
+  return (state.freezes ?? []).flatMap(({ id, untilMs }) => [
+    untilMs ?? Infinity,
+    skipFrozenMs(state, id),
+  ]);
+}
