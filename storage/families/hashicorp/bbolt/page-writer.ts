@@ -132,12 +132,23 @@ function cutLeaves(
   return leaves;
 }
 
-/** The bytes of the items' leaves, and of their share of branches that are at least half full. */
+/**
+ * At least a child's share of all branches above it. A branch has two children or more, so a long
+ * key recurs on many levels, and its branches overflow into pages that are partly empty.
+ */
+function branchBytes(keyBytes: number, pageSize: number): number {
+  const bytes = elementBytes + keyBytes;
+  const children = Math.max(2, Math.floor((pageSize - pageHeaderBytes) / bytes));
+  const pages = Math.ceil((pageHeaderBytes + children * bytes) / pageSize);
+  return Math.max(2 * bytes, Math.ceil((pages * pageSize) / (children - 1)));
+}
+
+/** The bytes of the items' leaves, and of their share of the branches. */
 export function treeBytes(items: Items, shape: LeafShape & { readonly pageSize: number }): number {
   if (items.count === 0) return 0;
   return cutLeaves(items, shape).reduce(
     (sum, { from, pages }) =>
-      sum + pages * shape.pageSize + 2 * (elementBytes + items.keyBytes(from)),
+      sum + pages * shape.pageSize + branchBytes(items.keyBytes(from), shape.pageSize),
     0,
   );
 }

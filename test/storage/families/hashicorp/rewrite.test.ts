@@ -21,6 +21,7 @@ import { copyState } from '../../../../storage/image/copy-state.ts';
 import { nodeFileLayer as files } from '../../../../storage/files/node-file-layer.ts';
 import { missing } from '../../../setup/toolchain.ts';
 import { opened, oracle, scratch } from './raft-directories.ts';
+import { writeItems } from './vault-db-file.ts';
 
 const walking = <Result>(path: string, work: (walk: BucketWalk) => Promise<Result>) =>
   withBoltFile(files, path, (file) => work(new BucketWalk(file, async () => {})));
@@ -187,6 +188,22 @@ describe.skipIf(missing('go'))('the size of a copy', () => {
       expect(Math.abs((bound ?? 0) / (await du(`${root}/${to}`)) - 1.02)).toBeLessThanOrEqual(0.02);
     }
   });
+
+  test.each([900, 1400, 2100, 5000, 32_768])(
+    'with keys of %i bytes is not underestimated [SPACE-1]',
+    async (length) => {
+      const path = join(await scratch(), 'vault.db');
+      const items = Array.from({ length: 700 }, (_, i) => ({
+        key: String(1000 + i).padEnd(length),
+        value: Buffer.alloc(10),
+      }));
+      await writeItems(files, path, items);
+      await rewrite(path, `${path}.new`);
+      const ratio = (await withBoltFile(files, path, liveBytes)) / (await stat(`${path}.new`)).size;
+      expect(ratio).toBeGreaterThanOrEqual(1);
+      expect(ratio).toBeLessThan(1.1);
+    },
+  );
 
   test('is known although bbolt reuses pages between the reads [SPACE-1]', async () => {
     const path = join(await scratch(), 'vault.db');
