@@ -1,5 +1,6 @@
 /** How a family compacts the file that `Family.externalSnapshot` names (CUT-17). */
 import type { FileHandle, FileLayer } from './files/file-layer.ts';
+import type { DiskWork } from './os/disk-reads.ts';
 
 export interface DatabaseFile {
   readonly files: FileLayer;
@@ -30,6 +31,27 @@ export interface DatabaseSpace {
   readonly refilledBytes: number;
 }
 
+/** The reads of the old file that the page cache would not serve, estimated from a sample. */
+export interface RewriteWork {
+  /** The share of the live data that is not cached. */
+  readonly coldShare: number;
+  readonly copy: DiskWork;
+  readonly proof: DiskWork;
+  /** Null unless a scratch file makes the copy faster. */
+  readonly scratch: {
+    /** The size of that file, and of the copy that needs room beside it. */
+    readonly bytes: number;
+    readonly copyBytes: number;
+    readonly copy: DiskWork;
+  } | null;
+}
+
+/** Whether the disk has room for a scratch file beside the copy. */
+export type ScratchRoom = (sizes: {
+  readonly bytes: number;
+  readonly copyBytes: number;
+}) => boolean;
+
 /**
  * Measures, digests and rewrites a database that a program keeps outside the instance. No method
  * takes a lock. Each throws `data.corrupt` for a file that is damaged or missing.
@@ -43,6 +65,8 @@ export interface ExternalDatabase {
   measure?(file: DatabaseFile): Promise<DatabaseSpace>;
   /** A quick estimate of the bytes that a rewrite reads, which serves only to show progress. */
   sampledBytes?(file: DatabaseFile): Promise<number>;
+  /** Null if the file is too small to matter. The program may be writing to it. */
+  rewriteWork?(file: DatabaseFile): Promise<RewriteWork | null>;
   /**
    * Checks that the file is complete, by its header and its length only. The program may be writing
    * to the file.
@@ -62,6 +86,7 @@ export interface ExternalDatabase {
   /**
    * Writes a compacted copy of the database into `target`.
    * @param target an empty file, whose contents are durable when this resolves
+   * @param hasRoom without it, no scratch file is used
    */
-  rewrite(file: DatabaseFile, pace: Pace, target: FileHandle): Promise<void>;
+  rewrite(file: DatabaseFile, pace: Pace, target: FileHandle, hasRoom?: ScratchRoom): Promise<void>;
 }

@@ -1,8 +1,16 @@
 /** Measures the figures of a migration's space budget (SPACE-4). */
-import { ampleBytes, leastFreeBytes, type SpaceBudget } from '../../core/migration/space-budget.ts';
+import { dirname } from 'node:path';
+
+import {
+  ampleBytes,
+  fitsScratch,
+  leastFreeBytes,
+  type SpaceBudget,
+} from '../../core/migration/space-budget.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import { sameUris } from '../../storage/binding/fences/parking.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
+import type { ScratchRoom } from '../../storage/external-database.ts';
 import { allocatedBytes } from '../../storage/files/disk-usage.ts';
 import type { AgentContext } from '../agent-context.ts';
 import { trimmableBytes, type Disk } from './source-files.ts';
@@ -31,6 +39,15 @@ export function reserveOf({ config, families }: AgentContext, input: MigrationIn
   // The input in a record has no `compact`.
   const isCompaction = input.policy.compact ?? sameUris(input.source, input.target);
   return Math.min(config.reserveBytes, isCompaction ? toRestart : Infinity);
+}
+
+/** Judges a scratch file beside `path` by the space that is free now. */
+export async function scratchRoom(
+  context: AgentContext,
+  { input, path }: { readonly input: MigrationInput; readonly path: string },
+): Promise<ScratchRoom> {
+  const freeBytes = (await context.files.diskSpace?.(dirname(path)))?.freeBytes ?? 0;
+  return (sizes) => fitsScratch({ freeBytes, reserveBytes: reserveOf(context, input) }, sizes);
 }
 
 /** Whether the budget is worth the reads that it takes. @param bytes of the state, in any family */

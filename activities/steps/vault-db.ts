@@ -18,11 +18,12 @@ import {
 } from '../../storage/binding/fences/vault-db-fence.ts';
 import { copiesOf, type Migration } from '../../storage/binding/migration/copies.ts';
 import { readProof } from '../../storage/equivalence/proof.ts';
-import type { Pace } from '../../storage/external-database.ts';
+import type { DatabaseDigest, Pace } from '../../storage/external-database.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { Pacer } from '../../storage/image/rate-limit.ts';
 import type { Proof } from '../../schemas/proof.ts';
 import { fileBytes, stateBytes } from '../preflight/state-size.ts';
+import { scratchRoom } from '../space/measure-budget.ts';
 import { partOf, underControl, type BulkTotals } from '../step-runner/bulk-work.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import {
@@ -96,8 +97,10 @@ async function copyVaultDb(
     return files.open(staged, 'create-exclusive', { isPrivate: true });
   });
   try {
+    const { migration } = step.guard;
+    const hasRoom = await scratchRoom(step.context, { input: migration.input, path: parked });
     await paced(step, totals, (pace) =>
-      databaseOf(step.context, step.guard.migration).rewrite({ files, path: parked }, pace, target),
+      databaseOf(step.context, migration).rewrite({ files, path: parked }, pace, target, hasRoom),
     );
   } catch (error) {
     // It may have filled the disk, on which the rollback needs a little room.
@@ -152,20 +155,29 @@ export async function proveVaultDb(step: Step): Promise<ProvenVaultDb | null> {
     newVaultDb: await versionOf(files, staged),
     vaultDbTransaction: String(await transactionOf(step, parked)),
   };
+  const digest = await compareFiles(step, names);
+  if (digest !== null)
+    return { proof: { path, ...digest }, facts: { ...facts, vaultDbDigest: digest.digest } };
+  throw fail('data.corrupt', { file: staged, offset: 0, reason: `it differs from ${parked}` });
+}
+
+/** Returns the digest of both files, or null if they differ. @throws `data.corrupt` */
+async function compareFiles(
+  step: Step,
+  { parked, staged }: VaultDbNames,
+): Promise<DatabaseDigest | null> {
+  const { files } = step.context;
   const bytesTotal = 2 * ((await files.stat(staged))?.bytes ?? 0);
   const database = databaseOf(step.context, step.guard.migration);
   const [copy, old] = [
     { files, path: staged, isCopy: true },
     { files, path: parked },
   ];
-  const digest = await paced(step, { bytesTotal }, async (pace) => {
+  return paced(step, { bytesTotal }, async (pace) => {
     if (database.compare !== undefined) return database.compare(copy, old, pace);
     const ofCopy = await database.digest(copy, pace);
     return ofCopy.digest === (await database.digest(old, pace)).digest ? ofCopy : null;
   });
-  if (digest !== null)
-    return { proof: { path, ...digest }, facts: { ...facts, vaultDbDigest: digest.digest } };
-  throw fail('data.corrupt', { file: staged, offset: 0, reason: `it differs from ${parked}` });
 }
 
 /** Reads both files for the cutover. `changed` names the one that prevents it. */
@@ -175,6 +187,9 @@ export async function readVaultDbsAgain(
   const names = vaultDbToCopy(step.guard.migration);
   if (names === null) return {};
   const proven = await provenDigest(step);
+  // Only beside its copy can the old file be read in file order.
+  const ofBoth = await unlessDamaged(compareFiles(step, names));
+  if (ofBoth !== null && ofBoth.digest === proven) return {};
   if ((await digestOf(step, names.staged)) !== proven) return { changed: 'the new vault.db' };
   if ((await digestOf(step, names.parked)) === proven) return {};
   if (await hasLaterTransaction(step, names)) return { changed: 'the old vault.db' };

@@ -31,6 +31,14 @@ export function fitsCopy({ freeBytes, copyBytes, reserveBytes }: SpaceBudget): b
   return freeBytes >= copyBytes + reserveBytes;
 }
 
+/** A scratch file only saves time, so a migration goes without one that does not fit. */
+export function fitsScratch(
+  disk: Pick<SpaceBudget, 'freeBytes' | 'reserveBytes'>,
+  { bytes, copyBytes }: { readonly bytes: number; readonly copyBytes: number },
+): boolean {
+  return disk.freeBytes >= bytes + copyBytes + disk.reserveBytes;
+}
+
 /** Why the disk is too small; null if it is not. */
 export function shortage(budget: SpaceBudget): string | null {
   const { freeBytes, freePageBytes, copyBytes, copyBackBytes, reserveBytes } = budget;

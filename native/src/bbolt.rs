@@ -3,6 +3,7 @@
 //! and is little-endian. `None` is a refusal throughout: the file is damaged, or cannot be read.
 
 mod copy;
+mod file_order;
 mod meta;
 mod node;
 mod pages;

@@ -37,7 +37,7 @@ use napi_derive::napi;
 
 /// Raised when a function changes; storage/bulk/native-addon.ts asks for this very one.
 #[napi]
-pub const INTERFACE_VERSION: u32 = 11;
+pub const INTERFACE_VERSION: u32 = 12;
 
 /// A panic is a refusal too: it must not end the process.
 fn refusing<T>(work: impl FnOnce() -> Option<T>) -> Option<T> {

@@ -16,12 +16,13 @@ struct Range {
 }
 
 /// Fills `target` with the ranges, one after the other. `None` if one cannot be read whole.
-fn read(file: &File, ranges: &[Range], mut target: &mut [u8]) -> Option<()> {
+fn read(file: &File, ranges: &[Range], mut target: &mut [u8], is_cold: bool) -> Option<()> {
     let mut missed = Vec::new();
     for range in ranges {
         let (part, rest) = target.split_at_mut_checked(range.bytes)?;
         target = rest;
-        if !read_cached(file, part, range.position) {
+        // A miss among ascending ranges would make the kernel read ahead, through all gaps.
+        if is_cold || !read_cached(file, part, range.position) {
             // The disk gets all requests before the first is awaited.
             request(file, range.position, range.bytes);
             missed.push((part, range.position));
@@ -54,6 +55,7 @@ pub struct RangeReading {
     file: i32,
     target: Uint8Array,
     ranges: Vec<Range>,
+    is_cold: bool,
 }
 
 impl Task for RangeReading {
@@ -65,7 +67,7 @@ impl Task for RangeReading {
         // settled. The file stays the caller's.
         let file = ManuallyDrop::new(unsafe { File::from_raw_fd(self.file) });
         let target = unsafe { self.target.as_mut() };
-        Ok(crate::refusing(|| read(&file, &self.ranges, target)).is_some())
+        Ok(crate::refusing(|| read(&file, &self.ranges, target, self.is_cold)).is_some())
     }
 
     fn resolve(&mut self, _env: Env, is_read: bool) -> Result<bool> {
@@ -75,7 +77,12 @@ impl Task for RangeReading {
 
 /// `ranges` has the position and the length of each. False for a refusal.
 #[napi]
-pub fn read_ranges(file: i32, target: Uint8Array, ranges: &[f64]) -> AsyncTask<RangeReading> {
+pub fn read_ranges(
+    file: i32,
+    target: Uint8Array,
+    ranges: &[f64],
+    is_cold: Option<bool>,
+) -> AsyncTask<RangeReading> {
     let (pairs, _) = ranges.as_chunks::<2>();
     let range = |&[position, bytes]: &[f64; 2]| Range {
         position: position as i64,
@@ -85,5 +92,6 @@ pub fn read_ranges(file: i32, target: Uint8Array, ranges: &[f64]) -> AsyncTask<R
         file,
         target,
         ranges: pairs.iter().map(range).collect(),
+        is_cold: is_cold == Some(true),
     })
 }

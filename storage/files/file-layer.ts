@@ -141,6 +141,11 @@ export interface PathLock {
 
 export interface FileLayer {
   open(path: string, mode: FileOpenMode, how?: OpenHow): Promise<FileHandle>;
+  /**
+   * Creates a file without a name beside this one, with its owner and mode. The file is gone once
+   * it is closed, also after a kill or a power loss. Null if it cannot be created.
+   */
+  readonly openScratch?: (beside: string) => Promise<FileHandle | null>;
   /** Names in the directory, unsorted. */
   list(path: string): Promise<string[]>;
   /**

@@ -7,6 +7,7 @@ import {
   close,
   closeSync,
   constants,
+  fchmod,
   fchown,
   fdatasync,
   fstat,
@@ -30,6 +31,7 @@ import {
   unlink,
   write,
 } from 'node:fs';
+import { dirname } from 'node:path';
 import { promisify } from 'node:util';
 
 import koffi from 'koffi';
@@ -234,6 +236,24 @@ function create(path: string, flags: number, mode: number): Promise<number> {
   });
 }
 
+/** <fcntl.h>; Node has no constant for it. */
+const O_TMPFILE = 0o20000000 | constants.O_DIRECTORY;
+
+async function openScratch(beside: string): Promise<FileHandle | null> {
+  const { uid, gid, mode } = await lstatAsync(beside);
+  const [directory, flags] = [dirname(beside), O_TMPFILE | constants.O_RDWR | constants.O_EXCL];
+  const fd = await openAsync(directory, flags, privateMode).catch(() => null);
+  if (fd === null) return null;
+  try {
+    await fchownAsync(fd, uid, gid);
+    await promisify(fchmod)(fd, mode & 0o777);
+    return new NodeFileHandle(`a scratch file in ${directory}`, fd, false);
+  } catch {
+    await closeAsync(fd);
+    return null;
+  }
+}
+
 async function makeDirectory(path: string): Promise<void> {
   const { mode, owner, named } = inheritedAccess(path, directoryMode);
   await promisify(mkdir)(path, { mode });
@@ -364,6 +384,7 @@ export async function diskSpace(path: string): Promise<DiskSpace> {
 
 export const nodeFileLayer: FileLayer = {
   open: openFile,
+  openScratch,
   list: promisify(readdir) as (path: string) => Promise<string[]>,
   stat,
   makeDirectory,

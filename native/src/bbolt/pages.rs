@@ -27,6 +27,8 @@ pub struct Pages {
     reached: Vec<u64>,
     /// The pages of the last node, which the next is expected to have too.
     guess: u64,
+    /// How many unwanted pages a read may span.
+    pub gap: u64,
     open_windows: u32,
     spare: Vec<Vec<u8>>,
 }
@@ -60,6 +62,7 @@ impl Pages {
             count,
             reached,
             guess: 1,
+            gap: WIDEST_GAP,
             open_windows: 0,
             spare: Vec::new(),
         })
@@ -85,6 +88,20 @@ impl Pages {
 
     /// Reads the first of the `wanted` pages, and those after it that lie close by.
     pub fn node<'w>(&mut self, window: &'w mut Window, wanted: &[u64]) -> Option<Node<'w>> {
+        self.load(window, wanted, true)
+    }
+
+    /// Reads a node that the walk has reached, or will reach, at another time.
+    pub fn peek<'w>(&mut self, window: &'w mut Window, page: u64) -> Option<Node<'w>> {
+        self.load(window, &[page], false)
+    }
+
+    fn load<'w>(
+        &mut self,
+        window: &'w mut Window,
+        wanted: &[u64],
+        reaches: bool,
+    ) -> Option<Node<'w>> {
         let page = *wanted.first()?;
         require((2..self.count).contains(&page))?;
         let pages_there = window.filled as u64 / self.page_size;
@@ -94,7 +111,9 @@ impl Pages {
         let mut start = ((page - window.first) * self.page_size) as usize;
         let (named, pages) = extent(window.memory.get(start..)?)?;
         require(named == page && pages <= self.count - page)?;
-        self.reach(page, pages)?;
+        if reaches {
+            self.reach(page, pages)?;
+        }
         self.guess = pages.min(LARGEST_GUESS);
         let limit = LARGEST_NODE.min(pages * self.page_size) as usize;
         // The rest of a long node takes one more read for its table, and one for its items.
@@ -138,7 +157,7 @@ impl Pages {
         }
         let limit = self.count.min(first + LONGEST_RUN / self.page_size);
         let follows = |pair: &&[u64]| {
-            pair[0] < pair[1] && pair[1] < limit && pair[1] - pair[0] <= self.guess + WIDEST_GAP
+            pair[0] < pair[1] && pair[1] < limit && pair[1] - pair[0] <= self.guess + self.gap
         };
         let last = wanted.windows(2).take_while(follows).count();
         let end = self.count.min(wanted[last] + self.guess);
@@ -146,7 +165,7 @@ impl Pages {
     }
 
     /// At the first miss of the cache, the disk gets the requests for all further children.
-    fn read_run(&self, window: &mut Window, mut wanted: &[u64]) -> Option<()> {
+    fn read_run(&self, window: &mut Window, wanted: &[u64]) -> Option<()> {
         let (first, (_, bytes)) = (*wanted.first()?, self.run(wanted)?);
         if !window.has_requested && wanted.len() > 1 {
             let position = (first * self.page_size) as i64;
@@ -154,12 +173,17 @@ impl Pages {
                 return Some(());
             }
             window.has_requested = true;
-            while let Some((children, bytes)) = self.run(wanted) {
-                request(&self.file, (wanted[0] * self.page_size) as i64, bytes);
-                wanted = &wanted[children..];
-            }
+            self.request(wanted);
         }
         self.read(window, first, bytes)
+    }
+
+    /// Lets the disk begin to read these pages.
+    pub fn request(&self, mut wanted: &[u64]) {
+        while let Some((children, bytes)) = self.run(wanted) {
+            request(&self.file, (wanted[0] * self.page_size) as i64, bytes);
+            wanted = &wanted[children..];
+        }
     }
 
     fn read(&self, window: &mut Window, first: u64, bytes: usize) -> Option<()> {
@@ -169,6 +193,14 @@ impl Pages {
 }
 
 impl Window {
+    /// For a window whose pages have all been given to `Pages::request`.
+    pub fn requested(self) -> Self {
+        Self {
+            has_requested: true,
+            ..self
+        }
+    }
+
     fn make_room(&mut self, first: u64, bytes: usize) -> Option<&mut [u8]> {
         if self.memory.len() < bytes {
             // Growing it would hold the old bytes and the new ones at once.

@@ -11,8 +11,8 @@ use napi::bindgen_prelude::AsyncTask;
 use napi::{Env, Result, Task};
 use napi_derive::napi;
 
-use super::stream::{Piece, Stream};
-use super::walk::walk;
+use super::stream::{Piece, Stream, short_hash};
+use super::walk::{Way, walk};
 use crate::hashing::{Sha256, new_sha256};
 
 const PIECES_AHEAD: usize = 4;
@@ -30,11 +30,18 @@ pub struct BoltSource {
     pub descriptor: i32,
     /// Whether it must also pass the checks of a new copy.
     pub is_copy: bool,
+    /// Only for the second file, which is then read in file order.
+    pub gap: Option<u32>,
 }
 
 impl Reader {
     fn start(source: BoltSource) -> Option<Self> {
-        let descriptor = source.descriptor;
+        let BoltSource {
+            descriptor,
+            is_copy,
+            gap,
+        } = source;
+        let gap = gap.map(u64::from);
         super::require(descriptor >= 0)?;
         // SAFETY: the caller keeps the file open during this call. The thread gets its own copy.
         let borrowed = unsafe { BorrowedFd::borrow_raw(descriptor) };
@@ -42,7 +49,7 @@ impl Reader {
         let (sender, pieces) = sync_channel(PIECES_AHEAD);
         let builder = Builder::new().name("bbolt".into()).stack_size(STACK);
         let thread = builder
-            .spawn(move || walk(file, Stream::new(sender), source.is_copy))
+            .spawn(move || walk(file, Stream::new(sender), Way { is_copy, gap }))
             .ok()?;
         Some(Self { pieces, thread })
     }
@@ -51,6 +58,9 @@ impl Reader {
 struct Work {
     readers: Vec<Reader>,
     hash: Sha256,
+    /// The first file's latest piece, and how much of it has been compared.
+    piece: Piece,
+    compared: usize,
 }
 
 #[napi(object)]
@@ -67,29 +77,80 @@ pub struct BoltStep {
 
 impl Work {
     /// A thread that refuses its file, or panics, ends without a last piece.
-    fn step(&self) -> Option<BoltStep> {
+    fn step(&mut self) -> Option<BoltStep> {
         let mut step = BoltStep::default();
-        let (first, others) = self.readers.split_first()?;
         for _ in 0..PIECES_PER_STEP {
-            let piece = first.pieces.recv().ok()?;
-            step.read += piece.read as f64;
-            for reader in others {
-                let other = reader.pieces.recv().ok()?;
-                step.read += other.read as f64;
-                // Only a last piece is short, so equal pieces end together.
-                step.is_different |= other.bytes != piece.bytes;
-            }
+            let is_last = match self.readers.get(1) {
+                Some(other) => {
+                    let piece = other.pieces.recv().ok()?;
+                    step.read += piece.read as f64;
+                    step.is_different = !self.continues_with(&piece, &mut step)?;
+                    piece.counts.is_some()
+                }
+                None => {
+                    self.advance(&mut step)?;
+                    self.piece.counts.is_some()
+                }
+            };
             if step.is_different {
                 break;
             }
-            self.hash.add_now(&piece.bytes).ok()?;
-            if let Some(counts) = piece.counts {
+            if is_last {
+                let counts = self.piece.counts?;
                 step.digest = Some(self.hash.hex().ok()?);
                 (step.buckets, step.keys) = (counts.buckets as f64, counts.keys as f64);
                 break;
             }
         }
         Some(step)
+    }
+
+    /// Takes and hashes the first file's next piece.
+    fn advance(&mut self, step: &mut BoltStep) -> Option<()> {
+        (self.piece, self.compared) = (self.readers.first()?.pieces.recv().ok()?, 0);
+        super::require(self.piece.summaries.is_empty())?;
+        step.read += self.piece.read as f64;
+        self.hash.add_now(&self.piece.bytes).ok()
+    }
+
+    /// Whether the first file's stream continues with a piece of the other, and ends with its last.
+    fn continues_with(&mut self, other: &Piece, step: &mut BoltStep) -> Option<bool> {
+        for summary in &other.summaries {
+            let mut hasher = blake3::Hasher::new();
+            self.take(summary.bytes as usize, step, |part| _ = hasher.update(part))?;
+            if short_hash(&hasher) != summary.hash {
+                return Some(false);
+            }
+        }
+        let mut rest = Some(other.bytes.as_slice());
+        self.take(other.bytes.len(), step, |part| {
+            rest = rest.and_then(|bytes| bytes.strip_prefix(part));
+        })?;
+        let mut is_equal = rest.is_some_and(<[u8]>::is_empty);
+        if other.counts.is_some() {
+            self.take(1, step, |part| is_equal &= part.is_empty())?;
+        }
+        Some(is_equal)
+    }
+
+    /// Passes on the first file's next bytes, which are fewer at its end.
+    fn take(
+        &mut self,
+        mut bytes: usize,
+        step: &mut BoltStep,
+        mut each: impl FnMut(&[u8]),
+    ) -> Option<()> {
+        loop {
+            let rest = &self.piece.bytes[self.compared..];
+            let count = bytes.min(rest.len());
+            each(&rest[..count]);
+            self.compared += count;
+            bytes -= count;
+            if bytes == 0 || self.piece.counts.is_some() {
+                return Some(());
+            }
+            self.advance(step)?;
+        }
     }
 }
 
@@ -101,12 +162,18 @@ pub struct BoltProof(Shared);
 /// Null if a thread cannot be started, or this build of Node does not export its SHA-256.
 #[napi]
 pub fn prove_bolt(sources: Vec<BoltSource>) -> Option<BoltProof> {
+    super::require(sources.len() <= 2)?;
     let hash = new_sha256()?;
     let readers = sources
         .into_iter()
         .map(Reader::start)
         .collect::<Option<_>>()?;
-    Some(BoltProof(Arc::new(Mutex::new(Work { readers, hash }))))
+    Some(BoltProof(Arc::new(Mutex::new(Work {
+        readers,
+        hash,
+        piece: Piece::default(),
+        compared: 0,
+    }))))
 }
 
 #[napi]

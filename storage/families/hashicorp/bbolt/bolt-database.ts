@@ -1,16 +1,23 @@
 /** Any bbolt file as the database that a program keeps beside its Raft directory. */
+import { ownMemory } from '../../../bulk/buffer-pool.ts';
+import { nativePart } from '../../../bulk/native-addon.ts';
 import type {
   DatabaseDigest,
   DatabaseFile,
   ExternalDatabase,
   Pace,
+  ScratchRoom,
 } from '../../../external-database.ts';
+import type { FileHandle, FileLayer } from '../../../files/file-layer.ts';
+import { isOutOfSpace } from '../../../files/system-errors.ts';
 import { withBoltFile, type BoltFile } from './bolt-file.ts';
 import { BucketWalk, digestBolt } from './bucket-walk.ts';
 import { compareContents } from './contents.ts';
 import { CopyAudit } from './copy-audit.ts';
+import { FileOrderWalk } from './file-order-walk.ts';
 import { liveBytes, measureBolt } from './live-bytes.ts';
 import { proveNatively } from './native-proof.ts';
+import { planReads } from './read-plan.ts';
 import { rewriteBolt } from './rewrite-file.ts';
 import { sampledBytes } from './sampled-bytes.ts';
 
@@ -33,8 +40,12 @@ export const boltDatabase: ExternalDatabase = {
       return digest;
     }),
   compare: (one, other, pace) => forProof(one, (a) => forProof(other, (b) => compare(a, b, pace))),
-  rewrite: ({ files, path }, pace, target) =>
-    withBoltFile(files, path, (file) => rewriteBolt(new BucketWalk(file, pace), target)),
+  rewriteWork: ({ files, path }) => withBoltFile(files, path, planReads),
+  rewrite: ({ files, path }, pace, target, hasRoom) =>
+    withBoltFile(files, path, async (file) => {
+      const isDone = hasRoom && (await rewriteSorted(file, { files, pace, target, hasRoom }));
+      if (isDone !== true) await rewriteBolt(new BucketWalk(file, pace), target);
+    }),
 };
 
 interface Side {
@@ -55,10 +66,42 @@ function forProof<Result>(
 }
 
 async function compare(a: Side, b: Side, pace: Pace): Promise<DatabaseDigest | null> {
-  const ways = [{ isCopy: a.isCopy }, { isCopy: b.isCopy }];
-  const proven = await proveNatively([a.file.handle, b.file.handle], pace, ways);
+  const natively = (order: { readonly gap?: number }) =>
+    proveNatively([a.file.handle, b.file.handle], pace, [
+      { isCopy: a.isCopy },
+      { isCopy: b.isCopy, ...order },
+    ]);
+  const plan = nativePart === null || b.isCopy ? null : await planReads(b.file);
+  let proven = plan?.provesInFileOrder === true ? await natively({ gap: plan.gap }) : 'refused';
+  if (proven === 'refused') proven = await natively({});
   if (proven !== 'refused') return proven;
   const digest = await compareContents(new BucketWalk(a.file, pace), new BucketWalk(b.file, pace));
   if (digest !== null) for (const side of [a, b]) side.requireAccounted();
   return digest;
+}
+
+/** With larger parts, the agent would exceed 250 MB. */
+const sortingBytes = 16 * 1024 * 1024;
+
+/** False if the file is to be read by key instead. The target is then empty. */
+async function rewriteSorted(
+  file: BoltFile,
+  how: { files: FileLayer; pace: Pace; target: FileHandle; hasRoom: ScratchRoom },
+): Promise<boolean> {
+  const { files, pace, target, hasRoom } = how;
+  const plan = nativePart === null ? null : await planReads(file);
+  if (plan?.scratch == null || !hasRoom(plan.scratch)) return false;
+  const scratch = await files.openScratch?.(file.pages.path);
+  if (scratch == null) return false;
+  try {
+    const memory = ownMemory(sortingBytes);
+    await rewriteBolt(new FileOrderWalk(file, pace, { ...plan, scratch, memory }), target);
+    return true;
+  } catch (error) {
+    if (!isOutOfSpace(error)) throw error;
+    await target.truncate(0);
+    return false;
+  } finally {
+    await scratch.close();
+  }
 }

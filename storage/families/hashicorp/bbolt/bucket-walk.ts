@@ -1,6 +1,6 @@
 /** Reads every bucket, key and value of any bbolt file, with one bit of memory for each page. */
 import type { DatabaseDigest, Pace } from '../../../external-database.ts';
-import type { BoltFile, Bucket } from './bolt-file.ts';
+import type { BoltFile, Bucket, Walk } from './bolt-file.ts';
 import { digestContents } from './contents.ts';
 import { KeyOrder } from './key-order.ts';
 import { hasOverlappingItems, itemsIn, type Item, type TreePage } from './pages.ts';
@@ -9,7 +9,7 @@ export const maxBucketDepth = 32;
 
 export class BucketWalk {
   readonly file: BoltFile;
-  readonly #pace: Pace;
+  protected readonly pace: Pace;
   /** One bit for each page. */
   readonly #reached: Uint8Array;
   #depth = 0;
@@ -18,7 +18,7 @@ export class BucketWalk {
   constructor(file: BoltFile, pace: Pace) {
     if (file.hasLostTransaction) throw file.pages.damaged(0, 'its newest meta page is damaged');
     this.file = file;
-    this.#pace = pace;
+    this.pace = pace;
     this.#reached = new Uint8Array(Math.ceil(file.pages.pages / 8));
   }
 
@@ -39,12 +39,12 @@ export class BucketWalk {
     }
     const order = new KeyOrder();
     const branch = (node: TreePage, height: number): void => {
-      this.#reach(node);
+      this.reach(node);
       order.addBranch(node, height);
     };
-    for await (const leaves of this.file.leaves(bucket, { branch })) {
+    for await (const leaves of this.read(bucket, { branch })) {
       for (const leaf of leaves) {
-        this.#reach(leaf);
+        this.reach(leaf);
         if (hasOverlappingItems(leaf))
           throw pages.damaged(leaf.page, 'the items of a leaf overlap');
         if (!order.addLeaf(leaf))
@@ -52,12 +52,18 @@ export class BucketWalk {
       }
       order.releaseLeaves();
       yield leaves;
-      await this.#pace(leaves.reduce((sum, { used }) => sum + used, 0));
     }
     this.#depth -= 1;
   }
 
-  #reach({ page: first, pages }: TreePage): void {
+  protected async *read(bucket: Bucket, walk: Walk): AsyncGenerator<readonly TreePage[]> {
+    for await (const leaves of this.file.leaves(bucket, walk)) {
+      yield leaves;
+      await this.pace(leaves.reduce((sum, { used }) => sum + used, 0));
+    }
+  }
+
+  protected reach({ page: first, pages }: TreePage): void {
     for (let page = first; page < first + pages; page += 1) {
       const [at, bit] = [Math.floor(page / 8), 1 << (page % 8)];
       const bits = this.#reached[at] ?? 0;

@@ -15,7 +15,7 @@ const maxNodeBytes = 320 * 1024 * 1024;
 
 const windowBytes = 1024 * 1024;
 /** Reading this many unwanted pages costs less than another read. */
-const maxSkippedPages = 4;
+export const maxSkippedPages = 4;
 /** The leaves of random keys are scattered. From this many reads on, one job does them all. */
 const minScatteredRuns = 8;
 /** The rest of a longer leaf is read when its turn comes. */
@@ -78,9 +78,22 @@ export class PageReader {
     return pages;
   }
 
-  /** The leaves in the given order, a group at a time. A group is valid until the next request. */
-  async *leaves(pages: AsyncIterable<readonly number[]>): AsyncGenerator<readonly TreePage[]> {
-    for await (const window of prefetch(this.#windows(pages))) {
+  /** A leaf that has been read before, and copied to `bytes`. */
+  leafIn(bytes: Buffer, at: { page: number; start: number; end: number }): TreePage {
+    const node = this.#nodeIn(bytes, at);
+    if (typeof node !== 'number') return this.#asLeaf(node);
+    throw this.damaged(at.page, `page ${at.page} has changed since it was read`);
+  }
+
+  /**
+   * The leaves in the given order, a group at a time. A group is valid until the next request.
+   * @param cold for ascending pages that are not cached: how many unwanted ones a read may span
+   */
+  async *leaves(
+    pages: AsyncIterable<readonly number[]>,
+    cold?: { readonly gap: number },
+  ): AsyncGenerator<readonly TreePage[]> {
+    for await (const window of prefetch(this.#windows(pages, cold?.gap))) {
       let group: TreePage[] = [];
       for (const page of window.pages) {
         const { start, run } = window.places.get(page) as { start: number; run: Run };
@@ -94,21 +107,24 @@ export class PageReader {
     }
   }
 
-  async *#windows(groups: AsyncIterable<readonly number[]>): AsyncGenerator<Window> {
+  async *#windows(
+    groups: AsyncIterable<readonly number[]>,
+    coldGap?: number,
+  ): AsyncGenerator<Window> {
     // One is being consumed while the other is filled.
     const memory: Buffer[] = [];
     let [turn, leafPages, count] = [0, 1, 32];
     const read = async (pages: readonly number[]): Promise<Window> => {
-      const { runs, places } = this.#plan(pages, leafPages);
+      const { runs, places } = this.#plan(pages, { leafPages, gap: coldGap ?? maxSkippedPages });
       const length = runs.at(-1)?.end ?? 0;
       turn = 1 - turn;
       const kept = memory[turn];
       const bytes = kept !== undefined && kept.length >= length ? kept : ownMemory(length * 1.5);
       memory[turn] = bytes;
-      await this.#readRuns(bytes, runs);
+      await this.#readRuns(bytes, runs, coldGap !== undefined);
       const sizes = [...places.values()].map(({ start }) => bytes.readUInt32LE(start + 12) + 1);
       leafPages = Math.min(maxGuessedPages, Math.max(...sizes));
-      count = Math.ceil(windowBytes / (leafPages * this.pageSize));
+      count = Math.ceil(windowBytes / ((leafPages + (coldGap ?? 0) / 4) * this.pageSize));
       return { bytes, pages, places };
     };
     let waiting: number[] = [];
@@ -119,27 +135,31 @@ export class PageReader {
     if (waiting.length > 0) yield await read(waiting);
   }
 
-  async #readRuns(bytes: Buffer, runs: readonly Run[]): Promise<void> {
+  async #readRuns(bytes: Buffer, runs: readonly Run[], isCold: boolean): Promise<void> {
     const { descriptor } = this.#file;
-    if (nativePart !== null && descriptor !== undefined && runs.length >= minScatteredRuns) {
+    if (
+      nativePart !== null &&
+      descriptor !== undefined &&
+      (isCold || runs.length >= minScatteredRuns)
+    ) {
       const ranges = new Float64Array(2 * runs.length);
       for (const [i, { page, start, end }] of runs.entries()) {
         ranges[2 * i] = page * this.pageSize;
         ranges[2 * i + 1] = end - start;
       }
-      if (await nativePart.readRanges(descriptor, bytes, ranges)) return;
+      if (await nativePart.readRanges(descriptor, bytes, ranges, isCold)) return;
     }
     await Promise.all(runs.map((run) => this.#read(bytes.subarray(run.start, run.end), run.page)));
   }
 
-  #plan(pages: readonly number[], leafPages: number) {
+  #plan(pages: readonly number[], { leafPages, gap }: { leafPages: number; gap: number }) {
     const { pageSize } = this;
     const runs: Run[] = [];
     const places = new Map<number, { start: number; run: Run }>();
     for (const page of pages.toSorted((a, b) => a - b)) {
       this.#requireInside(page, 1);
       let run = runs.at(-1);
-      const reach = run && run.page + (run.end - run.start) / pageSize + maxSkippedPages;
+      const reach = run && run.page + (run.end - run.start) / pageSize + gap;
       if (run === undefined || reach === undefined || page > reach) {
         run = { page, start: run?.end ?? 0, end: 0 };
         runs.push(run);
