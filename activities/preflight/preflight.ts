@@ -1,6 +1,7 @@
 /** Checks everything before anything changes, and reports all findings at once (ROLL-2). */
 import { hasCode } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
+import { stopEstimateMs } from '../../core/migration/downtime-estimate.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import {
   requireFenceable,
@@ -16,6 +17,7 @@ import { instanceAccess } from '../../storage/binding/locations/instance-access.
 import type { Instance, InstanceUris } from '../../storage/contracts.ts';
 import { readFence } from '../../storage/files/fence-text.ts';
 import { ownerProblem } from '../../storage/files/node-file-access.ts';
+import { SparingReads } from '../../storage/files/sparing-reads.ts';
 import { openNamed } from '../../storage/uris/open-checked-family.ts';
 import { requireUnambiguous, spacedTwin } from '../../storage/uris/spaced-paths.ts';
 import { checkAddressee, checkRoots, type AgentContext } from '../agent-context.ts';
@@ -29,6 +31,7 @@ import {
   servedSource,
 } from '../steps/live/storage-host-calls.ts';
 import { checkVaultDb, reportCompaction } from './compaction-checks.ts';
+import { forecastWorkMs, withCpuMs } from './compaction-forecast.ts';
 import { checkFamilies } from './family-checks.ts';
 import { gatherFindings, type Check } from './findings.ts';
 import { checkSpace } from './free-space.ts';
@@ -47,13 +50,16 @@ import { sharedPaths } from '../../storage/binding/fences/in-place.ts';
 import { checkInPlace, usedBytes } from './in-place-checks.ts';
 import { survey } from './survey.ts';
 import { checkTimeFormat } from './time-format-check.ts';
+import { checkTrailingLog, logEnd } from './trailing-log-check.ts';
 
 export async function preflight(
-  context: AgentContext,
+  agent: AgentContext,
   request: PreflightRequest & PreflightScope,
 ): Promise<PreflightAnswer> {
-  checkAddressee(context, request);
-  const plan = () => checkMigration(context, request);
+  checkAddressee(agent, request);
+  const reads = new SparingReads(agent.files);
+  const context = { ...agent, files: reads.files };
+  const plan = () => checkMigration(context, request, reads);
   if (request.survey === undefined) return plan();
   return survey(context, request.input, request.survey === 'checks' ? plan : null);
 }
@@ -61,6 +67,7 @@ export async function preflight(
 async function checkMigration(
   context: AgentContext,
   request: PreflightRequest & PreflightScope,
+  reads: SparingReads,
 ): Promise<PreflightAnswer> {
   const { input } = request;
   const { files, families } = context;
@@ -186,14 +193,37 @@ async function checkMigration(
   );
   await checkExternalSnapshot(context, input, check);
   await checkLogEnd(context, input, check);
-  const size = await (request.survey ? checkRunning : checkSource)(context, input, check);
-  if (size === null) return { findings, ...nothing };
-  const vaultDb = await checkVaultDb(context, input, check);
-  const bytes = size.bytes + vaultDb.used;
+  const size = await measureSource(context, { request, reads }, check);
+  return { findings, ...nothing, ...size };
+}
+
+/** Reads all live data of a replica that will be stopped. Null if it is unreadable. */
+async function measureSource(
+  context: AgentContext,
+  { request, reads }: { request: PreflightRequest & PreflightScope; reads: SparingReads },
+  check: Check,
+): Promise<Pick<PreflightAnswer, 'entries' | 'bytes' | 'space'> | null> {
+  const { input } = request;
+  const isCompaction = input.policy.compact === true;
+  const since = isCompaction ? await logEnd(context, input) : null;
+  const [size, logCpuMs] = await withCpuMs(() =>
+    (request.survey ? checkRunning : checkSource)(context, input, check),
+  );
+  if (size === null) return null;
+  const [vaultDb, cpuMs] = await withCpuMs(() => checkVaultDb(context, input, check));
+  const [entries, bytes] = [size.entries, size.bytes + vaultDb.used];
   await checkSpace(context, { ...request, bytes, vaultDbBytes: vaultDb.used, check });
-  const space =
-    isCompaction && (await reportCompaction(context, { ...size, input, vaultDb }, check));
-  return { findings, mode, entries: size.entries, bytes, ...space };
+  if (!isCompaction) return { entries, bytes };
+  const { space } = await reportCompaction(context, { ...size, input, vaultDb }, check);
+  if (space === undefined) return { entries, bytes };
+  const parts = {
+    log: { bytes: size.bytes, cpuMs: logCpuMs },
+    vaultDb: { bytes: vaultDb.used, cpuMs },
+  };
+  const workMs = await forecastWorkMs(context, { input, reads, ...parts }, check);
+  const downtimeMs = stopEstimateMs(bytes, input.policy.bytesPerSecond, workMs);
+  if (since !== null) await checkTrailingLog(context, { input, since, downtimeMs }, check);
+  return { entries, bytes, space: { ...space, workMs } };
 }
 
 /**

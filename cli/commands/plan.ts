@@ -41,13 +41,13 @@ function planText(answer: PlanAnswer, { policy }: MigrationInput, verbose = fals
   return [...checks, '', ...steps, '', workText(answer, policy.bytesPerSecond)].join('\n');
 }
 
-function workText({ mode, entries, bytes }: PlanAnswer, limit: number | null): string {
+function workText({ mode, entries, bytes, space }: PlanAnswer, limit: number | null): string {
   if (mode === 'binary') {
     return 'no data is copied; the replica is stopped while its program is replaced';
   }
   const time =
     mode === 'live'
       ? `about ${planEstimateText(bytes, limit)} while the replica runs`
-      : downtimeText({ mode, bytes }, limit);
+      : downtimeText({ mode, bytes, space }, limit);
   return `${entries} entries, ${bytesText(bytes)}; ${time}`;
 }

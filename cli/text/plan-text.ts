@@ -2,38 +2,19 @@
 import pc from 'picocolors';
 
 import type { Finding } from '../../activities/contract.ts';
+import type { Space } from '../../core/migration/compaction.ts';
+import { planEstimateMs, stopEstimateMs } from '../../core/migration/downtime-estimate.ts';
 import { freezeText, standingAt, type WithFreezes } from '../../core/migration/freezes.ts';
 import { isUncheckable, isWarning, passedText } from '../../core/migration/warnings.ts';
 import type { MigrationMode } from '../../core/phases.ts';
 import { isNews, planNotes } from '../../core/view/plan-notes.ts';
 import { durationText, oneLine } from './output.ts';
 
-/** Bytes that are read or written for each byte of state: by a copy, a validation, a digest. */
-const passes = 5;
-
-/**
- * How many of these passes a throttle counts. A copy's bytes count when read, not again when
- * written.
- */
-const limitedPasses = 4;
-
-/**
- * A cautious rate of one pass on one busy core; docs/internals/benchmarks.md has the measurements.
- */
-const assumedBytesPerSecond = 150 * 1024 * 1024;
-
-/** @param limit the throttle of bulk work in bytes per second, or null for none */
-export function planEstimateMs(bytes: number, limit: number | null): number {
-  const freeMs = (bytes * passes * 1000) / assumedBytesPerSecond;
-  return limit === null ? freeMs : Math.max(freeMs, (bytes * limitedPasses * 1000) / limit);
-}
+export { planEstimateMs, stopEstimateMs };
 
 export function planEstimateText(bytes: number, limit: number | null): string {
   return durationText(planEstimateMs(bytes, limit));
 }
-
-/** For a member's hooks and the steps that move no data. A server's own start may take longer. */
-const restartMs = 5_000;
 
 /**
  * Between two members: the checks, a leadership transfer, and the wait until the group rates a
@@ -44,22 +25,18 @@ const settleMs = 20_000;
 interface Sized {
   readonly mode: MigrationMode;
   readonly bytes: number;
+  readonly space?: Pick<Space, 'workMs'> | undefined;
 }
 
-/** How long a stopped migration of this state keeps its node down. */
-export function stopEstimateMs(bytes: number, limit: number | null): number {
-  return restartMs + planEstimateMs(bytes, limit);
-}
-
-export function downtimeText({ mode, bytes }: Sized, limit: number | null): string {
+export function downtimeText({ mode, bytes, space }: Sized, limit: number | null): string {
   if (mode === 'live') return 'no downtime';
-  return `downtime about ${durationText(stopEstimateMs(bytes, limit))}`;
+  return `downtime about ${durationText(stopEstimateMs(bytes, limit, space?.workMs))}`;
 }
 
 /** Until the last member is migrated, if nothing waits for an operator or a window. */
 export function rolloutEstimateMs(members: readonly Sized[], limit: number | null): number {
-  const memberMs = ({ mode, bytes }: Sized) =>
-    planEstimateMs(bytes, limit) + restartMs + (mode === 'live' ? 0 : settleMs);
+  const memberMs = ({ mode, bytes, space }: Sized) =>
+    stopEstimateMs(bytes, limit, space?.workMs) + (mode === 'live' ? 0 : settleMs);
   return members.reduce((sum, member) => sum + memberMs(member), 0);
 }
 

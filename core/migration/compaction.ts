@@ -10,6 +10,11 @@ export interface Space {
    * not justify stopping the member.
    */
   readonly refilledBytes?: number;
+  /**
+   * How long the member's machine needs between the stop and the start, without a throttle. Absent
+   * from agents before 0.15.0.
+   */
+  readonly workMs?: number;
 }
 
 /**

@@ -72,6 +72,9 @@ export const spaceSchema = z
     refilledBytes: count
       .exactOptional()
       .describe('the reclaimable part that writes soon take again'),
+    workMs: count
+      .exactOptional()
+      .describe('the time between the stop and the start on this machine, without a throttle'),
   })
   .meta({ id: 'Space', description: 'an estimate, made only for a compaction' });
 

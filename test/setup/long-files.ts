@@ -166,6 +166,7 @@ export const gateAndAll: readonly string[] = [
   'storage/families/hashicorp/crash.test.ts',
   'storage/families/hashicorp/damage.test.ts',
   'storage/families/hashicorp/differential.test.ts',
+  'storage/families/hashicorp/file-order.test.ts',
   'storage/families/hashicorp/fixtures.test.ts',
   'storage/families/hashicorp/live.test.ts',
   'storage/families/hashicorp/msgpack-versions.test.ts',
