@@ -167,7 +167,11 @@ export interface MemberRecord {
   /** As `du` counts them, now. */
   readonly bytes: number;
   /** At the cutover; null before it, and after a rollback. */
-  readonly sizes: { readonly bytesBefore: number; readonly bytesAfter: number } | null;
+  readonly sizes: {
+    readonly bytesBefore: number;
+    readonly bytesAfter: number;
+    readonly isVaultDbReplaced?: true;
+  } | null;
   readonly downtimeMs: number;
   /** Besides the downtime (machine/outages.ts). */
   readonly sealedMs: number;

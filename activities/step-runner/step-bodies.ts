@@ -20,6 +20,7 @@ import {
   unlessNewIsLost,
 } from '../steps/checks/copy-back-checks.ts';
 import { repeatable } from '../steps/checks/repeated-start.ts';
+import { thenNoteReplacement } from '../steps/checks/replaced-vault-db.ts';
 import {
   readWholeSource,
   ifSourceIsThere,
@@ -132,7 +133,7 @@ const stopped: Table = {
     run: withDependents('probe', 'new'),
     after: [thenMeasureRoom],
   },
-  finalize: { run: finalize, after: [thenNameSurvivor] },
+  finalize: { run: finalize, after: [thenNameSurvivor, thenNoteReplacement] },
 
   'rollback-stop': {
     before: [unlessRecovering, checkWayBack, notingDependents, ifStillAbsent],

@@ -12,6 +12,7 @@ import { withMoved } from '../step-runner/copy-changes.ts';
 import { replicaAccess } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { inspectionOf } from './checks/copy-findings.ts';
+import { vaultDbIdentity } from './checks/replaced-vault-db.ts';
 import { unfenceInstance } from './fence.ts';
 import { innerPaths } from '../../storage/binding/fences/in-place.ts';
 import { isAtPath, isInPlace } from '../../storage/binding/migration/path-occupant.ts';
@@ -47,14 +48,16 @@ async function saving({ context, guard }: Step): Promise<StepFacts['admit']> {
   const before = ownPaths(families, from.uris).map((path) => parkedName(path, from.tag));
   const after = ownPaths(families, to.uris);
   const vaultDb = vaultDbOf(guard.migration);
-  if (vaultDb !== null && (await files.stat(vaultDb.retired)) !== null) {
+  const isCompacted = vaultDb !== null && (await files.stat(vaultDb.retired)) !== null;
+  if (isCompacted) {
     before.push(vaultDb.retired);
     after.push(vaultDb.path);
   }
   const trimmedBytes = resultsOf(guard.migration, 'copy')[0]?.info.trimmedBytes ?? 0;
   const bytesBefore = trimmedBytes + (await allocatedBytes(files, before));
   const bytesAfter = await allocatedBytes(files, after);
-  return { bytesBefore, bytesAfter, savedBytes: bytesBefore - bytesAfter };
+  const identity = isCompacted && (await vaultDbIdentity(files, vaultDb.path));
+  return { bytesBefore, bytesAfter, savedBytes: bytesBefore - bytesAfter, ...identity };
 }
 
 /**

@@ -60,9 +60,15 @@ interface Cutover {
   pauseMs: number;
 }
 
-interface Saving {
+interface PlacedVaultDb {
   /** Which `vault.db` has the path. */
   vaultDb: 'old' | 'new';
+  /** Only of a compacted file. */
+  vaultDbInode: string;
+  vaultDbBytes: number;
+}
+
+interface Saving {
   /** In place: the size of the old files less that of the new ones. */
   savedBytes: number;
   /** In place: the disk space of each at the cutover, with `vault.db` if it was compacted. */
@@ -99,10 +105,13 @@ interface FactsByPhase {
   'digest-again': { digest: string | null; readingMs: number };
   swap: Cutover;
   /** The copy's log URI, the tag that it was parked under, and its stamp. */
-  admit: { admitted: string; from: string; generation: number } & Saving;
+  admit: { admitted: string; from: string; generation: number } & Saving & PlacedVaultDb;
   probe: Room;
-  /** `deleted`, `not found`, or where it is kept. Earlier agents did not check the survivor. */
-  finalize: { source: string; survivor: 'good' | 'doubtful' };
+  /**
+   * `deleted`, `not found`, or where it is kept. Earlier agents did not check the survivor. It has
+   * sizes only if the compacted `vault.db` has been replaced.
+   */
+  finalize: { source: string; survivor: 'good' | 'doubtful' } & Saving;
   /** Where the target is parked. Null if the target's disk could not be written. */
   'rollback-fence': { parkedUnder: string | null };
   'rollback-look': Search;

@@ -4,9 +4,11 @@ import { isDeepStrictEqual } from 'node:util';
 import { recordStore, type ReadingContext } from '../../activities/agent-context.ts';
 import { findServer } from '../../activities/server/find-server.ts';
 import { stateText } from '../../activities/server/systemd.ts';
+import { sizesIfReplaced } from '../../activities/steps/checks/replaced-vault-db.ts';
 import { replicaText, rolloutIdOf } from '../../core/ids.ts';
 import { quiet } from '../../core/log.ts';
 import { downtimeOf } from '../../core/migration/downtime.ts';
+import type { StepFacts } from '../../core/migration/step-facts.ts';
 import { isInTransition, isNodeDown, phases, type Phase } from '../../core/phases.ts';
 import type { ClusterRollout, RolloutMember } from '../../schemas/cluster-rollout.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
@@ -14,6 +16,7 @@ import { rescuer } from '../../storage/binding/migration/operator-recovery.ts';
 import { migrationOfLine as idOf, timedPhase } from '../../storage/binding/record/journal-times.ts';
 import { readJournal, type JournalLine } from '../../storage/binding/record/journal.ts';
 import { allocatedBytes, DiskUsage } from '../../storage/files/disk-usage.ts';
+import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
 import { readingContext } from '../../worker/agent/configured-agent.ts';
 import { agentConfigFile, type DiskUse, type MemberRecord, type Period } from '../contract.ts';
@@ -116,7 +119,10 @@ async function memberRecord(
     atMs,
     storage: families.familyOf(uris).name,
     bytes: await allocatedBytes(files, [...ownPaths(families, uris), ...compacted]),
-    sizes: isRollingBack || ended === 'rolled-back' ? null : sizesAtCutover(last),
+    sizes:
+      isRollingBack || ended === 'rolled-back'
+        ? null
+        : await sizesOf(files, { lines: last, vaultDb }),
     downtimeMs: (endedMs ?? 0) + (open === null || sinceMs === null ? 0 : atMs - sinceMs),
     ...(await readOutages(member)),
     warnings: facts.flatMap(({ warning }) => warning ?? []),
@@ -150,8 +156,19 @@ function begunMs(lines: readonly JournalLine[], phase: Phase, nowMs: number): nu
   return steps[before + 1]?.startedMs ?? nowMs;
 }
 
-function sizesAtCutover(lines: readonly JournalLine[]): MemberRecord['sizes'] {
+/** As at the cutover, unless the compacted `vault.db` has been replaced since. */
+async function sizesOf(
+  files: FileLayer,
+  {
+    lines,
+    vaultDb,
+  }: { readonly lines: readonly JournalLine[]; readonly vaultDb: string | undefined },
+): Promise<MemberRecord['sizes']> {
   const admitted = lines.find(({ event, step }) => event === 'finish' && step === 'admit');
-  const { bytesBefore, bytesAfter } = (admitted?.['info'] ?? {}) as Record<string, number>;
-  return bytesBefore === undefined || bytesAfter === undefined ? null : { bytesBefore, bytesAfter };
+  const facts = (admitted?.['info'] ?? {}) as StepFacts['admit'];
+  const { bytesBefore, bytesAfter } = facts;
+  if (bytesBefore === undefined || bytesAfter === undefined) return null;
+  const now = vaultDb === undefined ? null : await sizesIfReplaced(files, vaultDb, facts);
+  if (now === null) return { bytesBefore, bytesAfter };
+  return { bytesBefore, bytesAfter: now.bytesAfter, isVaultDbReplaced: true };
 }

@@ -20,7 +20,9 @@ function timeOf(state: ReplicaState): Effect {
 }
 
 function spaceOf({ results, view, input }: ReplicaState): Effect {
-  const saved = results.flatMap((result) => factsOf(result, 'admit')?.savedBytes ?? []).at(-1);
+  const saved = results
+    .flatMap((result) => factsOf(result, 'admit', 'finalize')?.savedBytes ?? [])
+    .at(-1);
   if (saved === undefined || view?.rollingBack || (saved <= 0 && !input.policy.compact)) return {};
   const isDeleted = results.some((result) => factsOf(result, 'finalize')?.source === 'deleted');
   return { [isDeleted ? 'freedBytes' : 'pendingBytes']: Math.max(0, saved) };

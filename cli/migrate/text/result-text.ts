@@ -20,6 +20,7 @@ export interface MemberResult extends Partial<DiskUse> {
   readonly downMs: number;
   readonly bytesBefore: number;
   readonly bytesAfter: number;
+  readonly isVaultDbReplaced?: true;
   readonly proof: string | null;
   readonly kept: readonly string[];
 }
@@ -88,7 +89,21 @@ export function resultText(result: Result, job: Job): string {
   const unwell = members
     .filter(({ server }) => ['down', 'sealed', 'unreachable'].includes(server))
     .map(({ member, machine, server }) => oneLine(`${member} on ${machine} is ${server}.`));
-  return ['', textTable([head, ...rows]), '', ...unwell, ...endingLines(result, job)].join('\n');
+  const replaced = members
+    .filter((one) => one.isVaultDbReplaced)
+    .map(({ member }) =>
+      oneLine(
+        `A snapshot or a restore has replaced the compacted vault.db of ${member}. The table has its size now.`,
+      ),
+    );
+  return [
+    '',
+    textTable([head, ...rows]),
+    '',
+    ...unwell,
+    ...replaced,
+    ...endingLines(result, job),
+  ].join('\n');
 }
 
 function keptLines({ member, machine, kept, keptCopies = [] }: MemberResult): string[] {

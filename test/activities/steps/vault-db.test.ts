@@ -13,6 +13,8 @@ import {
 import { describe, expect, it } from 'vitest';
 
 import type { StepProgress } from '../../../activities/contract.ts';
+import type { StepFacts } from '../../../core/migration/step-facts.ts';
+import { readJournal } from '../../../storage/binding/record/journal.ts';
 import { readProof } from '../../../storage/equivalence/proof.ts';
 import { withBoltFile } from '../../../storage/families/hashicorp/bbolt/bolt-file.ts';
 import { nodeFileLayer as disk } from '../../../storage/files/node-file-layer.ts';
@@ -38,6 +40,7 @@ describe(`a compaction with vault.db [CUT-17] (seed ${seed})`, () => {
     const finding = async (settings?: object) =>
       (await vault.plan(settings)).findings.find(({ check }) => check === 'vault.db');
     expect((await vault.plan()).space?.reclaimableBytes).toBeGreaterThan(150_000);
+    expect((await vault.plan()).space?.workMs).toBeGreaterThan(0);
     expect((await vault.plan({})).space?.reclaimableBytes).toBeLessThan(50_000);
     expect(await finding({})).toMatchObject({
       ok: true,
@@ -161,6 +164,32 @@ describe(`a compaction with vault.db [CUT-17] (seed ${seed})`, () => {
     await driver.drive();
     expect(await vault.startsOn(disk)).toBe('2');
   });
+
+  it.each([true, false])(
+    'says at finalize whether a snapshot has replaced it: %s',
+    async (isReplaced) => {
+      const vault = await vaultOnDisk();
+      const driver = await driveTo(vault.driverOn(disk), 'soak');
+      if (isReplaced) {
+        for (const secret of ['x'.repeat(100_000), '2'])
+          await writeSecret(disk, `${vault.path}.snap`, secret);
+        await rename(`${vault.path}.snap`, vault.path);
+      }
+      await driver.drive();
+      const lines = await readJournal(disk, recordStoreOf(disk, vault.root).directory.journal);
+      const [admitted, finalized] = ['admit', 'finalize'].map(
+        (name) =>
+          lines.find(({ event, step }) => event !== 'begin' && step === name)?.[
+            'info'
+          ] as StepFacts['admit'],
+      );
+      if (!isReplaced) return expect(Object.keys(finalized ?? {})).toEqual(['source', 'survivor']);
+      expect(finalized?.warning).toMatch(
+        /a snapshot .* has replaced the compacted vault.db of .* with a file of 1\d\d/,
+      );
+      expect(Number(admitted?.savedBytes) - Number(finalized?.savedBytes)).toBeGreaterThan(100_000);
+    },
+  );
 
   it('does not start on a file that Vault has made in place of a deleted fence', async () => {
     const vault = await vaultOnDisk();

@@ -6,10 +6,12 @@ import { describe, expect, test } from 'vitest';
 import { isExhaustive } from '../../setup/sampling.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
+import { eventually } from '../support/eventually.ts';
 import { members } from './server-cluster.ts';
 import { ServerEnvironment } from './server-environment.ts';
 
 const wrongToken = 'hvs.not-a-token-of-this-cluster';
+const sealedIn = (reason = '') => /^(n\d): it is sealed/.exec(reason)?.[1];
 const onAll = (store: string) => members.map(() => store);
 
 /** Unseals each of the next servers only after the rollout has said that it waits for that one. */
@@ -18,7 +20,6 @@ async function unsealInTurn(
   { count, doneStage }: { readonly count: number; readonly doneStage: string },
 ): Promise<void> {
   const unsealed: string[] = [];
-  const sealedIn = (reason = '') => /^(n\d): it is sealed/.exec(reason)?.[1];
   while (unsealed.length < count) {
     const status = await environment.until(
       'the rollout waits for a sealed server',
@@ -89,6 +90,43 @@ describe.skipIf(missing('temporal') || missing('openssl') || missing('vault'))('
       for (const member of members) {
         const { blocks } = await stat(`${servers.raftDir(member)}/../vault.db`);
         expect(blocks * 512).toBeLessThan(9_000_000);
+      }
+      await servers.stopWriting();
+      await servers.checkWrites();
+    },
+  );
+
+  test.runIf(isExhaustive)(
+    'is warned of a snapshot that undoes a compaction, and is told of it afterwards [CUT-17]',
+    { timeout: timeLimits.longJourney },
+    async () => {
+      const environment = await ServerEnvironment.start('vault');
+      const { servers } = environment;
+      const policy = environment.path('rollout/policy.yaml');
+      await writeFile(policy, 'compact: true\nreplica: { bytesPerSecond: 4096 }');
+      expect(await environment.succeed(['cluster', 'plan', 'vault', ...environment.files])).toMatch(
+        /retains only 500[^]*raise "trailing_logs"/,
+      );
+
+      await writeFile(policy, 'compact: true\nreplica: { deleteSource: true }');
+      await environment.command('start');
+      const { waiting } = await environment.until('a server is sealed', (status) =>
+        Boolean(sealedIn(status.waiting?.reason)),
+      );
+      const behind = sealedIn(waiting?.reason) ?? '';
+      const cuts = async () => (await servers.logs()).join('').split('compacting logs').length;
+      for (const count of [700, 250]) {
+        const before = await cuts();
+        await servers.fill(count);
+        await eventually('both other logs are cut', async () => (await cuts()) >= before + 2);
+      }
+      await unsealInTurn(environment, { count: 3, doneStage: 'soaking' });
+      await environment.until('all soak', (status) => status.waiting?.kind === 'soak');
+      await environment.command('finalize');
+      await environment.until('it is finalized', ({ outcome }) => outcome === 'finalized');
+      for (const member of members) {
+        const status = await environment.succeed(['status', `vault/${member}`]);
+        expect(status.includes('has replaced the compacted'), status).toBe(member === behind);
       }
       await servers.stopWriting();
       await servers.checkWrites();
