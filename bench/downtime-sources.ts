@@ -39,9 +39,14 @@ export async function writeWithVaultDb(directory: string): Promise<void> {
 }
 
 /** Leases and tokens: bbolt writes values of 500 bytes on average, at random keys. */
-export async function writeSmallValues(directory: string, count: number): Promise<void> {
+export async function writeSmallValues(
+  directory: string,
+  count: number,
+  { expiredPercent = 0 } = {},
+): Promise<void> {
   await writeSource('boltdb', directory, 10_000 * entryBytes);
   await oracle(`scatter "${dirname(directory)}/vault.db" ${count} 1000`);
+  await oracle(`expire "${dirname(directory)}/vault.db" ${expiredPercent}`);
 }
 
 export async function writeSource(family: string, directory: string, bytes: number): Promise<void> {

@@ -3,12 +3,14 @@
  *
  *     npm run bench:downtime
  *     npm run bench:downtime -- --bytes 256MiB --runs 3 --only rocksdb --steps
+ *     sudo npm run bench:downtime -- --vault --limited
  *
  * It starts a Temporal server, a control worker and an agent, and prints the tables of
  * docs/internals/benchmarks.md. Each run is paired with a `tar | lz4`
  * round trip of its source. Needs four times `--bytes` of disk under `--work`.
  */
 import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import {
   existsSync,
   writeFileSync,
@@ -22,12 +24,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
 
-import { downtimeText } from '../cli/text/plan-text.ts';
+import type { MigrationRequest } from '../client/migration-request.ts';
 import { MigrationClient } from '../client/temporal/migration-client.ts';
+import type { ReplicaName } from '../core/ids.ts';
 import { agentConfigSchema } from '../schemas/agent-config.ts';
 import { readJournal } from '../storage/binding/record/journal.ts';
 import { replicaDirectory } from '../storage/binding/record/replica-directory.ts';
-import { boltDatabase } from '../storage/families/hashicorp/bbolt/bolt-database.ts';
 import { nodeFileLayer } from '../storage/files/node-file-layer.ts';
 import { startDev } from '../worker/dev/dev.ts';
 import { connectClient } from '../worker/temporal/temporal-connection.ts';
@@ -40,6 +42,7 @@ import {
   writeWithSnapshot,
   writeWithVaultDb,
 } from './downtime-sources.ts';
+import { LimitedDisk } from './limited-disk.ts';
 import { bash, machineText, measure, median } from './measure.ts';
 
 const { values } = parseArgs({
@@ -53,8 +56,10 @@ const { values } = parseArgs({
     huge: { type: 'boolean', default: false },
     /** Compacts a `vault.db` of small values instead, beside bbolt's own compaction. */
     vault: { type: 'boolean', default: false },
-    /** How many values that file has. */
-    keys: { type: 'string', default: '600000' },
+    /** The file has lost most of its keys, and is stored on a disk with a cloud's limits. */
+    limited: { type: 'boolean', default: false },
+    /** How many values were written to that file. A second file gets a tenth of them. */
+    keys: { type: 'string', default: '1220000' },
     /** Also print where the time goes. */
     steps: { type: 'boolean', default: false },
     work: { type: 'string', default: tmpdir() },
@@ -89,7 +94,12 @@ const hugeMoves: readonly Move[] = [
 ];
 
 const work = mkdtempSync(join(values.work, 'quorumshift-downtime-'));
-const [data, seed, times] = [join(work, 'data'), join(work, 'seed'), join(work, 'times')];
+const disk = values.limited ? new LimitedDisk(join(work, 'disk'), 2 ** 36) : null;
+const [data, seed, times] = [
+  join(disk?.path ?? work, 'data'),
+  join(work, 'seed'),
+  join(work, 'times'),
+];
 let agents = 0;
 
 interface Downtime {
@@ -100,19 +110,44 @@ interface Downtime {
   readonly steps: ReadonlyMap<string, number>;
 }
 
-type Cache = 'warm' | 'cold';
+/** `evicted` stands for a file that does not fit in the cache. */
+type Cache = 'warm' | 'cold' | 'evicted';
 
 /** Drops a synced file from the page cache, or reads it in. */
 function cacheCommand(cache: Cache, file: string): string {
-  return `dd if="${file}" of=/dev/null status=none ${cache === 'cold' ? 'iflag=nocache count=0' : 'bs=1M'}`;
+  return `dd if="${file}" of=/dev/null status=none ${cache === 'warm' ? 'bs=1M' : 'iflag=nocache count=0'}`;
 }
 
+/** Runs `use` on a copy of the seed, and deletes that. */
+async function withData<Result>(cache: Cache, use: () => Promise<Result>): Promise<Result> {
+  await bash(`${values.huge ? 'mv' : 'cp -a'} "${seed}" "${data}" && : > "${times}" && sync`);
+  const drop = `for f in "${data}"/vault.db*; do ${cacheCommand(cache, '$f')}; done 2>/dev/null; true`;
+  if (cache !== 'warm') await bash(drop);
+  const dropping = cache === 'evicted' ? setInterval(() => void bash(drop), 2000) : undefined;
+  try {
+    return await use();
+  } finally {
+    clearInterval(dropping);
+    rmSync(data, { recursive: true });
+  }
+}
+
+/** Puts a shell, and what it starts, under the limits of the disk. */
+const limit = disk === null ? '' : `echo $$ > "${disk.processes}" && `;
+
 /** With a new agent of the release in `checkout`, as on a server that is migrated once. */
-async function migrate(
+async function withAgent<Result>(
   [from, to]: Move,
-  checkout: string,
-  cache: Cache = 'warm',
-): Promise<Downtime> {
+  { checkout, cache }: { readonly checkout: string; readonly cache: Cache },
+  use: (
+    input: MigrationRequest,
+    agent: {
+      readonly pid: number | undefined;
+      readonly stateDir: string;
+      readonly replica: ReplicaName;
+    },
+  ) => Promise<Result>,
+): Promise<Result> {
   const host = `m${(agents += 1)}`;
   const replica = { cluster: host, member: 'n1' };
   const [stateDir, config, vaultDb] = [
@@ -120,11 +155,10 @@ async function migrate(
     join(work, 'agent.json'),
     join(data, 'vault.db'),
   ];
-  await bash(`${values.huge ? 'mv' : 'cp -a'} "${seed}" "${data}" && : > "${times}" && sync`);
-  const replicas = existsSync(vaultDb) ? { [`${host}/n1`]: { vaultDb } } : {};
+  const replicas = existsSync(join(seed, 'vault.db')) ? { [`${host}/n1`]: { vaultDb } } : {};
   // The checks before the stop read the file, so only the hook can leave the cache cold.
   const stop = { exec: ['sh', '-c', `${cacheCommand(cache, vaultDb)}; ${clock.exec.at(-1)}`] };
-  const hooks = { stop: cache === 'cold' ? stop : clock, repoint: { exec: ['true'] }, start };
+  const hooks = { stop: cache === 'warm' ? clock : stop, repoint: { exec: ['true'] }, start };
   writeFileSync(config, JSON.stringify({ host, stateDir, roots: [data], hooks, replicas }));
   const words = [
     'agent',
@@ -135,30 +169,52 @@ async function migrate(
     '--namespace',
     dev.namespace,
   ];
-  const agent = spawn(process.execPath, [join(checkout, 'bin/quorumshift.mjs'), ...words], {
-    stdio: 'ignore',
+  const input: MigrationRequest = {
+    replica,
+    host,
+    source: `${from}://${data}/raft`,
+    target: `${to}://${data}/raft`,
+    policy: { finalize: 'auto', ...(from === to && { compact: true }) },
+  };
+  return withData(cache, async () => {
+    const command = [process.execPath, join(checkout, 'bin/quorumshift.mjs'), ...words];
+    const agent = spawn('sh', ['-c', `${limit}exec "$@"`, 'sh', ...command], { stdio: 'ignore' });
+    const ended = once(agent, 'exit');
+    try {
+      return await use(input, { pid: agent.pid, stateDir, replica });
+    } finally {
+      agent.kill();
+      await ended;
+    }
   });
-  try {
-    await client.start({
-      replica,
-      host,
-      source: `${from}://${data}/raft`,
-      target: `${to}://${data}/raft`,
-      policy: { finalize: 'auto', ...(from === to && { compact: true }) },
-    });
+}
+
+function migrate(move: Move, checkout: string, cache: Cache = 'warm'): Promise<Downtime> {
+  return withAgent(move, { checkout, cache }, async (input, { pid, stateDir, replica }) => {
+    await client.start(input);
     const { outcome, reason } = await client.result(replica);
-    if (outcome !== 'finalized') throw new Error(`${from} to ${to} was ${outcome}: ${reason}`);
+    if (outcome !== 'finalized') throw new Error(`${nameOf(move)} was ${outcome}: ${reason}`);
     const ran = readFileSync(times, 'utf8').trim().split('\n').map(Number);
-    const peak = /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${agent.pid}/status`, 'utf8'));
+    const peak = /VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${pid}/status`, 'utf8'));
     return {
       seconds: (ran.at(-1) ?? Number.NaN) - (ran[0] ?? Number.NaN),
       megabytes: (Number(peak?.[1]) * 1024) / 1e6,
       steps: await stepSeconds(replicaDirectory(stateDir, replica).journal),
     };
-  } finally {
-    agent.kill();
-    rmSync(data, { recursive: true });
-  }
+  });
+}
+
+/** Describes a compaction's estimate, without the server's restart, and what the plan has cost. */
+function planText(move: Move, cache: Cache): Promise<string> {
+  return withAgent(move, { checkout: '.', cache }, async (input) => {
+    const [beganMs, before] = [performance.now(), disk?.reads ?? 0];
+    const { bytes, space } = await client.plan(input);
+    const seconds = (performance.now() - beganMs) / 1000;
+    const reads =
+      disk === null ? '' : ` and ${Math.round((disk.reads - before) / seconds)} reads a second`;
+    const estimate = ((space?.workMs ?? Number.NaN) / 1000).toFixed(1);
+    return `  the plan estimates ${estimate} s for ${Math.round(bytes / 1e6)} MB, and takes ${seconds.toFixed(0)} s${reads}`;
+  });
 }
 
 async function stepSeconds(journal: string): Promise<Map<string, number>> {
@@ -244,35 +300,39 @@ async function measureMoves(): Promise<void> {
     await printRow(nameOf(move), (checkout) => migrate(move, checkout), [
       () => roundTripSeconds(seed),
     ]);
+    if (from === move[1] && !values.huge) console.log(await planText(move, 'warm'));
     rmSync(seed, { recursive: true, force: true });
   }
 }
 
 /** Both references are bbolt's `Compact`, which proves nothing, until its result is durable. */
 async function measureVaultDb(): Promise<void> {
-  const [oracle, file, output] = [join(work, 'oracle'), join(seed, 'vault.db'), join(work, 'out')];
-  mkdirSync(seed);
-  await writeSmallValues(join(seed, 'raft'), Number(values.keys));
+  const [oracle, file] = [join(work, 'oracle'), join(data, 'vault.db')];
+  const move: Move = ['boltdb', 'boltdb'];
   await bash(`go build -C ${oracleModule} -buildvcs=false -o "${oracle}" .`);
-  const bytes = await boltDatabase.liveBytes({ files: nodeFileLayer, path: file });
   console.log(
-    `${statSync(file).size} bytes; plan: ${downtimeText({ mode: 'stopped', bytes }, null)}\n`,
-  );
-  console.log(
-    '| cache | seconds | to `bbolt compact` | to one without syncs | to the other release | peak MB |',
+    '| file | seconds | to `bbolt compact` | to one without syncs | to the other release | peak MB |',
   );
   console.log('| --- | ---: | ---: | ---: | ---: | ---: |');
-  for (const cache of ['warm', 'cold'] as const) {
-    if (!new RegExp(values.only).test(cache)) continue;
-    const compact = (how: string) => async (): Promise<number> => {
-      await bash(`rm -f "${output}" && sync && ${cacheCommand(cache, file)}`);
-      const script = `"${oracle}" ${how} "${file}" "${output}" && sync "${output}"`;
-      return (await measure({ script, scratch: work })).wallSeconds;
-    };
-    await printRow(cache, (checkout) => migrate(['boltdb', 'boltdb'], checkout, cache), [
-      compact('compact-as-command'),
-      compact('compact'),
-    ]);
+  for (const keys of [Number(values.keys), Math.round(Number(values.keys) / 10)]) {
+    mkdirSync(seed);
+    await writeSmallValues(join(seed, 'raft'), keys, { expiredPercent: disk === null ? 0 : 70 });
+    const megabytes = Math.round(statSync(join(seed, 'vault.db')).size / 1e6);
+    for (const cache of disk === null ? (['warm', 'cold'] as const) : (['evicted'] as const)) {
+      const name = `${megabytes} MB, ${cache}`;
+      if (!new RegExp(values.only.replaceAll(',', '|')).test(name)) continue;
+      const compact = (how: string) => () =>
+        withData(cache, async () => {
+          const script = `${limit}"${oracle}" ${how} "${file}" "${file}.new" && sync "${file}.new"`;
+          return (await measure({ script, scratch: work })).wallSeconds;
+        });
+      await printRow(name, (checkout) => migrate(move, checkout, cache), [
+        compact('compact-as-command'),
+        compact('compact'),
+      ]);
+      console.log(await planText(move, cache));
+    }
+    rmSync(seed, { recursive: true });
   }
 }
 
@@ -294,5 +354,6 @@ try {
 } finally {
   await temporal.connection.close();
   await dev.stop();
+  disk?.remove();
   rmSync(work, { recursive: true, force: true });
 }
