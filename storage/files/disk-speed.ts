@@ -1,49 +1,83 @@
-/** Measures the disk that holds a file, by reading that file past the page cache for 0.8 s. */
+/** Measures the disk that holds a file, by reading random parts of that file for about 0.8 s. */
 import { hugePage, hugePageBytes } from '../bulk/aligned-memory.ts';
+import { nativePart } from '../bulk/native-addon.ts';
 import { fetchedBytes, type DiskSpeed } from '../os/disk-reads.ts';
-import { directAlignment, type FileHandle, type FileLayer } from './file-layer.ts';
-
-/** As many as libuv has threads. */
-const lanes = 4;
+import { directAlignment as pageBytes, type FileHandle, type FileLayer } from './file-layer.ts';
 
 /** A limited disk grants a burst first, which is not counted. */
 const [burstMs, countedMs] = [100, 300];
 
+/** On a fast disk, more would only displace the server's pages from the cache. */
+const mostRounds = 64;
+
+/** With fewer requests at once, a busy processor would pass for a slow disk. */
+const [pagesAtOnce, piecesAtOnce] = [128, 4];
+
 /** Null if the file is too small, or cannot be read in this way. */
 export async function measureDisk(files: FileLayer, path: string): Promise<DiskSpeed | null> {
-  const file = await files.open(path, 'read', { direct: true }).catch(() => null);
-  if (file === null) return null;
+  const opened: FileHandle[] = [];
   try {
-    if (file.descriptor === undefined || (await file.size()) < hugePageBytes) return null;
-    const readsPerSecond = (await rateOf(file, directAlignment)) / directAlignment;
-    const bytesPerSecond = await rateOf(file, hugePageBytes / lanes);
+    for (const direct of [true, false]) opened.push(await files.open(path, 'read', { direct }));
+    const [direct, cached] = opened as [FileHandle, FileHandle];
+    const [size, memory] = [await direct.size(), hugePage()];
+    if (cached.descriptor === undefined || size < hugePageBytes) return null;
+    const of = { size, memory };
+    const ofPages =
+      (await rateOf(requestingPages(cached.descriptor, of))) ||
+      (await rateOf(reading(direct, { ...of, count: pagesAtOnce, length: pageBytes })));
+    const length = hugePageBytes / piecesAtOnce;
+    const bytesPerSecond = await rateOf(reading(direct, { ...of, count: piecesAtOnce, length }));
+    const readsPerSecond = ofPages / pageBytes;
     return readsPerSecond > 0 && bytesPerSecond > 0 ? { readsPerSecond, bytesPerSecond } : null;
   } catch {
     return null;
   } finally {
-    await file.close();
+    for (const file of opened) await file.close();
   }
 }
 
-/** The bytes per second of random reads of this length. */
-async function rateOf(file: FileHandle, length: number): Promise<number> {
-  const [memory, places] = [hugePage(), Math.floor((await file.size()) / length)];
-  const readFor = async (ms: number): Promise<number> => {
+/** Makes some reads at once, and returns their bytes if all of them have needed the disk. */
+type Round = () => Promise<number>;
+
+interface Room {
+  readonly size: number;
+  readonly memory: Uint8Array;
+}
+
+function anyPosition(size: number, length: number): number {
+  return length * Math.floor(Math.random() * Math.floor(size / length));
+}
+
+/** Only the addon has more reads pending than libuv has threads. It does not bypass the cache. */
+function requestingPages(descriptor: number, { size, memory }: Room): Round {
+  return async () => {
+    const ranges = Float64Array.from({ length: 2 * pagesAtOnce }, (_, i) =>
+      i % 2 === 0 ? anyPosition(size, pageBytes) : pageBytes,
+    );
+    await nativePart?.readRanges(descriptor, memory, ranges, true);
+    return 0;
+  };
+}
+
+function reading(file: FileHandle, how: Room & { count: number; length: number }): Round {
+  const { size, memory, count, length } = how;
+  return async () => {
+    const reads = Array.from({ length: count }, (_, n) =>
+      file.read(memory, n * length, length, anyPosition(size, length)),
+    );
+    await Promise.allSettled(reads);
+    return (await Promise.all(reads)).reduce((sum, bytes) => sum + bytes);
+  };
+}
+
+/** In bytes per second. The kernel's count omits holes and cached pages, but may be missing. */
+async function rateOf(round: Round): Promise<number> {
+  const repeatFor = async (ms: number): Promise<number> => {
     const [beganMs, before] = [performance.now(), fetchedBytes()];
     let bytes = 0;
-    const lane = async (_: unknown, n: number): Promise<void> => {
-      do {
-        const position = length * Math.floor(Math.random() * places);
-        const got = await file.read(memory, n * length, length, position);
-        bytes += got;
-      } while (performance.now() < beganMs + ms);
-    };
-    const ends = await Promise.allSettled(Array.from({ length: lanes }, lane));
-    if (ends.some(({ status }) => status === 'rejected')) return 0;
-    // The holes of a trimmed file are read without the disk.
-    const fetched = Math.min(bytes, fetchedBytes() - before) || bytes;
-    return (1000 * fetched) / (performance.now() - beganMs);
+    for (let n = 0; n < mostRounds && performance.now() < beganMs + ms; n += 1) bytes += await round();
+    return (1000 * (fetchedBytes() - before || bytes)) / (performance.now() - beganMs);
   };
-  await readFor(burstMs);
-  return readFor(countedMs);
+  await repeatFor(burstMs);
+  return repeatFor(countedMs);
 }
