@@ -34,15 +34,14 @@ export class LimitedDisk {
       run('mount', '--mkdir', loop, path);
       this.#undo.push(() => run('umount', '--lazy', path));
       mkdirSync(group);
-      this.#undo.push(() => rmdirSync(group));
+      this.#undo.push(() => removeGroup(group));
       for (const [name, limit] of limits(isUnified))
         writeFileSync(join(group, name), `${this.#device} ${limit}`);
     } catch (error) {
       this.remove();
       throw error;
     }
-    // Its processes get the signal too, and need a moment to end.
-    process.once('SIGINT', () => setTimeout(() => process.exit(130), 2000));
+    process.once('SIGINT', () => process.exit(130));
     process.once('exit', () => this.remove());
   }
 
@@ -53,10 +52,16 @@ export class LimitedDisk {
     );
   }
 
-  /** Its processes must have ended. */
+  /** Kills the processes that are still limited. */
   remove(): void {
     for (const undo of this.#undo.splice(0).toReversed()) undo();
   }
+}
+
+function removeGroup(group: string): void {
+  const script = 'while pids=$(cat "$0/cgroup.procs") && [ -n "$pids" ]; do kill -9 $pids; sleep 0.1; done';
+  run('sh', '-c', script, group);
+  rmdirSync(group);
 }
 
 function limits(isUnified: boolean): (readonly [file: string, limit: string])[] {
