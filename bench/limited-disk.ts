@@ -59,7 +59,8 @@ export class LimitedDisk {
 }
 
 function removeGroup(group: string): void {
-  const script = 'while pids=$(cat "$0/cgroup.procs") && [ -n "$pids" ]; do kill -9 $pids; sleep 0.1; done';
+  const script =
+    'while pids=$(cat "$0/cgroup.procs") && [ -n "$pids" ]; do kill -9 $pids; sleep 0.1; done';
   run('sh', '-c', script, group);
   rmdirSync(group);
 }

@@ -22,12 +22,15 @@ export async function measureDisk(files: FileLayer, path: string): Promise<DiskS
     const [size, memory] = [await direct.size(), hugePage()];
     if (cached.descriptor === undefined || size < hugePageBytes) return null;
     const of = { size, memory };
-    const ofPages =
-      (await rateOf(requestingPages(cached.descriptor, of))) ||
-      (await rateOf(reading(direct, { ...of, count: pagesAtOnce, length: pageBytes })));
+    const requested = await rateOf(requestingPages(cached.descriptor, of));
+    const ofPages = requested.isMostlyFetched
+      ? requested
+      : await rateOf(reading(direct, { ...of, count: pagesAtOnce, length: pageBytes }));
     const length = hugePageBytes / piecesAtOnce;
-    const bytesPerSecond = await rateOf(reading(direct, { ...of, count: piecesAtOnce, length }));
-    const readsPerSecond = ofPages / pageBytes;
+    const { bytesPerSecond } = await rateOf(
+      reading(direct, { ...of, count: piecesAtOnce, length }),
+    );
+    const readsPerSecond = ofPages.bytesPerSecond / pageBytes;
     return readsPerSecond > 0 && bytesPerSecond > 0 ? { readsPerSecond, bytesPerSecond } : null;
   } catch {
     return null;
@@ -36,7 +39,7 @@ export async function measureDisk(files: FileLayer, path: string): Promise<DiskS
   }
 }
 
-/** Makes some reads at once, and returns their bytes if all of them have needed the disk. */
+/** Makes some reads at once, and returns their bytes. */
 type Round = () => Promise<number>;
 
 interface Room {
@@ -54,8 +57,9 @@ function requestingPages(descriptor: number, { size, memory }: Room): Round {
     const ranges = Float64Array.from({ length: 2 * pagesAtOnce }, (_, i) =>
       i % 2 === 0 ? anyPosition(size, pageBytes) : pageBytes,
     );
-    await nativePart?.readRanges(descriptor, memory, ranges, true);
-    return 0;
+    return (await nativePart?.readRanges(descriptor, memory, ranges, true))
+      ? pagesAtOnce * pageBytes
+      : 0;
   };
 }
 
@@ -70,13 +74,21 @@ function reading(file: FileHandle, how: Room & { count: number; length: number }
   };
 }
 
-/** In bytes per second. The kernel's count omits holes and cached pages, but may be missing. */
-async function rateOf(round: Round): Promise<number> {
-  const repeatFor = async (ms: number): Promise<number> => {
+interface Rate {
+  readonly bytesPerSecond: number;
+  readonly isMostlyFetched: boolean;
+}
+
+/** The kernel's count omits holes and cached pages, but may be missing. */
+async function rateOf(round: Round): Promise<Rate> {
+  const repeatFor = async (ms: number): Promise<Rate> => {
     const [beganMs, before] = [performance.now(), fetchedBytes()];
     let bytes = 0;
-    for (let n = 0; n < mostRounds && performance.now() < beganMs + ms; n += 1) bytes += await round();
-    return (1000 * (fetchedBytes() - before || bytes)) / (performance.now() - beganMs);
+    for (let n = 0; n < mostRounds && performance.now() < beganMs + ms; n += 1)
+      bytes += await round();
+    const fetched = Math.min(bytes, fetchedBytes() - before);
+    const bytesPerSecond = (1000 * (fetched || bytes)) / (performance.now() - beganMs);
+    return { bytesPerSecond, isMostlyFetched: fetched > bytes / 2 };
   };
   await repeatFor(burstMs);
   return repeatFor(countedMs);

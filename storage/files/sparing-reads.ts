@@ -19,11 +19,16 @@ const catchUpMs = 50;
 /** A shorter wait costs less than measuring the disk, so it assumes a slow one. */
 const unmeasuredMs = 1000;
 
+/** A measurement may fall into a busy moment, so it is repeated each time the wait has grown so. */
+const growthToMeasure = 4;
+
 export class SparingReads {
   /** The same files. Only those that are opened for reading are slowed down. */
   readonly files: FileLayer;
   readonly #plain: FileLayer;
-  #speed: Promise<DiskSpeed> | undefined;
+  /** The best that has been measured. */
+  #speed: DiskSpeed | undefined;
+  #measureAfterMs = unmeasuredMs;
   #batch = { reads: [] as Promise<unknown>[], bytes: 0, fetched: 0 };
   #turn: Promise<unknown> = Promise.resolve();
   #waitedMs = 0;
@@ -40,9 +45,20 @@ export class SparingReads {
     this.files = files.openScratch === undefined ? files : { ...files, open };
   }
 
-  /** Measured once, on the first file that is named. */
-  speedAt(path: string): Promise<DiskSpeed> {
-    return (this.#speed ??= measureDisk(this.#plain, path).then((speed) => speed ?? cloudDisk));
+  /** Measures the disk of this file, unless the reads have done so. */
+  async speedAt(path: string): Promise<DiskSpeed> {
+    if (this.#speed === undefined) await this.#measure(path);
+    return this.#speed ?? cloudDisk;
+  }
+
+  async #measure(path: string): Promise<void> {
+    const found = await measureDisk(this.#plain, path);
+    if (found === null) return;
+    const { readsPerSecond, bytesPerSecond } = this.#speed ?? found;
+    this.#speed = {
+      readsPerSecond: Math.max(readsPerSecond, found.readsPerSecond),
+      bytesPerSecond: Math.max(bytesPerSecond, found.bytesPerSecond),
+    };
   }
 
   #spared(file: FileHandle, path: string): FileHandle {
@@ -68,8 +84,11 @@ export class SparingReads {
     this.#batch = { reads: [], bytes: 0, fetched: 0 };
     const bytes = fetchedBytes() - fetched;
     if (bytes === 0) return;
-    const isMeasured = this.#speed !== undefined || this.#waitedMs >= unmeasuredMs;
-    const disk = isMeasured ? await this.speedAt(path) : cloudDisk;
+    if (this.#waitedMs >= this.#measureAfterMs) {
+      this.#measureAfterMs *= growthToMeasure;
+      await this.#measure(path);
+    }
+    const disk = this.#speed ?? cloudDisk;
     const busyMs = diskMs({ requests: reads.length * Math.min(1, bytes / asked), bytes }, disk);
     const nowMs = performance.now();
     this.#dueMs = Math.max(this.#dueMs, nowMs - catchUpMs) + busyMs / shareOfDisk;
