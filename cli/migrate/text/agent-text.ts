@@ -16,7 +16,7 @@ export function agentNotes(machines: readonly Served[]): string[] {
       fetched.length > 0 &&
         `has these packages from npm's registry, checked against the lockfile: ${fetched.join(', ')}`,
       !hasAddon &&
-        'has no native addon, because this installation has none for it, so copies and downtime take longer',
+        'has no native addon, because this installation has none for it, so a compaction takes longer',
     ].filter((line) => line !== false);
     const names = machines.filter((one) => one.upload === upload).map(({ name }) => name);
     const heading = `The agent for ${upload.needs.platform} (${names.join(', ')})`;

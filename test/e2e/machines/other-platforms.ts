@@ -93,7 +93,7 @@ export async function arm64Installation({
   operator,
 }: Network): Promise<{ prefix: string[]; node: string; bin: string }> {
   const directory = join(operator.directory, 'arm64');
-  const copied = 'package.json package-lock.json bin dist examples';
+  const copied = 'package.json package-lock.json bin dist examples worker';
   await run(
     '.',
     `mkdir ${directory}; cp -r ${copied} ${directory}; cd ${directory}
