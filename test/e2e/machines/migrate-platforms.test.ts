@@ -113,7 +113,8 @@ test.skipIf(isMissing || missing('cc'))(
       chmod 755 .; mkdir home state cache; chown -R nobody home state cache id tls
       cp ${process.env[toolchains.temporal]} temporal
       cd release; sha256sum --check ${file}.sha256
-      export HOME=${home}
+      export HOME=${home} npm_config_cache=${home}/.npm
+      unset npm_config_userconfig
       ${asUser} npm install -g --prefix ${home} --offline --foreground-scripts ${file}`);
     expect(installed).not.toMatch(/^> |gyp|script/m);
 
