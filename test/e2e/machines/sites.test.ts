@@ -91,6 +91,13 @@ describe.skipIf(lacksMachines || missing('consul'))('three Consul servers', long
   });
 
   test('allowed dependents are back before the next server stops [SITE-1] [SITE-2]', async () => {
+    const manual = '/etc/systemd/system/app.service.d/manual.conf';
+    await first.write(manual, '[Unit]\nRefuseManualStart=yes\n');
+    await first.run('systemctl daemon-reload');
+    expect(await refused('--compact --dry-run --allow dependent-units')).toContain(
+      'app.service would stay down',
+    );
+    await first.run(`rm ${manual}; systemctl daemon-reload`);
     const run = migrate('--compact --soak 1 --allow dependent-units');
     expect((await run.result()).outcome).toBe('soaked');
     expect(run.said.text).toMatch(/quorum\s+or\s+seal/);
@@ -129,6 +136,8 @@ describe.skipIf(lacksMachines || missing('consul'))('three Consul servers', long
       const text = await refused('--compact --dry-run');
       expect(text).toMatch(/2 of the 3 servers.*--allow shrunken-group/);
       expect(text).toContain('(skip_leave_on_interrupt = false)');
+      await restart(second);
+      expect(await refused('--compact --dry-run')).not.toContain('shrunken-group');
     },
   );
 });
