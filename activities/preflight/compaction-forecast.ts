@@ -30,7 +30,7 @@ export interface Surveyed {
  */
 const factors =
   nativePart === null
-    ? { log: { read: 4, hash: 2 }, vaultDb: { read: 1.1, hash: 3 } }
+    ? { log: { read: 2.4, hash: 2 }, vaultDb: { read: 1.1, hash: 3 } }
     : { log: { read: 2, hash: 2 }, vaultDb: { read: 0.3, hash: 3 } };
 
 /** For the steps that move no data. */
