@@ -33,6 +33,8 @@ function expected(route: string, { role, team }: Holder): string | null {
   if (least === 'public' || least === 'view') return null;
   if (roles.indexOf(role) < roles.indexOf(least as Role)) return 'auth.role';
   if (team === null) return null;
+  // The request covers everything, or names an unknown freeze.
+  if (route.includes('/v1/freezes')) return route.startsWith('POST') ? 'auth.freeze' : null;
   if (!/ \/v1\/(migrations|clusters|plans)\b/.test(route)) return 'auth.limited';
   return team === 'a' ? null : 'auth.cluster';
 }
