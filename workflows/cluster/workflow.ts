@@ -1,7 +1,8 @@
 /**
- * Migrates a cluster, member by member. The members' migrations are workflows of their own, which
- * outlive this one, and their machines' records say what has been done. So a run that follows one
- * that was terminated finds its members again, and continues.
+ * Migrates a cluster, member by member. The loop below decides (next-action.ts), shows why it
+ * waits, and acts. Each member's phases and compensations run in a workflow of its own (replica/),
+ * which outlives this one, and its machine's record says what has been done. So a run that follows
+ * a terminated one finds its members again, and continues.
  */
 import {
   CancellationScope,
@@ -11,92 +12,40 @@ import {
   workflowInfo,
 } from '@temporalio/workflow';
 
-import { effectText, totalEffectText } from '../../core/migration/compaction.ts';
-import { withoutOutput } from '../../core/text/without-output.ts';
-import { whileDown } from '../../core/view/run-view.ts';
 import {
   clusterStandingQuery,
-  type MigrateClusterRequest,
   type MigrateClusterResult,
   type RolloutOutcome,
 } from '../messages.ts';
-import { carryOut, waitingSince } from '../shared/actions.ts';
-import { keepShown } from '../shared/attributes.ts';
-import { AuditLog } from '../shared/audit-log.ts';
-import { serveKeptHolds } from '../shared/kept-holds.ts';
-import { keepNotifying, waitEvent, type NoticeEvent } from '../shared/notices.ts';
+import { carryOut } from '../shared/actions.ts';
 import { Outbox } from '../shared/outbox.ts';
-import { applyRequest, refuse } from '../shared/requests.ts';
-import { takeSigned } from '../shared/signed-orders.ts';
-import {
-  areAnswered,
-  beginReading,
-  beginStoring,
-  keepStored,
-  wasStored,
-} from '../shared/stored-run.ts';
+import { refuse } from '../shared/requests.ts';
+import { areAnswered, beginStoring } from '../shared/stored-run.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
-import type { ClusterAction } from './action.ts';
 import { clusterActions } from './actions.ts';
-import { attentionOf, isFollowed, needBehindWait, ownWaits } from './attention.ts';
-import { clusterLine, startLine } from './audit-lines.ts';
+import { clusterLine } from './audit-lines.ts';
+import { begin } from './beginning.ts';
 import { watchDepartures } from './departures.ts';
-import { presentClusterState, type HandedOver } from './earlier-state.ts';
-import { HoldCheck, takeKeptHold } from './kept-holds.ts';
+import { HoldCheck } from './kept-holds.ts';
 import { askAtOnce } from './member/contact.ts';
 import { isGone } from './member/removal.ts';
-import { isDown, isOpen, memberStatus } from './members.ts';
+import { isOpen } from './members.ts';
 import { readMembership } from './membership.ts';
 import { MemberMigrations } from './migrations.ts';
 import { alarmMs, nextAction } from './next-action.ts';
-import { takeOverCheck } from './parts/checks.ts';
-import { forgetObstacle, noteWait } from './parts/early-end.ts';
-import { requireSlot } from './parts/fleet-link.ts';
-import { standingFreeze } from './parts/freezes.ts';
-import { rescueByDefault } from './parts/rescues.ts';
-import {
-  becomeEnded,
-  becomeRecording,
-  endReasonOf,
-  isOver,
-  outcomeOf,
-  rollbackOf,
-} from './parts/stages.ts';
-import { reportProblems } from './problems.ts';
+import { becomeEnded, becomeRecording, rollbackOf } from './parts/stages.ts';
 import { reportToFleet } from './reports.ts';
-import { cancelCluster, clusterRequests, serveCluster, type ClusterLog } from './requests.ts';
-import { chooseRules, rules } from './rules.ts';
-import { ClusterState, rolloutOf, showWait, stageOf, unreadRollout } from './state.ts';
-import { clusterEffect, clusterStanding, departureOf, holdsLeader, waitingOf } from './status.ts';
-import { readStored, storedCluster } from './stored-run.ts';
+import type { ClusterLog } from './requests.ts';
+import { chooseRules } from './rules.ts';
+import { notifyAbout, show, showCluster } from './shown.ts';
+import { rolloutOf, showWait, unreadRollout, type ClusterState } from './state.ts';
+import { clusterStanding } from './status.ts';
+import { readStored } from './stored-run.ts';
 
 export async function migrateCluster(
-  request: MigrateClusterRequest | { readonly state: HandedOver },
+  request: Parameters<typeof begin>[0],
 ): Promise<MigrateClusterResult> {
-  const state =
-    'state' in request ? presentClusterState(request.state) : new ClusterState(request, Date.now());
-  chooseRules(state);
-  if ('rollout' in request) {
-    takeSigned(state, request);
-    if (request.needsSlot === true && rules.runsWithoutSlot(state)) requireSlot(state);
-    if (request.rescues !== false && rules.rescuesByDefault(state)) rescueByDefault(state);
-    beginReading(state);
-  } else takeOverCheck(state);
-  const log: ClusterLog = new AuditLog(
-    state,
-    (asked) => applyRequest(state, clusterRequests, asked),
-    () => wasStored(state) || isOver(state),
-  );
-  const isStored = keepStored(state, () => storedCluster(state));
-  // Requests may have arrived with the start, but the start's line comes first.
-  const { firstExecutionRunId: runId } = workflowInfo();
-  if (state.rollout !== null) log.add(startLine(state, runId));
-  serveCluster(state, log, isStored);
-  serveKeptHolds(
-    () => (state.rollout ?? unreadRollout(state)).rolloutId,
-    (hold) => takeKeptHold(state, log, hold),
-  );
-  CancellationScope.current().cancelRequested.catch(() => cancelCluster(state, log));
+  const { state, log, isStored } = begin(request);
   return CancellationScope.nonCancellable(() => migrate(state, log, isStored));
 }
 
@@ -173,80 +122,4 @@ function whyEnded(state: ClusterState): string | null {
     state.earlyEnd.reason ??
     null
   );
-}
-
-/** Sets the status that is shown while `action` is carried out. */
-function show(state: ClusterState, action: ClusterAction, nowMs: number): void {
-  // Other actions leave the last wait on display, so that it does not vanish during each check.
-  if (!('waiting' in action)) {
-    if (state.waiting?.kind === 'frozen' && standingFreeze(state, nowMs) === undefined) {
-      forgetObstacle(state);
-      showWait(state, null);
-    }
-    return;
-  }
-  const { waiting } = action;
-  noteWait(state, waiting, nowMs);
-  // Keep showing the failure, or a fleet would count the cluster as running without a slot.
-  const hidesFailure =
-    state.waiting?.kind === 'failed' && ['paused', 'window', 'frozen'].includes(waiting.kind);
-  if (hidesFailure && holdsLeader(state) && rules.keepsShowingHold()) return;
-  showWait(state, { ...waiting, sinceMs: waitingSince(state.waiting, waiting, nowMs) });
-}
-
-/** @returns whether the present event has been notified */
-function notifyAbout(state: ClusterState): () => boolean {
-  if (!rules.notifies()) return () => true;
-  const event = (): NoticeEvent | null => {
-    const [outcome, reason] = [outcomeOf(state), endReasonOf(state)];
-    const down = state.members.filter(isDown).map(({ spec }) => spec.member);
-    const waiting =
-      state.waiting && down.length > 0 ? whileDown(state.waiting, down) : state.waiting;
-    const need = needBehindWait(state);
-    if (need !== null) {
-      const said = down.length > 0 && need.notice.key !== 'departed' ? whileDown(need, down) : need;
-      return { ...need.notice, text: `${said.reason} (${said.remedy})` };
-    }
-    if (isFollowed(state)) {
-      const isOwn = ownWaits.includes(waiting?.kind ?? '') && rules.notifiesInFleet();
-      return isOwn ? waitEvent(waiting) : null;
-    }
-    if (!rules.showsWaits(state) && ['paused', 'wave-approval'].includes(waiting?.kind ?? ''))
-      return null;
-    if (outcome === null) return waitEvent(waiting);
-    const { rolloutId } = state.rollout ?? unreadRollout(state);
-    const why = reason === null ? '' : ` (${withoutOutput(reason)})`;
-    const text = [
-      `the rollout ${rolloutId} has ended: ${outcome}${why}`,
-      ...effectLines(state),
-    ].join('; ');
-    return { key: 'ended', kind: 'ended', text };
-  };
-  const subject = workflowInfo().workflowId;
-  const defers = (): boolean => rules.notifiesOnce(state) && state.rollout !== null;
-  reportProblems(state);
-  return keepNotifying(state.notices.events, { topic: 'run', subject, event, defers });
-}
-
-function effectLines(state: ClusterState): string[] {
-  const ofMembers = state.members.map(memberStatus).flatMap(({ member, report, stage, reason }) => {
-    const text = stage === 'finalized' && report === null ? reason : effectText(report?.effect);
-    return text === null ? [] : `${member}: ${text}`;
-  });
-  return [totalEffectText(clusterEffect(state).effect) ?? [], ofMembers].flat();
-}
-
-function showCluster(state: ClusterState): () => boolean {
-  const values = () => {
-    if (departureOf(state) !== null) return { QuorumshiftState: 'waiting-failed' };
-    const waiting = waitingOf(state);
-    const stage = stageOf(state, Date.now());
-    const isPaused = state.controls.paused && waiting?.kind === 'member' && rules.listsPause();
-    const { attention } =
-      rules.showsWaits(state) && state.log.problem === null ? attentionOf(state) : {};
-    const kind = isPaused ? 'paused' : (attention ?? waiting)?.kind;
-    return { QuorumshiftState: kind === undefined ? stage : `waiting-${kind}` };
-  };
-  const { searchAttributes = [] } = state.request;
-  return keepShown(searchAttributes, { values, isOver: () => outcomeOf(state) !== null });
 }

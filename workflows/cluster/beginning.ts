@@ -1,0 +1,55 @@
+/**
+ * Makes a rollout's state from its request, or from the state that an earlier run has handed over,
+ * and installs its handlers. Histories depend on the order of these calls.
+ */
+import { CancellationScope, workflowInfo } from '@temporalio/workflow';
+
+import type { MigrateClusterRequest } from '../messages.ts';
+import { AuditLog } from '../shared/audit-log.ts';
+import { serveKeptHolds } from '../shared/kept-holds.ts';
+import { applyRequest } from '../shared/requests.ts';
+import { takeSigned } from '../shared/signed-orders.ts';
+import { beginReading, keepStored, wasStored } from '../shared/stored-run.ts';
+import { startLine } from './audit-lines.ts';
+import { presentClusterState, type HandedOver } from './earlier-state.ts';
+import { takeKeptHold } from './kept-holds.ts';
+import { takeOverCheck } from './parts/checks.ts';
+import { requireSlot } from './parts/fleet-link.ts';
+import { rescueByDefault } from './parts/rescues.ts';
+import { isOver } from './parts/stages.ts';
+import { cancelCluster, clusterRequests, serveCluster, type ClusterLog } from './requests.ts';
+import { chooseRules, rules } from './rules.ts';
+import { ClusterState, unreadRollout } from './state.ts';
+import { storedCluster } from './stored-run.ts';
+
+export function begin(request: MigrateClusterRequest | { readonly state: HandedOver }): {
+  state: ClusterState;
+  log: ClusterLog;
+  isStored: () => boolean;
+} {
+  const state =
+    'state' in request ? presentClusterState(request.state) : new ClusterState(request, Date.now());
+  chooseRules(state);
+  if ('rollout' in request) {
+    takeSigned(state, request);
+    if (request.needsSlot === true && rules.runsWithoutSlot(state)) requireSlot(state);
+    if (request.rescues !== false && rules.rescuesByDefault(state)) rescueByDefault(state);
+    beginReading(state);
+  } else takeOverCheck(state);
+  const log: ClusterLog = new AuditLog(
+    state,
+    (asked) => applyRequest(state, clusterRequests, asked),
+    () => wasStored(state) || isOver(state),
+  );
+  const isStored = keepStored(state, () => storedCluster(state));
+  // Requests may have arrived with the start, but the start's line comes first.
+  const { firstExecutionRunId: runId } = workflowInfo();
+  if (state.rollout !== null) log.add(startLine(state, runId));
+  serveCluster(state, log, isStored);
+  serveKeptHolds(
+    () => (state.rollout ?? unreadRollout(state)).rolloutId,
+    (hold) => takeKeptHold(state, log, hold),
+  );
+  CancellationScope.current().cancelRequested.catch(() => cancelCluster(state, log));
+  return { state, log, isStored };
+}

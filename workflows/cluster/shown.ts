@@ -1,0 +1,95 @@
+/** What a cluster's status, its notifications and Temporal's lists show. */
+import { workflowInfo } from '@temporalio/workflow';
+
+import { effectText, totalEffectText } from '../../core/migration/compaction.ts';
+import { withoutOutput } from '../../core/text/without-output.ts';
+import { whileDown } from '../../core/view/run-view.ts';
+import { waitingSince } from '../shared/actions.ts';
+import { keepShown } from '../shared/attributes.ts';
+import { keepNotifying, waitEvent, type NoticeEvent } from '../shared/notices.ts';
+import type { ClusterAction } from './action.ts';
+import { attentionOf, isFollowed, needBehindWait, ownWaits } from './attention.ts';
+import { isDown, memberStatus } from './members.ts';
+import { forgetObstacle, noteWait } from './parts/early-end.ts';
+import { standingFreeze } from './parts/freezes.ts';
+import { endReasonOf, outcomeOf } from './parts/stages.ts';
+import { reportProblems } from './problems.ts';
+import { rules } from './rules.ts';
+import { showWait, stageOf, unreadRollout, type ClusterState } from './state.ts';
+import { clusterEffect, departureOf, holdsLeader, waitingOf } from './status.ts';
+
+/** Sets the status that is shown while `action` is carried out. */
+export function show(state: ClusterState, action: ClusterAction, nowMs: number): void {
+  // Other actions leave the last wait on display, so that it does not vanish during each check.
+  if (!('waiting' in action)) {
+    if (state.waiting?.kind === 'frozen' && standingFreeze(state, nowMs) === undefined) {
+      forgetObstacle(state);
+      showWait(state, null);
+    }
+    return;
+  }
+  const { waiting } = action;
+  noteWait(state, waiting, nowMs);
+  // Keep showing the failure, or a fleet would count the cluster as running without a slot.
+  const hidesFailure =
+    state.waiting?.kind === 'failed' && ['paused', 'window', 'frozen'].includes(waiting.kind);
+  if (hidesFailure && holdsLeader(state) && rules.keepsShowingHold()) return;
+  showWait(state, { ...waiting, sinceMs: waitingSince(state.waiting, waiting, nowMs) });
+}
+
+/** @returns whether the present event has been notified */
+export function notifyAbout(state: ClusterState): () => boolean {
+  if (!rules.notifies()) return () => true;
+  const event = (): NoticeEvent | null => {
+    const [outcome, reason] = [outcomeOf(state), endReasonOf(state)];
+    const down = state.members.filter(isDown).map(({ spec }) => spec.member);
+    const waiting =
+      state.waiting && down.length > 0 ? whileDown(state.waiting, down) : state.waiting;
+    const need = needBehindWait(state);
+    if (need !== null) {
+      const said = down.length > 0 && need.notice.key !== 'departed' ? whileDown(need, down) : need;
+      return { ...need.notice, text: `${said.reason} (${said.remedy})` };
+    }
+    if (isFollowed(state)) {
+      const isOwn = ownWaits.includes(waiting?.kind ?? '') && rules.notifiesInFleet();
+      return isOwn ? waitEvent(waiting) : null;
+    }
+    if (!rules.showsWaits(state) && ['paused', 'wave-approval'].includes(waiting?.kind ?? ''))
+      return null;
+    if (outcome === null) return waitEvent(waiting);
+    const { rolloutId } = state.rollout ?? unreadRollout(state);
+    const why = reason === null ? '' : ` (${withoutOutput(reason)})`;
+    const text = [
+      `the rollout ${rolloutId} has ended: ${outcome}${why}`,
+      ...effectLines(state),
+    ].join('; ');
+    return { key: 'ended', kind: 'ended', text };
+  };
+  const subject = workflowInfo().workflowId;
+  const defers = (): boolean => rules.notifiesOnce(state) && state.rollout !== null;
+  reportProblems(state);
+  return keepNotifying(state.notices.events, { topic: 'run', subject, event, defers });
+}
+
+function effectLines(state: ClusterState): string[] {
+  const ofMembers = state.members.map(memberStatus).flatMap(({ member, report, stage, reason }) => {
+    const text = stage === 'finalized' && report === null ? reason : effectText(report?.effect);
+    return text === null ? [] : `${member}: ${text}`;
+  });
+  return [totalEffectText(clusterEffect(state).effect) ?? [], ofMembers].flat();
+}
+
+export function showCluster(state: ClusterState): () => boolean {
+  const values = () => {
+    if (departureOf(state) !== null) return { QuorumshiftState: 'waiting-failed' };
+    const waiting = waitingOf(state);
+    const stage = stageOf(state, Date.now());
+    const isPaused = state.controls.paused && waiting?.kind === 'member' && rules.listsPause();
+    const { attention } =
+      rules.showsWaits(state) && state.log.problem === null ? attentionOf(state) : {};
+    const kind = isPaused ? 'paused' : (attention ?? waiting)?.kind;
+    return { QuorumshiftState: kind === undefined ? stage : `waiting-${kind}` };
+  };
+  const { searchAttributes = [] } = state.request;
+  return keepShown(searchAttributes, { values, isOver: () => outcomeOf(state) !== null });
+}

@@ -1,0 +1,99 @@
+/** What a fleet's status, its notifications and Temporal's lists show. */
+import { condition } from '@temporalio/workflow';
+
+import { fleetWorkflowId } from '../../core/ids.ts';
+import { waitRuleOf } from '../../core/view/waits.ts';
+import { keepShown } from '../shared/attributes.ts';
+import { untilStored } from '../shared/audit-log.ts';
+import { noticeIds } from '../shared/notices.ts';
+import { storeCalls } from '../shared/store-calls.ts';
+import { notifyOfWait } from './attention.ts';
+import { fleetLine } from './audit-lines.ts';
+import type { FleetLog } from './requests.ts';
+import { rules } from './rules.ts';
+import { clustersAt, shownWave, waveNumber, wavesOf, type FleetState } from './state.ts';
+import { stageOf, waitingOf } from './status.ts';
+
+/** The loop cannot show that the pinned configuration is missing, because it waits for it. */
+export async function showMissing(state: FleetState, log: FleetLog): Promise<never> {
+  for (;;) {
+    await condition(() => state.log.missing !== undefined);
+    show(state, log, Date.now());
+    await condition(() => state.log.missing === undefined);
+  }
+}
+
+function isFinalizeOrdered(state: FleetState): boolean {
+  return clustersAt(state, 'soaked').every(({ report }) => report?.stage === 'finalizing');
+}
+
+/**
+ * Whether a finalize must be requested again, although no cluster says so any more. A refusal
+ * withdraws the request, and a cluster forgets its refusal when a member is skipped.
+ */
+function isRefusalOver(state: FleetState): boolean {
+  const { wasFinalizeRefused, waiting, clusters } = state;
+  if (wasFinalizeRefused !== true || waiting?.kind !== 'finalize') return false;
+  return !clusters.some(({ hasRefused }) => hasRefused) && !isFinalizeOrdered(state);
+}
+
+/** Sends one notification for each wait. */
+export function show(state: FleetState, log: FleetLog, nowMs: number): void {
+  state.reachedWave = shownWave(state);
+  const waiting = waitingOf(state, nowMs);
+  const isNew = waiting !== null && waiting.kind !== state.waiting?.kind;
+  state.waiting = waiting;
+  const asksAgain = isRefusalOver(state) && rules.asksAgainAfterRefusal();
+  if (asksAgain || clustersAt(state, 'under-way', 'between-steps', 'failed').length > 0) {
+    delete state.hasAskedToFinalize;
+    delete state.wasFinalizeRefused;
+  }
+  if (state.clusters.some(({ hasRefused }) => hasRefused)) state.wasFinalizeRefused = true;
+  if (waiting === null || !(isNew || asksAgain)) return;
+  const { kind, reason } = waiting;
+  if (kind === 'wave-approval') {
+    // Another wait, such as that for the store, may have interrupted a wait that was notified.
+    if (state.askedWave === waveNumber(state) && rules.asksOncePerWave()) return;
+    state.askedWave = waveNumber(state);
+  }
+  if (kind === 'finalize') {
+    // A pause or a refused finalize interrupts this wait. A cluster notifies of its own refusal.
+    if (
+      (state.hasAskedToFinalize === true || isFinalizeOrdered(state)) &&
+      rules.asksOnceToFinalize()
+    )
+      return;
+    state.hasAskedToFinalize = true;
+  }
+  if (waitRuleOf(kind).person === 'at-once') notifyOfWait(state, waiting);
+  if (kind === 'budget') log.add(fleetLine(state, { action: 'budget-spent', reason }));
+}
+
+export function showFleet(state: FleetState): () => boolean {
+  const values = () => {
+    const { waiting } = state;
+    const [shown, present] = [shownWave(state), waveNumber(state)];
+    const wave = shown !== present && rules.keepsShownWave() ? shown : present;
+    return {
+      QuorumshiftState: waiting === null ? stageOf(state) : `waiting-${waiting.kind}`,
+      QuorumshiftWave: wavesOf(state)[wave]?.name ?? 'done',
+    };
+  };
+  const { searchAttributes = [] } = state.request;
+  return keepShown(searchAttributes, { values, isOver: () => state.outcome !== null });
+}
+
+/** Sends notifications through the store, one at a time, until the workflow ends. */
+export async function sendNotices(state: FleetState): Promise<never> {
+  const subject = fleetWorkflowId(state.request.fleet);
+  const nextId = noticeIds('fleet');
+  for (;;) {
+    await condition(() => state.notices.length > 0);
+    const [first, ...later] = state.notices;
+    if (first === undefined) continue;
+    const notice = { ...first, id: first.id ?? nextId(first.kind) };
+    state.notices = [notice, ...later];
+    await untilStored(state, () => storeCalls().notify({ ...notice, subject }));
+    state.notices = state.notices.slice(1);
+  }
+}
