@@ -1,0 +1,76 @@
+/** What the control store says of a run whose workflow is gone, on both databases [OPS-16]. */
+import { expect, test } from 'vitest';
+
+import { recallRun } from '../../control/runs/recall-run.ts';
+import { canonicalJson } from '../../core/text/canonical-json.ts';
+import { storedCluster } from '../../workflows/cluster/stored-run.ts';
+import { ClusterState } from '../../workflows/cluster/state.ts';
+import { missing } from '../setup/toolchain.ts';
+import { auditFact, manyRollouts, onBothDatabases } from './open-store.ts';
+
+onBothDatabases(missing('postgres'), (withStore) => {
+  test('a late attempt replaces no newer decision', () =>
+    withStore(async ({ runs }) => {
+      const name = { subject: 'fleet/f', id: 'r1' };
+      const common = {
+        kind: 'fleet',
+        site: { allow: [] },
+        rollback: null,
+        isLimitRemoved: false,
+      } as const;
+      const run = { ...common, bytesPerSecond: 5, skipped: [], begunWaves: 1, rollingBack: [] };
+      await runs.put({ ...name, version: 1_800_000_000_002, run });
+      await runs.put({ ...name, version: 1_800_000_000_001, run: { ...run, bytesPerSecond: 1 } });
+      expect(await runs.withId('r1')).toEqual([{ ...name, version: 1_800_000_000_002, run }]);
+    }));
+
+  test('a fleet has an abandoned part if its cluster has not seen a member’s abandon [AUTH-1]', () =>
+    withStore(async (store) => {
+      const [input] = manyRollouts(1);
+      if (input === undefined) throw new Error('no rollout');
+      const { cluster, rolloutId: id } = input;
+      const snapshot = await store.snapshots.put([input]);
+      await store.rollouts.open({ fleet: 'f', rolloutId: id, snapshot });
+      const state = new ClusterState(
+        { rollout: { kind: 'given', input }, coordinator: 'fleet/f' },
+        0,
+      );
+      const kept = { subject: `cluster/${cluster}`, id, run: storedCluster(state)?.run ?? null };
+      const hasPart = async () =>
+        (await recallRun(store, { subject: 'fleet/f', id, withDetails: true })).details
+          ?.hasAbandonedPart;
+      await store.runs.put({ ...kept, version: 1 });
+      expect(await hasPart()).toBe(false);
+      const subject = `replica/${cluster}/n1`;
+      await store.audit.append({
+        ...auditFact('a'),
+        action: 'migration.abandon',
+        subject,
+        outcome: 'done',
+      });
+      expect(await hasPart()).toBe(true);
+      await store.runs.put({ ...kept, version: Date.now() + 1 });
+      expect(await hasPart()).toBe(false);
+    }));
+
+  test('the start line of an earlier release refuses another policy [OPS-17]', () =>
+    withStore(async (store) => {
+      const [input] = manyRollouts(1);
+      if (input === undefined) throw new Error('no rollout');
+      const { cluster, rolloutId: id, policy } = input;
+      const subject = `cluster/${cluster}`;
+      const reason = `${id}: n1 on m1; policy ${canonicalJson(policy)}`;
+      await store.audit.append({
+        id: `${subject}/${id}/0`,
+        by: 'ann',
+        action: 'start',
+        subject,
+        reason,
+        digests: [],
+      });
+      expect(await recallRun(store, { subject, id, input })).toMatchObject({ difference: null });
+      const changed = { ...input, policy: { ...policy, soakSeconds: 7 } };
+      const { difference } = await recallRun(store, { subject, id, input: changed });
+      expect(difference).toBe(`policy.soakSeconds was ${policy.soakSeconds}, and is now 7`);
+    }));
+});
