@@ -1,8 +1,8 @@
 /** The first page of the help, which leads from a task to its command. It fits 40 lines of 80. */
 export const firstPage: string = `Usage: quorumshift [options] [command]
 
-Compacts the Raft storage of Vault, OpenBao, Consul and Nomad, or moves a Raft
-node to another storage backend. It takes one server at a time, checks each
+Moves a Raft node to another storage backend, or compacts its storage, as for
+Vault, OpenBao, Consul and Nomad. It takes one server at a time, checks each
 copy, and can roll back until you finalize.
 
 Compact or migrate one cluster, without a control plane:

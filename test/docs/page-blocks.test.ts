@@ -18,6 +18,10 @@ test('every tutorial is followed by a test', () => {
   expect(pages.filter((page) => !tests.includes(`Reader.open('${page}')`))).toEqual([]);
 });
 
+test('each command of the README is run by the gate, on machines, or against the demo', () => {
+  expect(shellBlocks(readFileSync('README.md', 'utf8'))).toEqual([]);
+});
+
 test('the guide to schedules shows the example policy', () => {
   const request: { policy: unknown } = JSON.parse(fileIn('docs/operate/schedule-fleet.md', 'json'));
   expect(request.policy).toEqual(parse(readFileSync('examples/rollout/compaction.yaml', 'utf8')));

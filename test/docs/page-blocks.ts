@@ -19,8 +19,9 @@ const runByTheGate = ['npm ci && npm run build', 'npm run demo', 'npm run quicks
 /** It needs servers with sshd, on which test/e2e/machines/ runs it. */
 const runOnMachines = /^quorumshift migrate .*--ssh /;
 
-/** It needs the running demo, against which test/e2e/demo.test.ts runs the README's block. */
-export const runInDemo: RegExp = /^curl .*\$QUORUMSHIFT_API\/v1\/schedules\/weekly[^`]*/m;
+/** They need the running demo, against which test/e2e/demo.test.ts runs the README's blocks. */
+export const runInDemo: RegExp =
+  /^curl .*\$QUORUMSHIFT_API\/v1\/schedules\/weekly[^`]*|^.* status prod\n.* --if-interrupted$/m;
 
 const headingLine = /^#+ (?:\d+\. )?(?<heading>.*)/.source;
 const marker = /^<!-- needs: (?<needs>\S+) -->\n+/.source;

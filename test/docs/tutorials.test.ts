@@ -1,5 +1,5 @@
 /**
- * Follows the README and the tutorials of one node as written. Every command must exit with 0, and
+ * Follows the tutorials of one node as written. Every command must exit with 0, and
  * what a page claims is checked by data, never by the wording of the output.
  */
 import { describe, expect, test } from 'vitest';
@@ -9,9 +9,9 @@ import { missing } from '../setup/toolchain.ts';
 import { Reader } from './reader.ts';
 import { familiesOn, objectsIn, timeout } from './tutorial-checks.ts';
 
-test('the README copies a braft node and verifies the copy', async () => {
-  const reader = await Reader.open('README.md');
-  expect(await reader.follow('Your first migration')).toMatch(/[0-9a-f]{64}/);
+test('the tutorial of a backup copies a braft node and verifies the copy', async () => {
+  const reader = await Reader.open('docs/tutorials/copy.md');
+  expect(await reader.follow('Tutorial: copy a backup')).toMatch(/[0-9a-f]{64}/);
   await reader.finish();
 });
 

@@ -14,13 +14,13 @@ import { spawnDemo, startDemo } from './support/running-demo.ts';
 import { isExhaustive } from '../setup/sampling.ts';
 
 /**
- * Runs the README's example and returns its output. The shell has the alias and the variables that
- * the demo has printed.
+ * Runs the README's examples and returns their output. The shell has the alias and the variables
+ * that the demo has printed.
  */
 async function runReadmeExample(welcome: string, example = runInDemo): Promise<string> {
   const setup = welcome.match(/^ +(alias|export) .*/gm) ?? [];
-  const [block] = example.exec(await readFile('README.md', 'utf8')) ?? [];
-  const args = ['-e', '-O', 'expand_aliases', '-c', [...setup, block].join('\n')];
+  const blocks = (await readFile('README.md', 'utf8')).match(new RegExp(example, 'gm')) ?? [];
+  const args = ['-e', '-O', 'expand_aliases', '-c', [...setup, ...blocks].join('\n')];
   return (await promisify(execFile)('bash', args)).stdout;
 }
 

@@ -24,16 +24,14 @@ function numbersIn(text: string): string[] {
 
 const benchmarks = sectionsOf('docs/internals/benchmarks.md');
 
-const summaries = [
-  ['the README', sectionsOf('README.md').get('performance') ?? ''],
-  ['the head of the benchmarks', benchmarks.get('ten-figures-to-decide-by') ?? ''],
-] as const;
+const head = benchmarks.get('ten-figures-to-decide-by') ?? '';
+const readme = sectionsOf('README.md');
 
-test.each(summaries)('each figure in %s is in the section that its line links to', (_, text) => {
-  const lines = text.split('\n').filter((line) => numbersIn(line).length > 0);
+test('each figure in the head of the benchmarks is in the section that its line links to', () => {
+  const lines = head.split('\n').filter((line) => numbersIn(line).length > 0);
   expect(lines.length).toBeGreaterThan(2);
   for (const line of lines) {
-    const anchor = /\((?:docs\/internals\/benchmarks\.md)?#([\w-]+)\)/.exec(line)?.[1] ?? '';
+    const anchor = /\(#([\w-]+)\)/.exec(line)?.[1] ?? '';
     const atHome = numbersIn(benchmarks.get(anchor) ?? '');
     expect(
       numbersIn(line).filter((number) => !atHome.includes(number)),
@@ -42,6 +40,14 @@ test.each(summaries)('each figure in %s is in the section that its line links to
   }
 });
 
-test.each(summaries)('%s names no processor, because its figures are from several', (_, text) => {
-  expect(text).not.toMatch(/Xeon|EPYC|Intel|AMD/);
+test('that head names no processor, because its figures are from several', () => {
+  expect(head).not.toMatch(/Xeon|EPYC|Intel|AMD/);
+});
+
+test('the README has no measurement, and only versions that the limits list as tested', () => {
+  expect([...readme.values()].join('')).not.toMatch(/\d (m?s|[MG]i?B)\b/);
+  const tested = sectionsOf('docs/troubleshoot/limits.md').get('platforms-and-testing') ?? '';
+  const versions = readme.get('maturity')?.match(/\d+\.\d+\.\d+/g) ?? [];
+  expect(versions.length).toBeGreaterThan(2);
+  expect(numbersIn(tested)).toEqual(expect.arrayContaining(versions));
 });

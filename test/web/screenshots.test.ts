@@ -111,7 +111,7 @@ test.runIf(isWanted)(
     await camera.shoot('approve-cutover', '--proof');
     await press('Approve cutover');
     await camera.shoot('replica', 'left in the soak');
-    // The README shows the steps and the latency.
+    // docs/demo.md shows the steps and the latency.
     await page.locator('.toast').waitFor({ state: 'detached' });
     const clip = { x: 0, y: 0, width: wide.width, height: 800 };
     await page.screenshot({ path: join(directory, 'replica-light.png'), fullPage: true, clip });
