@@ -53,7 +53,7 @@ export const agentErrors = {
   'hold.kept': {
     ...refused,
     exitCode: exitCodes.holdKept,
-    message: 'The {action} of {subject} is kept for later, because {reason}',
+    message: 'The {action} of {subject} is queued, because {reason}',
     remedy:
       'You need not repeat it. The control store has it, no further node gets permission to stop or cut over, and the run takes it when it continues. A node that has its permission already may still be stopped, and is started again unless you run "quorumshift pause --local <replica>" on its machine.',
   },
@@ -61,7 +61,7 @@ export const agentErrors = {
     ...refused,
     exitCode: exitCodes.holdNotOnMachine,
     message:
-      'The {action} of {subject} is kept for later, because {reason}, but it has not reached every machine. To keep a stopped node from being started, run {commands}',
+      'The {action} of {subject} is queued, because {reason}, but it has not reached every machine. To keep a stopped node from being started, run {commands}',
     remedy:
       'You need not repeat it. The control store has it, and the run takes it when it continues. Until then, an agent may start its stopped node again, by default after five minutes.',
   },

@@ -141,7 +141,7 @@ export function bareView(
     waiting: null,
     next: null,
     ...(kept.length > 0 && {
-      notes: kept.map((hold) => `kept for later: ${standingText(hold, situation?.subject)}`),
+      notes: kept.map((hold) => `queued: ${standingText(hold, situation?.subject)}`),
     }),
     ...(status?.effect && { effect: status.effect }),
     ...interrupted,

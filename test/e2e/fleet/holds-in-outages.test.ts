@@ -307,8 +307,8 @@ describe.skipIf(missing('temporal'))('a hold', { timeout: timeLimits.journey }, 
     const dialog = page.getByRole('dialog');
     await dialog.getByLabel('Reason').fill('errors');
     await dialog.getByRole('button', { name: 'Emergency stop' }).click();
-    await page.getByText('kept for later: ann stopped it: errors').waitFor();
-    await page.getByText('The stop of fleet prod is kept for later').waitFor();
+    await page.getByText('queued: ann stopped it: errors').waitFor();
+    await page.getByText('The stop of fleet prod is queued').waitFor();
 
     fleet.signal('control', 'SIGCONT');
     await page.getByText('Live', { exact: true }).waitFor();
