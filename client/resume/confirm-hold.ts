@@ -4,6 +4,7 @@
  */
 import type { PlacedReplica } from '../../activities/contract.ts';
 import { clusterWorkflowId, replicaWorkflowId, runIdOf } from '../../core/ids.ts';
+import { namedClusters } from '../../core/migration/fleet-plan.ts';
 import type {
   Accepted,
   ClusterStatus,
@@ -34,6 +35,7 @@ const confirmWithinMs = 10_000;
 const firstAgainMs = 100;
 const longestAgainMs = 1_000;
 const askedAtOnce = 16;
+const idleStages: readonly string[] = ['soaking', 'finalizing', 'ended'];
 
 /** @throws `hold.not-on-machine`; `hold.kept` if a workflow has not said which nodes are stopped */
 export async function confirmHold(
@@ -74,7 +76,7 @@ async function stillOpen(confirmer: Confirmer, runs: readonly Open[]): Promise<O
     if (status === null) return [run];
     if ('input' in status) return ofMigration(confirmer, status);
     const parts = partsOf(status).map((workflowId) => ({ workflowId }));
-    return stillOpen(confirmer, parts);
+    return [...(await stillOpen(confirmer, parts)), ...(omitsParts(status) ? [run] : [])];
   });
   return found.flat();
 }
@@ -87,8 +89,14 @@ function partsOf(status: ClusterStatus | FleetStatus): string[] {
     return moving.map(({ member }) => replicaWorkflowId({ cluster, member }));
   }
   return status.clusters
-    .filter(({ stage, total }) => total > 0 && !['soaking', 'finalizing', 'ended'].includes(stage))
+    .filter(({ stage, total }) => total > 0 && !idleStages.includes(stage))
     .map(({ cluster }) => clusterWorkflowId(cluster));
+}
+
+/** A fleet lists its calm, soaking clusters last, so any other may be missing after the last. */
+function omitsParts(status: ClusterStatus | FleetStatus): boolean {
+  const last = 'members' in status ? undefined : status.clusters[namedClusters - 1];
+  return last !== undefined && (last.stage !== 'soaking' || last.attention != null);
 }
 
 async function ofMigration({ sources }: Confirmer, status: MigrationStatus): Promise<Open[]> {

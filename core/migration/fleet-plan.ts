@@ -114,3 +114,6 @@ export function isBudgetSpent(budget: Share, failures: number, total: number): b
 export function allowsNoFailure(policy: { readonly failureBudget: number | string }): boolean {
   return Number.parseFloat(String(policy.failureBudget)) === 0;
 }
+
+/** How many clusters a status names, so that a message stays below a few tens of kB. */
+export const namedClusters = 100;

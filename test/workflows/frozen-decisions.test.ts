@@ -1,4 +1,4 @@
-/** What a freeze holds back where the simulated machines do not get: in live mode [OPS-21]. */
+/** What a freeze holds back in live mode, and after an interrupted stop [OPS-21]. */
 import { expect, test } from 'vitest';
 
 import type { Freeze } from '../../core/migration/freezes.ts';
@@ -33,20 +33,30 @@ test.for([
   expect(nextOfCluster(state, nowMs)).toMatchObject(action);
 });
 
+const lock = { group: 'kv', requestId: 'r', requestedMs: nowMs, isGranted: true, reason: null };
+const seen = (isAbsent: boolean, agoMs = 0) => ({
+  verdict: { refusals: [], isAbsent, warning: null, atMs: nowMs - agoMs },
+});
+
 test.for([
-  ['live', 'swap', waits],
-  ['live', 'copy', { do: 'step' }],
-  ['stopped', 'swap', { do: 'step' }],
-] as const)('a single %s migration reaches the step %s', ([mode, phase, action]) => {
+  ['a live cutover', 'live', 'swap', { ...seen(false), held: [] }, waits],
+  ['a live cutover with its lock', 'live', 'swap', seen(false), { do: 'release-locks' }],
+  ['a live copy', 'live', 'copy', seen(false), { do: 'step' }],
+  ['a stopped node’s cutover', 'stopped', 'swap', seen(false), { do: 'step' }],
+  ['a repeated stop of an unseen node', 'stopped', 'stop', {}, { do: 'check-stop' }],
+  ['one that was up before', 'stopped', 'stop', seen(false, 1), { do: 'check-stop' }],
+  ['one that is up', 'stopped', 'stop', { ...seen(false), held: [] }, waits],
+  ['one that is down', 'stopped', 'stop', seen(true, 1), { do: 'step' }],
+  ['one that was down long ago', 'stopped', 'stop', seen(true, 60_000), { do: 'check-stop' }],
+] as const)('a single migration before %s', ([, mode, phase, known, action]) => {
   const input = migration({ probeEverySeconds: null, approval: 'none' });
   const state = new ReplicaState({ input, inputDigest: '', notifies: true }, nowMs);
-  const verdict = { refusals: [], isAbsent: false, warning: null, atMs: nowMs };
-  const lock = { group: 'kv', requestId: 'r', requestedMs: nowMs, isGranted: true, reason: null };
+  const { held, ...node } = { held: [lock], ...known };
   Object.assign(state, {
     stage: 'running',
     view: view(phase, { mode }),
-    node: { hasAdapter: false, verdict },
-    locks: { groups: ['kv'], held: [lock], stale: [], requests: 1 },
+    node: { hasAdapter: false, ...node },
+    locks: { groups: ['kv'], held, stale: [], requests: 1 },
     freezes: { known: [freeze], clusters: ['kv'], readMs: nowMs },
   });
   Object.assign(state.machine, { ownership: { is: 'owned' }, mode });

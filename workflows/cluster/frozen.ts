@@ -1,11 +1,13 @@
 /** The rules of next-action.ts for a frozen cluster, which starts nothing new (OPS-21). Pure. */
 import { frozenWaiting } from '../../core/migration/freezes.ts';
+import { isPhase } from '../../core/phases.ts';
 import { waitFor } from '../shared/actions.ts';
 import type { ClusterAction } from './action.ts';
 import { freshCheck } from './group-risk.ts';
 import { isAutomaticFinalize } from './member/ordered.ts';
 import { awaitsCutoverDown, candidateOf, type Member } from './members.ts';
 import { standingFreeze } from './parts/freezes.ts';
+import { goBack } from './rollback-rules.ts';
 import { membersAt, type ClusterState } from './state.ts';
 
 /** Null unless a freeze stands. kept-holds.ts asks the store meanwhile whether it was lifted. */
@@ -22,8 +24,11 @@ export function whileFrozenAndUp(
   nowMs: number,
 ): ClusterAction | null {
   const frozen = awaitsCutoverDown(member) ? null : whileFrozen(state, nowMs);
-  if (frozen === null || member.report?.phase !== 'stop' || candidateOf(member).staysUp)
-    return frozen;
+  if (frozen === null || candidateOf(member).staysUp) return frozen;
+  // It has changed nothing, but holds the locks of all groups in its process.
+  if (!isPhase(member.report?.phase ?? ''))
+    return goBack(member, { next: 'again', reason: 'its cluster is frozen' }, nowMs);
+  if (member.report?.phase !== 'stop') return frozen;
   // An interrupted `stop` step may have ended the node without recording that.
   const group = freshCheck(state, nowMs);
   if (group === null) return { do: 'check-group' };

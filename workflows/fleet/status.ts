@@ -2,7 +2,7 @@
 import { totalEffect, type WithEffect } from '../../core/migration/compaction.ts';
 import { frozenWaiting } from '../../core/migration/freezes.ts';
 import { holdText } from '../../core/migration/holds.ts';
-import type { PlannedWave } from '../../core/migration/fleet-plan.ts';
+import { namedClusters, type PlannedWave } from '../../core/migration/fleet-plan.ts';
 import { listText } from '../../core/situation/sentences.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import type { Tally } from '../../core/view/wave-view.ts';
@@ -28,9 +28,6 @@ import {
   waveToApprove,
   type FleetState,
 } from './state.ts';
-
-/** How many clusters a status names, so that a message stays below a few tens of kB. */
-const namedClusters = 100;
 
 type Reason = Omit<RolloutWaiting, 'sinceMs'>;
 

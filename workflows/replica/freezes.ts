@@ -11,14 +11,18 @@ import {
   standingAt,
   type Freeze,
 } from '../../core/migration/freezes.ts';
+import type { StepPhase } from '../../core/phases.ts';
 import { waitFor, waitingSince } from '../shared/actions.ts';
 import { pollAfterMs, readFreezes } from '../shared/freezes.ts';
 import type { ReplicaAction } from './action.ts';
 import { rules } from './rules.ts';
-import type { ReplicaState } from './state.ts';
+import { modeOf, type ReplicaState } from './state.ts';
 
 /** How long the migration waits for the store. */
 const answerMs = 10_000;
+
+/** How long a node that was found down counts as down. */
+const downMs = 60_000;
 
 /** A rollout asks for its members. Without `notified`, there is no store. */
 function asksItself(state: ReplicaState): boolean {
@@ -44,6 +48,33 @@ export function whileFrozen(
   const againMs = readMs + pollAfterMs(readMs - waitingSince(state.waiting, waiting, nowMs));
   if (nowMs >= againMs) return { do: 'read-freezes' };
   return waitFor(waiting, Math.min(againMs, alarmMs, freeze.untilMs ?? Infinity));
+}
+
+/** Whether a freeze would hold this step back. It never holds a node that was just found down. */
+export function isHeldByFreeze(state: ReplicaState, phase: StepPhase, nowMs: number): boolean {
+  const { view, node } = state;
+  if (phase === 'stop')
+    return node.verdict?.isAbsent !== true || nowMs >= node.verdict.atMs + downMs;
+  const isForward = view?.direction === 'forward' && !view.rollingBack;
+  return phase === 'swap' && modeOf(state) === 'live' && isForward;
+}
+
+/** As {@link whileFrozen}, before a step that puts the member at risk. */
+export function whileFrozenBefore(
+  state: ReplicaState,
+  step: StepPhase | 'own',
+  nowMs: number,
+): ReplicaAction | null {
+  const frozen = whileFrozen(state, nowMs);
+  if (frozen === null) return null;
+  const { machine, node, locks, freezes } = state;
+  // An interrupted `stop` step may end the node at any time, so each poll looks at the node too.
+  const { atMs = -Infinity, isAbsent = false } = node.verdict ?? {};
+  const isUnsure = isAbsent || atMs < (freezes?.readMs ?? 0);
+  if (step === 'stop' && machine.isUntouched !== true && isUnsure)
+    return { do: 'check-stop', isRollback: false };
+  // Another member may need the group's lock for its rollback.
+  return locks.held.length > 0 ? { do: 'release-locks' } : frozen;
 }
 
 /** Null once the store has been asked recently. */

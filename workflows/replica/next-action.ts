@@ -37,7 +37,13 @@ import {
 } from '../../core/phases.ts';
 import { waitFor, waitingSince } from '../shared/actions.ts';
 import type { ReplicaAction } from './action.ts';
-import { standingFreeze, untilFreezesRead, whileFrozen } from './freezes.ts';
+import {
+  isHeldByFreeze,
+  standingFreeze,
+  untilFreezesRead,
+  whileFrozen,
+  whileFrozenBefore,
+} from './freezes.ts';
 import { whilePausedLocally } from './local-pause.ts';
 import type { ReadRecord } from './ownership.ts';
 import { whileReverted } from './reversion.ts';
@@ -143,9 +149,8 @@ function toOwn(
   }
   if (state.rollback !== null) return { do: 'end', outcome: 'rolled-back' };
   if (!machine.isChecked) return { do: 'preflight' };
-  const frozen = whileFrozen(state, nowMs);
-  // Another member may need the group's lock for its rollback.
-  if (frozen !== null) return state.locks.held.length > 0 ? { do: 'release-locks' } : frozen;
+  const frozen = whileFrozenBefore(state, 'own', nowMs);
+  if (frozen !== null) return frozen;
   const locking =
     machine.mode === 'live'
       ? untilLocked(state, nowMs)
@@ -231,22 +236,14 @@ function toMove(state: ReplicaState, view: BindingView, nowMs: number): ReplicaA
   if (local !== null) return local;
   if (isSoaking(state)) return toSoak(state, nowMs);
   if (!isStepPhase(phase)) throw new Error(`no step is called ${phase}`);
-  const obeysFreeze = isHeldByFreeze(state, phase);
+  const obeysFreeze = isHeldByFreeze(state, phase, nowMs);
   return (
-    (obeysFreeze && whileFrozen(state, nowMs)) ||
+    (obeysFreeze && whileFrozenBefore(state, phase, nowMs)) ||
     (phase === 'stop' && untilAllowed(state, view.mode ?? 'stopped', nowMs)) ||
     (phase === 'swap' && untilApproved(state, nowMs)) ||
     (isInTransition(phase) && untilSafe(state, phase, nowMs)) ||
     (obeysFreeze && untilFreezesRead(state, nowMs)) || { do: 'step', phase }
   );
-}
-
-/** An interrupted `stop` step may have ended the node, so a freeze holds only one that is up. */
-function isHeldByFreeze(state: ReplicaState, phase: StepPhase): boolean {
-  const { view, machine, node } = state;
-  if (phase === 'stop') return machine.isUntouched === true || node.verdict?.isAbsent === false;
-  const isForward = view?.direction === 'forward' && !view.rollingBack;
-  return phase === 'swap' && modeOf(state) === 'live' && isForward;
 }
 
 function toTurn(state: ReplicaState, to: 'forward' | 'rollback', nowMs: number): ReplicaAction {

@@ -69,14 +69,16 @@ describe('a frozen cluster', () => {
   test('gives no permission that reaches past the start of a coming freeze', async () => {
     const { fleet, freezing } = await open();
     const fromMs = fleet.world.nowMs + 20_000;
-    freezing.create({ fromMs });
+    const id = freezing.create({ fromMs });
     // The member gets its permission before the freeze, and can use it only afterwards.
     fleet.rollOut('cluster');
     await fleet.until(() => fleet.audited(cluster).includes('stop-member'));
     fleet.server.workerDownUntilMs = fromMs + 5_000;
     await fleet.waits(cluster, 'frozen');
     await fleet.pass(hourMs);
-    expect([fleet.status(member)?.waiting?.kind, fleet.did('stop')]).toEqual(['approval', []]);
+    expect([fleet.steps, fleet.server.isRunning('group/c1')]).toEqual([[], false]);
+    freezing.lift(id);
+    expect(await fleet.ends(cluster)).toBe('finalized');
   });
 
   test.for([
