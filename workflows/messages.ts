@@ -383,8 +383,11 @@ export type ClusterOrder = OfFleet &
     | { readonly order: 'pause' | 'approve' }
     /** With `isOfWave`, the policy has decided it, so it waits during a freeze. */
     | { readonly order: 'complete'; readonly isOfWave?: true }
-    /** With `needsSlot`, it brings its stopped member back, and then waits for a slot. */
-    | { readonly order: 'resume'; readonly needsSlot?: true }
+    /**
+     * With `needsSlot`, it brings its stopped member back, and then waits for a slot. A pause that
+     * is newer than `requestedMs` stays.
+     */
+    | { readonly order: 'resume'; readonly needsSlot?: true; readonly requestedMs?: number }
     /** Gives the cluster the slot that it waits for. */
     | { readonly order: 'next-step' }
     /** Ends the cluster's rollout, unless it has touched a member. */

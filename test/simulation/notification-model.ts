@@ -60,6 +60,11 @@ export class NotificationModel {
     this.#known.set(id, this.#answersBefore(kind === 'failed' ? nowMs - underwayMs : Infinity));
   }
 
+  /** A migration that tries to finalize has seen the end of its wait, so a refusal is news. */
+  noteFinalize(): void {
+    for (const [run, { isFailure }] of this.#last) if (!isFailure) this.#last.delete(run);
+  }
+
   /** No worker runs until then, so whatever it sends next is old. */
   noteOutage(untilMs: number): void {
     this.#storeDownMs = untilMs;

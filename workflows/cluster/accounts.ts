@@ -34,7 +34,7 @@ export function clusterAccounts(
 
 /**
  * The accounts for a status. Only its machine knows whether a node is down while a resumed rollout
- * has not heard from the member, or while the member's new workflow cannot read its record.
+ * has not heard the member's phase, or while the member's new workflow cannot read its record.
  */
 export function shownAccounts(state: ClusterState): Account[] {
   const accounts = clusterAccounts(state);
@@ -42,7 +42,7 @@ export function shownAccounts(state: ClusterState): Account[] {
   const isSearching = state.stages.lifecycle.is === 'finding' && isResumed(state);
   for (const { spec, report } of state.members) {
     const isUnread = report?.phase === null && report.waiting?.kind === 'host-unreachable';
-    if (!isUnread && !(isSearching && report === null)) continue;
+    if (!isUnread && !(isSearching && (report?.phase ?? null) === null)) continue;
     const subject = replicaWorkflowId({ cluster, member: spec.member });
     const at = accounts.findIndex((one) => one.subject === subject);
     accounts[at < 0 ? accounts.length : at] = { ...accounts[at], subject, ask: spec.host };

@@ -2,6 +2,7 @@
 import { setHandler } from '@temporalio/workflow';
 
 import { authored } from '../../core/migration/holds.ts';
+import { isInherited } from '../../core/migration/holds.ts';
 import { isStanding } from '../../core/migration/overrides.ts';
 import {
   clusterOrderSignal,
@@ -353,7 +354,15 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
     accept(state, log, { name: 'rollback', given: { ...order, member: null } });
   } else if (order.order === 'throttle') accept(state, log, { name: 'throttle', given: order });
   else if (order.order === 'abandon') accept(state, log, { name: 'abandon', given: order });
+  else if (order.order === 'resume' && wasPausedSince(state, order.requestedMs))
+    accept(state, log, { name: 'resume', given: { ...order, liftsOnlyOwn: true } });
   else accept(state, log, { name: order.order, given: order });
+}
+
+function wasPausedSince(state: ClusterState, sinceMs = Infinity): boolean {
+  const holds = clusterAccounts(state).flatMap((one) => one.holds ?? []);
+  const isLater = holds.some((hold) => !isInherited(hold) && (hold.atMs ?? 0) > sinceMs);
+  return isLater && rules.keepsLaterPause(state);
 }
 
 function takeSlot(state: ClusterState): void {

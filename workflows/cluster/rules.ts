@@ -147,6 +147,8 @@ export const rules = {
   obeysFreezes: since('0.15.0'),
   /** Before 0.15.0, a pause that an interrupted workflow had not delivered was not sent again. */
   repeatsStoredPause: since('0.15.0'),
+  /** Before 0.15.0, a fleet's resume lifted a pause that had overtaken its order. */
+  keepsLaterPause: since('0.15.0'),
 
   /** Before 0.14.1, a stopped node was reported only once its own migration was paused. */
   reportsHeldNode: (): boolean => patched('held-node-is-reported'),

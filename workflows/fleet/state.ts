@@ -378,12 +378,15 @@ export function passPosition(state: FleetState, position: number): void {
 export function sendOrder(state: FleetState, member: FleetCluster, order: Order): void {
   const { cluster: to, standing, namedSlotMs: slotMs } = member;
   if (standing === 'foreign') return;
-  const liftsAll = state.liftsAll === true && !wasPausedSince(member, state.resumedMs);
+  const { resumedMs: requestedMs } = state;
+  const liftsAll = state.liftsAll === true && !wasPausedSince(member, requestedMs);
   const isSelective = order.order === 'resume' && !liftsAll && rules.reportsSituation(state);
   const named = {
     ...order,
     ...(slotMs !== undefined && { slotMs }),
     ...(isSelective && { liftsOnlyOwn: true as const }),
+    // The cluster's report of a later pause may still be on its way.
+    ...(order.order === 'resume' && liftsAll && requestedMs !== undefined && { requestedMs }),
   };
   state.orders = [...state.orders, { to, order: named }];
 }

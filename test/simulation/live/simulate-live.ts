@@ -41,6 +41,7 @@ class LiveSimulation implements LiveObserver {
   readonly #model: LiveModel;
   readonly #node: HostedNode;
   readonly #operator: LiveOperator;
+  readonly #control: ControlPlane;
   readonly #faults: LiveFaults;
   /** At most so many writes fall into a step; some nodes are idle. */
   readonly #writesInStep: number;
@@ -56,7 +57,7 @@ class LiveSimulation implements LiveObserver {
     const input = migrationInputSchema.parse({ ...names, source, target, policy: plan.policy });
     const server = (this.#server = new Server(world));
     // It checks the notifications.
-    void new ControlPlane(server, []);
+    this.#control = new ControlPlane(server, []);
     const machine = (this.#machine = new LiveMachine(server, this, {
       site,
       settings: plan.host,
@@ -91,6 +92,7 @@ class LiveSimulation implements LiveObserver {
 
   async beforeTask(task: ActivityTask): Promise<void> {
     if (task.name === 'finalize') this.#model.setWhole('old', false);
+    if (task.name === 'finalize') this.#control.model.noteFinalize();
     if (task.name === 'discard') this.#model.setWhole('new', false);
     await this.#faults.beforeTask(task);
     if (isPhase(task.name)) void this.#writeMeanwhile();

@@ -201,6 +201,11 @@ export class Model {
   }
 
   /** The fleet starts the workflow of a cluster. */
+  /** A fleet that is started again continues its rollback, and so requests it again (OPS-16). */
+  fleetBegins(): void {
+    for (const seen of this.#seen.values()) seen.isKept = false;
+  }
+
   clusterBegins(cluster: string): void {
     const world = this.#world;
     this.#lostMs.delete(`cluster/${cluster}`);
@@ -277,6 +282,11 @@ export class Model {
     // A run that follows a terminated one has failed before its first step.
     if (name === 'own' && answer === null) seen.moves = null;
     if (name === 'own') seen.isRescued = false;
+    // A failed cluster gives up its slot, while a member in transition is still brought back.
+    const isOtherOut = this.#clustersWhere((one) => one !== seen && one.moves !== null).includes(
+      node.cluster,
+    );
+    if (name === 'own' && answer === null && isOtherOut) this.#broughtBack.add(node.cluster);
     if (!isForward(name) && !isRollback(name)) return;
     if (answer === null && seen.isRescued !== true) seen.failedMs = this.#world.nowMs;
     // If the cancelled rollback was the member's own, the policy applies to its next failure.

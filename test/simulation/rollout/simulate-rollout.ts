@@ -113,6 +113,7 @@ class RolloutSimulation implements AgentObserver {
       model.downtimes.startedOrLost(workflowId, true);
       const [kind, cluster = '', member = ''] = workflowId.split('/');
       if (kind !== 'group') world.note('server', `${workflowId} starts`);
+      if (kind === 'fleet') model.fleetBegins();
       if (kind === 'cluster') model.clusterBegins(cluster);
       if (kind === 'replica') this.#faults.reach('start', agents.nodeOf({ cluster, member }));
     };

@@ -225,6 +225,18 @@ test('a cluster’s new workflow sends the pause that its member has not got', a
   expect(fleet.status(member)).toMatchObject({ paused: true });
 });
 
+test('a fleet’s resume leaves a pause that has overtaken its order', async () => {
+  const { fleet, authors } = await fleetAfter('probe', { soakSeconds: 3600 });
+  await fleet.request(run, 'pause');
+  await fleet.waits(cluster, 'paused');
+  fleet.server.latencyMs = () => 5_000;
+  await fleet.request(run, 'resume');
+  await fleet.pass(100);
+  await fleet.request(cluster, 'pause', pause);
+  await fleet.pass(5 * minuteMs);
+  expect(await authors()).toEqual(['bob']);
+});
+
 test('an operator can continue one cluster of a terminated fleet that stays stopped', async () => {
   const { fleet, hold } = await fleetAfter('probe');
   fleet.server.terminate(run);
