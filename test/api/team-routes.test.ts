@@ -127,7 +127,8 @@ describe.skipIf(missing('temporal'))('every route, role and limit', () => {
       for (const holder of holders) {
         const code = expected(route, holder);
         if (code === null) continue;
-        const detail = expect.stringContaining(code === 'auth.cluster' ? 'cluster orders' : 'role');
+        const says = { 'auth.cluster': 'cluster orders', 'auth.freeze': 'every team' }[code];
+        const detail = expect.stringContaining(says ?? 'role');
         const answer = await send(route, holder, 'orders');
         expect(answer, `${route} ${holder.role} ${holder.team}`).toMatchObject({
           status: 403,
