@@ -19,24 +19,34 @@ export async function fleetDetails(
   const mixed = status.clusters
     .filter(({ stage, moved, total }) => stage !== 'soaking' || total === 0 || moved < total)
     .slice(0, mostAsked);
-  const [pinned, answers] = await Promise.all([
+  const moved = status.clusters.filter((one) => !mixed.includes(one));
+  const { rolloutId } = status;
+  const [pinned, ...answers] = await Promise.all([
     pinnedClusters(store, status),
-    Promise.all(mixed.map(({ cluster }) => reportOf(clusters, cluster, status.rolloutId))),
+    ...mixed.map(({ cluster }) => reportOf(clusters, { cluster, rolloutId })),
+    ...moved
+      .slice(0, mostAsked - mixed.length)
+      .map(({ cluster }) => ifStuck(clusters, { cluster, rolloutId })),
   ]);
   return { pinned, reports: answers.flat() };
 }
 
-/** A cluster that does not answer is listed only if its workflow's task keeps failing. */
-async function reportOf(
-  clusters: ClusterClient,
-  cluster: string,
-  rolloutId: string,
-): Promise<NonNullable<FleetDetails['reports']>> {
-  const report = { cluster, run: 'running', migrations: [] };
-  const own = await clusters.ownStatus(cluster);
-  if (own !== null) return own.rollout.rolloutId === rolloutId ? [{ ...report, status: own }] : [];
-  const unanswered = await clusters.whyStuck({ cluster, rolloutId });
-  return unanswered === null ? [] : [{ ...report, status: null, unanswered }];
+type Run = { readonly cluster: string; readonly rolloutId: string };
+type Reports = NonNullable<FleetDetails['reports']>;
+
+async function reportOf(clusters: ClusterClient, run: Run): Promise<Reports> {
+  const { cluster, rolloutId } = run;
+  const status = await clusters.ownStatus(cluster);
+  if (status === null) return ifStuck(clusters, run);
+  const report = { cluster, run: 'running', status, migrations: [] };
+  return status.rollout.rolloutId === rolloutId ? [report] : [];
+}
+
+/** Empty unless the task of the cluster's workflow keeps failing. */
+async function ifStuck(clusters: ClusterClient, run: Run): Promise<Reports> {
+  const unanswered = await clusters.whyStuck(run);
+  const report = { cluster: run.cluster, run: 'running', status: null, migrations: [] };
+  return unanswered === null ? [] : [{ ...report, unanswered }];
 }
 
 async function pinnedClusters(

@@ -2,7 +2,7 @@
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
 import { StuckWorkflows } from '../../../cli/migrate/stuck-workflows.ts';
 import { runCli } from '../../cli/run-cli.ts';
@@ -112,3 +112,29 @@ describe.skipIf(missing('temporal'))('a workflow whose task keeps failing [OPS-1
     },
   );
 });
+
+test.skipIf(missing('temporal'))(
+  'the API names a fleet’s stuck cluster [OPS-14]',
+  long,
+  async () => {
+    const fleet = await FleetEnvironment.create({
+      machines: 1,
+      clusters: ['kv'],
+      withOneLeft: ['kv'],
+    });
+    onTestFinished(() => fleet.close());
+    await fleet.run([...fleet.processes, 'api']);
+    await fleet.cli('fleet', 'start', 'prod', ...(await fleet.files({ finalize: 'manual' })));
+    await fleet.until('prod', 'its soak', ({ waiting }) => waiting?.kind === 'finalize');
+    await fleet.kill('control');
+    await breakHistories(fleet.temporal, { 'cluster/kv': {} });
+    await fleet.run(['control']);
+    const token = await fleet.cli('token', 'create', 'ann', '--role', 'view', '-o', 'json');
+    const headers = { authorization: `Bearer ${(JSON.parse(token) as { secret: string }).secret}` };
+    const shown = await eventually('the stuck cluster', async () => {
+      const answer = await fetch(`${fleet.apiUrl}/v1/fleets/prod`, { headers });
+      return /cluster kv does nothing[^"]*/.exec(await answer.text());
+    });
+    expect(shown[0]).toMatch(/keeps failing: .*Nondeterminism/);
+  },
+);

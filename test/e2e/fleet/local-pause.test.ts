@@ -84,3 +84,22 @@ test.skipIf(missing('temporal'))(
     await expect(local('pause')).rejects.toThrow('older than 0.14.0');
   },
 );
+
+test.skipIf(missing('temporal'))(
+  'a status shows a local pause while the copy is still running [OPS-19]',
+  { timeout: timeLimits.journey },
+  async () => {
+    const fleet = await FleetEnvironment.create({ machines: 1, clusters: ['kv'] });
+    onTestFinished(() => fleet.close());
+    await fleet.run();
+    await fleet.startCluster('kv', { replica: { probeEverySeconds: null, bytesPerSecond: 1 } });
+    const replica = { cluster: 'kv', member: 'n2' };
+    await fleet.untilReplica(replica, 'its copy', ({ phase }) => phase === 'copy');
+    await fleet.cli('pause', '--local', 'kv/n2', '--config', fleet.path('m1.json'));
+    for (const words of ['status kv/n2', 'cluster status kv'])
+      await eventually(words, async () =>
+        /resume\s+--local/.test(await fleet.cli(...words.split(' '))),
+      );
+    expect((await fleet.storeOf('kv', 'n2').read())?.migration?.phase).toBe('copy');
+  },
+);
