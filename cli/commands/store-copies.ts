@@ -59,6 +59,7 @@ export async function restore(
               `suspended tokens: ${suspended.join(', ')}`,
               'confirm those that were not revoked since: quorumshift token confirm <name>...',
             ]),
+        'later freezes are lost, and lifted ones may be back: quorumshift freeze list',
         'start the control plane, then look for rollouts that wait: quorumshift fleet list',
       ].join('\n'),
     );

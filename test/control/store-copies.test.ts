@@ -111,7 +111,9 @@ onBothDatabases(missing('postgres'), (withStore) => {
         }
 
         const run = commandsOf(locationOf(controlDir));
-        expect(await run('restore', file)).toMatch(/^0 restored .*suspended tokens: good, leaked/s);
+        expect(await run('restore', file)).toMatch(
+          /^0 restored .*suspended tokens: good, leaked.*freeze list/s,
+        );
         if (store.isShared) await witness.audit.append(auditFact('after'));
         expect(await store.tokens.verify(good.secret)).toBeNull();
         expect(await run('token', 'confirm', 'good')).toBe('0 token good (admin) is valid\n');
