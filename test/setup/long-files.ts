@@ -62,7 +62,7 @@ export const gateAndAll: readonly string[] = [
   'control/control-store.test.ts',
   'control/doctor-and-diff.test.ts',
   'control/freezes.test.ts',
-  'control/inventory-file.test.ts',
+  'control/inventory-limits.test.ts',
   'control/notifications.test.ts',
   'control/postgres.test.ts',
   'control/rollouts.test.ts',
