@@ -235,7 +235,8 @@ function link(state: ReplicaState, request: CoordinateRequest): void {
     return;
   }
   rollout.coordinator = coordinator;
-  rollout.isGone = false;
+  // The sender may have been terminated since. The report that follows shows whether it runs.
+  if (rollout.isGone && !rules.trustsOnlyDelivery()) rollout.isGone = false;
   rollout.asked += 1;
 }
 

@@ -63,6 +63,10 @@ export const rules = {
   /** Before 0.15.0, a member's own pause ended with its migration, unless the store had kept it. */
   passesPauseToRetry: since('0.15.0'),
 
+  /** Before 0.15.0, a request of a terminated rollout counted as a sign that it runs. */
+  trustsOnlyDelivery: (): boolean => patched('gone-until-reached'),
+  /** Before 0.15.0, the earlier wait was shown until a reverted machine's record was read. */
+  endsWaitAtRevert: (): boolean => patched('revert-ends-wait'),
   /** Before 0.15.0, time without probes counted for the soak. */
   countsOnlyProbedSoak: (): boolean => patched('probed-soak'),
   /** Before 0.14.1, a pause that crossed a failure hid it, or retried the failed request. */

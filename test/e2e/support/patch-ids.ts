@@ -4,11 +4,13 @@ import { readdirSync, readFileSync } from 'node:fs';
 /** Each needs a race or a long wait that only the simulator has produced. */
 export const racesWithoutHistory: readonly string[] = [
   'ends-while-found',
+  'gone-until-reached',
   'held-node-is-reported',
   'lifted-pause-settles',
   'pause-keeps-failure',
   'probed-soak',
   'refusal-after-comparison',
+  'revert-ends-wait',
   'rollback-counts-once',
   'rollback-keeps-pause',
 ];
