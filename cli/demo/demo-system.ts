@@ -146,6 +146,8 @@ export class DemoSystem {
   }
 
   #startSweeper(serverPid: number): void {
+    // A repeated start has another process.
+    void this.#sweeper?.kill();
     this.#sweeper = new DemoProcess({
       name: 'the sweeper',
       program: new URL('sweeper-child.js', import.meta.url),

@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { Client, Connection } from '@temporalio/client';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
+import { messageOf } from '../../core/errors.ts';
 import { startOwnServer } from '../../worker/dev/own-server.ts';
 import { createWorker } from '../../worker/temporal/create-worker.ts';
 import { connectWorker } from '../../worker/temporal/worker-connection.ts';
@@ -83,6 +84,34 @@ describe.skipIf(missing('temporal'))('a development server', () => {
     const listed = await runCli(['list'], { env });
     expect(listed).toMatchObject({ code: 0, stderr: '' });
     expect(listed.stdout.toString()).toMatch(/^no migrations/);
+  });
+});
+
+describe.skipIf(missing('temporal'))('a server whose port is taken after the check', () => {
+  /** In its first `collisions` starts, the server's metrics take the frontend's port. */
+  async function startColliding(collisions: number): Promise<TemporalServer> {
+    const bin = join(scratch, `colliding-${collisions}`);
+    const script = `#!/bin/sh
+      echo >> "$0.starts"
+      port=$(echo "$*" | sed 's/.* --port \\([0-9]*\\).*/\\1/')
+      [ "$(wc -l < "$0.starts")" -gt ${collisions} ] || set -- "$@" --metrics-port "$port"
+      exec '${process.env['QUORUMSHIFT_TEMPORAL_BIN']}' "$@"`;
+    await writeFile(bin, script, { mode: 0o755 });
+    const server = await startTemporalServer({ bin, dbFile: `${bin}.db` });
+    started.push(server);
+    return server;
+  }
+
+  test('is started again', async () => {
+    const server = await startColliding(1);
+    await withClient(server, (client) => startWorkflow(client, 'second-start'));
+    expect(await withClient(server, (client) => status(client, 'second-start'))).toBe('RUNNING');
+  });
+
+  test('fails in the end with that cause, and without the stacks of its panic', async () => {
+    const message = await startColliding(100).then(String, messageOf);
+    expect(message).toContain('bind: address already in use');
+    expect(message).not.toContain('goroutine');
   });
 });
 

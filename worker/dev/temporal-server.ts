@@ -26,6 +26,12 @@ const loopback = '127.0.0.1';
  */
 const startTimeoutMs = 60_000;
 
+/**
+ * How often a start is tried if a port was taken. The server needs about ten, and another socket
+ * may take one between its choice and its use. It may also choose the frontend's port for itself.
+ */
+const startsOnTakenPort = 3;
+
 /** Pause between two attempts to reach the starting server. */
 const pollMs = 50;
 
@@ -69,7 +75,7 @@ export interface TemporalServerOptions {
   readonly isPrivate?: boolean | undefined;
   /** It ends with this process, however that ends. A private server always does. */
   readonly isTied?: boolean | undefined;
-  /** Called as soon as the process exists, which is seconds before it answers. */
+  /** Called for each start as soon as the process exists, which is seconds before it answers. */
   readonly onSpawn?: (pid: number) => void;
 }
 
@@ -92,6 +98,17 @@ export interface TemporalServer {
  * @throws `temporal.start-failed` with the server's last output
  */
 export async function startTemporalServer(options: TemporalServerOptions): Promise<TemporalServer> {
+  for (let starts = 1; ; starts += 1) {
+    try {
+      return await startOnce(options);
+    } catch (error) {
+      const isTaken = messageOf(error).includes('bind: address already in use');
+      if (!isTaken || starts === startsOnTakenPort) throw error;
+    }
+  }
+}
+
+async function startOnce(options: TemporalServerOptions): Promise<TemporalServer> {
   const port = await freePort(options.port ?? 0).catch(async (cause: unknown) => {
     const said = messageOf(cause);
     const holder = await portHolder(options.port ?? 0);
@@ -218,10 +235,11 @@ function serverArguments(
   ];
 }
 
-/** The end of the server's output, for an error message. */
+/** The end of the server's output, for an error message. A panic's stacks would hide its cause. */
 export async function lastWordsOf(path: string): Promise<string> {
   const text = await readFile(path, 'utf8').catch(() => '');
-  return text.slice(-lastWordsBytes).trim();
+  const [beforeStacks = ''] = text.split(/^goroutine \d+ /m, 1);
+  return beforeStacks.slice(-lastWordsBytes).trim();
 }
 
 /** Waits for the starting server. Null when the server answers, else why not. */
