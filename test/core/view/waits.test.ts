@@ -20,7 +20,7 @@ const words = {
 
 test('the manual classifies every kind of wait as the workflows do [OPS-14]', () => {
   const [section = ''] =
-    /### Waits.*?\n#/s.exec(readFileSync('docs/operate/rollouts.md', 'utf8')) ?? [];
+    /## Waits.*?\n#/s.exec(readFileSync('docs/reference/rollouts.md', 'utf8')) ?? [];
   const rows = [...section.matchAll(/^\| `([a-z-]+)` +\|.*\| (.*?) +\| (.*?) +\|$/gm)];
   expect(rows.map((row) => row.slice(1))).toEqual(
     Object.entries(rules).map(([kind, { person, deadline }]) => [
