@@ -1,7 +1,7 @@
 /** Reports a rollout's state to its fleet, whenever that matters to the fleet. */
 import type { Account } from '../../core/situation/answers.ts';
 import { clusterReportSignal, type RolloutWaiting, type SentClusterReport } from '../messages.ts';
-import { noteworthy } from '../shared/holds.ts';
+import { isEventful, noteworthy } from '../shared/holds.ts';
 import type { Outbox } from '../shared/outbox.ts';
 import { keepSent } from '../shared/send-latest-value.ts';
 import { clusterAccounts, shownAccounts } from './accounts.ts';
@@ -92,10 +92,12 @@ function needsOf(state: ClusterState): unknown[] {
 
 /** A node that the rollout's pause has shown as down may start before that pause reaches it. */
 function watchedAccounts(state: ClusterState): Account[] {
-  const [reported, earlier] = [
-    forFleet(clusterAccounts(state)),
-    forFleet(clusterAccounts(state, false)),
-  ];
+  const watched = (isHeld?: boolean): Account[] => {
+    const accounts = forFleet(clusterAccounts(state, isHeld));
+    const isCertain = accounts.every(isEventful);
+    return isCertain || rules.reportsNodeInDoubt() ? accounts : accounts.filter(isEventful);
+  };
+  const [reported, earlier] = [watched(), watched(false)];
   const isSame = JSON.stringify(reported) === JSON.stringify(earlier);
   return isSame || rules.reportsHeldNode() ? reported : earlier;
 }

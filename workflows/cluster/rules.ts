@@ -150,6 +150,8 @@ export const rules = {
   /** Before 0.15.0, a fleet's resume lifted a pause that had overtaken its order. */
   keepsLaterPause: since('0.15.0'),
 
+  /** Before 0.15.0, a paused member that did not know whether its node serves was not reported. */
+  reportsNodeInDoubt: (): boolean => patched('node-in-doubt'),
   /** Before 0.14.1, a stopped node was reported only once its own migration was paused. */
   reportsHeldNode: (): boolean => patched('held-node-is-reported'),
   /** Before 0.14.1, a pause was notified once more when it was lifted. */

@@ -65,8 +65,7 @@ function clusterAccounts(member: FleetCluster): Account[] {
   const parts = accounts
     .filter((one) => !absent && one.subject !== subject)
     .map(({ hasFailed, ...one }) => ({ ...one, ...(hasFailed && !retry && { hasFailed }) }));
-  // Even then its node may be down, which only its machine knows.
-  return [own, ...parts].flatMap((one) => (one.ask === undefined ? noteworthy([one]) : one));
+  return noteworthy([own, ...parts]);
 }
 
 /** Who holds the fleet or one of these clusters, and the command that lifts it. */

@@ -86,16 +86,19 @@ export function restoreHolds(
 }
 
 /**
- * The accounts that show a hold, an abandon, a stopped node or a failure. Pauses inherited from a
- * parent are omitted.
+ * The accounts that show a hold, an abandon, a failure, or a node that is or may be down. Pauses
+ * inherited from a parent are omitted.
  */
 export function noteworthy(accounts: readonly Account[]): Account[] {
-  return accounts.flatMap(({ startedMs: _startedMs, parent: _parent, ...account }) => {
-    const holds = account.holds?.filter((hold) => !isInherited(hold));
-    const isUneventful =
-      holds?.length === 0 && !account.abandon && !account.isDown && !account.hasFailed;
-    return isUneventful ? [] : { ...account, ...(holds && { holds }) };
+  return accounts.flatMap(({ startedMs: _startedMs, parent: _parent, ...given }) => {
+    const holds = given.holds?.filter((hold) => !isInherited(hold));
+    const account = { ...given, ...(holds && { holds }) };
+    return isEventful(account) || account.ask !== undefined ? account : [];
   });
+}
+
+export function isEventful({ holds, abandon, isDown, hasFailed }: Account): boolean {
+  return holds?.length !== 0 || Boolean(abandon) || isDown === true || hasFailed === true;
 }
 
 /** Who holds the run or its parts, and the command that lifts it, in the words of the status. */

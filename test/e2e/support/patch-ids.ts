@@ -7,6 +7,7 @@ export const racesWithoutHistory: readonly string[] = [
   'gone-until-reached',
   'held-node-is-reported',
   'lifted-pause-settles',
+  'node-in-doubt',
   'pause-keeps-failure',
   'probed-soak',
   'refusal-after-comparison',

@@ -1,4 +1,5 @@
 /** The rollout of one cluster or of a fleet, from its start to its end, under a plan's faults. */
+import { hasCode } from '../../../core/errors.ts';
 import { contractVersion } from '../../../core/ids.ts';
 import { clusterRolloutSchema, type ClusterRollout } from '../../../schemas/cluster-rollout.ts';
 import { rolloutPolicySchema } from '../../../schemas/rollout-policy.ts';
@@ -202,6 +203,8 @@ class RolloutSimulation implements AgentObserver {
   async #continue(): Promise<void> {
     const [world, server, { workflowId }] = [this.#world, this.#server, this.#root];
     const { resumes = false, changesPolicy = false } = this.#plan;
+    const beganMs = world.nowMs;
+    const wasStoreDown = (): boolean => this.#control.storeDownUntilMs > beganMs;
     const { past } = (await this.#resuming.sources.recall({ subject: workflowId })) ?? {};
     // Nothing but the store knows a lost run, and it knows none that it has not heard of.
     if (past === undefined && server.runOf(workflowId) === undefined) return;
@@ -219,7 +222,13 @@ class RolloutSimulation implements AgentObserver {
     if (said === null && isKnown()) world.violate('an interrupted run is not found', workflowId);
     if (said?.hold != null) world.reached.add('comes back held');
     const part = world.pick(['cluster/c1', 'replica/c1/n1', 'replica/c1/n2']);
-    const name = (await this.#resuming.resume(part)) ?? (await this.#resuming.resume(workflowId));
+    const resume = async (): Promise<string | null> =>
+      (await this.#resuming.resume(part)) ?? this.#resuming.resume(workflowId);
+    const name = await resume().catch((error: unknown) => {
+      // The operator tries again at the next look.
+      if (hasCode(error, 'run.store-silent') && wasStoreDown()) return null;
+      throw error;
+    });
     // A colleague runs the same command, which must lift nothing.
     if (this.#plan.readsStatus && name !== null)
       world.after(
