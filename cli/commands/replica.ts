@@ -88,13 +88,15 @@ export async function finalize(
   }));
   const gone =
     lost === true ? 'Data on a missing disk was not removed.' : 'The previous primary is gone.';
-  print(output, { replica: name, retired }, () =>
-    [
+  const hadMirror = (before.mirror ?? before.former) !== undefined || retired.length > 0;
+  print(output, { replica: name, retired }, () => {
+    if (!hadMirror) return `${name} has no mirror, so nothing was changed.`;
+    return [
       `${name} no longer has a mirror.`,
       retired.length === 0 ? gone : `The previous primary was moved to ${retired.join(', ')}.`,
       ...fenceNotes(before),
-    ].join(' '),
-  );
+    ].join(' ');
+  });
 }
 
 /** Warns if the one directory of the previous primary has become a fence file (CUT-7). */

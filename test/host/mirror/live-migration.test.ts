@@ -4,6 +4,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 
 import { entriesOf } from '../../../storage/testing/conformance-env.ts';
+import { runCli } from '../../cli/run-cli.ts';
 import { makeHostPlace } from '../support/host-process.ts';
 import {
   appendMessage,
@@ -29,6 +30,15 @@ describe('a replica that is written without a pause', () => {
       expect((await replica(place, 'show', 'kv/n1')).answer['stage']).toBe('dual');
       expect((await replica(place, 'finalize', 'kv/n1')).code).toBe(0);
     }
+    const again = await runCli([
+      'replica',
+      'finalize',
+      'kv/n1',
+      '--yes',
+      '--socket',
+      place.adminSocket,
+    ]);
+    expect(again.stdout.toString()).toBe('kv/n1 has no mirror, so nothing was changed.\n');
     const last = await writer.stop();
     expect(last).toBeGreaterThan(10n);
     const found = await readEntries(client, 'n1', { first: 1n, last });
