@@ -49,6 +49,11 @@ const histories = resolve('test/histories');
 const releasedHistories = join(histories, 'released');
 /** The commits whose histories today's code must replay. Each has a folder. */
 const releases = [
+  // Not a release, but the last commit without the rules of 0.2.0: 0.1.0 has its own code.
+  '32adf55',
+  '0beaf28',
+  '59b67bd',
+  'ea5db9a',
   'c969efc',
   '0764423',
   'c10f6d8',
@@ -60,6 +65,19 @@ const releases = [
   'dda4e0a',
   'c980ecb',
 ];
+/** How many workflow types a folder has, if not 14. Before 0.5.0, only rollouts were recorded. */
+const typesRecorded: Readonly<Record<string, number>> = {
+  '32adf55': 1,
+  '0beaf28': 2,
+  '59b67bd': 2,
+  ea5db9a: 2,
+  '3cb28c4': 15,
+  '30e71aa': 15,
+  ed9a809: 17,
+  '6556c2c': 17,
+  dda4e0a: 19,
+  c980ecb: 19,
+};
 const update = process.env['QUORUMSHIFT_UPDATE_GOLDEN'] === '1' && !missing('temporal');
 
 /** How each recorded migration goes. */
@@ -244,11 +262,7 @@ describe('the workflow of today', () => {
 
   test.each(releases)('replays the histories that %s wrote', async (release) => {
     const types = await replay(historiesIn(join(histories, release)), await workflowBundle());
-    expect(types.size).toBe(
-      { '3cb28c4': 15, '30e71aa': 15, ed9a809: 17, '6556c2c': 17, dda4e0a: 19, c980ecb: 19 }[
-        release
-      ] ?? 14,
-    );
+    expect(types.size).toBe(typesRecorded[release] ?? 14);
   });
 
   test('replays a choice of rollback with all its reasons and remedies reworded', async () => {
