@@ -193,7 +193,10 @@ export type MemberOrder = Operation & {
     | ({ readonly order: 'allow' } & Allowance)
     | {
         readonly order: 'resume';
-        /** A failure from this time on is not retried, because its fleet gives the slot away. */
+        /**
+         * A failure from this time on is not retried. Nobody has seen it yet, and a fleet gives the
+         * cluster's slot away.
+         */
         readonly keepsFailuresFromMs?: number;
       }
     | {

@@ -39,6 +39,8 @@ export class NotificationModel {
   readonly #last = new Map<string, Sent>();
   /** By a notification's id, the answers that its workflow knew when it sent it. */
   readonly #known = new Map<string, number>();
+  /** Notifications that have waited for the store. Their commands were checked when sent. */
+  readonly #delayed = new Set<string | undefined>();
   /** A resume takes effect once the store has confirmed its line, which may take many attempts. */
   readonly #resumedMs: number[] = [];
   #storeDownMs = -Infinity;
@@ -55,8 +57,12 @@ export class NotificationModel {
     else if (name === 'audit' && (request as AuditEntry).action === 'resume')
       this.#resumedMs.push(nowMs);
     if (name !== 'notify') return;
-    const { id, kind } = request as Notice;
+    const { id, kind, text } = request as Notice;
     if (id === undefined || this.#known.has(id)) return;
+    if (isStoreDown) {
+      this.#checkCommands(text);
+      this.#delayed.add(id);
+    }
     this.#known.set(id, this.#answersBefore(kind === 'failed' ? nowMs - underwayMs : Infinity));
   }
 
@@ -76,7 +82,7 @@ export class NotificationModel {
     world.note('notified', `${subject} ${kind}: ${text}`);
     if (text.includes(hookOutput)) world.violate('a notification quotes a log', text);
     if (plainResumes(text).length > 0) world.violate('a notification advises a plain resume', text);
-    this.#checkCommands(text);
+    if (!this.#delayed.has(notice.id)) this.#checkCommands(text);
     this.#checkPromise(text);
     const found = ofRun.exec(text);
     if (found?.[1] === undefined) return this.#checkOther(notice);

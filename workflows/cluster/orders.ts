@@ -12,11 +12,10 @@ export function sendOrder(state: ClusterState, member: Member, order: Order): vo
   // The resume retries failures before this time. That includes the one already reported, even if
   // its timestamp is ahead of this clock.
   const keepsFailuresFromMs = Math.max(Date.now(), (member.report?.waiting?.sinceMs ?? 0) + 1);
-  const inSlot = order.order === 'resume' && state.fleet.coordinator !== null;
+  const isResume = order.order === 'resume';
   const staysHeld = order.liftsOnlyOwn && hasOwnHold(member) && rules.reportsSituation(state);
-  if (order.order === 'resume' && !staysHeld && rules.ignoresResumedFailure(state))
-    noteResume(member);
-  queueOrder(state, member.spec.member, inSlot ? { ...order, keepsFailuresFromMs } : order);
+  if (isResume && !staysHeld && rules.ignoresResumedFailure(state)) noteResume(member);
+  queueOrder(state, member.spec.member, isResume ? { ...order, keepsFailuresFromMs } : order);
 }
 
 export function sendToAll(

@@ -130,7 +130,7 @@ export class Operator {
     }
     if (remedy !== undefined) await this.request(workflowId, remedy);
     if ('waves' in status) await this.#followClusters(workflowId, status, remedy === 'resume');
-    else if ('members' in status && status.waiting?.kind === 'member') {
+    else if ('members' in status && waitsForMember(status)) {
       for (const { member } of status.members) {
         const id = `replica/${status.rollout.cluster}/${member}`;
         const own = this.status(id);
@@ -183,6 +183,11 @@ export class Operator {
  */
 function remedyOf(status: Parameters<typeof waitOf>[0]): string | undefined {
   return remedies[waitOf(status)?.kind ?? ''];
+}
+
+/** A paused member may also hold up the next one's check of the group. */
+function waitsForMember({ waiting, attention }: ClusterStatus): boolean {
+  return waiting?.kind === 'member' || (waiting?.kind === 'health' && attention?.kind === 'paused');
 }
 
 function kindOf(workflowId: string): string {
