@@ -102,7 +102,9 @@ export class LowDisks {
   async #finalize(member: string): Promise<void> {
     const { job, options, migrations, watch, mayAsk, display } = this.#run;
     const replica = { cluster: job.rollout.cluster, member };
-    const { condition } = watch.latest.records.find((one) => one.member === member) ?? {};
+    // The last reading may be from before the server's start.
+    const { records } = await watch.refresh();
+    const { condition } = records.find((one) => one.member === member) ?? {};
     let isUnhealthy = options.allow?.includes('unhealthy-node') === true;
     if (!isUnhealthy && mayAsk && condition?.kind !== 'unknown' && condition?.hasLeader !== true) {
       display.end();
