@@ -166,14 +166,16 @@ async function readRunning(
   ]);
 }
 
-/** A fleet may take minutes to notice that a cluster was terminated, so Temporal is asked too. */
+/** A fleet may take minutes to notice a terminated or deleted cluster, so Temporal is asked too. */
 async function unaccounted({ sources }: Reading, parts: readonly Account[]): Promise<Account[]> {
   const clusters = parts.filter(({ subject, holds }) => holds && subject.startsWith('cluster/'));
   const described = await Promise.all(
     clusters.slice(0, describedAtOnce).map(({ subject }) => sources.latest(subject)),
   );
-  const terminated = clusters.filter((_, n) => described[n]?.run === 'terminated');
-  return [...parts.filter(({ holds }) => !holds), ...terminated];
+  const gone = clusters.filter(
+    (_, n) => described[n] === null || described[n]?.run === 'terminated',
+  );
+  return [...parts.filter(({ holds }) => !holds), ...gone];
 }
 
 async function readParts(
