@@ -388,9 +388,14 @@ export type ClusterOrder = OfFleet &
     | { readonly order: 'complete'; readonly isOfWave?: true }
     /**
      * With `needsSlot`, it brings its stopped member back, and then waits for a slot. A pause that
-     * is newer than `requestedMs` stays.
+     * is newer than `requestedMs` stays, and with `keepsMemberPauses` every member's own.
      */
-    | { readonly order: 'resume'; readonly needsSlot?: true; readonly requestedMs?: number }
+    | {
+        readonly order: 'resume';
+        readonly needsSlot?: true;
+        readonly requestedMs?: number;
+        readonly keepsMemberPauses?: true;
+      }
     /** Gives the cluster the slot that it waits for. */
     | { readonly order: 'next-step' }
     /** Ends the cluster's rollout, unless it has touched a member. */

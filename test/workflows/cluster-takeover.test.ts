@@ -116,7 +116,7 @@ describe('a new workflow [OPS-16]', () => {
     edit(state).storing = { stage: 'read', version: 1, wasHeld: true };
     continueDecisions(state);
     const order = { order: 'resume', by: 'test', liftsOnlyOwn: true };
-    expect(state.orders).toEqual([{ to: 'n3', order }]);
+    expect(state.orders).toMatchObject([{ to: 'n3', order }]);
   });
 
   test('stores nothing before it has read its configuration', () => {

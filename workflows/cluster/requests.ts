@@ -106,7 +106,8 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
     apply: (state, given) => {
       const { by, takesSlot = false } = given;
       if (!liftPause(state, given)) return;
-      const only = isSelective(given) && ({ liftsOnlyOwn: true } as const);
+      const keepsPauses = isSelective(given) || given.keepsMemberPauses === true;
+      const only = keepsPauses && ({ liftsOnlyOwn: true } as const);
       if (takesSlot) grantSlot(state);
       endHold(state);
       repeatPreflight(state);

@@ -48,6 +48,8 @@ export interface ClusterRequests {
     readonly pauses?: number;
     /** Its second step begins without a slot of its fleet. */
     readonly takesSlot?: boolean;
+    /** It is part of its fleet's rollback, which waits for a member's own pause. */
+    readonly keepsMemberPauses?: true;
   };
   /** Starts the workflow of this member again, if it has none. It lifts no pause. */
   continuePart: { readonly part: string };

@@ -149,7 +149,7 @@ export class FleetState extends ReplayedRules {
   /** The pause that an interrupted workflow has left, until it is lifted. */
   heldBy?: Hold;
   holds?: readonly Hold[];
-  /** The last resume or rollback also lifts the pauses that operators have given to its parts. */
+  /** The last resume also lifts operators' pauses of its parts, or a rollback those of clusters. */
   liftsAll?: boolean;
   /** When that resume took effect. It may reach a cluster hours later, and lifts no newer pause. */
   resumedMs?: number;
@@ -381,12 +381,14 @@ export function sendOrder(state: FleetState, member: FleetCluster, order: Order)
   const { resumedMs: requestedMs } = state;
   const liftsAll = state.liftsAll === true && !wasPausedSince(member, requestedMs);
   const isSelective = order.order === 'resume' && !liftsAll && rules.reportsSituation(state);
+  // The cluster's report of a later pause may still be on its way. Without `requestedMs`, a
+  // rollback was requested last, and that waits for a member that somebody may be repairing.
+  const limit = requestedMs === undefined ? { keepsMemberPauses: true as const } : { requestedMs };
   const named = {
     ...order,
     ...(slotMs !== undefined && { slotMs }),
     ...(isSelective && { liftsOnlyOwn: true as const }),
-    // The cluster's report of a later pause may still be on its way.
-    ...(order.order === 'resume' && liftsAll && requestedMs !== undefined && { requestedMs }),
+    ...(order.order === 'resume' && liftsAll && limit),
   };
   state.orders = [...state.orders, { to, order: named }];
 }

@@ -214,6 +214,25 @@ test('a member’s own pause holds its retry, and one resume lifts it', async ()
   expect(await fleet.ends(run)).toBe('finalized');
 });
 
+test.for([run, cluster])('a rollback of %s waits for a member’s own pause', async (rollout) => {
+  const { fleet, authors, follow } = await fleetAfter('fence');
+  await fleet.request(member, 'pause', pause);
+  await fleet.pass(minuteMs);
+  await fleet.request(rollout, 'rollback');
+  await fleet.pass(20 * minuteMs);
+  expect([fleet.node('c1/n1').isStopped, await authors()]).toEqual([true, ['bob']]);
+  await follow();
+  expect(fleet.node('c1/n1').isStopped).toBe(false);
+});
+
+test('a fleet’s rollback lifts a cluster’s pause', async () => {
+  const { fleet } = await fleetAfter('probe', { soakSeconds: 3600 });
+  await fleet.request(cluster, 'pause');
+  await fleet.pass(minuteMs);
+  await fleet.request(run, 'rollback');
+  expect(await fleet.ends(run)).toBe('rolled-back');
+});
+
 test('a cluster’s new workflow sends the pause that its member has not got', async () => {
   const { fleet } = await fleetAfter('stop');
   const line = { id: `${cluster}/r1/pause/unsent`, subject: cluster, action: 'pause', digests: [] };
