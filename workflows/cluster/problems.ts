@@ -35,6 +35,7 @@ export function reportProblems(state: ClusterState): void {
       !['', 'failed', 'stopped'].includes(state.notices.events['run'] ?? '') ||
       (rules.notifiesRollbackOnce(state) && state.members.some(rereadsRollback)) ||
       (rules.notifiesFailureOnce(state) && state.members.some(runsAgainUnasked)) ||
+      (state.members.some(hasFailedInRollback) && rules.keepsFailedRollback()) ||
       // The checks of the pending members hide a failure only while they run.
       (stageOf(state, Date.now()) === 'preflight' && membersAt(state, 'failed').length > 0),
     progress: () =>
@@ -143,6 +144,11 @@ function rereadsRollback(member: Member): boolean {
 function runsAgainUnasked({ stage, reason, report, failure }: Member): boolean {
   const hasFailedBefore = reason !== null && failure.resumedMs === undefined;
   return stage === 'moving' && report?.phase === null && hasFailedBefore;
+}
+
+/** The rollout's wait shows that only after its next decision. */
+function hasFailedInRollback({ back, report }: Member): boolean {
+  return back?.sentMs != null && report?.failed === true;
 }
 
 function needsRepair(member: Member): boolean {

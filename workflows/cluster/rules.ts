@@ -152,6 +152,8 @@ export const rules = {
 
   /** Before 0.15.0, a paused member that did not know whether its node serves was not reported. */
   reportsNodeInDoubt: (): boolean => patched('node-in-doubt'),
+  /** Before 0.15.0, a rollback was notified again if its restarted migration failed again. */
+  keepsFailedRollback: (): boolean => patched('failed-rollback-lasts'),
   /** Before 0.14.1, a stopped node was reported only once its own migration was paused. */
   reportsHeldNode: (): boolean => patched('held-node-is-reported'),
   /** Before 0.14.1, a pause was notified once more when it was lifted. */

@@ -4,6 +4,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 /** Each needs a race or a long wait that only the simulator has produced. */
 export const racesWithoutHistory: readonly string[] = [
   'ends-while-found',
+  'failed-rollback-lasts',
   'gone-until-reached',
   'held-node-is-reported',
   'lifted-pause-settles',
