@@ -401,7 +401,8 @@ export type ClusterOrder = OfFleet &
     /** Ends the cluster's rollout, unless it has touched a member. */
     | { readonly order: 'give-up' }
     | { readonly order: 'throttle'; readonly bytesPerSecond: number | null }
-    | { readonly order: 'rollback'; readonly reason: string }
+    /** It waits for a pause of the cluster that is newer than `requestedMs`. */
+    | { readonly order: 'rollback'; readonly reason: string; readonly requestedMs?: number }
     /** With `ifUnread`, only a rollout that has not read its pinned configuration obeys. */
     | { readonly order: 'abandon'; readonly reason: string; readonly ifUnread?: true }
   );

@@ -32,7 +32,7 @@ export async function simulate(): Promise<number> {
     .option('--minutes <n>', 'run seeds for so long', count)
     .option('--failures <n>', 'stop after so many failed runs', count, 1)
     .option('--keep <file>', 'write the shrunk plan of a failed run to this file')
-    .option('--replay <file...>', 'run plans that were kept')
+    .option('--replay <file...>', 'run saved plans')
     .parse()
     .opts<Options>();
   if (options.replay !== undefined) return replay(options.replay);

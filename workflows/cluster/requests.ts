@@ -78,6 +78,7 @@ import {
   type ClusterRequests,
   type ClusterState,
 } from './state.ts';
+import { beforeAnyPause } from './stored-run.ts';
 import { clusterStatus, mayDecline } from './status.ts';
 import { endHold } from './step-downs.ts';
 
@@ -210,8 +211,9 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       if (isPossible(member)) return;
       refuseIn(state, `roll back ${name} of`, required, `it is ${member.stage}`);
     },
-    apply: (state, { member, by, reason }) => {
-      rollBack(state, member, { by, reason });
+    apply: (state, { member, by, reason, requestedMs }) => {
+      const isHeld = wasPausedSince(state, requestedMs, [clusterAccounts(state)[0]]);
+      rollBack(state, member, { by, reason }, isHeld ? beforeAnyPause : undefined);
       repeatPreflight(state);
       // Clear the earlier failure, or a fleet would count the rollback as failed and free the slot.
       if (state.waiting?.kind === 'failed' && rules.endsFailureAtRollback()) showWait(state, null);
@@ -360,8 +362,12 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   else accept(state, log, { name: order.order, given: order });
 }
 
-function wasPausedSince(state: ClusterState, sinceMs = Infinity): boolean {
-  const holds = clusterAccounts(state).flatMap((one) => one.holds ?? []);
+function wasPausedSince(
+  state: ClusterState,
+  sinceMs = Infinity,
+  accounts = clusterAccounts(state),
+): boolean {
+  const holds = accounts.flatMap((one) => one.holds ?? []);
   const isLater = holds.some((hold) => !isInherited(hold) && (hold.atMs ?? 0) > sinceMs);
   return isLater && rules.keepsLaterPause(state);
 }

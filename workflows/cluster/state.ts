@@ -64,6 +64,8 @@ export interface ClusterRequests {
     readonly reason: string;
     /** If no member can be rolled back, the rollout ends instead of refusing. */
     readonly endsIfNone?: boolean;
+    /** When its fleet was asked to roll back. A newer pause of the cluster delays the rollback. */
+    readonly requestedMs?: number;
   };
   /** Replaces the list of members, after the group's membership has changed. */
   amend: { readonly members: readonly RolloutMember[] };

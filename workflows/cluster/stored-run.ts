@@ -39,7 +39,7 @@ import { rollBack } from './rollbacks.ts';
 import { rules } from './rules.ts';
 import { deadlineMsOf, memberNamed, rolloutOf, stageOf, type ClusterState } from './state.ts';
 
-/** A pause count below every real one, so that any pause delays a stored rollback. */
+/** A pause count below every real one, so that any pause delays the rollback. */
 export const beforeAnyPause = -1;
 
 /** Undefined while the run has nothing to store. */

@@ -139,6 +139,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
       // Two requests pass the check if the first one still waits for the audit log.
       if (state.rollback !== null && (state.signed !== undefined || rules.rollsBackOnce())) return;
       state.rollback = { by, reason };
+      state.rollbackMs = Date.now();
       state.liftsAll = true;
       delete state.resumedMs;
       if (isHeld(state)) return;

@@ -158,6 +158,8 @@ export class FleetState extends ReplayedRules {
   stall?: Stall | undefined;
   stopped: Decision | null = null;
   rollback: Decision | null = null;
+  /** When that was requested, or 0 after an interruption. It overrides no newer pause. */
+  rollbackMs?: number;
   abandon?: Decision;
   bytesPerSecond: number | null = null;
   /** An operator has removed the limit. Otherwise null above means the limit of the policy. */
@@ -378,17 +380,20 @@ export function passPosition(state: FleetState, position: number): void {
 export function sendOrder(state: FleetState, member: FleetCluster, order: Order): void {
   const { cluster: to, standing, namedSlotMs: slotMs } = member;
   if (standing === 'foreign') return;
-  const { resumedMs: requestedMs } = state;
-  const liftsAll = state.liftsAll === true && !wasPausedSince(member, requestedMs);
+  const { resumedMs, rollbackMs } = state;
+  const liftsAll = state.liftsAll === true && !wasPausedSince(member, resumedMs);
   const isSelective = order.order === 'resume' && !liftsAll && rules.reportsSituation(state);
-  // The cluster's report of a later pause may still be on its way. Without `requestedMs`, a
-  // rollback was requested last, and that waits for a member that somebody may be repairing.
-  const limit = requestedMs === undefined ? { keepsMemberPauses: true as const } : { requestedMs };
+  const liftsPauses = order.order === 'resume' && liftsAll;
+  // The cluster compares the times too, because its report of a later pause may be on its way.
+  const requestedMs = (liftsAll ? resumedMs : undefined) ?? rollbackMs;
+  const isTimed = (liftsPauses || order.order === 'rollback') && requestedMs !== undefined;
   const named = {
     ...order,
     ...(slotMs !== undefined && { slotMs }),
     ...(isSelective && { liftsOnlyOwn: true as const }),
-    ...(order.order === 'resume' && liftsAll && limit),
+    ...(isTimed && { requestedMs }),
+    // A rollback was requested last, and that waits for a member that somebody may be repairing.
+    ...(liftsPauses && resumedMs === undefined && { keepsMemberPauses: true as const }),
   };
   state.orders = [...state.orders, { to, order: named }];
 }

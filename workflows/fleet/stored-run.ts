@@ -62,6 +62,7 @@ function takeDecisions(state: FleetState, stored: KeptFleet): void {
   restoreSigned(state, stored.signed);
   if (!wasRequested(state, 'throttle')) Object.assign(state, { bytesPerSecond, isLimitRemoved });
   state.rollback = stored.rollback;
+  if (stored.rollback !== null) state.rollbackMs ??= 0;
   state.skip = stored.skipped;
   state.approvedWaves = Math.max(state.approvedWaves, begunWaves);
   state.stored = { begunWaves, rollingBack };

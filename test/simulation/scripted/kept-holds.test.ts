@@ -225,7 +225,44 @@ test.for([run, cluster])('a rollback of %s waits for a member’s own pause', as
   expect(fleet.node('c1/n1').isStopped).toBe(false);
 });
 
-test('a fleet’s rollback lifts a cluster’s pause', async () => {
+test.for([false, true])(
+  'a fleet’s rollback waits for a pause that comes before the cluster’s turn (lost fleet: %s)',
+  async (isLost) => {
+    const { fleet, authors, follow } = await fleetAfter('probe', {
+      clusters: 2,
+      waves: [{ clusters: '100%' }],
+      concurrency: { clusters: 1 },
+      finalize: 'manual',
+    });
+    await fleet.waits(run, 'finalize');
+    await fleet.request(run, 'rollback');
+    await fleet.after('c2/n3 rollback-stop');
+    await fleet.request(cluster, 'pause', pause);
+    if (isLost) {
+      fleet.server.terminate(run);
+      await fleet.resume(run);
+    }
+    await fleet.pass(20 * minuteMs);
+    expect(fleet.did('rollback-stop')).toEqual(['c2/n3', 'c2/n2', 'c2/n1']);
+    expect(await authors()).toEqual(['bob']);
+    await follow();
+    expect(await fleet.ends(run)).toBe('rolled-back');
+  },
+);
+
+test('a fleet’s rollback does not lift a pause that overtakes its orders', async () => {
+  const { fleet, authors, follow } = await fleetAfter('probe');
+  fleet.server.latencyMs = () => 5_000;
+  await fleet.request(run, 'rollback');
+  await fleet.pass(100);
+  await fleet.request(cluster, 'pause', pause);
+  await fleet.pass(20 * minuteMs);
+  expect([fleet.did('rollback-stop'), await authors()]).toEqual([[], ['bob']]);
+  await follow();
+  expect(await fleet.ends(run)).toBe('rolled-back');
+});
+
+test('a fleet’s rollback lifts a cluster’s earlier pause', async () => {
   const { fleet } = await fleetAfter('probe', { soakSeconds: 3600 });
   await fleet.request(cluster, 'pause');
   await fleet.pass(minuteMs);
