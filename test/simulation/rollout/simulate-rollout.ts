@@ -145,7 +145,8 @@ class RolloutSimulation implements AgentObserver {
     const { name } = task;
     this.#model.beforeTask(node, task);
     this.#model.downtimes.began(node, task);
-    this.#freezing.beforeTask(node, task, this.#model.isBypassed(node.cluster));
+    if (name !== 'swap')
+      this.#freezing.beforeTask(node, task, this.#model.isBypassed(node.cluster));
     if (isForward(name) && !name.endsWith('-again')) this.#faults.reach('step', node);
     else if (isRollback(name)) this.#faults.reach('rollback step', node);
     else if (name === 'finalize') this.#faults.reach('finalize', node);
@@ -154,6 +155,9 @@ class RolloutSimulation implements AgentObserver {
   afterTask(node: RaftNode, task: ActivityTask, answer: unknown): void {
     const { name } = task;
     this.#model.afterTask(node, task, answer);
+    // A workflow does not know of a rescue until the agent has refused its cutover.
+    if (name === 'swap' && answer !== null)
+      this.#freezing.beforeTask(node, task, this.#model.isBypassed(node.cluster));
     if (name === 'own' && answer !== null) this.#model.downtimes.owned(node);
     if (answer === null) this.#faults.reach('failure', node);
     if (answer === null) this.#world.note('agent', `${node.name}: ${name} fails`);

@@ -33,7 +33,9 @@ export class StoredHolds {
     else if (action === 'resume') this.#holds.delete(workflowId);
   }
 
-  audited({ subject, action, by }: AuditEntry): void {
+  audited({ subject, action, by, reason }: AuditEntry): void {
+    // A run that has ended takes its pause along, unless it can be resumed.
+    if (action === 'end' && !reason?.includes(': abandoned')) this.#holds.delete(subject);
     const hold = this.#holds.get(subject);
     // The line of an earlier resume may follow a later pause's request, but never its line.
     if (hold !== undefined && action === 'resume')
