@@ -14,7 +14,8 @@ export function sendOrder(state: ClusterState, member: Member, order: Order): vo
   const keepsFailuresFromMs = Math.max(Date.now(), (member.report?.waiting?.sinceMs ?? 0) + 1);
   const isResume = order.order === 'resume';
   const staysHeld = order.liftsOnlyOwn && hasOwnHold(member) && rules.reportsSituation(state);
-  if (isResume && !staysHeld && rules.ignoresResumedFailure(state)) noteResume(member);
+  if (isResume && !staysHeld && rules.ignoresResumedFailure(state))
+    noteResume(member, order.liftsOnlyOwn);
   queueOrder(state, member.spec.member, isResume ? { ...order, keepsFailuresFromMs } : order);
 }
 

@@ -1,9 +1,11 @@
 /** Applies the news from a cluster's migrations to the rollout's state. */
+import { isInherited } from '../../core/migration/holds.ts';
 import type { Marked } from '../../activities/contract.ts';
 import { memberAttemptOf } from '../../core/migration/member-input.ts';
 import type { MemberReport, SentMemberReport } from '../messages.ts';
 import { askAtOnce, awaitOnlyOutcome, endSilence } from './member/contact.ts';
 import { noteDetails, notePausedInStep, noteRestarted } from './member/details.ts';
+import { forgetResume } from './member/failure.ts';
 import { forgetPermission, withdrawFinalize } from './member/ordered.ts';
 import {
   acceptRollback,
@@ -77,9 +79,20 @@ export function receiveSent(state: ClusterState, sent: SentMemberReport): void {
     receiveCancel(state, report, cancelledMs);
   if (isRescued === true) receiveRescue(state, report);
   if (isRestarted === true) receiveRestart(state, report);
+  receiveOvertakenResume(state, sent);
   // The rule is passed uncalled, so that its marker is written only if a member's record has ended.
   receiveReport(state, report, Date.now(), rules.awaitsEndedMember);
   receiveDetails(state, { ...sent, ...report });
+}
+
+/** An operator's pause has overtaken the rollout's resume, so the member's failure stands. */
+function receiveOvertakenResume(state: ClusterState, sent: SentMemberReport): void {
+  const member = memberNamed(state, sent.member);
+  if (member?.failure.yieldsToHold !== true || member.failure.resumedMs !== sent.waiting?.sinceMs)
+    return;
+  const isHeld = sent.accounts?.[0]?.holds?.some((hold) => !isInherited(hold)) === true;
+  if (isHeld && sent.seq > (member.report?.seq ?? 0) && rules.showsHeldFailure())
+    forgetResume(member);
 }
 
 /** Runs after the report itself, and changes nothing if that was outdated. */

@@ -154,6 +154,8 @@ export const rules = {
   reportsNodeInDoubt: (): boolean => patched('node-in-doubt'),
   /** Before 0.15.0, a rollback was notified again if its restarted migration failed again. */
   keepsFailedRollback: (): boolean => patched('failed-rollback-lasts'),
+  /** Before 0.15.0, a failure counted as resumed even if a pause had overtaken that resume. */
+  showsHeldFailure: (): boolean => patched('held-failure-stands'),
   /** Before 0.14.1, a stopped node was reported only once its own migration was paused. */
   reportsHeldNode: (): boolean => patched('held-node-is-reported'),
   /** Before 0.14.1, a pause was notified once more when it was lifted. */

@@ -6,6 +6,7 @@ export const racesWithoutHistory: readonly string[] = [
   'ends-while-found',
   'failed-rollback-lasts',
   'gone-until-reached',
+  'held-failure-stands',
   'held-node-is-reported',
   'lifted-pause-settles',
   'node-in-doubt',

@@ -107,10 +107,10 @@ export function retry(member: Own): void {
 /**
  * Notes that it has been sent a resume: the failure that it has reported is over once that arrives.
  */
-export function noteResume(member: Own): void {
+export function noteResume(member: Own, yieldsToHold = false): void {
   const { report } = member;
   if (report?.waiting == null || !needsOperator.includes(report.waiting.kind)) return;
-  noteResumedFailure(member, report.waiting.sinceMs);
+  noteResumedFailure(member, report.waiting.sinceMs, yieldsToHold);
   member.report = withoutResumedFailure(member, report);
 }
 
