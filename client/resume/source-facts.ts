@@ -30,7 +30,7 @@ export function shownHold(kept: KeptHold): Hold {
 
 /** @param id of the migration, or of its rollout */
 export function recordedFacts(
-  { record, hasProcess }: PlacedRecord,
+  { record, hasProcess, isSilent }: PlacedRecord,
   id: string,
 ): RunAnswers['record'] {
   if (record === undefined) return 'silent';
@@ -45,6 +45,7 @@ export function recordedFacts(
     ...(notes && { notes }),
     migration: isInTransition(phase) ? 'in-transition' : 'open',
     isDown: hasProcess === false || isUnstarted || (isNodeDown(mode, phase) && !serves),
+    ...(isSilent && { isSilent }),
     ...(record.awaitsRescue && !hasProcess && isNodeDown(mode, phase) && { awaitsRescue: true }),
     ...(holds && { holds }),
     ...(startedMs !== undefined && { startedMs }),

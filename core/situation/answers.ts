@@ -70,6 +70,8 @@ export interface RecordedFacts extends Pick<Account, 'holds' | 'isDown' | 'start
   readonly migration: 'unbegun' | 'in-transition' | 'open' | 'ended';
   /** Its stopped node starts again, unless the run continues first (AVAIL-6). */
   readonly awaitsRescue?: true;
+  /** Its node does not answer. An interrupted step may have stopped it without recording that. */
+  readonly isSilent?: true;
   readonly notes?: MachineNotes;
 }
 

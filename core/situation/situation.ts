@@ -116,10 +116,13 @@ function isDown({ isRunning, answers: { record, own, reported } }: Run): boolean
   return (answered(record) ?? account)?.isDown === true;
 }
 
-/** A migration whose agent has not answered, or a rollout whose members no source has named. */
+/**
+ * A migration whose agent has not answered, or cannot tell whether the node is down, or a rollout
+ * whose members no source has named.
+ */
 function isUnchecked(run: Run): boolean {
   const { record, stored, own, reported, workflow } = run.answers;
-  if (isMigration(run)) return record === 'silent';
+  if (isMigration(run)) return record === 'silent' || (record?.isSilent === true && !isDown(run));
   if (run.parts.length > 0) return false;
   const isOnlyReported = workflow === undefined;
   if (isOnlyReported) return (own ?? reported)?.holds === undefined;

@@ -6,7 +6,7 @@ import { resumeCommand } from '../../core/situation/commands.ts';
 import { holdsOf, noteworthy, pauseAdvice } from '../shared/holds.ts';
 import type { FleetCluster } from './clusters.ts';
 import { rules } from './rules.ts';
-import { clustersAt, isHeld, type FleetState } from './state.ts';
+import { clustersAt, isHeld, isResumed, type FleetState } from './state.ts';
 
 /** Limits the accounts, so that a status stays below a few tens of kB. */
 const mostAccounts = 200;
@@ -18,11 +18,15 @@ export function fleetAccounts(state: FleetState): [Account, ...Account[]] {
   const isWhole = opening.is === 'fresh' || (opening.is === 'adopted' && opening.lostFrom === null);
   const urgency = ({ lost, mayBeDown }: FleetCluster): number => lost + Number(mayBeDown === true);
   const parts = clusters.toSorted((a, b) => urgency(b) - urgency(a)).flatMap(clusterAccounts);
-  // A held fleet names its clusters in progress, so that a status can check that they still run.
   const named = new Set(parts.map(({ subject }) => subject));
-  for (const { cluster } of isHeld(state) ? clustersAt(state, 'under-way') : []) {
+  for (const { cluster, report } of clustersAt(state, 'under-way')) {
     const subject = clusterWorkflowId(cluster);
-    if (!named.has(subject)) parts.push({ subject, holds: [] });
+    if (named.has(subject)) continue;
+    const isStarting = report === null || (report.stage === 'preflight' && report.waiting === null);
+    // A restarted cluster has yet to report the pause that the store has for it.
+    if (isStarting && isResumed(state)) parts.push({ subject });
+    // A held fleet names its clusters in progress, so that a status can check that they still run.
+    else if (isHeld(state)) parts.push({ subject, holds: [] });
   }
   const first = parts.toSorted((a, b) => rank(a) - rank(b)).slice(0, mostAccounts);
   return [{ ...own, ...(isWhole && holds && { holds }) }, ...first];

@@ -26,6 +26,8 @@ export interface PlacedRecord extends PlacedReplica {
   readonly record?: BindingAnswer | null;
   /** Of a node that its migration has stopped; absent unless its agent can tell. */
   readonly hasProcess?: boolean;
+  /** Its agent cannot tell that, and its adapter does not answer. */
+  readonly isSilent?: true;
 }
 
 export function readRecords(given: {
@@ -46,11 +48,16 @@ export function readRecords(given: {
     if (record === undefined) return placed;
     if (!withNodes || !isNodeStopped(record?.mode ?? 'stopped', record?.phase ?? null))
       return { ...placed, record };
-    const { raft = null, absence } = await agent
+    const {
+      raft = null,
+      absence,
+      hasAdapter,
+    } = await agent
       .readMember({ contractVersion, agentId: null, replica: placed.replica, withPeers: true })
       .catch((): Partial<MemberAnswer> => ({}));
-    const isKnown = raft !== null || absence !== undefined;
-    return { ...placed, record, ...(isKnown && { hasProcess: absence !== 'no-process' }) };
+    if (raft !== null || absence !== undefined)
+      return { ...placed, record, hasProcess: absence !== 'no-process' };
+    return { ...placed, record, ...(hasAdapter === true && { isSilent: true }) };
   };
   return Promise.all(replicas.map(read));
 }

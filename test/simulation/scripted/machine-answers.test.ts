@@ -106,15 +106,15 @@ test.each([
 });
 
 test.each([
-  ['no-process', false],
-  ['sealed', true],
-  [undefined, undefined],
-])('a stopped node whose absence is %s has a process: %s', async (absence, hasProcess) => {
+  ['no-process', { hasProcess: false }],
+  ['sealed', { hasProcess: true }],
+  [undefined, { isSilent: true }],
+])('a stopped node whose absence is %s is reported with %j', async (absence, facts) => {
   const fleet = await openFleet();
   const record = { mode: 'stopped', phase: 'copy' };
   alter(fleet, { readBinding: record, readMember: { raft: null, absence } });
   const asked = { replicas: [placed], withInput: false, withNodes: true, waitMs: 1_000 };
-  expect(await fleet.ask('readRecords', asked)).toEqual([{ ...placed, record, hasProcess }]);
+  expect(await fleet.ask('readRecords', asked)).toEqual([{ ...placed, record, ...facts }]);
 });
 
 test('an agent’s error is not reported as its silence', async () => {
