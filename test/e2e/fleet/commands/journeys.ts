@@ -228,7 +228,7 @@ const wholeFleet: Case[] = [
   { line: 'fleet abandon h', holds: ofFleet('h', ended('abandoned')) },
 ];
 
-const afterRevert = 'cluster resume v --allow reverted-machine';
+const afterRevert = 'cluster resume v --lift none --allow reverted-machine';
 
 const revertedMachine: Case[] = [
   {
