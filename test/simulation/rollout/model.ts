@@ -71,6 +71,7 @@ export class Model {
   readonly #bypassed = new Set<string>();
   readonly #leftOut = new Set<string>();
   readonly #begun = new Set<string>();
+  readonly #begunAgain = new Set<string>();
   /** Clusters that have stopped no member since their workflows were replaced. */
   readonly #restarted = new Set<string>();
   /** Clusters that have stopped no member since a failed one that was down was retried. */
@@ -200,15 +201,16 @@ export class Model {
     stop.arrivedMs = Math.min(stop.arrivedMs, this.#world.nowMs);
   }
 
-  /** The fleet starts the workflow of a cluster. */
   /** A fleet that is started again continues its rollback, and so requests it again (OPS-16). */
   fleetBegins(): void {
     for (const seen of this.#seen.values()) seen.isKept = false;
   }
 
+  /** The fleet starts the workflow of a cluster. */
   clusterBegins(cluster: string): void {
     const world = this.#world;
     this.#lostMs.delete(`cluster/${cluster}`);
+    if (this.#begun.has(cluster)) this.#begunAgain.add(cluster);
     if (this.#begun.has(cluster)) return void this.#restarted.add(cluster);
     this.#begun.add(cluster);
     if (world.nowMs > (this.#stop?.arrivedMs ?? Infinity)) {
@@ -357,8 +359,11 @@ export class Model {
 
   #checkLimits(direction: Seen['moves'], exempt: ReadonlySet<string>): void {
     const { clusters, perMachine } = this.#policy.concurrency;
+    // A cluster that is lost for the second time has failed, and has no slot.
+    const isLostAgain = (name: string): boolean =>
+      this.#begunAgain.has(name) && this.#lostMs.has(`cluster/${name}`);
     const moving = this.#clustersWhere(({ moves }) => moves === direction).filter(
-      (name) => !exempt.has(name) && !this.#broughtBack.has(name),
+      (name) => !exempt.has(name) && !this.#broughtBack.has(name) && !isLostAgain(name),
     );
     const hosts = moving.flatMap((name) => this.#groups.get(name)?.nodes.map(({ host }) => host));
     const isCrowded = hosts.some((host) => hosts.filter((one) => one === host).length > perMachine);
