@@ -45,10 +45,12 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     const { contact } = member;
     noteTouched(this.state);
     const migrationId = nameMigration(member, rolloutId);
+    const wasLost = contact.state === 'lost';
     forgetEndedRun(member);
     if (await this.#start(member, migrationId)) {
       noteStarted(contact);
       this.#catchUp(member);
+      if (wasLost) this.#repeatResume(member);
     } else await this.ask(member, migrationId);
   }
 
@@ -168,6 +170,16 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     const { final } = member.ordered;
     if (final === null || (final.sentMs === null && rules.checksBeforeFinalize())) return;
     sendOrder(state, member, { order: 'complete', by: final.by });
+  }
+
+  /** The machine keeps the rollout's pause if the resume was lost with the member's workflow. */
+  #repeatResume(member: Member): void {
+    const { state } = this;
+    const wasPaused = state.controls.pauses > 0 || state.storing?.wasHeld === true;
+    if (!wasPaused || state.controls.paused || member.stage === 'failed') return;
+    const by = rolloutOf(state).requestedBy;
+    if (rules.repeatsLostResume())
+      sendOrder(state, member, { order: 'resume', by, liftsOnlyOwn: true });
   }
 
   protected async send(to: string, order: Order): Promise<void> {

@@ -156,6 +156,8 @@ export const rules = {
   keepsFailedRollback: (): boolean => patched('failed-rollback-lasts'),
   /** Before 0.15.0, a failure counted as resumed even if a pause had overtaken that resume. */
   showsHeldFailure: (): boolean => patched('held-failure-stands'),
+  /** Before 0.15.0, a member stayed paused if its workflow was lost before the resume arrived. */
+  repeatsLostResume: (): boolean => patched('lost-resume-is-repeated'),
   /** Before 0.14.1, a stopped node was reported only once its own migration was paused. */
   reportsHeldNode: (): boolean => patched('held-node-is-reported'),
   /** Before 0.14.1, a pause was notified once more when it was lifted. */

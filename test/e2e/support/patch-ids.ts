@@ -9,6 +9,7 @@ export const racesWithoutHistory: readonly string[] = [
   'held-failure-stands',
   'held-node-is-reported',
   'lifted-pause-settles',
+  'lost-resume-is-repeated',
   'node-in-doubt',
   'pause-keeps-failure',
   'probed-soak',

@@ -1,6 +1,7 @@
 /** A hold that no workflow takes is kept, and binds as far as its answer says [OPS-20]. */
 import { describe, expect, test } from 'vitest';
 
+import { holdId } from '../../../core/migration/holds.ts';
 import { minuteMs, openFleet } from './open-fleet.ts';
 import type { Setting } from './scripted-fleet.ts';
 
@@ -280,6 +281,27 @@ test('a cluster’s new workflow sends the pause that its member has not got', a
   await fleet.pass(minuteMs);
   expect(fleet.status(member)).toMatchObject({ paused: true });
 });
+
+test.for([false, true])(
+  'a resume that finds its member terminated reaches the next workflow (own pause: %s) [AVAIL-5]',
+  async (hasOwnPause) => {
+    const { fleet, authors } = await fleetAfter('fence');
+    await fleet.request(cluster, 'pause');
+    if (hasOwnPause) await fleet.request(member, 'pause', pause);
+    await fleet.pass(minuteMs);
+    // Only the run that has started a member hears of its termination.
+    fleet.server.terminate(cluster);
+    await fleet.pass(minuteMs);
+    fleet.server.terminate(member);
+    const { holds = [] } = fleet.status(cluster)?.accounts?.[0] ?? {};
+    await fleet.request(cluster, 'resume', { lift: holds.map(holdId) });
+    await fleet.pass(2 * minuteMs);
+    expect([fleet.node('c1/n1').isStopped, await authors()]).toEqual([
+      hasOwnPause,
+      hasOwnPause ? ['bob'] : [],
+    ]);
+  },
+);
 
 test('a fleet’s resume leaves a pause that has overtaken its order', async () => {
   const { fleet, authors } = await fleetAfter('probe', { soakSeconds: 3600 });
