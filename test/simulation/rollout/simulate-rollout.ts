@@ -1,8 +1,10 @@
 /** The rollout of one cluster or of a fleet, from its start to its end, under a plan's faults. */
 import { hasCode } from '../../../core/errors.ts';
 import { contractVersion } from '../../../core/ids.ts';
+import { isStartPhase } from '../../../core/phases.ts';
 import { clusterRolloutSchema, type ClusterRollout } from '../../../schemas/cluster-rollout.ts';
 import { rolloutPolicySchema } from '../../../schemas/rollout-policy.ts';
+import type { MigrationStatus } from '../../../workflows/messages.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
 import { Server } from '../temporal/server.ts';
 import type { StartOptions } from '../temporal/workflow-run.ts';
@@ -66,7 +68,7 @@ class RolloutSimulation implements AgentObserver {
     };
     model.downtimes.isAgentDown = ({ host }) =>
       world.nowMs < (agents.brokenUntilMs.get(`agent ${host}`) ?? 0);
-    model.downtimes.isBroken = (node) => agents.isHindered(node);
+    model.downtimes.isBroken = (node) => agents.isHindered(node) || awaitsLostLock(server, node);
     this.#world = world;
     this.#server = server;
     this.#root = startOf(plan, rollouts);
@@ -298,4 +300,12 @@ export function startOf(
   }
   const args = [{ fleet: 'prod', rolloutId, snapshot: 'a digest', policy, requestedBy }];
   return { type: 'migrateFleet', workflowId: 'fleet/prod', args, memo: { rolloutId } };
+}
+
+/** These agents cannot confirm that a node has no process, so one that may have started waits. */
+function awaitsLostLock(server: Server, { name }: RaftNode): boolean {
+  const run = server.runOf(`replica/${name}`);
+  if (run?.closing !== null) return false;
+  const { phase = null, waiting } = (run.query('status') ?? {}) as Partial<MigrationStatus>;
+  return isStartPhase(phase) && waiting?.reason.includes('the lock’s workflow was lost') === true;
 }
