@@ -1,11 +1,24 @@
 import type { Client } from '@temporalio/client';
-import { msToTs } from '@temporalio/common';
+import { defaultPayloadConverter, msToTs } from '@temporalio/common';
 import proto from '@temporalio/proto';
 
 import { controlTaskQueue } from '../../../core/ids.ts';
 import { eventually } from './eventually.ts';
 
 const { CommandType } = proto.temporal.api.enums.v1;
+
+const startTimer = {
+  commandType: CommandType.COMMAND_TYPE_START_TIMER,
+  startTimerCommandAttributes: { timerId: '99999', startToFireTimeout: msToTs(1) },
+};
+
+/** A long timer could pass for the workflow's own, because its id is compared when it fires. */
+const upsertMemo = {
+  commandType: CommandType.COMMAND_TYPE_MODIFY_WORKFLOW_PROPERTIES,
+  modifyWorkflowPropertiesCommandAttributes: {
+    upsertedMemo: { fields: { other: defaultPayloadConverter.toPayload(true) } },
+  },
+};
 
 /**
  * Completes a task of each workflow as a worker with other code would, so that no worker can replay
@@ -33,14 +46,11 @@ export async function breakHistories(
     return ids.every((id) => tokens.has(id));
   });
   for (const [workflowId, { identity = 'test', isIdle }] of Object.entries(given)) {
-    const timer = { timerId: '99999', startToFireTimeout: msToTs(isIdle ? 86_400_000 : 1) };
     await service.respondWorkflowTaskCompleted({
       namespace,
       taskToken: tokens.get(workflowId) ?? null,
       identity,
-      commands: [
-        { commandType: CommandType.COMMAND_TYPE_START_TIMER, startTimerCommandAttributes: timer },
-      ],
+      commands: [isIdle ? upsertMemo : startTimer],
     });
   }
 }
