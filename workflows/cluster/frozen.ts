@@ -3,7 +3,7 @@ import { frozenWaiting } from '../../core/migration/freezes.ts';
 import { isPhase } from '../../core/phases.ts';
 import { waitFor } from '../shared/actions.ts';
 import type { ClusterAction } from './action.ts';
-import { freshCheck } from './group-risk.ts';
+import { unlessFoundDown } from './group-risk.ts';
 import { isAutomaticFinalize } from './member/ordered.ts';
 import { awaitsCutoverDown, candidateOf, type Member } from './members.ts';
 import { standingFreeze } from './parts/freezes.ts';
@@ -28,13 +28,7 @@ export function whileFrozenAndUp(
   // It has changed nothing, but holds the locks of all groups in its process.
   if (!isPhase(member.report?.phase ?? ''))
     return goBack(member, { next: 'again', reason: 'its cluster is frozen' }, nowMs);
-  if (member.report?.phase !== 'stop') return frozen;
-  // An interrupted `stop` step may have ended the node without recording that.
-  const group = freshCheck(state, nowMs);
-  if (group === null) return { do: 'check-group' };
-  const seen = group.members.find((one) => one.member === member.spec.member);
-  const isUnknown = seen === undefined || ('isAway' in seen && seen.isAway === true);
-  return !isUnknown && seen.raft === null ? null : frozen;
+  return member.report?.phase === 'stop' ? unlessFoundDown(state, member, frozen, nowMs) : frozen;
 }
 
 /** The wait of a finalize that the policy or the fleet's wave has decided, and that is not sent. */

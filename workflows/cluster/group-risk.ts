@@ -119,6 +119,23 @@ export function freshCheck(state: ClusterState, nowMs: number): LastCheck | null
   return !rules.expiresCheckOnReport(state) || group.progress === progressOf(state) ? group : null;
 }
 
+/**
+ * Null instead of the wait if the member's node is down. An interrupted `stop` step may have ended
+ * the node without recording that.
+ */
+export function unlessFoundDown(
+  state: ClusterState,
+  { spec }: Member,
+  wait: ClusterAction,
+  nowMs: number,
+): ClusterAction | null {
+  const group = freshCheck(state, nowMs);
+  if (group === null) return { do: 'check-group' };
+  const seen = group.members.find(({ member }) => member === spec.member);
+  const isUnknown = seen === undefined || ('isAway' in seen && seen.isAway === true);
+  return !isUnknown && seen.raft === null ? null : wait;
+}
+
 /** The delay before the next check, which grows the longer nothing has changed. */
 export function checkAgainMs(state: ClusterState, waiting: Reason, nowMs: number): number {
   const afterMs = Math.max(firstCheckMs, nowMs - waitingSince(state.waiting, waiting, nowMs));

@@ -46,7 +46,7 @@ import { memberWait, paused, sendAgainMs, withoutSlot, type ClusterAction } from
 import { giveUpMs, toGiveUp } from './blocked.ts';
 import { afterRefusedFinalize } from './finalize-check.ts';
 import { whileFinalizeIsFrozen, whileFrozen, whileFrozenAndUp } from './frozen.ts';
-import { atRisk, freshCheck } from './group-risk.ts';
+import { atRisk, checkAgainMs, freshCheck, unlessFoundDown } from './group-risk.ts';
 import { lowSpaceText, untilRoom } from './low-space.ts';
 import { isGone } from './member/removal.ts';
 import {
@@ -404,9 +404,11 @@ function toCutOver(state: ClusterState, member: Member, nowMs: number): ClusterA
     return memberWait(member, 'has been approved', granted.atMs + sendAgainMs);
   }
   if (state.controls.paused) return paused;
-  if (lacksSlot(state, nowMs) && !awaitsCutoverDown(member)) return withoutSlot;
-  const frozen = whileFrozenAndUp(state, member, nowMs);
-  if (frozen !== null) return frozen;
+  const needsSlot = lacksSlot(state, nowMs) && !awaitsCutoverDown(member);
+  const held =
+    (needsSlot ? whileUp(state, member, withoutSlot, nowMs) : null) ??
+    whileFrozenAndUp(state, member, nowMs);
+  if (held !== null) return held;
   const needsApproval = proof !== null || isApprovedAtStop(state, member);
   // The member was stopped under an interrupted workflow's approval, which covers its cutover.
   const wasApproved = awaitsCutoverDown(member) && state.takeover.decisions.approvedBy != null;
@@ -416,6 +418,19 @@ function toCutOver(state: ClusterState, member: Member, nowMs: number): ClusterA
   // The cutover is a stopped member's way back into a group, which may need it (AVAIL-2).
   const isWayBack = awaitsCutoverDown(member) && rules.bringsStoppedMemberBack(state);
   return untilOpen(state, nowMs) ?? (isWayBack ? null : atRisk(state, member, { nowMs })) ?? permit;
+}
+
+/** Null instead of a wait for a slot or a person, if the member's node is down (AVAIL-5). */
+function whileUp(
+  state: ClusterState,
+  member: Member,
+  wait: ClusterAction,
+  nowMs: number,
+): ClusterAction | null {
+  const mayBeDown = member.report?.phase === 'stop' && !candidateOf(member).staysUp;
+  if (!mayBeDown || wait.do !== 'wait' || !rules.looksAtInterruptedStop()) return wait;
+  const untilMs = checkAgainMs(state, wait.waiting, nowMs);
+  return unlessFoundDown(state, member, { ...wait, untilMs }, nowMs);
 }
 
 /** A member that was found stopped waits for nobody, and proves no approval. */
@@ -429,8 +444,10 @@ function toRestartUnapproved(
   const isOnItsWay =
     state.log.problem === null &&
     state.log.lines.some(({ request }) => request?.name === 'approve');
-  if (!isFound || isOnItsWay || !rules.restartsUnapproved(state)) return null;
-  return goBack(member, { next: 'again', reason: 'no approval of its cutover is known' }, nowMs);
+  if (isOnItsWay) return null;
+  const back = { next: 'again', reason: 'no approval of its cutover is known' } as const;
+  if (isFound) return rules.restartsUnapproved(state) ? goBack(member, back, nowMs) : null;
+  return whileUp(state, member, untilApproved(state), nowMs) ?? goBack(member, back, nowMs);
 }
 
 function toSoak(state: ClusterState, nowMs: number): ClusterAction {

@@ -8,6 +8,7 @@ export const racesWithoutHistory: readonly string[] = [
   'gone-until-reached',
   'held-failure-stands',
   'held-node-is-reported',
+  'interrupted-stop',
   'lifted-pause-settles',
   'lost-resume-is-repeated',
   'node-in-doubt',
