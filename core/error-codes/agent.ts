@@ -55,7 +55,7 @@ export const agentErrors = {
     exitCode: exitCodes.holdKept,
     message: 'The {action} of {subject} is queued, because {reason}',
     remedy:
-      'You need not repeat it. The control store has it, no further node gets permission to stop or cut over, and the run takes it when it continues. A node that has its permission already may still be stopped, and is started again unless you run "quorumshift pause --local <replica>" on its machine.',
+      'You need not repeat it. The control store has it, and the run takes it when it continues. After at most 15 seconds, no further node gets permission to stop or cut over. A node that has its permission already may still be stopped, and is started again unless you run "quorumshift pause --local <replica>" on its machine.',
   },
   'hold.not-on-machine': {
     ...refused,

@@ -3,6 +3,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 
 import { openControlStore } from '../../../control/store/control-store.ts';
 import { scheduleId } from '../../../core/ids.ts';
+import { freezesFreshMs } from '../../../core/migration/freezes.ts';
 import { TwoTeams } from '../../api/two-teams.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
@@ -41,6 +42,7 @@ describe.skipIf(missing('temporal'))('a hold', { timeout: timeLimits.journey }, 
         ...(await fleet.files({ finalize: 'per-cluster' })),
       );
       await stopHook.reached();
+      const answerExpiresMs = Date.now() + freezesFreshMs;
       await (what === 'Temporal' ? fleet.killAll() : fleet.kill('control'));
       expect(await failing('fleet', 'stop', 'prod', '--reason', 'errors')).toMatchObject(
         what === 'Temporal'
@@ -48,6 +50,9 @@ describe.skipIf(missing('temporal'))('a hold', { timeout: timeLimits.journey }, 
           : { code: 15, stderr: expect.stringMatching(/pause\s+--local\s+kv\/n2/) },
       );
       await stopHook.release();
+      // Nothing signals this hold, so the cluster goes by the store's last answer for so long.
+      if (what === 'Temporal')
+        await eventually('the end of that answer', async () => Date.now() > answerExpiresMs);
       await (what === 'Temporal' ? fleet.restartAll() : fleet.run(['control']));
       await fleet.until('prod', 'it is stopped', ({ stage }) => stage === 'stopped');
       await fleet.untilReplica(
