@@ -69,6 +69,16 @@ export class LiveOperator extends Operator {
       this.#restartHost();
       await this.request('resume');
     }
+    // A restore has put files where the source was given up.
+    if (
+      !isTroubled &&
+      isCalm &&
+      /^Cannot bootstrap into "\w+:\/\/\/old\/.* not empty/.test(reason)
+    ) {
+      this.#world.note('operator', 'moves the files of /old elsewhere');
+      await this.#machine.disks.replace('old', new Map());
+      await this.request('resume');
+    }
     if (!isTroubled) return false;
     // An impatient operator does not wait for a disk to come back.
     if (!isCalm && this.#world.oneIn(6)) await this.#promote(advice);
