@@ -427,8 +427,8 @@ function whileUp(
   wait: ClusterAction,
   nowMs: number,
 ): ClusterAction | null {
-  const mayBeDown = member.report?.phase === 'stop' && !candidateOf(member).staysUp;
-  if (!mayBeDown || wait.do !== 'wait' || !rules.looksAtInterruptedStop()) return wait;
+  const isStopping = member.report?.phase === 'stop' && !candidateOf(member).staysUp;
+  if (!isStopping || wait.do !== 'wait' || !rules.looksAtInterruptedStop()) return wait;
   const untilMs = checkAgainMs(state, wait.waiting, nowMs);
   return unlessFoundDown(state, member, { ...wait, untilMs }, nowMs);
 }
