@@ -172,7 +172,8 @@ export class Model {
 
   /** Makes a change of the agent, and checks what it has done. */
   async around({ call, path }: Change, make: () => Promise<void>): Promise<void> {
-    this.touched(`${call} ${path}`);
+    // A sync changes nothing, and a late attempt begins with one.
+    if (call !== 'sync') this.touched(`${call} ${path}`);
     if (path.startsWith('/state') || (call !== 'remove' && call !== 'exchange')) return make();
     if (path.startsWith('memory://')) return this.#aroundWithdrawal(path, make);
     const side = sideOf(path);
