@@ -17,7 +17,11 @@ export function fleetAccounts(state: FleetState): [Account, ...Account[]] {
   // Until the fleet has found all its clusters, it omits `holds`, so that the store is asked.
   const isWhole = opening.is === 'fresh' || (opening.is === 'adopted' && opening.lostFrom === null);
   const urgency = ({ lost, mayBeDown }: FleetCluster): number => lost + Number(mayBeDown === true);
-  const parts = clusters.toSorted((a, b) => urgency(b) - urgency(a)).flatMap(clusterAccounts);
+  // A failed cluster rolls back in its turn, so it needs no resume either.
+  const awaitsTurn = ({ rollingBack }: FleetCluster) => state.rollback !== null && !rollingBack;
+  const parts = clusters
+    .toSorted((a, b) => urgency(b) - urgency(a))
+    .flatMap((one) => clusterAccounts(awaitsTurn(one) ? { ...one, retry: true } : one));
   const named = new Set(parts.map(({ subject }) => subject));
   for (const { cluster, report } of clustersAt(state, 'under-way')) {
     const subject = clusterWorkflowId(cluster);
