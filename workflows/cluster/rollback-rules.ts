@@ -124,8 +124,10 @@ function isStuck(state: ClusterState, member: Member, nowMs: number): boolean {
   if (!isOpen(member)) return true;
   const isOverdue = nowMs >= back.sentMs + sendAgainMs;
   const { kind = '', sinceMs = 0 } = report?.waiting ?? {};
-  if (needsOperator.includes(kind)) return isOverdue || sinceMs >= back.sentMs;
-  return isOverdue && !isGoingBack(member);
+  if (!needsOperator.includes(kind)) return isOverdue && !isGoingBack(member);
+  // A step forward may have failed while the order was on its way.
+  const mayLackOrder = report?.rollingBack === false && rules.awaitsCrossedRollback(state);
+  return isOverdue || (sinceMs >= back.sentMs && !mayLackOrder);
 }
 
 /** The order is resent after a while, because a member ignores an order that is not legal yet. */

@@ -149,6 +149,8 @@ export const rules = {
   repeatsStoredPause: since('0.15.0'),
   /** Before 0.15.0, a fleet's resume lifted a pause that had overtaken its order. */
   keepsLaterPause: since('0.15.0'),
+  /** Before 0.15.0, a failure that crossed the order to roll back counted as the rollback's. */
+  awaitsCrossedRollback: since('0.15.0'),
 
   /** Before 0.15.0, a paused member that did not know whether its node serves was not reported. */
   reportsNodeInDoubt: (): boolean => patched('node-in-doubt'),
