@@ -42,9 +42,11 @@ export function shownAccounts(state: ClusterState): Account[] {
   const isSearching = state.stages.lifecycle.is === 'finding' && isResumed(state);
   for (const { spec, report } of state.members) {
     const isUnread = report?.phase === null && report.waiting?.kind === 'host-unreachable';
-    if (!isUnread && !(isSearching && (report?.phase ?? null) === null)) continue;
     const subject = replicaWorkflowId({ cluster, member: spec.member });
     const at = accounts.findIndex((one) => one.subject === subject);
+    // A report from before this workflow may be the last one of a run that was lost since.
+    const mayBeOld = accounts[at]?.isDown === true && (report?.seq ?? Infinity) < state.startedMs;
+    if (!isUnread && !mayBeOld && !(isSearching && (report?.phase ?? null) === null)) continue;
     accounts[at < 0 ? accounts.length : at] = { ...accounts[at], subject, ask: spec.host };
   }
   return accounts;
