@@ -51,7 +51,8 @@ function expectSameDecisions<State extends { readonly ruleSets: object }>(
     // As while that release's history is replayed.
     const own = Reflect.get(state, 'ruleSets') as object | undefined;
     const isUnattended = Reflect.get(state, 'isUnattended') === true;
-    const later = { '0.12.0': isUnattended, '0.13.0': false, '0.14.0': false, ...own };
+    const absent = { '0.13.0': false, '0.14.0': false, '0.15.0': false };
+    const later = { '0.12.0': isUnattended, ...absent, ...own };
     const present = { ...converted, ruleSets: { '0.6.0': true, ...converted.ruleSets, ...later } };
     expect(present).toMatchObject({ version: kind === 'replica' ? 2 : 3 });
     expect(brokenInvariants(given.invariants, present)).toEqual([]);
