@@ -21,7 +21,7 @@ export function fleetAccounts(state: FleetState): [Account, ...Account[]] {
   const awaitsTurn = ({ rollingBack }: FleetCluster) => state.rollback !== null && !rollingBack;
   const parts = clusters
     .toSorted((a, b) => urgency(b) - urgency(a))
-    .flatMap((one) => clusterAccounts(awaitsTurn(one) ? { ...one, retry: true } : one));
+    .flatMap((one) => clusterAccounts(one, one.retry || awaitsTurn(one)));
   const named = new Set(parts.map(({ subject }) => subject));
   for (const { cluster, report } of clustersAt(state, 'under-way')) {
     const subject = clusterWorkflowId(cluster);
@@ -51,8 +51,8 @@ function rank({ abandon, isDown, holds }: Account): number {
   return [abandon, isDown, holds?.length, holds === undefined, true].findIndex(Boolean);
 }
 
-function clusterAccounts(member: FleetCluster): Account[] {
-  const { cluster, standing, retry, absent, report, accounts = [] } = member;
+function clusterAccounts(member: FleetCluster, retry = member.retry): Account[] {
+  const { cluster, standing, absent, report, accounts = [] } = member;
   if (standing === 'ended' || standing === 'foreign') return [];
   const subject = clusterWorkflowId(cluster);
   const { holds = [], abandon = unknownAuthor } =
@@ -82,7 +82,7 @@ export function holdAdvice(
   clusters: readonly FleetCluster[] = [],
 ): { reason: string; next: string } {
   if (rules.reportsSituation(state))
-    return pauseAdvice([ownAccount(state), ...clusters.flatMap(clusterAccounts)]);
+    return pauseAdvice([ownAccount(state), ...clusters.flatMap((one) => clusterAccounts(one))]);
   return {
     reason: 'an operator paused it',
     next: resumeCommand(fleetWorkflowId(state.request.fleet)),
