@@ -37,6 +37,8 @@ interface Seen {
   task: ActivityTask | null;
   /** Its last step has failed then, and none has begun since. */
   failedMs: number | null;
+  /** When its workflow was last terminated. */
+  lostMs?: number;
   /** Its agent has brought it back, and refuses the steps of its workflow until the next `own`. */
   isRescued?: boolean;
   /** Who decided its last rollback. */
@@ -188,7 +190,10 @@ export class Model {
     this.#mayRetry = true;
     const isKept = this.holds.isStored(workflowId) && this.#stop?.arrivedMs !== Infinity;
     if (workflowId.startsWith('fleet/') && !isKept) this.#stop = null;
-    for (const seen of this.#seen.values()) seen.isKept = false;
+    for (const [node, seen] of this.#seen) {
+      seen.isKept = false;
+      if (workflowId === `replica/${node.name}`) seen.lostMs = this.#world.nowMs;
+    }
   }
 
   /** The fleet has accepted an emergency stop. @param isQuiet no order is about to be repeated */
@@ -216,10 +221,11 @@ export class Model {
     if (world.nowMs > (this.#stop?.arrivedMs ?? Infinity)) {
       world.violate('something begins after an emergency stop', cluster);
     }
-    // A cluster that was terminated too early has not reported its failure.
-    const failed = this.#clustersWhere(({ failedMs }, name) => {
-      const lostMs = this.#lostMs.get(`cluster/${name}`) ?? world.nowMs;
-      return lostMs > (failedMs ?? Infinity) + reportedMs;
+    // A cluster or a member that was terminated too early has not reported its failure.
+    const failed = this.#clustersWhere(({ failedMs, lostMs = -Infinity }, name) => {
+      if (failedMs === null) return false;
+      const clusterMs = this.#lostMs.get(`cluster/${name}`) ?? world.nowMs;
+      return Math.min(clusterMs, lostMs < failedMs ? Infinity : lostMs) > failedMs + reportedMs;
     });
     if (failed.length > Number(this.#policy.failureBudget)) {
       world.violate('the failure budget is exceeded', `${cluster} begins after ${failed.join()}`);
