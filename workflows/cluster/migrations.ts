@@ -42,13 +42,18 @@ export class MemberMigrations extends Children<Order, ClusterState> {
   /** Starts the member's migration, or requests a report from the running one. */
   async attach(member: Member): Promise<void> {
     const { rolloutId } = rolloutOf(this.state);
-    const { contact } = member;
+    const { contact, attempt } = member;
     noteTouched(this.state);
     const migrationId = nameMigration(member, rolloutId);
     const wasLost = contact.state === 'lost';
     forgetEndedRun(member);
     if (await this.#start(member, migrationId)) {
       noteStarted(contact);
+      if (hasRolledBackSince(member, attempt) && rules.endsNeedlessRun()) {
+        // If it had changed nothing, no record tells the new run that it has ended.
+        const reason = member.report?.reason ?? 'it has been rolled back already';
+        return this.#sendTo(member, migrationId, { order: 'rollback', by: 'quorumshift', reason });
+      }
       this.#catchUp(member);
       if (wasLost) this.#repeatResume(member);
     } else await this.ask(member, migrationId);
@@ -185,7 +190,10 @@ export class MemberMigrations extends Children<Order, ClusterState> {
   protected async send(to: string, order: Order): Promise<void> {
     const member = memberNamed(this.state, to);
     if (member === undefined || member.migrationId === null) return;
-    const { migrationId, turn } = member;
+    await this.#sendTo(member, member.migrationId, order);
+  }
+
+  async #sendTo(member: Member, migrationId: string, order: Order): Promise<void> {
     const signed = signedFor(this.state, order);
     const roster = order.order === 'rollback' && { roster: rosterOf(this.state) };
     const sent = {
@@ -193,7 +201,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
       operationId: uuid4(),
       migrationId,
       inputDigest: expectedDigest(this.state, member, migrationId),
-      cancelledMs: turn.cancelledMs,
+      cancelledMs: member.turn.cancelledMs,
       site: siteTermsOf(this.state),
       ...signed,
       ...roster,
@@ -213,6 +221,12 @@ export class MemberMigrations extends Children<Order, ClusterState> {
   #workflowIdOf({ spec }: Member): string {
     return replicaWorkflowId({ cluster: rolloutOf(this.state).cluster, member: spec.member });
   }
+}
+
+/** Whether the attempt's last report has arrived, and no order to roll back would be repeated. */
+function hasRolledBackSince(member: Member, attempt: number): boolean {
+  if (member.attempt > attempt) return true;
+  return member.report?.outcome === 'rolled-back' && member.back === null;
 }
 
 function rosterOf(state: ClusterState): GroupRoster {

@@ -160,6 +160,8 @@ export const rules = {
   showsHeldFailure: (): boolean => patched('held-failure-stands'),
   /** Before 0.15.0, a member stayed paused if its workflow was lost before the resume arrived. */
   repeatsLostResume: (): boolean => patched('lost-resume-is-repeated'),
+  /** Before 0.15.0, a migration that ended while it was being asked for a report began again. */
+  endsNeedlessRun: (): boolean => patched('needless-run-ends'),
   /** Before 0.15.0, a node that an interrupted `stop` step had ended waited like any other. */
   looksAtInterruptedStop: (): boolean => patched('interrupted-stop'),
   /** Before 0.14.1, a stopped node was reported only once its own migration was paused. */

@@ -11,6 +11,7 @@ export const racesWithoutHistory: readonly string[] = [
   'interrupted-stop',
   'lifted-pause-settles',
   'lost-resume-is-repeated',
+  'needless-run-ends',
   'node-in-doubt',
   'pause-keeps-failure',
   'probed-soak',

@@ -129,6 +129,24 @@ test.each<[string, Setup, string[]]>([
   expect([rollout.starts.length, rollout.orders]).toEqual([1, orders]);
 });
 
+test.each([
+  ['by itself', null],
+  ['to begin again', { ...asked, next: 'again', sentMs: 1 }],
+] as const)('a migration that rolls back %s while it is restarted ends again', async (_, back) => {
+  const rollout = openRollout();
+  const state = cluster({}, (one) => {
+    edit(reports(one, 'n2', { phase: null }).contact).state = 'lost';
+    edit(memberOf(one, 'n2')).back = back;
+  });
+  await rollout.does(state, async (run) => {
+    const attached = clusterActions.attach(run, { member: 'n2' });
+    reports(state, 'n2', { phase: null, outcome: 'rolled-back' });
+    await attached;
+  });
+  const orders = rollout.signals.map(({ given }) => given);
+  expect(orders).toMatchObject([{ order: 'rollback', migrationId: 'r-s1' }]);
+});
+
 test('an order to a member that is removed meanwhile is dropped', async () => {
   const rollout = openRollout();
   const state = cluster({}, allSoak);
