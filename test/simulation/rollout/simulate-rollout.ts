@@ -160,7 +160,9 @@ class RolloutSimulation implements AgentObserver {
     // A workflow does not know of a rescue until the agent has refused its cutover.
     if (name === 'swap' && answer !== null)
       this.#freezing.beforeTask(node, task, this.#model.isBypassed(node.cluster));
-    if (name === 'own' && answer !== null) this.#model.downtimes.owned(node);
+    // Without a worker, the answer does not reach the workflow.
+    if (name === 'own' && answer !== null && this.#server.hasWorker)
+      this.#model.downtimes.owned(node);
     if (answer === null) this.#faults.reach('failure', node);
     if (answer === null) this.#world.note('agent', `${node.name}: ${name} fails`);
     else if (shownSteps.test(name)) this.#world.note('agent', `${node.name}: ${name}`);
