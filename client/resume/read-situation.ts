@@ -5,7 +5,7 @@
 import type { PlacedReplica, Recalled } from '../../activities/contract.ts';
 import { clusterWorkflowId, parseReplica, replicaWorkflowId, rolloutIdOf } from '../../core/ids.ts';
 import { unknownAuthor } from '../../core/migration/holds.ts';
-import type { Account, RunAnswers } from '../../core/situation/answers.ts';
+import type { Account, DescribedWorkflow, RunAnswers } from '../../core/situation/answers.ts';
 import { subjectText } from '../../core/situation/commands.ts';
 import { situationOf, type Answers, type Situation } from '../../core/situation/situation.ts';
 import { inParallel } from '../in-parallel.ts';
@@ -159,6 +159,10 @@ async function readRunning(
   );
   await Promise.all([
     readRecords(reading, doubtful),
+    ...parts
+      .filter(isHeldInFailure)
+      .slice(0, describedAtOnce)
+      .map((one) => readIfGone(reading, one.subject)),
     ...unknown.map(async (one) => {
       await describe(reading, one.subject);
       await readParts(reading, await readStored(reading, one.subject));
@@ -172,10 +176,29 @@ async function unaccounted({ sources }: Reading, parts: readonly Account[]): Pro
   const described = await Promise.all(
     clusters.slice(0, describedAtOnce).map(({ subject }) => sources.latest(subject)),
   );
-  const gone = clusters.filter(
-    (_, n) => described[n] === null || described[n]?.run === 'terminated',
-  );
+  const gone = clusters.filter((_, n) => isGone(described[n]));
   return [...parts.filter(({ holds }) => !holds), ...gone];
+}
+
+/** Its rollout neither asks nor restarts such a member, and only a workflow can lift its hold. */
+function isHeldInFailure({ subject, hasFailed, holds = [] }: Account): boolean {
+  return subject.startsWith('replica/') && hasFailed === true && holds.length > 0;
+}
+
+/** Keeps the member's account unless its machine is known, which tells whether it is down. */
+async function readIfGone(reading: Reading, subject: string): Promise<void> {
+  const { sources, id } = reading;
+  if (!isGone(await sources.latest(subject))) return;
+  const cluster = clusterWorkflowId(parseReplica(subjectText(subject)).cluster);
+  const recalled = await sources.recall({ subject: cluster, id, withDetails: true });
+  const { replicas = [] } = recalled?.details ?? {};
+  const placed = replicas.filter(({ replica }) => replicaWorkflowId(replica) === subject);
+  if (placed.length === 0) return;
+  await Promise.all([describe(reading, subject), readRecords(reading, placed)]);
+}
+
+function isGone(latest: DescribedWorkflow | null | undefined): boolean {
+  return latest === null || latest?.run === 'terminated';
 }
 
 async function readParts(

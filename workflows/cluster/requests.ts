@@ -30,7 +30,7 @@ import { requestLine } from './audit-lines.ts';
 import { deletedOf } from './departure-advice.ts';
 import { askGroup, forgetRefusal, whyKept, whyNotRebuilt } from './departures.ts';
 import { decideFinalize, withdrawFinalize } from './member/ordered.ts';
-import { continueMember, skipForOperator } from './member/progress.ts';
+import { continueMember, restartIfLost, skipForOperator } from './member/progress.ts';
 import { giveUpAsGone, noteRebuilt } from './member/removal.ts';
 import {
   canBeSkipped,
@@ -136,8 +136,9 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
   continuePart: {
     apply: (state, { part }) => {
       const member = memberNamed(state, part);
-      if (member?.stage !== 'failed' || isOpen(member) || isSpent(member.report)) return;
-      continueMember(member);
+      if (member?.stage !== 'failed' || isSpent(member.report)) return;
+      if (!isOpen(member)) continueMember(member);
+      else if (rules.continuesLostMember(state)) restartIfLost(member);
     },
   },
   approve: {

@@ -151,6 +151,8 @@ export const rules = {
   keepsLaterPause: since('0.15.0'),
   /** Before 0.15.0, a failure that crossed the order to roll back counted as the rollback's. */
   awaitsCrossedRollback: since('0.15.0'),
+  /** Before 0.15.0, `continuePart` ignored a member that was terminated after its failure. */
+  continuesLostMember: since('0.15.0'),
 
   /** Before 0.15.0, a paused member that did not know whether its node serves was not reported. */
   reportsNodeInDoubt: (): boolean => patched('node-in-doubt'),

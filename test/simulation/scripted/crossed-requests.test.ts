@@ -99,3 +99,30 @@ test.for([
     await fleet.until(() => !fleet.node('c1/n1').isStopped);
   },
 );
+
+test.for(['fleet', 'cluster'] as const)(
+  'the advice of a %s continues a paused member that was terminated after its failure [OPS-16]',
+  async (scope) => {
+    const fleet = await openFleet({ onFailure: 'hold' });
+    const client = new Resuming(fleet.server, fleet.control);
+    const [run, member] = [fleet.rollOut(scope), 'replica/c1/n1'];
+    await fleet.after('c1/n1 fence');
+    fleet.break('disk c1/n1');
+    await fleet.waits(member, 'failed');
+    await fleet.pass(2 * minuteMs);
+    await fleet.request(member, 'pause');
+    await fleet.pass(minuteMs);
+    fleet.repair();
+    fleet.server.terminate(member);
+    const { down, next } = (await fleet.during(client.situation(run))) ?? expect.unreachable();
+    expect([down, next?.command]).toEqual([['c1/n1'], 'quorumshift resume c1/n1 --if-interrupted']);
+
+    await fleet.during(client.send(member, next ?? {}));
+    await fleet.pass(minuteMs);
+    expect(fleet.node('c1/n1').isStopped).toBe(true);
+    const lift = (await fleet.during(client.situation(run)))?.next;
+    expect(lift?.command).toContain('quorumshift resume c1/n1 --lift ');
+    await fleet.during(client.send(member, lift ?? {}));
+    await fleet.until(() => !fleet.node('c1/n1').isStopped);
+  },
+);

@@ -222,6 +222,12 @@ export function continueMember(member: Own): void {
   else retry(member);
 }
 
+/** Has a failed migration started again if its workflow is gone. Otherwise it reports anew. */
+export function restartIfLost(member: Own): void {
+  member.report &&= { ...member.report, waiting: null };
+  noteLost(member.contact);
+}
+
 /** The member waits for an operator, and the failure policy does not apply. */
 export function cancelRollback(member: Own): void {
   noteTurn(member, 'cancelled');
