@@ -96,7 +96,10 @@ export class NotificationModel {
     }
     const said = `${out.join()} ${text.includes('no longer repeated')} ${advice.exec(text)?.[0] ?? text}`;
     const last = this.#last.get(run);
-    const mayHavePassed = kind === 'waiting' && world.nowMs >= (last?.atMs ?? 0) + lastingMs;
+    const lastMs = last?.atMs ?? 0;
+    // A terminated rollout's start of a member may arrive while the notification is under way.
+    const wasCrossed = lastMs < this.#server.memberStartMs + 1_000;
+    const mayHavePassed = kind === 'waiting' && (wasCrossed || world.nowMs >= lastMs + lastingMs);
     if (last?.said === said && last.answers === this.#answersBefore(Infinity) && !mayHavePassed)
       world.violate('a notification is repeated', text);
     const answers = this.#known.get(notice.id ?? '') ?? this.#answersBefore(Infinity);

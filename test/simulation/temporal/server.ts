@@ -39,6 +39,8 @@ export class Server implements ServerOfRun {
   wakesAfterMs: (workflowId: string) => number = () => 0;
   /** Counts the starts of runs. */
   starts = 0;
+  /** When the last member's migration was started. */
+  memberStartMs = -Infinity;
   /** The times of the requests with which an operator answers a wait. */
   readonly answeredMs: number[] = [];
   /** When a run last began, or was paused, stopped or resumed. */
@@ -109,6 +111,7 @@ export class Server implements ServerOfRun {
     this.#memos.set(workflowId, options.memo);
     if (type.startsWith('migrate')) this.starts += 1;
     if (type.startsWith('migrate')) this.heldMs = this.world.nowMs;
+    if (type === 'migrateReplica') this.memberStartMs = this.world.nowMs;
     this.onStart(options);
     return new Promise((onEnd) => this.#begin(options, { firstRunId: null, onEnd }));
   }
