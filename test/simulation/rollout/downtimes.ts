@@ -18,6 +18,8 @@ export class Downtimes {
   /** Whether the node's agent or disk is out of order, or one of its hooks has failed. */
   isBroken: (node: RaftNode) => boolean = () => false;
   isAgentDown: (node: RaftNode) => boolean = () => false;
+  /** The end of the control worker's last outage, from which a member waits for its rollout. */
+  workerBackMs = 0;
   readonly #world: World;
   readonly #holdsForWindow: boolean;
   readonly #paused = new Set<RaftNode>();
@@ -99,7 +101,8 @@ export class Downtimes {
       if (!node.isStopped || node.stoppedMs !== stoppedMs) return;
       if (this.isAgentDown(node)) this.#wasCutOff.add(node);
       if (this.#isExcused(node)) this.#excusedMs.set(node, world.nowMs);
-      if (world.nowMs > (this.#excusedMs.get(node) ?? 0) + limitMs)
+      const backMs = this.workerBackMs <= world.nowMs ? this.workerBackMs : 0;
+      if (world.nowMs > Math.max(this.#excusedMs.get(node) ?? 0, backMs) + limitMs)
         world.violate('a node stays down without a reason', node.name);
     }
   }

@@ -133,6 +133,7 @@ function stopWorker({ server, control, model, untilMs, choice }: Strike): void {
   server.wakesAfterMs = (workflowId) => (workflowId.startsWith('fleet/') ? choice % 5 : 0) * 5_000;
   control.model.noteOutage(untilMs);
   model.workerIsDown();
+  model.downtimes.workerBackMs = server.workerDownUntilMs;
 }
 
 function beginOutage(strike: Strike): void {
