@@ -20,6 +20,9 @@ const lastingMs = 300_000;
 /** An answer may cross the notification of a failure, and then still ends that problem. */
 const underwayMs = 1_000;
 
+/** A failure after a resume is notified within this time. */
+const retryMs = 30_000;
+
 const ofServers = /^\S+ (is down|was down|is sealed|does not answer|serves again|is no longer)/;
 const ofRun = /(?:^|\. )The (?:rollout|migration) of (\S+) (?:has stopped|waits|is overdue)/;
 const ofOthers =
@@ -31,14 +34,16 @@ interface Sent {
   readonly said: string;
   readonly isFailure: boolean;
   readonly answers: number;
+  readonly sentMs: number;
+  /** When the store took it. */
   readonly atMs: number;
 }
 
 export class NotificationModel {
   /** By cluster or single migration. */
   readonly #last = new Map<string, Sent>();
-  /** By a notification's id, the answers that its workflow knew when it sent it. */
-  readonly #known = new Map<string, number>();
+  /** By a notification's id, when its workflow sent it, and the answers that it knew then. */
+  readonly #known = new Map<string, Pick<Sent, 'answers' | 'sentMs'>>();
   /** Notifications that have waited for the store. Their commands were checked when sent. */
   readonly #delayed = new Set<string | undefined>();
   /** A resume takes effect once the store has confirmed its line, which may take many attempts. */
@@ -63,7 +68,8 @@ export class NotificationModel {
       this.#checkCommands(text);
       this.#delayed.add(id);
     }
-    this.#known.set(id, this.#answersBefore(kind === 'failed' ? nowMs - underwayMs : Infinity));
+    const answers = this.#answersBefore(kind === 'failed' ? nowMs - underwayMs : Infinity);
+    this.#known.set(id, { answers, sentMs: nowMs });
   }
 
   /** A migration that tries to finalize has seen the end of its wait, so a refusal is news. */
@@ -96,14 +102,24 @@ export class NotificationModel {
     }
     const said = `${out.join()} ${text.includes('no longer repeated')} ${advice.exec(text)?.[0] ?? text}`;
     const last = this.#last.get(run);
-    const lastMs = last?.atMs ?? 0;
-    // A terminated rollout's start of a member may arrive while the notification is under way.
-    const wasCrossed = lastMs < this.#server.memberStartMs + 1_000;
-    const mayHavePassed = kind === 'waiting' && (wasCrossed || world.nowMs >= lastMs + lastingMs);
-    if (last?.said === said && last.answers === this.#answersBefore(Infinity) && !mayHavePassed)
+    const answers = this.#answersBefore(Infinity);
+    if (last?.said === said && last.answers === answers && !this.#mayHaveEnded(kind, last))
       world.violate('a notification is repeated', text);
-    const answers = this.#known.get(notice.id ?? '') ?? this.#answersBefore(Infinity);
-    this.#last.set(run, { said, isFailure: kind === 'failed', answers, atMs: world.nowMs });
+    const known = this.#known.get(notice.id ?? '') ?? { answers, sentMs: world.nowMs };
+    this.#last.set(run, { said, isFailure: kind === 'failed', ...known, atMs: world.nowMs });
+  }
+
+  /** Whether the notified problem may have ended without an answer, so that its return is news. */
+  #mayHaveEnded(kind: Notice['kind'], { sentMs, atMs }: Sent): boolean {
+    const { world, memberStartMs, finalizeOrderMs } = this.#server;
+    if (kind === 'failed') {
+      // A rollout repeats an unconfirmed finalize. Just after a resume, that is a second attempt.
+      const resumedMs = this.#resumedMs.at(-1) ?? Infinity;
+      return resumedMs < finalizeOrderMs && finalizeOrderMs < Math.min(atMs, resumedMs + retryMs);
+    }
+    // A terminated rollout's start of a member may arrive while the notification is under way.
+    const wasCrossed = atMs < memberStartMs + 1_000;
+    return kind === 'waiting' && (wasCrossed || world.nowMs >= sentMs + lastingMs);
   }
 
   /**

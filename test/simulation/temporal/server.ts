@@ -6,6 +6,7 @@ import {
 } from '@temporalio/common';
 
 import * as workflows from '../../../workflows/index.ts';
+import type { MemberOrder } from '../../../workflows/messages.ts';
 import { OutputModel } from '../output-model.ts';
 import type { World } from '../world.ts';
 import { ActivityQueues } from './activity-queues.ts';
@@ -41,6 +42,8 @@ export class Server implements ServerOfRun {
   starts = 0;
   /** When the last member's migration was started. */
   memberStartMs = -Infinity;
+  /** When a rollout last ordered a member to finalize. */
+  finalizeOrderMs = -Infinity;
   /** The times of the requests with which an operator answers a wait. */
   readonly answeredMs: number[] = [];
   /** When a run last began, or was paused, stopped or resumed. */
@@ -136,6 +139,8 @@ export class Server implements ServerOfRun {
   async signal(workflowId: string, message: Message): Promise<void> {
     const sent = overTheWire(message);
     this.onSignal(workflowId, sent);
+    if (sent.name === 'memberOrder' && (sent.given as MemberOrder).order === 'complete')
+      this.finalizeOrderMs = this.world.nowMs;
     await this.travel();
     await this.update(workflowId, sent);
     await this.travel();
