@@ -77,6 +77,7 @@ import {
   type ClusterState,
 } from './state.ts';
 import { stoppedRemedy } from './status.ts';
+import { whileLeaderIsDue } from './step-downs.ts';
 import { untilUnsealed } from './unsealing.ts';
 
 /**
@@ -328,6 +329,8 @@ function toMove(state: ClusterState, nowMs: number): ClusterAction | null {
   if (state.controls.paused) return paused;
   if (membersAt(state, 'pending').length === 0) return null;
   if (nowMs >= deadlineMsOf(state)) return { do: 'leave-out', reason: 'its deadline has passed' };
+  const held = whileLeaderIsDue(state);
+  if (held !== null) return held;
   if (lacksSlot(state, nowMs)) return withoutSlot;
   if (lacksMembership(state)) {
     const reason = 'it reads its part of the fleet’s signed order';

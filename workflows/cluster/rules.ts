@@ -153,6 +153,8 @@ export const rules = {
   awaitsCrossedRollback: since('0.15.0'),
   /** Before 0.15.0, `continuePart` ignored a member that was terminated after its failure. */
   continuesLostMember: since('0.15.0'),
+  /** Before 0.15.0, another member could begin while the rollout held for its leader. */
+  holdsAllMembers: since('0.15.0'),
 
   /** Before 0.15.0, a paused member that did not know whether its node serves was not reported. */
   reportsNodeInDoubt: (): boolean => patched('node-in-doubt'),

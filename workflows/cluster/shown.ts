@@ -17,6 +17,7 @@ import { reportProblems } from './problems.ts';
 import { rules } from './rules.ts';
 import { showWait, stageOf, unreadRollout, type ClusterState } from './state.ts';
 import { clusterEffect, departureOf, holdsLeader, waitingOf } from './status.ts';
+import { whileLeaderIsDue } from './step-downs.ts';
 
 /** Sets the status that is shown while `action` is carried out. */
 export function show(state: ClusterState, action: ClusterAction, nowMs: number): void {
@@ -31,8 +32,10 @@ export function show(state: ClusterState, action: ClusterAction, nowMs: number):
   const { waiting } = action;
   noteWait(state, waiting, nowMs);
   // Keep showing the failure, or a fleet would count the cluster as running without a slot.
-  const hidesFailure =
-    state.waiting?.kind === 'failed' && ['paused', 'window', 'frozen'].includes(waiting.kind);
+  const isMinor =
+    ['paused', 'window', 'frozen'].includes(waiting.kind) ||
+    (waiting.kind === 'member' && whileLeaderIsDue(state) !== null);
+  const hidesFailure = state.waiting?.kind === 'failed' && isMinor;
   if (hidesFailure && holdsLeader(state) && rules.keepsShowingHold()) return;
   showWait(state, { ...waiting, sinceMs: waitingSince(state.waiting, waiting, nowMs) });
 }

@@ -7,7 +7,8 @@ import { hasTrait } from '../../core/raft/programs.ts';
 import { waitFor } from '../shared/actions.ts';
 import type { ClusterAction } from './action.ts';
 import { releaseLeader, type TransferRound } from './parts/transfer.ts';
-import { siteTermsOf, type ClusterState } from './state.ts';
+import { rules } from './rules.ts';
+import { memberNamed, siteTermsOf, type ClusterState } from './state.ts';
 
 export const mostStepDowns = 2;
 
@@ -69,4 +70,17 @@ export function whileHeld(state: ClusterState, leader: Leader): ClusterAction | 
     ? `${repair}; to roll back the leader as it is, with no writes until it is back, resume with "--allow stop-leader"`
     : `${repair}; stopping the leader would fail all writes meanwhile, so roll back, ${overrideText('stop-leader')}`;
   return waitFor({ kind: 'failed', reason, remedy });
+}
+
+/**
+ * The hold of a leader that is still to be migrated. It outlasts the leader's migration, which the
+ * end of a window or a freeze may roll back, and no other member begins meanwhile.
+ */
+export function whileLeaderIsDue(state: ClusterState): ClusterAction | null {
+  const { from = '' } = state.transfer;
+  const { stage, back } = memberNamed(state, from) ?? {};
+  const isDue = stage === 'pending' || (stage === 'moving' && (back?.next ?? 'again') === 'again');
+  return isDue && rules.holdsAllMembers(state)
+    ? whileHeld(state, { from, isRollback: false })
+    : null;
 }

@@ -143,6 +143,29 @@ describe('a cluster', () => {
     expect(await fleet.ends(run)).toBe('finalized');
   });
 
+  test('still holds for its leader after the window has ended that migration [AVAIL-7]', async () => {
+    const windows = [
+      { from: '00:00', to: '00:05' },
+      { from: '00:10', to: '23:00' },
+    ];
+    const fleet = await openFleet({ finalize: 'per-cluster', atWindowEnd: 'detach', windows });
+    const group = fleet.group('c1');
+    group.futileStepDowns = 2;
+    const run = fleet.rollOut('cluster');
+    await fleet.until(() => fleet.server.runOf('replica/c1/n1') !== undefined);
+    while (group.leader?.member !== 'n1') group.elect();
+    const reason = await fleet.waits(run, 'failed');
+    expect(reason).toContain('n1 has stepped down twice');
+    expect(await fleet.ends('replica/c1/n1')).toBe('rolled-back');
+    await fleet.pass(15 * minuteMs);
+    expect(fleet.status(run)?.waiting).toMatchObject({ kind: 'failed', reason });
+    expect(fleet.did('stop')).toEqual([]);
+    expect(fleet.notified).toEqual(['cluster/c1 failed']);
+    group.unansweredStepDowns = 0;
+    await fleet.request(run, 'resume');
+    expect(await fleet.ends(run)).toBe('finalized');
+  });
+
   test('asks its leader again after a failed transfer, although it may stop a leader', async () => {
     const fleet = await openFleet({ shape: 'binary', stopLeader: true });
     fleet.group('c1').refusesTransfers = true;
