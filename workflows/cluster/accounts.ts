@@ -34,14 +34,17 @@ export function clusterAccounts(
 
 /**
  * The accounts for a status. Only its machine knows whether a node is down while a resumed rollout
- * has not heard the member's phase, or while the member's new workflow cannot read its record.
+ * has not heard the member's phase, or until the member's new workflow has read its record.
  */
 export function shownAccounts(state: ClusterState): Account[] {
   const accounts = clusterAccounts(state);
   const cluster = clusterNameOf(state);
   const isSearching = state.stages.lifecycle.is === 'finding' && isResumed(state);
-  for (const { spec, report } of state.members) {
-    const isUnread = report?.phase === null && report.waiting?.kind === 'host-unreachable';
+  for (const member of state.members) {
+    const { spec, report, record } = member;
+    const isRestarted = isOpen(member) && record.namesMigration === 'yes';
+    const isUnread =
+      report?.phase === null && (isRestarted || report.waiting?.kind === 'host-unreachable');
     const subject = replicaWorkflowId({ cluster, member: spec.member });
     const at = accounts.findIndex((one) => one.subject === subject);
     // A report from before this workflow may be the last one of a run that was lost since.
