@@ -88,7 +88,9 @@ const strikes: Readonly<Record<FaultKind, (strike: Strike) => unknown>> = {
   'operator cancels a rollback': ({ operator, node }) =>
     operator.request(`replica/${node.name}`, 'rollback --cancel'),
   'operator stops the fleet': async ({ operator, rootId, model, control, server }) => {
-    if (!(await operator.request(rootId, 'stop'))) return;
+    const { lifts } = model.promises;
+    // A resume may be sent before the stop is answered.
+    if (!(await operator.request(rootId, 'stop')) || model.promises.lifts !== lifts) return;
     await model.stopped(() => server.world.nowMs > control.losesAnswersUntilMs);
   },
 };
