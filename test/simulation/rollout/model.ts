@@ -201,7 +201,8 @@ export class Model {
     const stop = (this.#stop ??= { arrivedMs: Infinity });
     for (let quietSeconds = 0; quietSeconds < 12 && this.#stop === stop;) {
       await this.#world.sleep(1_000);
-      quietSeconds = this.#server.inFlight === 0 && isQuiet() ? quietSeconds + 1 : 0;
+      const { inFlight, hasWorker } = this.#server;
+      quietSeconds = inFlight === 0 && hasWorker && isQuiet() ? quietSeconds + 1 : 0;
     }
     stop.arrivedMs = Math.min(stop.arrivedMs, this.#world.nowMs);
   }
@@ -214,6 +215,7 @@ export class Model {
   /** The fleet starts the workflow of a cluster. */
   clusterBegins(cluster: string): void {
     const world = this.#world;
+    if (this.#isLostAgain(cluster)) this.#broughtBack.add(cluster);
     this.#lostMs.delete(`cluster/${cluster}`);
     if (this.#begun.has(cluster)) this.#begunAgain.add(cluster);
     if (this.#begun.has(cluster)) return void this.#restarted.add(cluster);
@@ -365,17 +367,19 @@ export class Model {
 
   #checkLimits(direction: Seen['moves'], exempt: ReadonlySet<string>): void {
     const { clusters, perMachine } = this.#policy.concurrency;
-    // A cluster that is lost for the second time has failed, and has no slot.
-    const isLostAgain = (name: string): boolean =>
-      this.#begunAgain.has(name) && this.#lostMs.has(`cluster/${name}`);
     const moving = this.#clustersWhere(({ moves }) => moves === direction).filter(
-      (name) => !exempt.has(name) && !this.#broughtBack.has(name) && !isLostAgain(name),
+      (name) => !exempt.has(name) && !this.#broughtBack.has(name) && !this.#isLostAgain(name),
     );
     const hosts = moving.flatMap((name) => this.#groups.get(name)?.nodes.map(({ host }) => host));
     const isCrowded = hosts.some((host) => hosts.filter((one) => one === host).length > perMachine);
     if (moving.length > clusters || isCrowded) {
       this.#world.violate('a concurrency limit is exceeded', `${moving.join()} move ${direction}`);
     }
+  }
+
+  /** A cluster that is lost for the second time has failed, and has no slot. */
+  #isLostAgain(cluster: string): boolean {
+    return this.#begunAgain.has(cluster) && this.#lostMs.has(`cluster/${cluster}`);
   }
 
   #clustersWhere(holds: (seen: Seen, cluster: string) => boolean): string[] {
