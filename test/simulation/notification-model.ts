@@ -40,6 +40,8 @@ interface Sent {
 }
 
 export class NotificationModel {
+  /** A freeze replaces a wait for a person, which returns at its end. A lift moves that end. */
+  readonly freezes: { readonly untilMs: number }[] = [];
   /** By cluster or single migration. */
   readonly #last = new Map<string, Sent>();
   /** By a notification's id, when its workflow sent it, and the answers that it knew then. */
@@ -119,7 +121,10 @@ export class NotificationModel {
     }
     // A terminated rollout's start of a member may arrive while the notification is under way.
     const wasCrossed = atMs < memberStartMs + 1_000;
-    return kind === 'waiting' && (wasCrossed || world.nowMs >= sentMs + lastingMs);
+    const wasFrozen = this.freezes.some(
+      ({ untilMs }) => sentMs < untilMs && untilMs <= world.nowMs,
+    );
+    return kind === 'waiting' && (wasCrossed || wasFrozen || world.nowMs >= sentMs + lastingMs);
   }
 
   /**

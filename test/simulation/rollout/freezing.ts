@@ -35,7 +35,9 @@ export class Freezing {
     const author = { id, by: 'ann', reason: 'an incident', labels: null, createdMs };
     this.#control.freezes.set(id, { ...author, cluster, fromMs, untilMs });
     const effectiveMs = Math.max(fromMs ?? 0, createdMs + freezeTakesEffectMs);
-    this.#promised.set(id, { cluster, fromMs: effectiveMs, untilMs: untilMs ?? Infinity });
+    const promised = { cluster, fromMs: effectiveMs, untilMs: untilMs ?? Infinity };
+    this.#promised.set(id, promised);
+    this.#control.model.freezes.push(promised);
     return id;
   }
 
