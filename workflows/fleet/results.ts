@@ -82,6 +82,10 @@ export function receiveReport(state: FleetState, report: SentClusterReport, nowM
   const hadFailed = member.standing === 'failed';
   if (!takeReport(member, report, nowMs)) return;
   state.news += 1;
+  // An operator has cancelled the rollback, and resumed the cluster. Only an order reverses that.
+  const goesForward = report.stage === 'moving' || report.stage === 'soaking';
+  if (hadFailed && member.rollingBack && goesForward && rules.showsCancelledRollback(state))
+    Object.assign(member, { standing: 'failed', reason: 'it migrates instead of rolling back' });
   // Freed space is counted when a cluster ends. Downtime is counted now, whatever the outcome.
   const { downtimeMs } = report.effect ?? {};
   if (downtimeMs !== undefined)

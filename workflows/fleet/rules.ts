@@ -84,6 +84,8 @@ export const rules = {
   putsDownNodesFirst: since('0.13.0'),
   /** Before 0.15.0, there were no freezes. */
   obeysFreezes: since('0.15.0'),
+  /** Before 0.15.0, a cluster counted as rolling back although an operator had cancelled that. */
+  showsCancelledRollback: since('0.15.0'),
 
   /** Before 0.13.0, every cluster that had begun counted as approved. */
   approvesOnlyByWave: (): boolean => patched('nodes-come-back'),
