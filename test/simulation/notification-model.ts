@@ -20,6 +20,9 @@ const lastingMs = 300_000;
 /** An answer may cross the notification of a failure, and then still ends that problem. */
 const underwayMs = 1_000;
 
+/** For this long after a member's resume, its rollout may still notify of the earlier failure. */
+const unheardMs = 10_000;
+
 /** A failure after a resume is notified within this time. */
 const retryMs = 30_000;
 
@@ -113,8 +116,9 @@ export class NotificationModel {
 
   /** Whether the notified problem may have ended without an answer, so that its return is news. */
   #mayHaveEnded(kind: Notice['kind'], { sentMs, atMs }: Sent): boolean {
-    const { world, memberStartMs, finalizeOrderMs } = this.#server;
+    const { world, memberStartMs, memberResumedMs, finalizeOrderMs } = this.#server;
     if (kind === 'failed') {
+      if (memberResumedMs < sentMs && sentMs < memberResumedMs + unheardMs) return true;
       // A rollout repeats an unconfirmed finalize. Just after a resume, that is a second attempt.
       const resumedMs = this.#resumedMs.at(-1) ?? Infinity;
       return resumedMs < finalizeOrderMs && finalizeOrderMs < Math.min(atMs, resumedMs + retryMs);

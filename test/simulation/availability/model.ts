@@ -179,7 +179,7 @@ export class Model {
    * for that.
    * @param waits what its migration shows, and then its rollout
    */
-  checkWait(member: Member, waits: readonly (Wait | null)[]): void {
+  checkWait(member: Member, waits: readonly (Wait | null)[], asksMachine: boolean): void {
     const [world, seen, { by, policy }] = [this.#world, this.of(member), this.#plan];
     if (!member.isStopped || seen.isAltered || world.nowMs < seen.progressMs + idleMs) return;
     const shows = (kind: string) => waits.some((wait) => wait?.kind === kind);
@@ -195,6 +195,8 @@ export class Model {
     world.reached.add('a server stays down on request');
     // Once such a wait is over, the migration needs a moment.
     seen.progressMs = world.nowMs - idleMs / 2;
+    // A rollback's stop cannot know whether the node runs, and these views read no machine.
+    if (asksMachine && /rollback was accepted/.test(text)) return;
     if (waits.every((wait) => /^the node .*is down/.test(wait?.reason ?? ''))) return;
     world.violate('the status does not say that the node is down', text);
   }

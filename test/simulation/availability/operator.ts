@@ -84,6 +84,12 @@ export class ClusterOperator extends Operator {
     return own.length === 0 ? [] : [...own, ...this.#rolloutView(this.#parts.members)];
   }
 
+  /** Whether `status` would learn from the member's machine that its node is down. */
+  asksMachine({ workflowId }: Member): boolean {
+    const status = this.status(workflowId);
+    return status?.accounts?.[0]?.ask !== undefined;
+  }
+
   /** It soaks and no decision is pending, or its migration was finalized. */
   isAtRest({ workflowId }: Member): boolean {
     const status = this.status(workflowId);

@@ -140,7 +140,8 @@ class ClusterSimulation implements Surroundings {
     if (this.#group.leader === null) this.#world.reached.add('the quorum is lost');
     for (const member of this.#members.filter(({ isStopped }) => isStopped)) {
       const waits = this.#operator.viewsOf(member).map(({ waiting }) => waiting);
-      if (waits.length > 0 && !this.#operator.isRolloutLost) this.#model.checkWait(member, waits);
+      if (waits.length > 0 && !this.#operator.isRolloutLost)
+        this.#model.checkWait(member, waits, this.#operator.asksMachine(member));
       else this.#model.of(member).progressMs = this.#world.nowMs;
     }
     for (const member of this.#members.filter((one) => this.#model.of(one).isAltered)) {

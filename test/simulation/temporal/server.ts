@@ -46,6 +46,8 @@ export class Server implements ServerOfRun {
   finalizeOrderMs = -Infinity;
   /** The times of the requests with which an operator answers a wait. */
   readonly answeredMs: number[] = [];
+  /** When an operator last resumed a member, of which its rollout only hears by a report. */
+  memberResumedMs = -Infinity;
   /** When a run last began, or was paused, stopped or resumed. */
   heldMs = 0;
   /** Signals and starts that are on their way. */
@@ -156,6 +158,8 @@ export class Server implements ServerOfRun {
         const { order = message.name } = (message.given ?? {}) as { order?: unknown };
         if (/^(pause|stop|resume|keptHold)$/.test(String(order))) this.heldMs = this.world.nowMs;
         if (answering.test(String(order))) this.answeredMs.push(this.world.nowMs);
+        if (message.name === 'resume' && workflowId.startsWith('replica/'))
+          this.memberResumedMs = this.world.nowMs;
         run.untaken.add(reject);
         return run.activateNow(() => {
           run.untaken.delete(reject);
