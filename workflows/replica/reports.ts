@@ -6,6 +6,7 @@ import { keepSent } from '../shared/send-latest-value.ts';
 import { replicaAccount } from './account.ts';
 import { effectOf } from './effect.ts';
 import { isOverdue, outageOf } from './outage.ts';
+import { hasEndedErased } from './reversion.ts';
 import { rules } from './rules.ts';
 import { lowSpaceOf } from './space-watch.ts';
 import { isSoaking, phaseOf, rollbackReasonOf, soakProblemOf, type ReplicaState } from './state.ts';
@@ -90,7 +91,7 @@ function nextReport(state: ReplicaState): SentMemberReport {
     migrationId: input.migrationId,
     inputDigest: state.inputDigest,
     seq: rollout.reports,
-    phase: phaseOf(state),
+    phase: hasEndedErased(state) ? 'ended' : phaseOf(state),
     rollingBack: view?.rollingBack ?? false,
     waiting,
     proof: view?.proof ?? null,

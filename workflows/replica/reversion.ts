@@ -142,3 +142,10 @@ export function endReverted(state: ReplicaState): void {
   const { view } = state;
   if (isReverted(state) && view?.phase === null) state.view = { ...view, phase: 'ended' };
 }
+
+/** The same for a run that never saw the migration in the record, and so has no view to change. */
+export function hasEndedErased(state: ReplicaState): boolean {
+  const { view, outcome, machine, reversion } = state;
+  const isRead = machine.ownership.is === 'read' && reversion?.obstacle === null;
+  return outcome !== null && view === null && isReverted(state) && isRead;
+}
