@@ -108,14 +108,14 @@ export class NotificationModel {
     const said = `${out.join()} ${text.includes('no longer repeated')} ${advice.exec(text)?.[0] ?? text}`;
     const last = this.#last.get(run);
     const answers = this.#answersBefore(Infinity);
-    if (last?.said === said && last.answers === answers && !this.#mayHaveEnded(kind, last))
+    if (last?.said === said && last.answers === answers && !this.#mayHaveEnded(run, kind, last))
       world.violate('a notification is repeated', text);
     const known = this.#known.get(notice.id ?? '') ?? { answers, sentMs: world.nowMs };
     this.#last.set(run, { said, isFailure: kind === 'failed', ...known, atMs: world.nowMs });
   }
 
   /** Whether the notified problem may have ended without an answer, so that its return is news. */
-  #mayHaveEnded(kind: Notice['kind'], { sentMs, atMs }: Sent): boolean {
+  #mayHaveEnded(run: string, kind: Notice['kind'], { sentMs, atMs }: Sent): boolean {
     const { world, memberStartMs, memberResumedMs, finalizeOrderMs } = this.#server;
     if (kind === 'failed') {
       if (memberResumedMs < sentMs && sentMs < memberResumedMs + unheardMs) return true;
@@ -128,7 +128,12 @@ export class NotificationModel {
     const wasFrozen = this.freezes.some(
       ({ untilMs }) => sentMs < untilMs && untilMs <= world.nowMs,
     );
-    return kind === 'waiting' && (wasCrossed || wasFrozen || world.nowMs >= sentMs + lastingMs);
+    // The rollout has waited for a member's rollback in between.
+    const hasStoppedServer = [...world.nodes.values()].some(
+      ({ cluster, stoppedMs, isStopped }) => cluster === run && stoppedMs > sentMs && !isStopped,
+    );
+    const hasLasted = world.nowMs >= sentMs + lastingMs;
+    return kind === 'waiting' && (wasCrossed || wasFrozen || hasStoppedServer || hasLasted);
   }
 
   /**

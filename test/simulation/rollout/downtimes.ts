@@ -34,6 +34,8 @@ export class Downtimes {
   readonly #failed = new Set<RaftNode>();
   /** By workflow id, until it is started again. */
   readonly #abandoned = new Set<string>();
+  /** Abandoned and started again. That run takes the replica only once a worker runs. */
+  readonly #restarted = new Set<RaftNode>();
   readonly #excusedMs = new Map<RaftNode, number>();
 
   constructor(world: World, { atWindowEnd, windows }: RolloutPolicy) {
@@ -50,15 +52,17 @@ export class Downtimes {
 
   /** The five minutes count from the last sign of the member's workflow. */
   startedOrLost(workflowId: string, isStart: boolean): void {
-    if (isStart) this.#abandoned.delete(workflowId);
+    const wasAbandoned = isStart && this.#abandoned.delete(workflowId);
     const node = this.#world.nodes.get(workflowId.replace('replica/', ''));
     if (node === undefined) return;
+    if (wasAbandoned) this.#restarted.add(node);
     this.#excusedMs.set(node, this.#world.nowMs);
     this.#owned.delete(node);
   }
 
   owned(node: RaftNode): void {
     this.#owned.add(node);
+    this.#restarted.delete(node);
   }
 
   /** A step that was requested after a hold shows that the hold has ended. */
@@ -115,6 +119,7 @@ export class Downtimes {
       this.#toldToHoldMs.has(node) ||
       this.#failed.has(node) ||
       runs.some((workflowId) => this.#abandoned.has(workflowId)) ||
+      (this.#restarted.has(node) && this.#world.nowMs < this.workerBackMs) ||
       this.isBroken(node)
     );
   }

@@ -192,6 +192,7 @@ export class Model {
     if (workflowId.startsWith('fleet/') && !isKept) this.#stop = null;
     for (const [node, seen] of this.#seen) {
       seen.isKept = false;
+      if (workflowId === `cluster/${node.cluster}`) this.#orderedBack.delete(node);
       if (workflowId === `replica/${node.name}`) seen.lostMs = this.#world.nowMs;
     }
   }
