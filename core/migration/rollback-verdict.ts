@@ -35,8 +35,10 @@ export function rollbackVerdict(findings: RollbackFindings): RollbackVerdict {
     return { do: 'ask', choices: [...without, ...asItIs(findings, ranOn)] };
   }
   if (ranOn === 'target' && isUsable(findings, 'target')) {
-    const areEqual = source.fit === 'proven' && target.fit === 'proven';
-    return areEqual ? { do: 'return' } : copyBack(findings);
+    // A restored record or a lost fence hides that the node has run on the source since.
+    const hasMovedOn = source.fit === 'ahead' && !accepted.includes('source-lost');
+    const hasAll = target.fit === 'proven' && (source.fit === 'proven' || hasMovedOn);
+    return hasAll ? { do: 'return' } : copyBack(findings);
   }
   if (isUsable(findings, 'source')) return { do: 'return' };
   if (isUsable(findings, 'target')) return copyBack(findings);
