@@ -211,6 +211,10 @@ stories('the target stays until the node has passed its probe on the source [CUT
   [`${back}, source is unmounted, start-back`]: looksAgain(/not mounted/),
   [`${back}, source is deleted, source gets a foreign fence, start-back`]:
     looksAgain(/not at its paths/),
+  [`${returning}, source is backed up, at start-back, source is written, source is restored, start-back, rollback-digest`]:
+    asks('source-lost source-behind', 'fenced again'),
+  [`${returning}, source is backed up, at start-back, source is restored, start-back, accept source-behind, at ended`]:
+    holds('source', 9n),
   [`${back}, source is unreadable, rollback-digest`]: asks('source-lost', 'may have written'),
   [`${back}, source is unreadable, target is written, rollback-digest`]: asks('source-lost'),
   [`${back}, start is broken, start-back`]: refuses('hook.failed'),

@@ -21,7 +21,7 @@ import { inspect } from '../../step-runner/step-locations.ts';
 import type { Step } from '../../step-runner/step.ts';
 import { expectedOutline, locationDoubt, readingText, stampDoubt } from './copy-findings.ts';
 import { asDamage, readAll, type Digested } from './read-copy.ts';
-import { hasSourceWrites } from './source-writes.ts';
+import { hasSourceWrites, wasFencedAgain } from './source-writes.ts';
 import { changedUnadmitted, hasAdmission } from './target-admission.ts';
 
 export interface Examined extends CopyFinding {
@@ -49,6 +49,8 @@ export async function examineSource(step: Step): Promise<Examined> {
   const wasAhead = await hasSourceWrites(step);
   return examine(step, copiesOf(migration).original, (read) => {
     const judgement = judgeSource(read, known);
+    if (judgement.fit !== 'doubtful' && wasFencedAgain(step))
+      return doubtful('The source is fenced again, as after a restore of its disk');
     return wasAhead && judgement.fit === 'proven'
       ? doubtful('The source has gone back to the state that was copied')
       : judgement;

@@ -24,6 +24,7 @@ import type { Step, StepBody } from '../../step-runner/step.ts';
 import { expectedOutline, isFenced, locationDoubt, stateDoubt } from './copy-findings.ts';
 import { examineSource } from './examine-copies.ts';
 import { readOutline } from './read-copy.ts';
+import { sourceIsFenced } from './source-writes.ts';
 
 /**
  * For the steps up to the first copy: records what the source holds, unless a process has it open.
@@ -90,7 +91,7 @@ export function ifSourceIsThere(body: StepBody): StepBody {
     const missing = await locationDoubt(inspect(step), 'source');
     if (missing !== null) return missing;
     const isBack = !(await isFenced(inspect(step), 'source'));
-    return isBack ? damageOfSource(step) : 'The source is not at its paths';
+    return isBack ? damageOfSource(step) : sourceIsFenced;
   });
 }
 

@@ -18,6 +18,23 @@ const event = 'source-written';
 
 export const sourceWasWritten = 'The node has written to the source since it was copied';
 
+/** Why a step after `unfence` ends as `lost`. It is stored in the record, and compared below. */
+export const sourceIsFenced = 'The source is not at its paths';
+
+/**
+ * Whether a fence has returned after the rollback's `unfence`, as with a restored disk. That takes
+ * away what the node has written since, of which no step may have seen anything.
+ */
+export function wasFencedAgain({ guard: { migration } }: Step): boolean {
+  const last = migration.results.findLast(
+    ({ did, outcome, info }) =>
+      (did === 'unfence' && outcome === 'done') ||
+      outcome === 'different' ||
+      info['reason'] === sourceIsFenced,
+  );
+  return last?.outcome === 'lost';
+}
+
 export function noteSourceWrites({ guard }: Step, reason: string): Promise<void> {
   return guard.note({}, { event, by: guard.migration.claim, details: { reason } });
 }
