@@ -4,6 +4,7 @@
  * and has no result, so the journal keeps it.
  */
 import { hasCode } from '../../../core/errors.ts';
+import { commonFactsOf } from '../../../core/migration/step-facts.ts';
 import {
   copiedOutline,
   recordedOutline,
@@ -27,10 +28,10 @@ export const sourceIsFenced = 'The source is not at its paths';
  */
 export function wasFencedAgain({ guard: { migration } }: Step): boolean {
   const last = migration.results.findLast(
-    ({ did, outcome, info }) =>
-      (did === 'unfence' && outcome === 'done') ||
-      outcome === 'different' ||
-      info['reason'] === sourceIsFenced,
+    (result) =>
+      (result.did === 'unfence' && result.outcome === 'done') ||
+      result.outcome === 'different' ||
+      commonFactsOf(result).reason === sourceIsFenced,
   );
   return last?.outcome === 'lost';
 }
