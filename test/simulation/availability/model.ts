@@ -36,6 +36,8 @@ class Seen {
   isAtRisk = false;
   /** When its migration last finished a step, or had no agent or workflow to do so. */
   progressMs = 0;
+  /** When it was last seen in a wait that an operator asked for. */
+  askedMs = -Infinity;
   /** When a migration last took its replica. */
   takenMs = 0;
   backupSinceMs = Infinity;
@@ -181,7 +183,7 @@ export class Model {
    */
   checkWait(member: Member, waits: readonly (Wait | null)[], asksMachine: boolean): void {
     const [world, seen, { by, policy }] = [this.#world, this.of(member), this.#plan];
-    if (!member.isStopped || seen.isAltered || world.nowMs < seen.progressMs + idleMs) return;
+    if (!member.isStopped || seen.isAltered) return;
     const shows = (kind: string) => waits.some((wait) => wait?.kind === kind);
     const isAsked =
       // Only a person may give up the writes that a damaged log has lost (CUT-12).
@@ -189,11 +191,14 @@ export class Model {
       (shows('paused') && seen.isPaused) ||
       (shows('approval') && by === 'single migrations' && policy.approval === 'per-cluster') ||
       (shows('window') && policy.atWindowEnd === 'hold');
+    if (isAsked) seen.askedMs = world.nowMs;
+    // Once such a wait is over, the migration may need a whole copy for its next step.
+    const sinceMs = isAsked ? seen.progressMs : Math.max(seen.progressMs, seen.askedMs);
+    if (world.nowMs < sinceMs + idleMs) return;
     const text = `${member.member}: ${waits.map((wait) => wait?.reason ?? 'no wait').join(' / ')}`;
     if (!isAsked)
       return world.violate(`a server stays down: ${waits.at(-1)?.kind ?? 'no wait'}`, text);
     world.reached.add('a server stays down on request');
-    // Once such a wait is over, the migration needs a moment.
     seen.progressMs = world.nowMs - idleMs / 2;
     // A rollback's stop cannot know whether the node runs, and these views read no machine.
     if (asksMachine && /rollback was accepted/.test(text)) return;
