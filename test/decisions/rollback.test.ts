@@ -215,6 +215,11 @@ stories('the target stays until the node has passed its probe on the source [CUT
     asks('source-lost source-behind', 'fenced again'),
   [`${returning}, source is backed up, at start-back, source is restored, start-back, accept source-behind, at ended`]:
     holds('source', 9n),
+  [`${returning}, source is backed up, at start-back, source is restored, start-back, accept source-lost, at ended`]:
+    holds('source', 9n),
+  [`${deciding}, source is written, at ended`]: holds('source', 12n),
+  [`${deciding}, source is written, rollback-digest, rollback-swap, discard, source loses an entry, at rollback-digest, rollback-digest`]:
+    asks('source-lost source-behind', 'gone backwards'),
   [`${back}, source is unreadable, rollback-digest`]: asks('source-lost', 'may have written'),
   [`${back}, source is unreadable, target is written, rollback-digest`]: asks('source-lost'),
   [`${back}, start is broken, start-back`]: refuses('hook.failed'),
