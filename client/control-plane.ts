@@ -28,7 +28,6 @@ export type Clusters = Pick<
   | 'skip'
   | 'rollback'
   | 'finalize'
-  | 'complete'
   | 'abandon'
 >;
 
@@ -47,7 +46,6 @@ export type Fleets = Pick<
   | 'skip'
   | 'rollback'
   | 'finalize'
-  | 'complete'
   | 'abandon'
 >;
 

@@ -120,8 +120,6 @@ export interface Migrations {
    * @throws `migration.illegal-action`
    */
   finalize(replica: MigrationRun, options?: OperationOptions): Promise<Accepted>;
-  /** An alias of {@link finalize}. */
-  complete(replica: MigrationRun, options?: OperationOptions): Promise<Accepted>;
   /** Ends the workflow and leaves the machine as it is; its record can be adopted later. */
   abandon(replica: MigrationRun, reason: string, options?: OperationOptions): Promise<Accepted>;
 }

@@ -38,8 +38,8 @@ export interface SteeringRequest<Subject, Body extends BodyName = BodyName> {
   readonly description: string;
   /** Replaces the description in the API. */
   readonly summary?: string;
-  /** Its name in earlier releases: an alias, and still the action in the audit log. */
-  readonly formerName?: string;
+  /** The action's name in the audit log, if it is not the request's. */
+  readonly action?: string;
   /** The request's command. Null if it has no command of its own. */
   readonly command?: SteeringCommand | null;
   /** Returns the reason for the audit log, instead of the one in the body. */
@@ -77,7 +77,7 @@ const throttleRequest = {
 
 const finalizeRequest = {
   role: 'approve',
-  formerName: 'complete',
+  action: 'complete',
   command: { waits: true, confirms: true, overrides: ['unhealthy-node', 'reverted-setting'] },
 } as const;
 

@@ -57,11 +57,14 @@ export function fail<Code extends ErrorCode>(
   return new QuorumshiftError(code, texts, options);
 }
 
-/** Whether `error` is a registry error with this code, or had this code in earlier releases. */
+/** Whether `error` is a registry error with this code. */
 export function hasCode(error: unknown, code: ErrorCode): error is QuorumshiftError {
-  if (!(error instanceof QuorumshiftError)) return false;
-  const { formerCode }: ErrorDefinition = errorRegistry[error.code];
-  return error.code === code || formerCode === code;
+  return error instanceof QuorumshiftError && error.code === code;
+}
+
+/** Whether an opening has found nothing, or only files that are not the family's. */
+export function isNoInstance(error: unknown): boolean {
+  return hasCode(error, 'instance.missing') || hasCode(error, 'instance.unknown-layout');
 }
 
 /**

@@ -24,5 +24,5 @@ export type { ClusterRollout } from '../schemas/cluster-rollout.ts';
 export type { FleetSchedule } from '../schemas/fleet-schedule.ts';
 export type { MigrationInput } from '../schemas/migration.ts';
 export type { RolloutPolicy } from '../schemas/rollout-policy.ts';
-export { connectClient, temporalTarget } from '../worker/temporal/temporal-connection.ts';
+export { connectClient } from '../worker/temporal/temporal-connection.ts';
 export type { TemporalTarget } from '../worker/temporal/temporal-connection.ts';

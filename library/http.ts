@@ -11,15 +11,15 @@ export type {
   LiftedFreeze,
 } from '../client/freezes/freezes.ts';
 export type { ApiPlace } from '../client/http/api-connection.ts';
-export { HttpClusterClient } from '../client/http/http-cluster-client.ts';
+export type { HttpClusterClient } from '../client/http/http-cluster-client.ts';
 export type { PresentClusterRollout } from '../client/http/http-cluster-client.ts';
 export { HttpControlPlane } from '../client/http/http-control-plane.ts';
-export { HttpFleetClient } from '../client/http/http-fleet-client.ts';
+export type { HttpFleetClient } from '../client/http/http-fleet-client.ts';
 export type { StartFleetRequest } from '../client/http/http-fleet-client.ts';
-export { HttpFreezeClient } from '../client/http/http-freeze-client.ts';
-export { HttpMigrationClient } from '../client/http/http-migration-client.ts';
+export type { HttpFreezeClient } from '../client/http/http-freeze-client.ts';
+export type { HttpMigrationClient } from '../client/http/http-migration-client.ts';
 export type { HttpMigrationRequest } from '../client/http/http-migration-client.ts';
-export { HttpScheduleClient } from '../client/http/http-schedule-client.ts';
+export type { HttpScheduleClient } from '../client/http/http-schedule-client.ts';
 export type { CreateScheduleRequest } from '../client/http/http-schedule-client.ts';
 export type { MigrationRequest } from '../client/migration-request.ts';
 export type {

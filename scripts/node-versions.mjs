@@ -38,8 +38,7 @@ async function passes(node, env) {
   const files = ['package/native-parts', 'storage/families/damage/failed-scans'];
   const tests = [program('vitest/vitest.mjs'), 'run', ...files.map((file) => `dist/test/${file}`)];
   const quickstart = [join(root, 'dist', 'cli', 'quickstart.js')];
-  // The file's other case builds an earlier release, and runs the same client.
-  const waits = [program('vitest/vitest.mjs'), 'run', 'dist/test/api/real-proxy', '-t', 'today'];
+  const waits = [program('vitest/vitest.mjs'), 'run', 'dist/test/api/real-proxy'];
   const withTraefik = { ...env, QUORUMSHIFT_EXHAUSTIVE: '1', QUORUMSHIFT_INSTALL_TOOLCHAINS: '1' };
   const codes = [
     await run(node, tests, { env }),

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 
 import { root } from './prepare.mjs';
 
-/** Only the compiler writes source maps, so they tell its output from bundles and forwarders. */
+/** Only the compiler writes source maps, so they tell its output from bundles. */
 export function removeStaleOutput() {
   const dist = join(root, 'dist');
   const compiled = readdirSync(dist, { recursive: true, encoding: 'utf8' })

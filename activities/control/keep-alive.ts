@@ -5,9 +5,6 @@ import { readContact, writeContact } from '../../storage/binding/migration/rescu
 import { checkAddressee, recordStore, type AgentContext } from '../agent-context.ts';
 import type { KeepAliveAnswer, KeepAliveRequest } from '../messages/migration.ts';
 
-/** Earlier releases had these here. @public */
-export { awaitedRescue, readContact } from '../../storage/binding/migration/rescue-terms.ts';
-
 /** It needs no signed order, because neither a pause nor the rollback of a stopped node does. */
 export async function keepAlive(
   context: AgentContext,

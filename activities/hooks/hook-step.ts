@@ -1,14 +1,8 @@
 /** The steps that run an operator's command: stop, repoint, replace, start, probe. */
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
-import type { Side } from '../../core/migration/losses.ts';
 import type { Phase } from '../../core/phases.ts';
 import type { HookName } from '../../schemas/agent-config.ts';
-import {
-  copiesOf,
-  recordedAs,
-  type CopyName,
-  type Migration,
-} from '../../storage/binding/migration/copies.ts';
+import { copiesOf, type CopyName, type Migration } from '../../storage/binding/migration/copies.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import type { AgentContext } from '../agent-context.ts';
 import type { StepBody } from '../step-runner/step.ts';
@@ -126,17 +120,4 @@ function hookEnvironment(
     side: copies[on].side,
     phase,
   });
-}
-
-/** {@link hookOn} in earlier releases, with the record's names. @public */
-export function hookStep(hook: HookName, side: Side): StepBody {
-  return hookOn(hook, recordedAs[side]);
-}
-
-/** {@link runHookOn} in earlier releases, with the record's names. @public */
-export function runHookOf(
-  context: AgentContext,
-  asked: Omit<MigrationHook, 'on'> & { readonly side: Side },
-): Promise<HookResult | null> {
-  return runHookOn(context, { ...asked, on: recordedAs[asked.side] });
 }

@@ -79,14 +79,6 @@ async function partElsewhere(files: FileLayer, directory: string): Promise<strin
   return null;
 }
 
-/** {@link usedBytes} for a compaction; null for any other migration. @public */
-export async function compactedBytes(
-  context: AgentContext,
-  input: MigrationInput,
-): Promise<number | null> {
-  return input.policy.compact === true ? usedBytes(context, input) : null;
-}
-
 /** At least the size of the copy; null if the source's family cannot tell. */
 export async function usedBytes(
   { files, families }: AgentContext,
@@ -106,6 +98,3 @@ export async function usedBytes(
   );
   return null;
 }
-
-/** Its place in earlier releases. @public */
-export { reportCompaction } from './compaction-checks.ts';

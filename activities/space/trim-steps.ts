@@ -98,9 +98,3 @@ async function trimSource({ context, guard, attempt }: Step): Promise<number> {
   await guard.note({}, trimNote(guard.migration, trimmed));
   return freedBytes(trimmed);
 }
-
-/** The name in earlier releases. @public */
-export const withRoomForCopy: typeof makeRoomForCopy = (body) => makeRoomForCopy(body);
-
-/** The name in earlier releases. @public */
-export const withRoomForSoak: typeof makeRoomForSoak = (body) => makeRoomForSoak(body);

@@ -19,8 +19,3 @@ export interface Step {
 
 /** Does the phase's work through `step.guard`. Its return value ends the step. */
 export type StepBody = (step: Step) => Promise<StepEnding>;
-
-/** Chooses between a step's usual body and that of a copy back. */
-export function byDirection(bodies: Readonly<Record<Migration['direction'], StepBody>>): StepBody {
-  return (step) => bodies[step.guard.migration.direction](step);
-}

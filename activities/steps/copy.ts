@@ -18,7 +18,7 @@ import type { TimeFormat } from '../../storage/time-format.ts';
 import { stateBytes } from '../preflight/state-size.ts';
 import { underControl } from '../step-runner/bulk-work.ts';
 import { retagged, sourceAside } from '../step-runner/copy-changes.ts';
-import { byDirection, type Step, type StepBody } from '../step-runner/step.ts';
+import { type Step, type StepBody } from '../step-runner/step.ts';
 import { openWhole } from './checks/read-copy.ts';
 import { requireNoLoss } from './checks/source-checks.ts';
 import { withdraw } from './discard.ts';
@@ -133,6 +133,3 @@ async function tryStage(step: Step, tag: string): Promise<StagingInstance | 'loc
     throw error;
   }
 }
-
-/** Both directions, as in earlier releases. @public */
-export const copy: StepBody = byDirection({ forward: copyForward, back: copyBack });

@@ -1,15 +1,11 @@
 /** Reads all of the parked `from` once more, before the cutover is approved (CUT-7). */
 import { factsOf, type StepFacts } from '../../core/migration/step-facts.ts';
-import type { InstanceRef } from '../../schemas/binding-record.ts';
 import { copiesOf, type Migration } from '../../storage/binding/migration/copies.ts';
 import { digestVersionOf } from '../../storage/binding/migration/migration-history.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
-import { digestInstance } from '../../storage/equivalence/state-digest.ts';
-import { stateBytes } from '../preflight/state-size.ts';
-import { underControl } from '../step-runner/bulk-work.ts';
-import { byDirection, type Step, type StepBody } from '../step-runner/step.ts';
+import { type Step, type StepBody } from '../step-runner/step.ts';
 import { completeFreshCopy, copyingAgain } from './checks/copy-back-checks.ts';
-import { openWhole, readAll, type Digested, type Reading } from './checks/read-copy.ts';
+import { readAll, type Digested, type Reading } from './checks/read-copy.ts';
 
 /** Longer than a step takes to follow another, and shorter than any wait that matters. */
 const freshMs = 1_000;
@@ -71,20 +67,3 @@ export function isProven(read: Reading<Digested>, migration: Migration): boolean
   const { root, rootOfVersion1 = root } = read.digest;
   return (digestVersionOf(migration) === 1 ? rootOfVersion1 : root) === migration.proof?.digest;
 }
-
-/** Reads the instance back from its current location and returns the digest. */
-export async function digestNow(step: Step, ref: InstanceRef): Promise<string> {
-  const instance = await openWhole(step.context, ref);
-  try {
-    const bytesTotal = await stateBytes(instance);
-    const digest = await underControl(step, { bytesTotal }, (options) =>
-      digestInstance(instance, options),
-    );
-    return digest.root;
-  } finally {
-    await instance.close();
-  }
-}
-
-/** Both directions, as in earlier releases. @public */
-export const digestAgain: StepBody = byDirection({ forward: readAgain, back: readAgainInCopyBack });

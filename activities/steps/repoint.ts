@@ -6,11 +6,11 @@
  */
 import { fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
-import { sideOf, type Side } from '../../core/migration/losses.ts';
+import { sideOf } from '../../core/migration/losses.ts';
 import { lookAt } from '../../storage/binding/fences/fence-file.ts';
 import { isSame, ownPaths } from '../../storage/binding/fences/parking.ts';
 import { unlessFailing } from '../../storage/binding/locations/location-marker.ts';
-import { copiesOf, recordedAs, type Copy } from '../../storage/binding/migration/copies.ts';
+import { copiesOf, type Copy } from '../../storage/binding/migration/copies.ts';
 import {
   acceptedLosses,
   copiedOutline,
@@ -98,9 +98,4 @@ async function turnBack(step: Step, reason: string): Promise<StepEnding> {
   if (step.phase === 'repoint-back') return { outcome: 'lost', info: { reason } };
   if (copiedOutline(migration) !== null) await noteSourceWrites(step, reason);
   throw fail('target.damaged', { replica: replicaText(record.replica), found: reason });
-}
-
-/** {@link repointTo} in earlier releases, with the record's names. @public */
-export function repoint(to: Side): StepBody {
-  return repointTo(recordedAs[to]);
 }

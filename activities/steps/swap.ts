@@ -2,7 +2,7 @@
 import { fail } from '../../core/errors.ts';
 import { copiesOf, type Copy } from '../../storage/binding/migration/copies.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
-import { byDirection, type Step, type StepBody } from '../step-runner/step.ts';
+import { type Step, type StepBody } from '../step-runner/step.ts';
 import { readBothAgain, readBothAgainInCopyBack, readIfInDoubt } from './checks/proof-checks.ts';
 import { requireSoundTarget } from './checks/target-checks.ts';
 
@@ -60,6 +60,3 @@ export function checkProof(step: Step): void {
   if (approved?.digest === proof.digest && approved.generation === proof.generation) return;
   throw fail('proof.stale', { present, given: approved?.digest ?? 'nothing' });
 }
-
-/** Both directions, as in earlier releases. @public */
-export const swap: StepBody = byDirection({ forward: swapToNew, back: swapToFresh });

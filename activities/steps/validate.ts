@@ -17,7 +17,7 @@ import { compareInstances } from '../../storage/equivalence/compare.ts';
 import { makeProof, writeProof, writeReport } from '../../storage/equivalence/proof.ts';
 import { stateBytes } from '../preflight/state-size.ts';
 import { underControl } from '../step-runner/bulk-work.ts';
-import { byDirection, type Step, type StepBody } from '../step-runner/step.ts';
+import { type Step, type StepBody } from '../step-runner/step.ts';
 import { completeFreshCopy, copyingAgain } from './checks/copy-back-checks.ts';
 import { fingerprintOfCopies } from './checks/file-fingerprint.ts';
 import { openWhole, readAll } from './checks/read-copy.ts';
@@ -190,6 +190,3 @@ function rollBack(step: Step, info: StepEnding['info'], said: string): StepEndin
     }),
   };
 }
-
-/** Both directions, as in earlier releases. @public */
-export const validate: StepBody = byDirection({ forward: validateCopy, back: validateCopyBack });

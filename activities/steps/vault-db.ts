@@ -340,12 +340,3 @@ async function remove(files: FileLayer, path: string): Promise<void> {
   if ((await files.stat(path)) !== null) await files.removeFile(path);
   await files.syncDirectory(dirname(path));
 }
-
-/** The name in earlier releases. @public */
-export const afterCopyingVaultDb: typeof writeNewVaultDb = (body) => writeNewVaultDb(body);
-
-/** The name in earlier releases. @public */
-export const afterFencingVaultDb: typeof parkVaultDb = (body) => parkVaultDb(body);
-
-/** The name in earlier releases. @public */
-export const afterUnfencingVaultDb: typeof putVaultDbInPlace = (body) => putVaultDbInPlace(body);

@@ -5,14 +5,10 @@
 import type { z } from 'zod';
 
 import { idIn } from '../../client/run-names.ts';
-import {
-  allowRequest,
-  type SteeringRequest,
-  type SteeringRequests,
-} from '../../client/steering-requests.ts';
+import { type SteeringRequest, type SteeringRequests } from '../../client/steering-requests.ts';
 import type { Role } from '../../control/store/token-table.ts';
 import { allows } from '../../core/roles.ts';
-import { allowSchema, steeringSchema } from '../../schemas/http/operation.ts';
+import { steeringSchema } from '../../schemas/http/operation.ts';
 import type { RunQuerySchema } from '../../schemas/http/result.ts';
 import { steeringBodies } from '../../schemas/http/steering.ts';
 import type { ApiApp, ApiContext, Clients } from '../context.ts';
@@ -66,14 +62,11 @@ export function summaryOf({
   return summary ?? description.replace(/^./, (first) => first.toUpperCase());
 }
 
-/** The route `allow` as earlier releases exported it. @public */
-export const allowing = { ...allowRequest, summary: summaryOf(allowRequest), body: allowSchema };
-
 type ReasonBody = z.ZodType<{ readonly reason?: string }>;
 
 interface SteeringRoute<Params extends z.ZodType, Body extends z.ZodType> {
-  /** Its name in earlier releases: a deprecated alias, and still the action in the audit log. */
-  readonly formerName?: string;
+  /** The action's name in the audit log, if it is not the route's. */
+  readonly action?: string;
   readonly role: Role;
   readonly summary: string;
   readonly body: Body;
@@ -98,7 +91,7 @@ export function steering<Params extends z.ZodType>(
   steered: Steered<Params>,
 ) {
   const { url, kind, tags, params, runQuery, workflowId } = steered;
-  const add = <Body extends ReasonBody>(name: string, route: SteeringRoute<Params, Body>): void => {
+  return <Body extends ReasonBody>(name: string, route: SteeringRoute<Params, Body>): void => {
     app.post(
       `${url}/${name}`,
       {
@@ -106,7 +99,6 @@ export function steering<Params extends z.ZodType>(
         schema: {
           tags,
           summary: route.summary,
-          ...(name === route.formerName && { deprecated: true }),
           operationId: camelCase(`${name}-${kind}`),
           params,
           ...(runQuery && { querystring: runQuery }),
@@ -119,7 +111,7 @@ export function steering<Params extends z.ZodType>(
         const body = request.body as z.output<Body>;
         const id = idIn(request.query as object);
         return changes.take(request, reply, ({ operationId, by, role }) => ({
-          action: `${kind}.${route.formerName ?? name}`,
+          action: `${kind}.${route.action ?? name}`,
           subject: workflowId(given),
           reason: route.audited?.(body) ?? body.reason,
           does: {
@@ -134,10 +126,6 @@ export function steering<Params extends z.ZodType>(
         }));
       },
     );
-  };
-  return <Body extends ReasonBody>(name: string, route: SteeringRoute<Params, Body>): void => {
-    add(name, route);
-    if (route.formerName !== undefined) add(route.formerName, route);
   };
 }
 

@@ -143,9 +143,6 @@ async function finalizeMembers(
   return accepted;
 }
 
-/** The name in earlier releases. @public */
-export const complete: typeof finalize = (...args) => finalize(...args);
-
 const steer = rolloutSteering({
   kind: 'cluster',
   look: async ({ clusters }, cluster, rolloutId) =>

@@ -19,7 +19,7 @@ import { declaredIn } from '../enroll/wanted-by-inventory.ts';
 import { readGiven, requireSiteOptions, usage } from '../migrate/options.ts';
 import { Display } from '../migrate/text/display.ts';
 import { ask, sudoPasswords } from '../migrate/text/prompts.ts';
-import { requireUserName } from '../setup/role-files.ts';
+import { requireUserName } from '../../install/unit-text.ts';
 import { print } from '../text/output.ts';
 
 export async function enroll(

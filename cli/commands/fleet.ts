@@ -158,9 +158,6 @@ export async function finalize(fleet: string, options: SteerOptions): Promise<vo
   await steer({ send: finalizeFleet }, goals.finalize)(fleet, options);
 }
 
-/** The name in earlier releases. @public */
-export const complete: typeof finalize = (...args) => finalize(...args);
-
 const steer = rolloutSteering({
   kind: 'fleet',
   look: async ({ fleets }, fleet, rolloutId) =>

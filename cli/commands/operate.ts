@@ -186,9 +186,6 @@ export async function finalize(text: string, options: OperateOptions): Promise<v
   )(text, options);
 }
 
-/** The name in earlier releases. @public */
-export const complete: typeof finalize = (...args) => finalize(...args);
-
 export async function pause(text: string, options: OperateOptions): Promise<void> {
   if (options.local === true) return (await import('./local-pause.ts')).pauseHere(text, options);
   await steer((client, replica, { reason }) => client.pause(replica, { reason }))(

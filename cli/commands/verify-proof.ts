@@ -1,5 +1,5 @@
 /** `quorumshift verify --proof`: compares an earlier proof with the current instances. */
-import { fail, hasCode } from '../../core/errors.ts';
+import { fail, hasCode, isNoInstance } from '../../core/errors.ts';
 import type { Side } from '../../core/migration/losses.ts';
 import type { Proof } from '../../schemas/proof.ts';
 import { urisBehindFences } from '../../storage/binding/fences/find-fenced-instance.ts';
@@ -75,7 +75,7 @@ async function verdictOn(
   // A fence shows that the disk is mounted, so data that is missing behind it was deleted.
   const isFenced = ownPaths(families, places).join() !== ownPaths(families, uris).join();
   const instance = await families.open(places, 'read-only', { files }).catch((error: unknown) => {
-    if (isFenced && hasCode(error, 'instance.missing')) return null;
+    if (isFenced && isNoInstance(error)) return null;
     throw error;
   });
   return instance === null ? 'deleted' : checkAndClose(proof, instance);

@@ -4,7 +4,7 @@ import { resolve } from 'node:path';
 import type { DeclaredCluster, DeclaredMember } from '../../control/inventory/inventory-file.ts';
 import { printedWord } from '../../core/text/shell-word.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
-import { inPackage } from '../setup/role-files.ts';
+import { inPackage } from '../../install/unit-text.ts';
 import { isSame, type EnrollOptions, type Run, type WantedCluster } from './plan.ts';
 
 /** What the shell lacks for commands to find Temporal, the store and the key. */

@@ -37,14 +37,6 @@ export async function storedInventory(options: ControlStoreOptions): Promise<Dec
   throw fail('usage.invalid', { reason });
 }
 
-/**
- * Returns the control directory that the options select.
- * @public
- */
-export async function controlDirOf(options: ControlStoreOptions): Promise<string> {
-  return (await storeLocationOf(options)).controlDir;
-}
-
 /** Creates a missing store only on request. @throws `store.unusable` */
 export async function withControlStore<T>(
   options: ControlStoreOptions,

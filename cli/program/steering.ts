@@ -86,7 +86,6 @@ export function addSteering<Requests extends SteeringRequests<never>>(
     const { example, explains, holds, waits, confirms, overrides } = request.command ?? {};
     const own = options?.[name] ?? [];
     const command = declare(key, request.description, example);
-    if (request.formerName !== undefined) command.alias(request.formerName);
     if (waits) addWatchOptions(command, { flags: '--wait', states });
     if (explains) command.addOption(reasonOption());
     if (holds) addControlStoreOptions(command);

@@ -5,7 +5,7 @@ import { resolve } from 'node:path';
 
 import { settingsIn, type Settings } from '../../install/kept-edits.ts';
 import { placeOf, requireUserName, unitText } from '../../install/unit-text.ts';
-import { ruleFile, wantedFiles, type Installation } from '../../install/wanted-files.ts';
+import { type Installation } from '../../install/wanted-files.ts';
 import {
   configPath,
   environmentPath,
@@ -21,8 +21,6 @@ import type { TemporalOptions } from '../options/temporal-options.ts';
 import { mergedConfig, type InitFiles } from '../../install/init-files.ts';
 
 export { configPath, environmentPath, keyDir, polkitDirectory, unitPath, type Role };
-/** @public */
-export { inPackage, requireUserName, unitText, withUser } from '../../install/unit-text.ts';
 
 export interface RoleOptions extends TemporalOptions {
   readonly user: string;
@@ -37,16 +35,6 @@ export interface RoleOptions extends TemporalOptions {
   readonly hasKeys?: boolean;
   readonly postgres?: string;
   readonly postgresPasswordFile?: string;
-}
-
-export interface RoleFile {
-  /** On the machine. */
-  readonly path: string;
-  readonly mode: number;
-  /** Called only if the file does not exist. @throws `usage.invalid` */
-  content(): string;
-  /** The new content of a file that exists. If absent, that file is kept. */
-  update?(present: string): string;
 }
 
 /** @param present the machine's files by their paths @throws `usage.invalid` */
@@ -73,29 +61,6 @@ export function installationOf(
     ...(config && { config }),
     ...(!(environmentPath in present) && { variables: environment(options) }),
   };
-}
-
-/** @public The wanted files in the form of earlier releases. */
-export function roleFiles(role: Role, options: RoleOptions): RoleFile[] {
-  const { init } = options;
-  const files = (present = {}) => wantedFiles(installationOf(role, options, present), present);
-  // Only a new configuration needs all of its options.
-  return files({ [configPath(role)]: JSON.stringify(init?.config ?? {}) }).map(
-    ({ kind, path, mode, text }, i) => ({
-      path,
-      mode,
-      content: () => (kind === 'config' ? (files()[i]?.text ?? text) : text),
-      ...(kind === 'script' && { update: () => text }),
-      ...(kind === 'config' &&
-        init && { update: (present: string) => mergedConfig(present, init) }),
-    }),
-  );
-}
-
-/** @public */
-export function polkitRule(user: string, name: string): RoleFile {
-  const { path, mode, text } = ruleFile(user, name);
-  return { path, mode, content: () => text };
 }
 
 function configuration(role: Role, options: RoleOptions): Settings {

@@ -37,9 +37,6 @@ import {
   type TextOptions,
 } from './view-text.ts';
 
-/** Earlier releases had these here. @public */
-export { localText, phaseText, recordLines, recordText, withProcessText } from './record-text.ts';
-
 /** Temporal's report, and the machine's record if it is readable from here. */
 export interface MergedReport extends MigrationReport {
   readonly machine: MachineLook;

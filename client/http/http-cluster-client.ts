@@ -2,7 +2,7 @@
 import type { Override } from '../../core/migration/overrides.ts';
 import { formOf, type ResumeForm } from '../../core/situation/commands.ts';
 import type { ClusterPlan } from '../../workflows/cluster/plan-cluster.ts';
-import type { Accepted, ClusterStatus, MigrateClusterResult } from '../../workflows/messages.ts';
+import type { Accepted, MigrateClusterResult } from '../../workflows/messages.ts';
 import type { ClusterRolloutRequest } from '../rollout-request.ts';
 import type {
   ClusterListing,
@@ -28,15 +28,11 @@ type StartCluster = components['schemas']['StartClusterInput'];
 
 export class HttpClusterClient {
   readonly #api: ApiConnection;
-  readonly #runs: HttpRuns<ClusterStatus, ClusterReportSeen, MigrateClusterResult>;
+  readonly #runs: HttpRuns<ClusterReportSeen, MigrateClusterResult>;
 
   constructor(place: ApiPlace) {
     this.#api = new ApiConnection(place);
-    this.#runs = new HttpRuns(this.#api, '/v1/clusters/{cluster}', ({ outcome, members }) => ({
-      outcome,
-      members: Object.fromEntries(members.map(({ member, stage }) => [member, stage])),
-      reason: null,
-    }));
+    this.#runs = new HttpRuns(this.#api, '/v1/clusters/{cluster}');
   }
 
   async start(
@@ -152,13 +148,7 @@ export class HttpClusterClient {
   }
 
   finalize(run: ClusterRun, options?: OperationOptions): Promise<Accepted> {
-    // The API of every release has this route.
-    return this.#api.steer('/v1/clusters/{cluster}/complete', { ...clusterSubject(run), options });
-  }
-
-  /** An alias of {@link finalize}. */
-  complete(run: ClusterRun, options?: OperationOptions): Promise<Accepted> {
-    return this.finalize(run, options);
+    return this.#api.steer('/v1/clusters/{cluster}/finalize', { ...clusterSubject(run), options });
   }
 
   abandon(run: ClusterRun, reason: string, options?: OperationOptions): Promise<Accepted> {

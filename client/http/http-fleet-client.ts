@@ -4,7 +4,7 @@ import type { z } from 'zod';
 import type { Override } from '../../core/migration/overrides.ts';
 import { formOf, type ResumeForm } from '../../core/situation/commands.ts';
 import type { startFleetSchema } from '../../schemas/http/rollout.ts';
-import type { Accepted, FleetStatus, MigrateFleetResult } from '../../workflows/messages.ts';
+import type { Accepted, MigrateFleetResult } from '../../workflows/messages.ts';
 import type { FleetListing, FleetReport, StartedFleet } from '../temporal/fleet-client.ts';
 import { fleetSubject, type CallOptions, type FleetRun } from '../run-names.ts';
 import type { OperationOptions, PauseOptions } from '../temporal/workflow-calls.ts';
@@ -18,15 +18,11 @@ export type StartFleetRequest = z.input<typeof startFleetSchema>;
 
 export class HttpFleetClient {
   readonly #api: ApiConnection;
-  readonly #runs: HttpRuns<FleetStatus, FleetReport, MigrateFleetResult>;
+  readonly #runs: HttpRuns<FleetReport, MigrateFleetResult>;
 
   constructor(place: ApiPlace) {
     this.#api = new ApiConnection(place);
-    this.#runs = new HttpRuns(this.#api, '/v1/fleets/{fleet}', ({ outcome, counts }) => ({
-      outcome,
-      counts,
-      reason: null,
-    }));
+    this.#runs = new HttpRuns(this.#api, '/v1/fleets/{fleet}');
   }
 
   /** Pins the selected clusters with the policy, and starts their rollout. */
@@ -120,12 +116,6 @@ export class HttpFleetClient {
   }
 
   finalize(run: FleetRun, options?: OperationOptions): Promise<Accepted> {
-    // The API of every release has this route.
-    return this.#api.steer('/v1/fleets/{fleet}/complete', { ...fleetSubject(run), options });
-  }
-
-  /** An alias of {@link finalize}. */
-  complete(run: FleetRun, options?: OperationOptions): Promise<Accepted> {
-    return this.finalize(run, options);
+    return this.#api.steer('/v1/fleets/{fleet}/finalize', { ...fleetSubject(run), options });
   }
 }

@@ -3,7 +3,7 @@ import type { ProofName } from '../../activities/contract.ts';
 import type { ReplicaName } from '../../core/ids.ts';
 import type { Override } from '../../core/migration/overrides.ts';
 import { formOf, type ResumeForm } from '../../core/situation/commands.ts';
-import type { Accepted, MigrationStatus, MigrateReplicaResult } from '../../workflows/messages.ts';
+import type { Accepted, MigrateReplicaResult } from '../../workflows/messages.ts';
 import type { PlanAnswer } from '../../workflows/replica/plan-replica.ts';
 import type { MigrationRequest } from '../migration-request.ts';
 import type {
@@ -28,15 +28,11 @@ export type HttpMigrationRequest = Omit<MigrationRequest, 'host' | 'source'> &
 
 export class HttpMigrationClient implements Migrations {
   readonly #api: ApiConnection;
-  readonly #runs: HttpRuns<MigrationStatus, MigrationReport, MigrateReplicaResult>;
+  readonly #runs: HttpRuns<MigrationReport, MigrateReplicaResult>;
 
   constructor(place: ApiPlace) {
     this.#api = new ApiConnection(place);
-    this.#runs = new HttpRuns(
-      this.#api,
-      '/v1/migrations/{cluster}/{member}',
-      ({ outcome, reason = null }) => ({ outcome, reason }),
-    );
+    this.#runs = new HttpRuns(this.#api, '/v1/migrations/{cluster}/{member}');
   }
 
   async start(
@@ -171,16 +167,10 @@ export class HttpMigrationClient implements Migrations {
   }
 
   finalize(run: MigrationRun, options?: OperationOptions): Promise<Accepted> {
-    // The API of every release has this route.
-    return this.#api.steer('/v1/migrations/{cluster}/{member}/complete', {
+    return this.#api.steer('/v1/migrations/{cluster}/{member}/finalize', {
       ...migrationSubject(run),
       options,
     });
-  }
-
-  /** An alias of {@link finalize}. */
-  complete(run: MigrationRun, options?: OperationOptions): Promise<Accepted> {
-    return this.finalize(run, options);
   }
 
   abandon(run: MigrationRun, reason: string, options?: OperationOptions): Promise<Accepted> {

@@ -73,14 +73,6 @@ export async function readAnswers(
   return { subject, runs: [...runs.values()] };
 }
 
-/** Only what was asked to find the run. */
-export function knownAnswers(run: InterruptedRun): Answers {
-  const runs = new Map<string, RunAnswers>();
-  for (let one: InterruptedRun['parent'] = run; one !== null && 'id' in one; one = one.parent)
-    addInterrupted(runs, one);
-  return { subject: run.workflowId, runs: [...runs.values()] };
-}
-
 type Runs = Map<string, RunAnswers>;
 
 interface Reading {

@@ -430,11 +430,6 @@ export class ClusterClient {
     return this.#update(cluster, 'complete', { options, decides: { kind: 'finalize' } });
   }
 
-  /** An alias of {@link finalize}. */
-  complete(cluster: ClusterRun, options?: OperationOptions): Promise<Accepted> {
-    return this.finalize(cluster, options);
-  }
-
   /** Ends the rollout; its members' migrations continue independently. */
   abandon(cluster: ClusterRun, reason: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(cluster, 'abandon', { options, extra: { reason } });

@@ -242,11 +242,6 @@ export class FleetClient {
     return this.#update(fleet, 'complete', options, { decides: { kind: 'finalize' } });
   }
 
-  /** An alias of {@link finalize}. */
-  complete(fleet: FleetRun, options?: OperationOptions): Promise<Accepted> {
-    return this.finalize(fleet, options);
-  }
-
   /** Ends the rollout. Clusters that have begun continue, and are steered one by one. */
   abandon(fleet: FleetRun, reason: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(fleet, 'abandon', options, { reason });

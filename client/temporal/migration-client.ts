@@ -262,11 +262,6 @@ export class MigrationClient implements Migrations {
     return this.#update(replica, 'complete', options, { decides: { kind: 'finalize' } });
   }
 
-  /** An alias of {@link finalize}. */
-  complete(replica: MigrationRun, options?: OperationOptions): Promise<Accepted> {
-    return this.finalize(replica, options);
-  }
-
   /** Ends the workflow and leaves the machine as it is; its record can be adopted later. */
   abandon(replica: MigrationRun, reason: string, options?: OperationOptions): Promise<Accepted> {
     return this.#update(replica, 'abandon', options, { reason });

@@ -58,7 +58,7 @@ import { triggerTurn } from './trigger-turn.ts';
 import { triggeredResult, triggerRun } from './triggered-run.ts';
 import type { ClientOptions } from './workflow-calls.ts';
 
-export { specOf, timesProblem, type ScheduledRun, type ScheduleReport, type TriggeredRun };
+export { specOf, timesProblem, type ScheduleReport, type TriggeredRun };
 
 /**
  * How often, and at what interval, to look for a request's effect. The server applies an update or

@@ -161,6 +161,3 @@ export function pinnedOf(rollouts: readonly ClusterRollout[]) {
 function hostsOf(row: Row): string[] {
   return JSON.parse(text(row, 'hosts')) as string[];
 }
-
-/** @public Its name in earlier releases. */
-export { PinnedConfigurationTable as SnapshotTable };

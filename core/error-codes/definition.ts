@@ -12,8 +12,6 @@ export interface ErrorDefinition {
   readonly remedy: string;
   /** The parts of `remedy`, if it depends on the reader. */
   readonly advice?: readonly Advice[];
-  /** The code of earlier releases, which programs may check for. */
-  readonly formerCode?: string;
 }
 
 export function advising(...advice: Advice[]): Pick<ErrorDefinition, 'remedy' | 'advice'> {

@@ -257,7 +257,7 @@ export const migrationErrors = {
     httpStatus: 404,
     message: 'Cannot find the run {id} of {subject}',
     remedy:
-      'Check the id. Temporal forgets an ended run after the namespace’s retention period, and an API before 0.11.0 finds only the latest run. The audit log keeps the outcome.',
+      'Check the id. Temporal forgets an ended run after the namespace’s retention period. The audit log keeps the outcome.',
   },
   'run.held': {
     ...refused,

@@ -42,7 +42,6 @@ export const storageErrors = {
     message: 'Cannot use storage URI "{uri}" without a group id, because several groups share it',
     remedy:
       'Name the group as braft does, <group>_<idx>. Use --group (or --source-group and --target-group), or "groupId" beside the URIs in a file.',
-    formerCode: 'uri.invalid',
   },
   'uri.unknown-scheme': {
     ...invalid,
@@ -85,7 +84,6 @@ export const storageErrors = {
     message: 'Cannot read the layout of "{instance}": {actual}',
     remedy:
       'Check the scheme and the path. If a hashicorp/raft service keeps its state in these files, do not rename or remove any, because the node could lose its log or its vote. Copy the node with the Go module instead. See docs/integrate/go-integration.md#adopt-a-node.',
-    formerCode: 'instance.missing',
   },
   'instance.misnamed': {
     ...refused,

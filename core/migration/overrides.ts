@@ -97,9 +97,3 @@ export function isAllowed({ allow, warnsOnly }: SiteTerms, name: Override): bool
 export function overrideText(name: Override): string {
   return `or accept it with "--allow ${name}"`;
 }
-
-/** The name in earlier releases. @public */
-export const allowing: typeof addOverrides = (...given) => addOverrides(...given);
-
-/** The name in earlier releases. @public */
-export const allowingOnce: typeof addOverrideOnce = (...given) => addOverrideOnce(...given);

@@ -176,9 +176,6 @@ export const programs: Readonly<Record<ProgramName, Program>> = {
   },
 };
 
-/** @public @alias */
-export const programDefaults = programs;
-
 export function hasVaultApi(program: ProgramName | undefined): program is 'vault' | 'openbao' {
   return program === 'vault' || program === 'openbao';
 }

@@ -41,11 +41,3 @@ export function withNames(
 ): string {
   return remedy.replaceAll('<replica>', `${cluster}/${member}`).replaceAll('<cluster>', cluster);
 }
-
-/** Rewords a remedy for a refused finalize. Kept because earlier releases export it. @public */
-export function beforeFinalize(remedy: string): string {
-  return remedy.replaceAll(
-    /run "quorumshift\sresume[^"]*"|(?<= )resume\b(?: (?:the|its) migration)?/g,
-    'finalize again',
-  );
-}

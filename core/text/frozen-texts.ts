@@ -44,11 +44,3 @@ export function reworded(text: string): string {
     )
     .replaceAll(/ \(in a policy, [^)]*\)/g, '');
 }
-
-const notOffered = /"quorumshift |--cancel|--standalone|\b(abandon|skip|the hook by hand)\b/;
-
-/** The same without the sentences that need an installed control plane. @public */
-export function usableAdvice(remedy: string): string {
-  const sentences = remedy.split(/(?<=\.) (?=[A-Z])/).map(reworded);
-  return sentences.filter((sentence) => !notOffered.test(sentence)).join(' ');
-}

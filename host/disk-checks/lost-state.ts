@@ -8,6 +8,7 @@ import { systemFailure } from '../../storage/files/system-errors.ts';
 const losses = [
   'replica.storage-lost',
   'instance.missing',
+  'instance.unknown-layout',
   'data.corrupt',
   'snapshot.file-missing',
   'state.unsound',

@@ -17,10 +17,6 @@ interface Storage {
 /** `written`: another process has moved it forward. `replaced`: it may have lost something. */
 type Change = 'written' | 'replaced' | null;
 
-export async function isAsLeft(storage: Storage, engine: PairEngine): Promise<boolean> {
-  return (await changeOnDisk(storage, engine)) === null;
-}
-
 /**
  * The mirror counts too: after a cutover, it is at the paths that a plain process opens, and only
  * it has the writes that such a process has acknowledged (I19).

@@ -33,7 +33,7 @@ import { whileWritersWait } from './pair-barriers.ts';
 import type { Validated, ValidateOptions } from './pair-validation.ts';
 import { nameMirror } from './reserve-mirror.ts';
 
-export type { LiveMirrorOptions, ProofOnFile, FinalizeOptions as Finalizing };
+export type { LiveMirrorOptions, ProofOnFile };
 
 export class LiveMirror {
   readonly #context: MirrorContext;

@@ -2,7 +2,7 @@
  * Creates a mirror while the primary is being written: copies a cut, then catches up with new
  * writes in rounds. In the last round the writers wait, and dual write begins.
  */
-import { fail, hasCode } from '../../core/errors.ts';
+import { fail, hasCode, isNoInstance } from '../../core/errors.ts';
 import { discardInstance } from '../../storage/binding/locations/former-mirror.ts';
 import {
   giveInstance,
@@ -163,7 +163,7 @@ export class MirrorBootstrap {
       try {
         return { instance: await families.open(uris, 'read-write', { files }), ...found };
       } catch (error) {
-        const isMissing = hasCode(error, 'instance.missing') || hasCode(error, 'instance.staging');
+        const isMissing = isNoInstance(error) || hasCode(error, 'instance.staging');
         if (!isMissing) throw error;
       }
       try {

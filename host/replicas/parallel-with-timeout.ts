@@ -38,6 +38,3 @@ export function within(work: Promise<unknown>, patienceMs: number): Promise<bool
   const ended = work.then(() => true);
   return withTimeLimit(ended, patienceMs, () => false);
 }
-
-/** @public Its name in earlier releases. */
-export { parallelWithTimeout as eachInTime };

@@ -65,6 +65,3 @@ export const overviewSchema = z
       .describe('the runs that ended most recently'),
   })
   .meta({ id: 'Overview' });
-
-/** Earlier releases exported it from here. @public */
-export { identitySchema } from './identity.ts';

@@ -4,7 +4,7 @@
  */
 import { posix } from 'node:path';
 
-import { fail, hasCode } from '../../core/errors.ts';
+import { fail, hasCode, isNoInstance } from '../../core/errors.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
 import type { Instance, InstanceUris, OpenContext } from '../contracts.ts';
 import type { FamilyRegistry } from '../family-registry.ts';
@@ -17,7 +17,12 @@ import { markedScheme } from '../files/family-marker.ts';
 import { parseUri, withoutOptions } from './instance-uris.ts';
 
 /** The errors that opening under a wrong name produces. */
-const doubtful = ['data.corrupt', 'instance.missing', 'io.failed'] as const;
+const doubtful = [
+  'data.corrupt',
+  'instance.missing',
+  'instance.unknown-layout',
+  'io.failed',
+] as const;
 
 const maxStableStoreBytes = 1024 * 1024;
 
@@ -47,7 +52,7 @@ export async function requireOwnName(
   const actual = await otherName(families, uris, context);
   const instance = instanceText(uris);
   if (actual !== null) throw fail('instance.misnamed', { instance, actual }, { cause });
-  if (cause !== undefined && !hasCode(cause, 'instance.missing')) return;
+  if (cause !== undefined && !isNoInstance(cause)) return;
   const store = await stableStoreIn(context.files, parseUri(withoutOptions(instance)).parameter);
   if (store === null) return;
   const found = `a hashicorp/raft service keeps its term and vote in ${store}`;

@@ -19,8 +19,6 @@ export class FaultyProxy {
   /** The URLs whose responses have begun. */
   readonly answered: string[] = [];
   url = '';
-  /** Makes the API refuse the route `result`, as it did before 0.11.0. */
-  hidesResults = false;
   #isDown = false;
   readonly #server = createServer();
 
@@ -53,17 +51,13 @@ export class FaultyProxy {
     }
     if (fault === 'reset') return asked.socket.resetAndDestroy();
     const { url = '', method, headers } = asked;
-    const passed = request(
-      api + (this.hidesResults ? url.replace('/result', '/none/such') : url),
-      { method, headers },
-      (answer) => {
-        reply.writeHead(answer.statusCode ?? 502, answer.headers);
-        answer.once('data', () => this.answered.push(url));
-        if (fault === 'lost') reply.destroy();
-        else if (fault === 'cut') reply.write('{', () => reply.destroy());
-        else answer.on('error', () => reply.destroy()).pipe(reply);
-      },
-    );
+    const passed = request(api + url, { method, headers }, (answer) => {
+      reply.writeHead(answer.statusCode ?? 502, answer.headers);
+      answer.once('data', () => this.answered.push(url));
+      if (fault === 'lost') reply.destroy();
+      else if (fault === 'cut') reply.write('{', () => reply.destroy());
+      else answer.on('error', () => reply.destroy()).pipe(reply);
+    });
     reply.once('close', () => passed.destroy());
     return asked.pipe(passed.on('error', () => reply.destroy()));
   }

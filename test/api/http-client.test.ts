@@ -126,7 +126,7 @@ describe.skipIf(missing('temporal'))('the typed client of the API', () => {
       details: { replica: 'kv/nobody' },
       message: 'Cannot find a migration of replica kv/nobody',
     });
-    await expect(client.complete(environment.replica)).rejects.toMatchObject({
+    await expect(client.finalize(environment.replica)).rejects.toMatchObject({
       code: 'migration.illegal-action',
     });
     const nobody = { cluster: 'kv', member: 'nobody' };

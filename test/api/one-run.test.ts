@@ -139,11 +139,10 @@ describe.skipIf(missing('temporal'))('a client', () => {
     [200, 'text/event-stream', 'data: wait\n\ndata: {}\n\n'],
   ];
 
-  test.for(['result', 'watch', ...(isExhaustive ? ['former-result'] : [])])(
+  test.for(['result', 'watch'])(
     'outlasts responses that are not the API’s own: %s [OPS-15]',
     async (member) => {
       const proxy = await FaultyProxy.before(url);
-      proxy.hidesResults = member === 'former-result';
       const { migrations } = new HttpControlPlane({ url: proxy.url, retryMs: 0 });
       const run = await plane.migrations.start(requestFor(member));
       const watched = async (): Promise<unknown> => {

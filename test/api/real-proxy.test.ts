@@ -8,7 +8,6 @@ import { promisify } from 'node:util';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
 import { FleetEnvironment } from '../e2e/fleet/fleet-environment.ts';
-import { earlierRelease } from '../setup/earlier-release.ts';
 import { freePort } from '../setup/free-ports.ts';
 import { isExhaustive } from '../setup/sampling.ts';
 import { timeLimits } from '../setup/time-limits.ts';
@@ -87,14 +86,18 @@ describe.skipIf(isSkipped)('a wait behind Traefik', { timeout: timeLimits.journe
     return proxy;
   }
 
-  test.for([
-    ['today', async (): Promise<string> => 'bin/quorumshift.mjs'],
-    ['0-10-0', (): Promise<string> => earlierRelease('3cb28c4')],
-  ] as const)('outlasts every outage, with the API of %s [OPS-15]', async ([member, command]) => {
+  test('outlasts every outage [OPS-15]', async () => {
+    const member = 'n1';
     const [api, front] = [`127.0.0.1:${await freePort()}`, `127.0.0.1:${await freePort()}`];
     const config = { controlDir: fleet.path(member), api: { listen: api, authentication: 'off' } };
     await writeFile(fleet.path('api.json'), JSON.stringify(config));
-    const serve = [process.execPath, await command(), 'api', '--config', fleet.path('api.json')];
+    const serve = [
+      process.execPath,
+      'bin/quorumshift.mjs',
+      'api',
+      '--config',
+      fleet.path('api.json'),
+    ];
     const replica = { cluster: 'kv', member };
     const sides = { source: 'local:///a', target: 'sqlite:///b' };
     const run = await fleet.migrations.start({ replica, host: 'm1', ...sides });

@@ -121,8 +121,6 @@ describe.skipIf(missing('temporal'))('roles', () => {
     const documented = [...(await documentedRoles())].map((row) => row.join(' '));
     const routes = server.routes
       .filter(({ method, url }) => method !== 'HEAD' && !url.startsWith('/docs/'))
-      // The page names the former name of finalize in a sentence.
-      .filter(({ url }) => !url.endsWith('/complete'))
       .map(({ method, url, role }) => {
         const path = url.replaceAll(/:(\w+)/g, '{$1}');
         return `${method} ${path} ${role ?? 'NO ROLE'}`;

@@ -28,7 +28,7 @@ interface Holder {
 
 /** The code of the refusal, for a request about a cluster of team a. */
 function expected(route: string, { role, team }: Holder): string | null {
-  const least = required.get(route.replace(/complete$/, 'finalize'));
+  const least = required.get(route);
   expect(least, route).toBeDefined();
   if (least === 'public' || least === 'view') return null;
   if (roles.indexOf(role) < roles.indexOf(least as Role)) return 'auth.role';

@@ -161,11 +161,11 @@ describe('what a user gets wrong', () => {
     expect(found).toMatchObject({ code: 5, said: { code: 'data.corrupt' } });
   });
 
-  test.each(['status', 'list', 'pause', 'resume', 'rollback', 'complete', 'abandon'])(
+  test.each(['status', 'list', 'pause', 'resume', 'rollback', 'finalize', 'abandon'])(
     '%s without Temporal: exit code 7, and what works without',
     async (command) => {
       const args = command === 'list' ? [] : ['kv/n1'];
-      const yes = command === 'complete' ? ['--yes'] : [];
+      const yes = command === 'finalize' ? ['--yes'] : [];
       const { code, stderr } = await runCli([command, ...args, ...yes], { env: noTemporal });
       expect(code).toBe(7);
       expect(stderr).toContain('error [temporal.unavailable]');
@@ -224,7 +224,7 @@ describe.skipIf(missing('python3'))('the question of complete, on a terminal', (
     ['Ctrl-D', '\u0004', 'no name was typed, nothing was finalized'],
     ['another name', 'kv/n2\r', '"kv/n2" is not kv/n1'],
   ])('answered by %s finalizes nothing, and says so', async (_what, typed, said) => {
-    const command = [process.execPath, program, 'complete', 'kv/n1'];
+    const command = [process.execPath, program, 'finalize', 'kv/n1'];
     const child = spawn('python3', ['-c', onTerminal, typed, ...command], {
       stdio: ['pipe', 'pipe', 'inherit'],
       env: { ...process.env, ...noTemporal },

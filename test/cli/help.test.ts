@@ -91,14 +91,6 @@ test.each(commands)('%s --help shows an example', async (command) => {
   expect(stdout.toString()).toMatch(new RegExp(`Examples?:\\n  quorumshift ${command} `));
 });
 
-test.each([[], ['cluster'], ['fleet']])('%s complete is an alias of finalize', async (...above) => {
-  const [one, other] = await Promise.all(
-    ['finalize', 'complete'].map((name) => runCli([...above, name, '--help'])),
-  );
-  expect(one).toMatchObject({ code: 0 });
-  expect(one?.stdout.toString()).toBe(other?.stdout.toString());
-});
-
 test('an unknown option is a usage error: exit code 2', async () => {
   const { code, stderr } = await runCli(['inspect', '--no-such-option']);
   expect(code).toBe(2);

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 
-import { recordText } from '../../cli/text/status-text.ts';
+import { recordText } from '../../cli/text/record-text.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
 import { bindingRecordSchema } from '../../schemas/binding-record.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';

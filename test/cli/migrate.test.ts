@@ -17,7 +17,6 @@ import {
   requireOneEach,
   requireOwnUrls,
 } from '../../cli/migrate/options.ts';
-import { usableAdvice } from '../../cli/migrate/text/advice.ts';
 import { Display } from '../../cli/migrate/text/display.ts';
 import type { ProgramName } from '../../core/raft/programs.ts';
 import { serverProcesses } from '../../core/raft/server-processes.ts';
@@ -83,14 +82,6 @@ describe('refusals', () => {
 });
 
 describe('output', () => {
-  test('adapts the advice of earlier releases', () => {
-    const remedy =
-      'Run "quorumshift accept kv/n1 target-lost". Or roll back with "quorumshift rollback kv/n1".';
-    expect(usableAdvice(remedy)).toBe(
-      'Run "/opt/quorumshift-migrate/quorumshift recover kv/n1 --accept target-lost".',
-    );
-  });
-
   test('has one line in a pipe each time that an event begins', () => {
     const pipe = new PassThrough({ encoding: 'utf8' });
     const display = new Display(pipe);

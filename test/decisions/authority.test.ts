@@ -8,7 +8,7 @@ import { FootprintReader, type ReaderContext } from '../../api/auth/footprint-re
 import { limitRefusal } from '../../api/auth/limit-verdict.ts';
 import { revivedBy } from '../../api/auth/revival-role.ts';
 import { storeReader } from '../../api/context.ts';
-import { findInterrupted } from '../../client/resume/interrupted-runs.ts';
+import { findInterrupted } from '../../client/resume/find-interrupted.ts';
 import { revivalOf } from '../../client/resume/rollout-revival.ts';
 import { renewedOrders } from '../../client/resume/stored-orders.ts';
 import { MigrationClient } from '../../client/temporal/migration-client.ts';

@@ -16,10 +16,7 @@ test('every page that a message or a comment names is there', () => {
     .filter(({ path }) => !path.startsWith('test/') && !path.startsWith('native/'))
     .flatMap(({ text }) => text.match(/(?<![\w/])docs\/[\w/-]+\.md(#[\w-]+)?/g) ?? []);
   expect(named.length).toBeGreaterThan(50);
-  // The messages of earlier releases name these, which now only point to other pages.
-  const moved = ['audit', 'backup', 'cleanup', 'control-plane', 'full-disks', 'many-groups'];
-  const links = [...named, ...moved.map((name) => `docs/operate/${name}.md`)];
-  const text = links.map((link) => `[](${link})`).join('\n');
+  const text = named.map((link) => `[](${link})`).join('\n');
   expect(brokenLinks(root, { path: 'messages', text })).toEqual([]);
 });
 

@@ -2,7 +2,8 @@
 import { describe, expect, test } from 'vitest';
 
 import type { AgentContext } from '../../activities/agent-context.ts';
-import { keepAlive, readContact } from '../../activities/control/keep-alive.ts';
+import { keepAlive } from '../../activities/control/keep-alive.ts';
+import { readContact } from '../../storage/binding/migration/rescue-terms.ts';
 import { setControl } from '../../activities/create-activities.ts';
 import { own } from '../../activities/control/take-replica.ts';
 import { Sealed } from '../../activities/members/adapters/member-adapter.ts';

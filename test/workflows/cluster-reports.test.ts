@@ -1,7 +1,6 @@
 /** What a rollout takes from its members' reports, and which reports it ignores. */
 import { describe, expect, test } from 'vitest';
 
-import { receiveAlarms } from '../../workflows/cluster/attention.ts';
 import { hasFailedToStart } from '../../workflows/cluster/members.ts';
 import { sendOrder } from '../../workflows/cluster/orders.ts';
 import {
@@ -84,7 +83,6 @@ describe('the details of a report', () => {
   const reverted = { waiting: { ...fails.waiting, code: 'record.reverted' } } as const;
 
   test.each<[string, Receive, object]>([
-    ['alarms', (state, sent) => receiveAlarms(state, sent, ['a']), { details: { alarms: ['a'] } }],
     ['an outage', (state, sent) => receiveOutage(state, sent, outage), { details: { outage } }],
     [
       'a revert',

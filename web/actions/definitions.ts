@@ -5,7 +5,7 @@ import { losses, lossNames, type Loss } from '../../core/migration/losses.ts';
 import type { Role } from '../../core/roles.ts';
 import type { Situation } from '../../core/situation/situation.ts';
 import { quoted } from '../../core/text/shell-word.ts';
-import { deletedAtFinalize } from '../../core/view/run-view.ts';
+import { commandName, deletedAtFinalize } from '../../core/view/run-view.ts';
 import type { GoalShown } from '../parts/goal.tsx';
 
 export type SubjectKind = 'replica' | 'cluster' | 'fleet' | 'schedule';
@@ -282,7 +282,8 @@ export function actionOf({ kind }: Subject, name: string): Action | undefined {
 /** The name of an action's request in the API. */
 export function routeOf(action: string): string {
   const [verb = '', , override] = action.split(' ');
-  return action === 'rollback --cancel' ? 'cancel-rollback' : override ? 'allow' : verb;
+  if (action === 'rollback --cancel') return 'cancel-rollback';
+  return override ? 'allow' : commandName(verb);
 }
 
 /** Path and body of the API's request. */
@@ -316,7 +317,7 @@ export function commandOf({ kind, name }: Subject, action: string, given: Given)
   const words = [
     'quorumshift',
     ...(kind === 'replica' ? [] : [kind]),
-    verb === 'complete' ? 'finalize' : verb,
+    commandName(verb),
     name,
     ...options,
     ...(asks === 'rate' ? [writtenRate(rate)] : []),

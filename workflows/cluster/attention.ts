@@ -7,16 +7,15 @@ import { answerCommand, resumeCommand } from '../../core/situation/commands.ts';
 import { withNames } from '../../core/text/advice.ts';
 import { commandName, waitOf } from '../../core/view/run-view.ts';
 import { lastingMs, waitRuleOf } from '../../core/view/waits.ts';
-import type { Attention, MemberReport } from '../messages.ts';
+import type { Attention } from '../messages.ts';
 import { pauseAdvice } from '../shared/holds.ts';
 import { waitEvent, type NoticeEvent } from '../shared/notices.ts';
 import { clusterAccounts } from './accounts.ts';
 import { departureAdvice } from './departure-advice.ts';
-import { noteDetails } from './member/details.ts';
 import { isOpen, isWaitingPaused, type Member } from './members.ts';
 import { preflightCommand } from './parts/stages.ts';
 import { rules } from './rules.ts';
-import { clusterNameOf, lastReporter, type ClusterState } from './state.ts';
+import { clusterNameOf, type ClusterState } from './state.ts';
 
 export interface Need extends Omit<Attention, 'sinceMs'> {
   readonly notice: Omit<NoticeEvent, 'text'>;
@@ -125,14 +124,4 @@ export function needOfWait(state: ClusterState): Need | null {
     preflightCommand(state) ??
     answerCommand(clusterWorkflowId(clusterNameOf(state)), commandName(answer));
   return { ...waiting, next, notice };
-}
-
-/** Released in 0.12.0. @public */
-export function receiveAlarms(
-  state: ClusterState,
-  report: MemberReport,
-  alarms: readonly string[] | undefined,
-): void {
-  const member = lastReporter(state, report);
-  if (member !== undefined) noteDetails(member, { alarms });
 }

@@ -46,6 +46,3 @@ export function toGiveUp(state: ClusterState, nowMs: number): ClusterAction | nu
   const obstacle = state.earlyEnd.isSkippedInFleet ? undefined : state.earlyEnd.obstacle?.reason;
   return { do: 'give-up', reason: obstacle ?? 'an operator skipped it' };
 }
-
-/** @public */
-export { noteWait } from './parts/early-end.ts';

@@ -139,6 +139,3 @@ function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClu
     ...(namesHosts && { hosts: members.map(({ host }) => host) }),
   };
 }
-
-/** @public */
-export { noteUnfollowed };

@@ -291,6 +291,3 @@ function withoutProgram(seen: SeenMember): SeenMember {
     raft: { ...raft, members: members.map(({ healthy: _healthy, ...peer }) => peer) },
   };
 }
-
-/** The name in earlier releases. @public */
-export const chooseThirdRules: typeof chooseReportRules = (state) => chooseReportRules(state);

@@ -16,15 +16,6 @@ import {
 import { isOver, outcomeOf, rollsBackAll } from './parts/stages.ts';
 import { goingBack, isChecked, membersAt, rolloutOf, stageOf, type ClusterState } from './state.ts';
 
-/** @public */
-export {
-  cleanupText,
-  deletedOf,
-  deletionText,
-  departedOf,
-  isGroupDeleted,
-} from './departure-advice.ts';
-
 export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus {
   const { order, refusals } = state.checks;
   const { paused, bytesPerSecond } = state.controls;

@@ -223,15 +223,3 @@ function lacksPause(member: Member): boolean {
   const isForward = stage === 'moving' && back === null && !isGoingBack(member);
   return isForward && !ordered.isPaused && !isWaitingPaused(member);
 }
-
-/** The name in 0.12.0. @public */
-export const keptCluster: typeof storedCluster = (...given) => storedCluster(...given);
-
-/** The name in 0.12.0. @public */
-export const recall: typeof readStored = (...given) => readStored(...given);
-
-/** The name in 0.12.0. @public */
-export const recallRollback: typeof restoreRollback = (...given) => restoreRollback(...given);
-
-/** The name in 0.12.0. @public */
-export const leaveOut: typeof skipForOperator = (...given) => skipForOperator(...given);

@@ -291,12 +291,8 @@ const endings = {
   skipped: 'skipped',
 } as const satisfies Record<ClusterResult['outcome'], Ending>;
 
-/** Counts the end of the cluster at this position for its wave. @public */
-export function countInWave(
-  state: FleetState,
-  position: number,
-  outcome: ClusterResult['outcome'],
-): void {
+/** Counts the end of the cluster at this position for its wave. */
+function countInWave(state: FleetState, position: number, outcome: ClusterResult['outcome']): void {
   const wave = wavesOf(state).findIndex(({ to }) => position < to);
   const counts = state.endedByWave?.[wave] ?? {};
   const name = endings[outcome];

@@ -67,9 +67,3 @@ function takeDecisions(state: FleetState, stored: KeptFleet): void {
   state.approvedWaves = Math.max(state.approvedWaves, begunWaves);
   state.stored = { begunWaves, rollingBack };
 }
-
-/** The name in 0.12.0. @public */
-export const keptFleet: typeof storedFleet = (...given) => storedFleet(...given);
-
-/** The name in 0.12.0. @public */
-export const recall: typeof readStored = (...given) => readStored(...given);

@@ -17,6 +17,3 @@ export function probeUnlessSkipped<Answer>(
   void condition(() => isOver || skipsHealthCheck(state)).then(() => isOver || scope.cancel(), end);
   return answer;
 }
-
-/** The name in earlier releases. @public */
-export const unlessExcused: typeof probeUnlessSkipped = (...given) => probeUnlessSkipped(...given);

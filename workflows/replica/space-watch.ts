@@ -126,10 +126,3 @@ function wantsTrim(state: ReplicaState): boolean {
   const isPermitted = isAllowed(addOverrides(state, state.input.policy.allow), 'trim-source');
   return isPermitted && !state.paused && lowSpaceOf(state)?.mayTrim === true;
 }
-
-/** The name in earlier releases. @public */
-export const takeSpace: typeof noteFreeSpace = (...given) => noteFreeSpace(...given);
-
-/** The name in earlier releases. @public */
-export const takeSpaceOfStep: typeof noteFreeSpaceOfStep = (...given) =>
-  noteFreeSpaceOfStep(...given);

@@ -465,6 +465,3 @@ export function isApproved(state: ReplicaState, nowMs: number): boolean {
 export function skipsHealthCheck({ soak, complete }: ReplicaState): boolean {
   return soak.mayBeUnhealthy === true && complete !== null;
 }
-
-/** The name in earlier releases. @public */
-export const isNodeExcused: typeof skipsHealthCheck = (...given) => skipsHealthCheck(...given);

@@ -132,15 +132,3 @@ export function untilRequestStored(
 export function areAnswered({ storing }: Stored): boolean {
   return storing === undefined || allHandlersFinished();
 }
-
-/** The name in 0.12.0. @public */
-export const beginRecall: typeof beginReading = (...given) => beginReading(...given);
-
-/** The name in 0.12.0. @public */
-export const beginKeeping: typeof beginStoring = (...given) => beginStoring(...given);
-
-/** The name in 0.12.0. @public */
-export const isKept: typeof wasStored = (...given) => wasStored(...given);
-
-/** The name in 0.12.0. @public */
-export const untilKept: typeof untilRequestStored = (...given) => untilRequestStored(...given);

@@ -57,15 +57,6 @@ export async function lookUpExpiryMs(access: ServerAccess): Promise<number | nul
 }
 
 /**
- * Looks up when the token expires, like {@link lookUpExpiryMs}. As in earlier releases, it also
- * returns null if the server does not report the expiry.
- * @public
- */
-export function tokenExpiryMs(access: ServerAccess): Promise<number | null> {
-  return lookUpExpiryMs(access).catch(() => null);
-}
-
-/**
  * Whether the error says that the server has no ACLs. Consul refuses a token with 403. Nomad's
  * status depends on its version.
  */

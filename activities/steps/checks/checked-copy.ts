@@ -7,7 +7,6 @@ import { replicaText } from '../../../core/ids.ts';
 import { copiesOf } from '../../../storage/binding/migration/copies.ts';
 import type { Instance } from '../../../storage/contracts.ts';
 import type { EntryBatch } from '../../../storage/entry-batch.ts';
-import { requireContinuable } from '../../../storage/state-judge.ts';
 import { beginCheck, checkState, limitedAt } from '../../preflight/state-checks.ts';
 import type { Step } from '../../step-runner/step.ts';
 
@@ -48,12 +47,4 @@ export async function beginCopyCheck(
     entries: (batch) => unlessDone(() => check.entries(batch)),
     end: () => unlessDone(() => check.end()),
   };
-}
-
-/** With the check that only the forward copy makes, as in earlier releases. @public */
-export async function checkOf(step: Step, source: Instance): Promise<CopyCheck> {
-  const { direction, input } = step.guard.migration;
-  if (direction === 'forward')
-    requireContinuable(source, step.context.families.familyOf(input.target));
-  return beginCopyCheck(step, source);
 }

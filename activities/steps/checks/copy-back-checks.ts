@@ -4,7 +4,7 @@
  * complete is deleted, and `rollback-digest` decides again (CUT-11).
  */
 import { exitCodes } from '../../../core/error-registry.ts';
-import { hasCode, messageOf, QuorumshiftError } from '../../../core/errors.ts';
+import { hasCode, isNoInstance, messageOf, QuorumshiftError } from '../../../core/errors.ts';
 import { copiesOf, type Migration } from '../../../storage/binding/migration/copies.ts';
 import { needsChoice } from '../../../storage/binding/migration/loss-choice-error.ts';
 import {
@@ -17,10 +17,10 @@ import type { StepEnding } from '../../../storage/binding/migration/step-guard.t
 import { isRecordedDigest } from '../../../storage/equivalence/state-digest.ts';
 import { turnedForward, withFreshTarget } from '../../step-runner/copy-changes.ts';
 import { inspect, markSide } from '../../step-runner/step-locations.ts';
-import { byDirection, type Step, type StepBody } from '../../step-runner/step.ts';
+import { type Step, type StepBody } from '../../step-runner/step.ts';
 import { bothStates, isFenced, locationDoubt, stateDoubt } from './copy-findings.ts';
 import { readAll, readOutline, type Digested } from './read-copy.ts';
-import { ifNewIsSound, primaryDoubt } from './target-checks.ts';
+import { primaryDoubt } from './target-checks.ts';
 
 export const mayHaveRun = 'The node may have written to the source since the rollback unfenced it';
 
@@ -85,7 +85,8 @@ export async function fencedTargetDamage(step: Step): Promise<string | null> {
 
 function isDamage(error: unknown): boolean {
   if (!(error instanceof QuorumshiftError)) return false;
-  const codes = ['instance.missing', 'snapshot.file-missing', 'fence.unexpected'] as const;
+  if (isNoInstance(error)) return true;
+  const codes = ['snapshot.file-missing', 'fence.unexpected'] as const;
   return error.definition.exitCode === exitCodes.corrupt || codes.some((it) => hasCode(error, it));
 }
 
@@ -150,40 +151,3 @@ export function copyingAgain(ending: StepEnding): StepEnding {
 }
 
 // The exports of earlier releases, which serve both directions. No step uses them.
-
-/** @public */
-export { sourceAside, turnedForward } from '../../step-runner/copy-changes.ts';
-
-/** @public */
-export function guardCopyBack(body: StepBody): StepBody {
-  const back: StepBody = (step) => {
-    if (step.phase === 'copy') return unlessNewIsLost(body)(step);
-    return (step.phase === 'publish' ? unlessDiskIsLost : unlessFreshIsLost)(body)(step);
-  };
-  return byDirection({ forward: body, back });
-}
-
-/** @public */
-export function ifPrimaryIsSound(body: StepBody): StepBody {
-  return byDirection({ forward: ifNewIsSound(body), back: ifFreshIsSound(body) });
-}
-
-/** @public */
-export function suspectCopyBack(body: StepBody): StepBody {
-  const stopped = byDirection({ forward: body, back: suspectFresh(body) });
-  return (step) => (step.guard.migration.mode === 'stopped' ? stopped : body)(step);
-}
-
-/** @public */
-export async function completeCopy(step: Step): Promise<Digested | null> {
-  return step.guard.migration.direction === 'back' ? completeFreshCopy(step) : null;
-}
-
-/** @public */
-export const ranOnDoubt: typeof fencedTargetDamage = (step) => fencedTargetDamage(step);
-
-/** @public */
-export const whileCopyingBack: typeof guardCopyBack = (body) => guardCopyBack(body);
-
-/** @public */
-export const unlessCopyIsDamaged: typeof suspectCopyBack = (body) => suspectCopyBack(body);

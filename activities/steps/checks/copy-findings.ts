@@ -8,12 +8,7 @@ import {
   missingLocations,
   type MigrationSite,
 } from '../../../storage/binding/locations/location-marker.ts';
-import {
-  copiesOf,
-  copyOn,
-  recordedAs,
-  type Migration,
-} from '../../../storage/binding/migration/copies.ts';
+import { copyOn, type Migration } from '../../../storage/binding/migration/copies.ts';
 import {
   firstValidation,
   recordedOutline,
@@ -163,14 +158,4 @@ export async function bothStates(inspection: Inspection): Promise<string[]> {
     );
   }
   return states;
-}
-
-/** {@link copyOn} in earlier releases. @public */
-export function copyOf(migration: Migration, side: Side): TaggedCopy {
-  return copyOn(migration, side);
-}
-
-/** How earlier releases named `from` and `to` of {@link copiesOf}. @public */
-export function recordedCopy(migration: Migration, side: Side): TaggedCopy {
-  return copiesOf(migration)[recordedAs[side]];
 }

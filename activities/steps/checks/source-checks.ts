@@ -132,6 +132,3 @@ async function sourceLost(step: Step, reason: string): Promise<StepEnding> {
 function wasCopied({ guard }: Step): boolean {
   return resultsOf(guard.migration, 'copy').length > 0;
 }
-
-/** The name in earlier releases. @public */
-export const afterReadingSource: typeof readWholeSource = (body) => readWholeSource(body);

@@ -103,6 +103,3 @@ async function askIfReplaced(inspection: Inspection): Promise<void> {
     choices: isUsable ? ['target-lost', 'target-behind'] : ['target-lost'],
   });
 }
-
-/** The name in earlier releases. @public */
-export const afterLooking: typeof checkWayBack = (body) => checkWayBack(body);

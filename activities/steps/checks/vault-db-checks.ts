@@ -92,6 +92,3 @@ export async function vaultDbDoubt(
     throw error;
   }
 }
-
-/** An alias of {@link findValidationFacts}, under its name in earlier releases. @public */
-export const provenOf: typeof findValidationFacts = (...given) => findValidationFacts(...given);

@@ -19,7 +19,7 @@ import type { StepEnding } from '../../../storage/binding/migration/step-guard.t
 import { readProof } from '../../../storage/equivalence/proof.ts';
 import { digestVersion } from '../../../storage/image/digest/digest-tree.ts';
 import { turnedBack } from '../../step-runner/copy-changes.ts';
-import { byDirection, type Step, type StepBody } from '../../step-runner/step.ts';
+import { type Step, type StepBody } from '../../step-runner/step.ts';
 import { checkProof } from '../swap.ts';
 import { requireTargetRoom } from './full-target.ts';
 import { requireSourceDisk } from './live-removal.ts';
@@ -215,12 +215,3 @@ function beginCopyBack(record: BindingRecord, migration: MigrationState): Bindin
   const { new: from, original: to } = copiesOf(migration);
   return { ...record, migration: turnedBack(migration, { from, to }) };
 }
-
-/** Both directions, as in earlier releases. @public */
-export const beginMirror: StepBody = byDirection({ forward: startMirror, back: startMirrorBack });
-
-/** Both directions, as in earlier releases. @public */
-export const validatePair: StepBody = byDirection({
-  forward: validateMirror,
-  back: validateMirrorBack,
-});

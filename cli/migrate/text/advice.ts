@@ -6,9 +6,6 @@ import type { Occasion } from '../../../core/text/advice.ts';
 import { codeOfWait } from '../../../core/text/frozen-texts.ts';
 import type { Wait } from '../../../core/view/run-view.ts';
 
-/** Earlier releases had them here. @public */
-export { reworded, usableAdvice } from '../../../core/text/frozen-texts.ts';
-
 /** The agent's configuration, if this is the command line that `migrate` has put on a server. */
 export function launcherConfig(): string | undefined {
   return process.env[launcherVariable];

@@ -68,6 +68,3 @@ export function copiesOf(migration: Migration): Copies {
 export function copyOn(migration: Migration, side: Side): Copy<'original' | 'new'> {
   return copiesOf(migration)[side === 'source' ? 'original' : 'new'];
 }
-
-/** Translates the argument of a released function that takes a side as the record names it. */
-export const recordedAs = { source: 'from', target: 'to' } as const;

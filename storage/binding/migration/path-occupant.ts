@@ -4,7 +4,6 @@
  * been interrupted, and the disk may have been restored.
  */
 import { inPlaceContractVersion } from '../../../core/ids.ts';
-import type { Side } from '../../../core/migration/losses.ts';
 import type { BindingRecord } from '../../../schemas/binding-record.ts';
 import type { FamilyRegistry } from '../../family-registry.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
@@ -69,10 +68,4 @@ async function isStamped(site: Site, to: Copy<'to'>): Promise<boolean> {
     if (stamp !== null && stamp.generation >= least) return true;
   }
   return false;
-}
-
-/** {@link copyAt} in earlier releases, with the record's names. @public */
-export async function occupantOf(site: Site, path: string): Promise<Side | 'stranger' | null> {
-  const found = await copyAt(site, path);
-  return found && ({ from: 'source', to: 'target', stranger: 'stranger' } as const)[found];
 }

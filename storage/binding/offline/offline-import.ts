@@ -8,7 +8,7 @@
  */
 import { dirname } from 'node:path';
 
-import { fail, hasCode } from '../../../core/errors.ts';
+import { fail, hasCode, isNoInstance } from '../../../core/errors.ts';
 import type { InstanceUris, StagingInstance } from '../../contracts.ts';
 import type { FamilyRegistry } from '../../family-registry.ts';
 import { readFence, refuseFenced } from '../../files/fence-text.ts';
@@ -293,7 +293,7 @@ async function isPublished(target: OfflineTarget, staged: InstanceUris): Promise
     await (await families.open(staged, 'read-only', { files })).close();
     return true;
   } catch (error) {
-    if (hasCode(error, 'instance.staging') || hasCode(error, 'instance.missing')) return false;
+    if (hasCode(error, 'instance.staging') || isNoInstance(error)) return false;
     throw error;
   }
 }

@@ -276,7 +276,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
       const { rolloutId } = rollout;
       await client.start(rollout);
       await environment.until('all storages soak', ({ stage: is }) => is === 'soaking');
-      await client.complete('kv');
+      await client.finalize('kv');
       await environment.until(
         'all programs soak',
         (status) => status.stage === 'soaking' && members.every((one) => isBinary(status, one)),
@@ -297,7 +297,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
         'all programs soak again',
         (status) => status.stage === 'soaking' && members.every((one) => isBinary(status, one)),
       );
-      await client.complete('kv');
+      await client.finalize('kv');
       expect(await environment.outcome()).toBe('finalized');
       expect(await runNextProgram()).toEqual([true, true, true]);
     },

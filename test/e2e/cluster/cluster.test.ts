@@ -331,7 +331,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
       expect(stagesOf(all)[first]).toBe('skipped');
       // The very migration that went on without its rollout.
       expect(idOf(all, second)).toBe(idOf(mixed, second));
-      await client.complete('kv');
+      await client.finalize('kv');
       expect(await environment.outcome()).toBe('partly');
       expect(stagesOf(all)[leader]).toBe('soaking');
 
@@ -405,7 +405,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
       expect(status.members.map(({ migrationId }) => migrationId)).toEqual(
         members.map(() => `${rollout.rolloutId}-s1`),
       );
-      await client.complete('kv');
+      await client.finalize('kv');
       expect(await environment.outcome()).toBe('finalized');
       await writer.stop();
       await hasAll(kv, writer.acknowledged);

@@ -60,7 +60,7 @@ describe.skipIf(isSkipped)('a cluster of five nodes, of which one only learns', 
         ...followers,
         leader,
       ]);
-      await client.complete('kv');
+      await client.finalize('kv');
       expect(await environment.outcome()).toBe('finalized');
       await Promise.all(writers.map((writer) => writer.stop()));
       await hasAll(

@@ -78,7 +78,7 @@ describe.skipIf(missing('temporal'))('a rollback after a disk has gone', () => {
     await untilWaiting(replica, 'failed');
     await client.cancelRollback(replica, 'the source is gone');
     await untilWaiting(replica, 'finalize');
-    await client.complete(replica);
+    await client.finalize(replica);
     await untilWaiting(replica, 'failed');
     await client.accept(replica, { loss: 'source-lost', reason: 'it will not come back' });
     expect(await client.result(replica)).toMatchObject({ outcome: 'finalized' });

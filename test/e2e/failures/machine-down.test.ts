@@ -136,7 +136,7 @@ describe.skipIf(missing('temporal'))(
         const running = await replica.begin({ finalize: 'manual' });
         await replica.untilSoaking();
         await environment.kill('agent');
-        await client.complete(replica.replica);
+        await client.finalize(replica.replica);
         const handle = temporal.workflow.getHandle(replicaWorkflowId(replica.replica));
         const pending = async () => (await handle.describe()).raw.pendingActivities ?? [];
         await eventually('the step is asked for', async () => (await pending()).length === 1);

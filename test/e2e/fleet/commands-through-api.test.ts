@@ -160,7 +160,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
       const late = await as('approve', 'cluster', 'skip', 'a', 'n1');
       expect(late.code).toBe(3);
       expect(late.stderr).toContain('error [rollout.illegal-action]');
-      await json('approve', 'cluster', 'complete', 'a', '--yes');
+      await json('approve', 'cluster', 'finalize', 'a', '--yes');
       const { code, text } = await watched;
       expect(code).toBe(0);
       expect(text.trim().split('\n').at(-1)).toContain('"outcome":"finalized"');

@@ -91,7 +91,7 @@ describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come aga
     await until('f', 'the group is waited for', ({ waiting }) => waiting?.kind === 'health');
     // Too late: what is to go back is not finalized. Requests take effect in their order.
     await environment.clusters.pause('f');
-    await environment.clusters.complete('f');
+    await environment.clusters.finalize('f');
     await environment.clusters.resume('f');
     await until('f', 'all three have taken effect', ({ paused }) => !paused);
     const { runId } = await memberOf('f', 'n2').describe();

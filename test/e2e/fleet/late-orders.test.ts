@@ -55,7 +55,7 @@ describe.skipIf(missing('temporal'))('the orders of a fleet', () => {
     const ofEarlier = { rolloutId: 'earlier', operationId: 'late', by: 'fleet/earlier' };
 
     await cluster.signal('clusterOrder', { ...ofEarlier, order: 'abandon', reason: 'late' });
-    await fleet.client.complete('f');
+    await fleet.client.finalize('f');
 
     expect(await cluster.result()).toMatchObject({ outcome: 'finalized' });
   });

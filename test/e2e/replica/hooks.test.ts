@@ -88,7 +88,7 @@ describe.skipIf(missing('temporal'))('a supervised replica that runs', () => {
   test('is finalized on rocksdb and serves there with all of it; its old places stay fenced [CUT-7] [CUT-8]', async () => {
     await migrate('manual');
     await replica.append('on-b');
-    await environment.client.complete(environment.replica);
+    await environment.client.finalize(environment.replica);
     expect(await environment.outcome()).toMatchObject({ outcome: 'finalized' });
 
     expect(await replica.state()).toMatchObject({ log: target });

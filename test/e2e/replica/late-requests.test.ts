@@ -37,7 +37,7 @@ describe.skipIf(missing('temporal'))('a migration whose workflow is cancelled', 
     await cancel(replica);
     await untilWaiting(replica, 'cancelled');
     expect((await replica.store.read())?.migration?.phase).toBe('soak');
-    await replica.environment.client.complete(replica.replica);
+    await replica.environment.client.finalize(replica.replica);
     await replica.end(running, 'finalized');
   });
 });
@@ -61,7 +61,7 @@ describe.skipIf(missing('temporal'))('a rollback that is asked for', () => {
     const running = await replica.begin({ finalize: 'manual' });
     await untilWaiting(replica, 'finalize');
     const barrier = await armBarrier(replica.store, { phase: 'finalize' });
-    await client.complete(replica.replica);
+    await client.finalize(replica.replica);
     await expect.poll(() => statusOf(client, replica.replica)).toMatchObject({ phase: 'finalize' });
     await expect(client.rollback(replica.replica, 'too late')).rejects.toMatchObject({
       code: 'migration.illegal-action',
@@ -106,7 +106,7 @@ describe.skipIf(missing('temporal'))('a rollback that is asked for', () => {
     await untilWaiting(replica, 'finalize');
     const path = new URL(running.input.target.log).pathname;
     await rename(path, `${path}-away`);
-    await client.complete(replica.replica);
+    await client.finalize(replica.replica);
     await untilWaiting(replica, 'failed');
     const status = await statusOf(client, replica.replica);
     expect(status.phase).toBe('soak');
@@ -149,7 +149,7 @@ describe.skipIf(missing('temporal'))('a rollback that is given up', () => {
     expect(await environment.digest(running.target)).toMatchObject({ root: written.digest });
     const status = await statusOf(client, replica.replica);
     expect(status.actions).toEqual(expect.arrayContaining(['rollback', 'complete']));
-    await client.complete(replica.replica);
+    await client.finalize(replica.replica);
     await replica.end(written, 'finalized');
   });
 
@@ -160,7 +160,7 @@ describe.skipIf(missing('temporal'))('a rollback that is given up', () => {
     await replica.untilSoaking();
     const written = await replica.writeOnTarget(running);
     await client.pause(replica.replica);
-    await client.complete(replica.replica);
+    await client.finalize(replica.replica);
     await replica.rollBack();
     const resume = () => client.resume(replica.replica);
     const barrier = await holdCopyBack(replica, resume);
@@ -173,7 +173,7 @@ describe.skipIf(missing('temporal'))('a rollback that is given up', () => {
     await barrier.release();
     await untilWaiting(replica, 'finalize');
     expect((await replica.store.read())?.migration?.phase).toBe('soak');
-    await client.complete(replica.replica);
+    await client.finalize(replica.replica);
     await replica.end(written, 'finalized');
   });
 });

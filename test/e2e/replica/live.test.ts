@@ -285,7 +285,7 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
       await rm(join(environment.data, 'a'), { recursive: true });
       host = await environment.startHost();
       await compared('lost');
-      await client.complete(replica);
+      await client.finalize(replica);
       await acceptLostSource();
       expect(await environment.outcome()).toMatchObject({ outcome: 'finalized' });
       await expectAll(last);

@@ -113,7 +113,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
       }),
     );
     await progress('the copy moves', ({ phase, bytesDone }) => phase === 'copy' && bytesDone > 0);
-    await expect(client.complete(replica)).rejects.toMatchObject({
+    await expect(client.finalize(replica)).rejects.toMatchObject({
       code: 'migration.illegal-action',
     });
 

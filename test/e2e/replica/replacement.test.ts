@@ -65,7 +65,7 @@ describe.skipIf(missing('temporal'))('the program of a replica that runs', () =>
     await replica.vote('10.0.0.2:8100:0:0');
 
     await environment.kill('agent');
-    await environment.client.complete(environment.replica);
+    await environment.client.finalize(environment.replica);
     await environment.start('agent');
     expect(await environment.outcome()).toMatchObject({ outcome: 'finalized' });
 

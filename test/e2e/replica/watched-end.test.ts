@@ -41,7 +41,7 @@ describe.skipIf(missing('temporal'))('a migration that is watched by the command
 
     const late = await cli('status', 'kept', '--timeout', '1s');
     expect(late).toMatchObject({ code: exitCodes.timedOut });
-    expect(await cli('complete', 'kept', '--yes')).toMatchObject({ code: exitCodes.ok });
+    expect(await cli('finalize', 'kept', '--yes')).toMatchObject({ code: exitCodes.ok });
     const ended = await cli('status', 'kept', '--watch');
     expect(ended).toMatchObject({ code: exitCodes.ok, stderr: '' });
     expect(changes(ended).at(-1)).toBe('outcome finalized');

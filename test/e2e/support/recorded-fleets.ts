@@ -105,7 +105,7 @@ async function recordStaged(environment: FleetEnvironment): Promise<void> {
     await environment.until('staged', 'it says so', ({ waiting }) => waiting?.kind === 'finalize');
     await client.pause('staged');
     await client.resume('staged');
-    await client.complete('staged');
+    await client.finalize('staged');
   }
   expect(await environment.outcome('staged')).toBe('finalized');
 }
@@ -131,7 +131,7 @@ async function recordGone(environment: FleetEnvironment): Promise<void> {
     return waiting?.kind === 'finalize';
   });
   await member?.signal('memberOrder', { order: 'pause', by: 'recorded', operationId: 'pause' });
-  await clusters.complete('a');
+  await clusters.finalize('a');
   await environment.untilCluster('a', 'the others are finalized', ({ members }) => {
     return members.filter(({ stage }) => stage === 'finalized').length === 2;
   });

@@ -60,5 +60,5 @@ function spreadable(files: FileLayer): object {
   return Object.fromEntries(names.map((name) => [name, bound(name)]));
 }
 
-/** Stands for that of `storage/os/run-command.ts`. @public */
+/** Stands for that of `storage/os/run-command.ts`. */
 export const runTool: unknown = promisify(execFile);

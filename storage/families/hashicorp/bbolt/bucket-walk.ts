@@ -3,7 +3,7 @@ import type { DatabaseDigest, Pace } from '../../../external-database.ts';
 import type { BoltFile, Bucket, Walk } from './bolt-file.ts';
 import { digestContents } from './contents.ts';
 import { KeyOrder } from './key-order.ts';
-import { hasOverlappingItems, itemsIn, type Item, type TreePage } from './pages.ts';
+import { hasOverlappingItems, type TreePage } from './pages.ts';
 
 export const maxBucketDepth = 32;
 
@@ -20,11 +20,6 @@ export class BucketWalk {
     this.file = file;
     this.pace = pace;
     this.#reached = new Uint8Array(Math.ceil(file.pages.pages / 8));
-  }
-
-  /** The items of {@link leaves}. @public */
-  async *items(bucket: Bucket): AsyncGenerator<Item[]> {
-    for await (const leaves of this.leaves(bucket)) yield leaves.flatMap(itemsIn);
   }
 
   /**

@@ -95,12 +95,6 @@ type Fill = (bytes: Buffer, planned: Planned, start: number) => void;
  */
 const bulkLeafBytes = 32 * 1024;
 
-/** The share of the bulk leaves that each of many items of this size takes. @public */
-export function packedBytes(bytes: number, pageSize: number): number {
-  const perLeaf = Math.max(1, Math.floor((bulkLeafBytes - pageHeaderBytes) / bytes));
-  return (Math.ceil((pageHeaderBytes + perLeaf * bytes) / pageSize) * pageSize) / perLeaf;
-}
-
 export interface LeafShape {
   /** Only for a log. The leaves are large, and go to the end of the file. */
   readonly bulk: boolean;
