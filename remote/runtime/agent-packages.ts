@@ -6,9 +6,9 @@ import { dirname, join } from 'node:path';
 import { installation, type Architecture } from './agent-runtime.ts';
 import { lockedPackages, type LockedPackage } from './locked-packages.ts';
 
-/** The API, the control store, the bundler of workflows, and types. */
+/** The API, the control store, downloads, the bundler of workflows, and types. */
 const unusedPackages =
-  /fastify|^(pg|light-my-request|webpack|memfs|unionfs|node-gyp)$|-loader$|^@(swc|types)\/|-musl$/;
+  /fastify|^(pg|undici|light-my-request|webpack|memfs|unionfs|node-gyp)$|-loader$|^@(swc|types)\/|-musl$/;
 
 /** Matches sources, and the binaries of other platforms, by their paths in a package. */
 export function unusedFiles({ arch, machine }: Architecture): RegExp {

@@ -93,10 +93,11 @@ describe('the official Node', () => {
     });
     const secure = { ...env, NODEJS_ORG_MIRROR: 'https://mirror.invalid', HTTPS_PROXY: mirror.url };
     await expect(officialNode(arm64, { env: secure, say })).rejects.toThrow(
-      '(through the proxy of HTTPS_PROXY) responded with status 403',
+      /with HTTPS_PROXY set.*403/,
     );
     expect(tunnels).toEqual(['mirror.invalid:443']);
-    await officialNode(arm64, { env: { ...env, http_proxy: 'http://127.0.0.1:1' }, say });
+    const excepted = { ...env, http_proxy: 'http://127.0.0.1:1', NO_PROXY: 'other, 127.0.0.1' };
+    await officialNode(arm64, { env: excepted, say });
   });
 
   test.for([

@@ -1,14 +1,8 @@
 /** Downloads over HTTP, through the proxy that the usual variables name. `fetch` ignores them. */
-import { once } from 'node:events';
-import { get as getPlain, type Agent, type IncomingMessage } from 'node:http';
-import { get as getSecure } from 'node:https';
-
-import { HttpProxyAgent } from 'http-proxy-agent';
-import { HttpsProxyAgent } from 'https-proxy-agent';
+import type { Dispatcher } from 'undici';
 
 import { messageOf } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
-import { bypassesProxy } from '../temporal/grpc-proxy.ts';
 
 /** A source that has sent nothing for this long is given up. */
 export const silenceMs = 15_000;
@@ -16,7 +10,8 @@ export const silenceMs = 15_000;
 /** Time between two lines of progress. */
 const progressMs = 5_000;
 
-const mostRedirects = 10;
+/** OpenSSL's codes for a certificate from an unknown authority. */
+const untrusted = /SELF_SIGNED_CERT|UNABLE_TO_(GET_ISSUER|VERIFY_LEAF)/;
 
 export interface DownloadOptions {
   readonly env: NodeJS.ProcessEnv;
@@ -30,73 +25,70 @@ export function shownUrl(url: string): string {
   return url.replace(/(?<=\/\/)[^/]*@/, '');
 }
 
-/** Returns the body. @throws Error that names the URL, and the proxy's variable if one applies */
+/** Returns the body. @throws Error that names the URL, and the proxy's variable if one is set */
 export async function download(url: string, options: DownloadOptions): Promise<Buffer> {
-  const pieces: Buffer[] = [];
-  let bytes = 0;
-  const silence = new AbortController();
-  const timer = setTimeout(() => silence.abort(), silenceMs);
-  const progress = setInterval(() => {
-    options.log(`downloading … ${(bytes / 2 ** 20).toFixed(0)} MiB`);
-  }, progressMs);
-  try {
-    for await (const piece of await respond(new URL(url), options.env, silence.signal)) {
-      timer.refresh();
-      bytes += (piece as Buffer).length;
-      if (bytes > options.maxBytes) throw new Error('returned more data than expected');
-      pieces.push(piece as Buffer);
-    }
-    return Buffer.concat(pieces);
-  } catch (error) {
-    const variable = URL.canParse(url) ? proxyVariable(new URL(url), options.env) : undefined;
-    const through = variable === undefined ? '' : ` (through the proxy of ${variable})`;
-    const { code } = error as NodeJS.ErrnoException;
-    const said = code === undefined ? messageOf(error) : `failed: ${messageOf(error) || code}`;
-    const what = silence.signal.aborted ? `sent nothing for ${silenceMs / 1000} s` : said;
-    // oxlint-disable-next-line preserve-caught-error -- its details may have a password
-    throw new Error(`${shownUrl(url)}${through} ${what}`);
-  } finally {
-    clearTimeout(timer);
-    clearInterval(progress);
-  }
-}
-
-async function respond(
-  first: URL,
-  env: NodeJS.ProcessEnv,
-  signal: AbortSignal,
-): Promise<IncomingMessage> {
-  for (let [url, redirects] = [first, 0]; ; redirects += 1) {
-    const get = url.protocol === 'https:' ? getSecure : getPlain;
-    const request = get(url, { agent: agentFor(url, env, signal), signal });
-    // A later error also ends the response.
-    request.on('error', () => {});
-    const [response] = (await once(request, 'response', { signal })) as [IncomingMessage];
-    const { statusCode = 0, headers } = response;
-    if (statusCode === 200) return response;
-    response.destroy();
-    const isMoved = Math.floor(statusCode / 100) === 3 && redirects < mostRedirects;
-    if (!isMoved || headers.location === undefined)
-      throw new Error(`responded with status ${statusCode}`);
-    const next = new URL(headers.location, url);
-    if (url.protocol === 'https:' && next.protocol !== 'https:')
-      throw new Error('redirected to an address without TLS');
-    url = next;
-  }
-}
-
-function proxyVariable(url: URL, env: NodeJS.ProcessEnv): string | undefined {
-  const [scheme, port] = url.protocol === 'https:' ? ['https', '443'] : ['http', '80'];
-  if (bypassesProxy(`${url.hostname}:${url.port || port}`, env)) return undefined;
-  return [`${scheme}_proxy`, 'all_proxy']
+  const { env, log } = options;
+  const variable = [url.startsWith('https:') ? 'https_proxy' : 'http_proxy', 'all_proxy']
     .flatMap((name) => [name, name.toUpperCase()])
     .find((name) => env[name]);
+  const pieces: Buffer[] = [];
+  const progress = setInterval(() => {
+    const bytes = pieces.reduce((sum, { length }) => sum + length, 0);
+    log(`downloading … ${(bytes / 2 ** 20).toFixed(0)} MiB`);
+  }, progressMs);
+  let agent: Dispatcher | undefined;
+  try {
+    agent = await agentFor(env[variable ?? ''] ?? '', options);
+    for await (const piece of await bodyAt(new URL(url), agent)) pieces.push(piece);
+    return Buffer.concat(pieces);
+  } catch (error) {
+    const proxy = variable === undefined ? '' : ` (with ${variable} set)`;
+    // oxlint-disable-next-line preserve-caught-error -- its details may have a password
+    throw new Error(`${shownUrl(url)}${proxy} ${failureText(error)}`);
+  } finally {
+    clearInterval(progress);
+    await agent?.destroy();
+  }
 }
 
-function agentFor(url: URL, env: NodeJS.ProcessEnv, signal: AbortSignal): Agent | false {
-  const given = env[proxyVariable(url, env) ?? ''];
-  if (given === undefined) return false;
-  const proxy = given.includes('://') ? given : `http://${given}`;
-  if (!/^https?:/.test(proxy)) throw new Error('needs a proxy with http: or https:');
-  return new (url.protocol === 'https:' ? HttpsProxyAgent : HttpProxyAgent)(proxy, { signal });
+async function agentFor(given: string, { env, maxBytes }: DownloadOptions): Promise<Dispatcher> {
+  // Few commands download, and loading it replaces the dispatcher of Node's own `fetch`.
+  const { EnvHttpProxyAgent, interceptors } = await import('undici');
+  const proxy = given === '' || given.includes('://') ? given : `http://${given}`;
+  return new EnvHttpProxyAgent({
+    httpProxy: proxy,
+    httpsProxy: proxy,
+    noProxy: env['no_proxy'] || env['NO_PROXY'] || '',
+    // Many proxies allow a tunnel only to port 443.
+    proxyTunnel: false,
+    headersTimeout: silenceMs,
+    bodyTimeout: silenceMs,
+    maxResponseSize: maxBytes,
+  }).compose(interceptors.redirect({ maxRedirections: 10 }));
+}
+
+async function bodyAt(url: URL, agent: Dispatcher): Promise<AsyncIterable<Buffer>> {
+  const login = Buffer.from(decodeURIComponent(`${url.username}:${url.password}`));
+  const { statusCode, body, context } = await agent.request({
+    method: 'GET',
+    origin: url.origin,
+    path: url.pathname + url.search,
+    headers: url.username === '' ? {} : { authorization: `Basic ${login.toString('base64')}` },
+  });
+  // Nobody reads a refused body, which ends with the agent.
+  body.on('error', () => {});
+  const { history } = context as { history: readonly URL[] };
+  if (url.protocol === 'https:' && history.some(({ protocol }) => protocol !== 'https:'))
+    throw new Error('redirected to an address without TLS');
+  if (statusCode !== 200) throw new Error(`responded with status ${statusCode}`);
+  return body;
+}
+
+function failureText(error: unknown): string {
+  const { code } = error as NodeJS.ErrnoException;
+  if (code === undefined) return messageOf(error);
+  const failed = `failed: ${messageOf(error) || code}`;
+  return untrusted.test(code)
+    ? `${failed}; if a proxy or mirror has its own certificate authority, name that PEM file in NODE_EXTRA_CA_CERTS`
+    : failed;
 }

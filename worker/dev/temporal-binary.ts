@@ -5,8 +5,12 @@
  */
 import { spawn } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { mkdir, mkdtemp, rename, rm, writeFile } from 'node:fs/promises';
+import { mkdir, mkdtemp, rename, rm } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { createGunzip } from 'node:zlib';
+
+import { unpackTar } from 'modern-tar/fs';
 
 import type { Log } from '../../core/log.ts';
 import { runTool } from '../../storage/os/run-command.ts';
@@ -65,9 +69,8 @@ export async function downloadTemporal(options: InstallOptions): Promise<string 
       throw new Error(
         `${archiveUrl} has the SHA-256 ${digest}, which is not that of ${temporalCliVersion} or QUORUMSHIFT_TEMPORAL_SHA256`,
       );
-    const archive = join(directory, 'archive.tar.gz');
-    await writeFile(archive, bytes);
-    await runTool('tar', ['-xzf', archive, '-C', directory, '--', fileToExtract]);
+    const filter = ({ name }: { name: string }): boolean => name === fileToExtract;
+    await pipeline([bytes], createGunzip(), unpackTar(directory, { filter }));
     return join(directory, fileToExtract);
   });
 }
