@@ -1,5 +1,6 @@
 /** The API's own metrics, in Prometheus' text format. */
 import type { FastifyReply, FastifyRequest } from 'fastify';
+import pTimeout from 'p-timeout';
 import {
   collectDefaultMetrics,
   Gauge,
@@ -10,7 +11,6 @@ import {
 
 import { runKinds, type Overview } from '../client/temporal/overview.ts';
 import { scopeText, standingAt, type Freeze } from '../core/migration/freezes.ts';
-import { withTimeLimit } from '../core/time/time-limit.ts';
 import type { ClusterHealth } from '../schemas/http/cluster-health.ts';
 
 const msPerSecond = 1000;
@@ -245,7 +245,7 @@ function inTime<Answer>(read: () => Promise<Answer>): () => Promise<Answer | nul
     reading ??= read()
       .catch(() => null)
       .finally(() => (reading = null));
-    return withTimeLimit(reading, readMs, () => null);
+    return pTimeout(reading, { milliseconds: readMs, fallback: () => null });
   };
 }
 

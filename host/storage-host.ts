@@ -7,11 +7,11 @@ import { createConnection } from 'node:net';
 import { setDefaultHighWaterMark } from 'node:stream';
 
 import { Server, ServerCredentials } from '@grpc/grpc-js';
+import pTimeout from 'p-timeout';
 
 import { fail, messageOf } from '../core/errors.ts';
 import { replicaText } from '../core/ids.ts';
 import type { Log } from '../core/log.ts';
-import { withTimeLimit } from '../core/time/time-limit.ts';
 import { adminSocketOf, type HostConfig } from '../schemas/host-config.ts';
 import { ownPaths } from '../storage/binding/fences/parking.ts';
 import type { FamilyRegistry } from '../storage/family-registry.ts';
@@ -176,7 +176,7 @@ export class StorageHost {
     }
     for (const server of this.#servers) server.forceShutdown();
     this.#clients.end();
-    await withTimeLimit(Promise.all(stopped), lastConnectionsMs, () => null);
+    await pTimeout(Promise.all(stopped), { milliseconds: lastConnectionsMs, fallback: () => null });
     await this.#metrics?.stop();
     this.#activity.stop();
     for (const path of socketsOf(this.#config)) await rm(path, { force: true });

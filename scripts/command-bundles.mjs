@@ -32,6 +32,9 @@ const included = [
   '@fastify/error',
   'yaml',
   '@bufbuild/protobuf',
+  'p-limit',
+  'p-timeout',
+  'yocto-queue',
 ];
 
 /** A module finds files beside it as if it lay where it did, but for programs that are bundled. */

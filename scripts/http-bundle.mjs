@@ -37,7 +37,7 @@ async function writeModule() {
     root: dist,
     configFile: false,
     logLevel: 'warn',
-    ssr: { noExternal: ['eventsource-parser', 'openapi-fetch'] },
+    ssr: { noExternal: ['eventsource-parser', 'openapi-fetch', 'p-limit', 'yocto-queue'] },
     build: {
       license: { fileName: 'licenses.md' },
       ssr: join(dist, 'library', 'http.js'),

@@ -9,9 +9,9 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 
 import type { NativeConnection } from '@temporalio/worker';
+import pTimeout from 'p-timeout';
 
 import { fail, messageOf } from '../core/errors.ts';
-import { withTimeLimit } from '../core/time/time-limit.ts';
 import { newestConnection } from './temporal/worker-connection.ts';
 
 export interface Listen {
@@ -97,7 +97,10 @@ export class HealthServer {
       connection.workflowService.describeNamespace({ namespace }),
     );
     // The SDK retries a call beyond its deadline.
-    return withTimeLimit(asked, patienceMs, () => false).then(Boolean, () => false);
+    return pTimeout(asked, { milliseconds: patienceMs, fallback: () => false }).then(
+      Boolean,
+      () => false,
+    );
   }
 }
 

@@ -3,6 +3,8 @@
  * and a workflow takes a late answer for a missing agent. So a search outlives its question, and
  * serves the following ones. A step that relies on an absence searches again itself (AVAIL-2).
  */
+import pTimeout from 'p-timeout';
+
 import { replicaText } from '../../core/ids.ts';
 import { hasNoProcess, isLocked, type AbsenceCheck } from './absence.ts';
 
@@ -32,16 +34,10 @@ export class PromptAbsence {
         search.absentUntilMs = isAbsent ? Date.now() + keptMs : 0;
         return isAbsent;
       });
-      const found = await within(search.running, Math.max(0, untilMs - Date.now()));
+      const milliseconds = Math.max(1, untilMs - Date.now());
+      const found = await pTimeout(search.running, { milliseconds, fallback: () => null });
       if (found !== null || Date.now() >= search.absentUntilMs) return found === true;
       return !(await isLocked(context, node.uris).catch(() => true));
     };
   }
-}
-
-function within(search: Promise<boolean>, ms: number): Promise<boolean | null> {
-  return new Promise((resolve) => {
-    const timer = setTimeout(() => resolve(null), ms);
-    void search.then(resolve).finally(() => clearTimeout(timer));
-  });
 }

@@ -1,4 +1,6 @@
 /** Preflight: whether this machine's agent and storage host have loaded the needed families. */
+import pLimit from 'p-limit';
+
 import { hasCode } from '../../core/errors.ts';
 import type { MigrationMode } from '../../core/phases.ts';
 import { AdminClient } from '../../host/protocol/admin-client.ts';
@@ -39,11 +41,10 @@ export async function checkMachineFamilies(context: AgentContext, check: Check):
       storageHostSchemes(context),
       knownReplicas(files, config.stateDir),
     ]);
-    for (let at = 0; at < stores.length; at += recordsAtOnce) {
+    await pLimit(recordsAtOnce).map(stores, async (store) => {
       // A record that cannot be read is reported with its replica.
-      const reads = stores.slice(at, at + recordsAtOnce).map((one) => one.read().catch(() => null));
-      for (const record of await Promise.all(reads)) requireFamilies(families, record);
-    }
+      requireFamilies(families, await store.read().catch(() => null));
+    });
     const own = families.schemes;
     if (hosted !== null) {
       requireSchemes('the storage host', { needed: own, loaded: hosted });

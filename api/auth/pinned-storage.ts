@@ -2,8 +2,9 @@
  * Finds the storage that running rollouts have pinned on some machines. A machine's records have a
  * target only once that member's migration has begun.
  */
+import pLimit from 'p-limit';
+
 import { describeWorkflow } from '../../activities/control/describe-workflow.ts';
-import { inParallel } from '../../client/in-parallel.ts';
 import { allOf, runPage } from '../../client/temporal/run-page.ts';
 import type { DeclaredCluster } from '../../control/inventory/inventory-file.ts';
 import { clusterWorkflowId, fleetWorkflowId } from '../../core/ids.ts';
@@ -25,7 +26,7 @@ export async function pinnedOn(
   if (hosts.length === 0) return [];
   const there = inventory.filter(({ members }) => members.some(({ host }) => hosts.includes(host)));
   const snapshots = await runningSnapshots(context);
-  const found = await inParallel(there, askedAtOnce, async ({ cluster }) => {
+  const found = await pLimit(askedAtOnce).map(there, async ({ cluster }) => {
     const run = await describeWorkflow(context.temporal, clusterWorkflowId(cluster));
     return Promise.all([
       run === null || run.closeTime !== undefined ? null : rolloutOfRun(context, run),

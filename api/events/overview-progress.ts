@@ -3,7 +3,8 @@
  * while the control worker is down. The overview therefore never waits for them, and shows their
  * last answers.
  */
-import { inParallel } from '../../client/in-parallel.ts';
+import pLimit from 'p-limit';
+
 import type { Overview, OverviewRun, RunKind } from '../../client/temporal/overview.ts';
 import { parseReplica } from '../../core/ids.ts';
 import { clusterView } from '../../core/view/cluster-view.ts';
@@ -57,7 +58,7 @@ export class OverviewProgress {
       runs.filter((run) => run.kind === kind).slice(0, most),
     );
     // A run that has just gone, or an unreachable server, means no progress to show.
-    const answers = await inParallel(asked, askedAtOnce, async (run) => {
+    const answers = await pLimit(askedAtOnce).map(asked, async (run) => {
       const progress = await this.#progressOf(run).catch(() => null);
       return [keyOf(run), progress] as const;
     });

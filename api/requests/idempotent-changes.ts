@@ -10,6 +10,7 @@ import { createHash, randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 
 import type { FastifyBaseLogger, FastifyReply, FastifyRequest } from 'fastify';
+import pTimeout from 'p-timeout';
 
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { leaseMs } from '../../control/store/operation-table.ts';
@@ -17,7 +18,6 @@ import type { Role } from '../../control/store/token-table.ts';
 import { fail, hasCode } from '../../core/errors.ts';
 import { isKeptCode } from '../../core/migration/holds.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
-import { withTimeLimit } from '../../core/time/time-limit.ts';
 import type { OperationAnswer } from '../../schemas/http/operation.ts';
 import type { Problem } from '../../schemas/http/problem.ts';
 import { identityOf, principalOf } from '../auth/authentication.ts';
@@ -197,7 +197,7 @@ export class Changes {
    */
   async settle(timeoutMs: number): Promise<void> {
     const all = Promise.allSettled(this.#underWay.values());
-    await withTimeLimit(all, timeoutMs, () => null);
+    await pTimeout(all, { milliseconds: timeoutMs, fallback: () => null });
     for (const wait of this.#waits) wait.abort();
   }
 

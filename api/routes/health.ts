@@ -1,7 +1,7 @@
 /** Liveness, readiness and metrics, for the operators of the API. */
+import pTimeout from 'p-timeout';
 import { z } from 'zod';
 
-import { withTimeLimit } from '../../core/time/time-limit.ts';
 import type { ApiApp, ApiContext } from '../context.ts';
 
 /** A dependency that does not respond within this time counts as down. */
@@ -99,7 +99,10 @@ async function check(asked: Promise<unknown>): Promise<z.infer<typeof checkSchem
 }
 
 function within<T>(asked: Promise<T>): Promise<T> {
-  return withTimeLimit(asked, readyMs, () => {
-    throw new Error('too slow');
+  return pTimeout(asked, {
+    milliseconds: readyMs,
+    fallback: () => {
+      throw new Error('too slow');
+    },
   });
 }

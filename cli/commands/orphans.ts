@@ -1,6 +1,7 @@
 /** `quorumshift orphans`: migrations and rollouts that have no workflow. */
+import pLimit from 'p-limit';
+
 import type { ControlPlane } from '../../client/control-plane.ts';
-import { inParallel } from '../../client/in-parallel.ts';
 import { ClusterClient } from '../../client/temporal/cluster-client.ts';
 import { FleetClient } from '../../client/temporal/fleet-client.ts';
 import { MigrationClient } from '../../client/temporal/migration-client.ts';
@@ -62,9 +63,8 @@ async function handle(plane: Plane, named: readonly string[], resumes: boolean):
   const { found } = plane;
   const attempt = async (resume: () => Promise<unknown>): Promise<string | null> =>
     resumes ? resume().then(() => null, refusalText) : 'resume it with --resume';
-  const rollouts = await inParallel(
+  const rollouts = await pLimit(startedAtOnce).map(
     named.length === 0 ? found.rollouts : [],
-    startedAtOnce,
     async (run) => {
       const [kind, name = ''] = run.workflowId.split('/');
       const { rolloutId } = run;
@@ -84,7 +84,7 @@ async function handle(plane: Plane, named: readonly string[], resumes: boolean):
   const chosen = found.orphans.filter(
     ({ replica }) => named.length === 0 || named.includes(replicaText(replica)),
   );
-  const migrations = await inParallel(chosen, startedAtOnce, async (orphan) => {
+  const migrations = await pLimit(startedAtOnce).map(chosen, async (orphan) => {
     const rolloutId = rolloutIdOf(orphan.migrationId);
     if (rolloutId === null || named.length > 0)
       return handled(orphan, await attempt(() => plane.resumeMigration(orphan)));

@@ -3,9 +3,10 @@ import { fork, type ChildProcess } from 'node:child_process';
 import { createWriteStream } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 
+import pTimeout from 'p-timeout';
+
 import { fail } from '../../core/errors.ts';
 import { markers } from '../../core/text/frozen-texts.ts';
-import { withTimeLimit } from '../../core/time/time-limit.ts';
 
 /** A start takes 1 to 2 s, and much longer while ten processes start on a loaded machine. */
 const answerWithinMs = 120_000;
@@ -84,8 +85,11 @@ export class DemoProcess {
   }
 
   #inTime<Answer>(answer: Promise<Answer>): Promise<Answer> {
-    return withTimeLimit(Promise.race([answer, this.failed()]), answerWithinMs, () => {
-      throw this.#failure(`did not answer within ${answerWithinMs / 1000} s`);
+    return pTimeout(Promise.race([answer, this.failed()]), {
+      milliseconds: answerWithinMs,
+      fallback: () => {
+        throw this.#failure(`did not answer within ${answerWithinMs / 1000} s`);
+      },
     });
   }
 

@@ -1,5 +1,6 @@
 /** Reads which machines the open runs name. A run may have come from any inventory file. */
-import { inParallel } from '../../client/in-parallel.ts';
+import pLimit from 'p-limit';
+
 import { allOf, runPage } from '../../client/temporal/run-page.ts';
 import { WorkflowCalls } from '../../client/temporal/workflow-calls.ts';
 import { pinnedClusters } from '../../control/rollouts/outdated-schedule.ts';
@@ -28,7 +29,7 @@ export async function openRuns({
       runPage(client, { type, prefix: '', state: 'running', limit: 1_000, cursor }),
     );
     const ids = new Set([...also, ...listed.map(({ workflowId }) => workflowId)]);
-    await inParallel([...ids], runsAtOnce, async (id) => {
+    await pLimit(runsAtOnce).map([...ids], async (id) => {
       const report = (await calls.report<Status>(id, query))?.report;
       if (report?.closedAt !== null) return;
       const members = report.status === null ? [] : await membersOf(report.status);

@@ -1,10 +1,11 @@
 /** Asks agents for the replicas of their storage hosts. Every machine must answer (ROLL-8). */
 import { randomUUID } from 'node:crypto';
 
+import pLimit from 'p-limit';
+
 import type { DiscoveredReplica } from '../../activities/contract.ts';
 import { verifyPage } from '../../activities/members/signed-answers.ts';
 import { fail } from '../../core/errors.ts';
-import { inParallel } from '../in-parallel.ts';
 import { MachineClient } from '../temporal/machine-client.ts';
 import type { ClientOptions } from '../temporal/workflow-calls.ts';
 
@@ -28,7 +29,7 @@ export async function askMachines(
   options: ClientOptions,
   hosts: readonly string[],
 ): Promise<FoundReplica[]> {
-  const answers = await inParallel(hosts, machinesAtOnce, (host) => askMachine(options, host));
+  const answers = await pLimit(machinesAtOnce).map(hosts, (host) => askMachine(options, host));
   const problems = answers
     .map((answer, i) => (typeof answer === 'string' ? `\n  ${hosts[i]}: ${answer}` : ''))
     .join('');

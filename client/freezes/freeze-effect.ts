@@ -1,5 +1,7 @@
 /** Finds out what a new freeze means now. The freeze stands whatever is found (OPS-21). */
 import type { Client } from '@temporalio/client';
+import pLimit from 'p-limit';
+import pTimeout from 'p-timeout';
 
 import { coverageOf } from '../../control/freezes/freeze-coverage.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
@@ -11,10 +13,8 @@ import {
 } from '../../core/ids.ts';
 import { freezeTakesEffectMs, type Freeze } from '../../core/migration/freezes.ts';
 import { isOlder } from '../../core/text/versions.ts';
-import { withTimeLimit } from '../../core/time/time-limit.ts';
 import type { CreatedFreeze } from '../../schemas/http/freeze.ts';
 import type { MigrationStatus } from '../../workflows/messages.ts';
-import { inParallel } from '../in-parallel.ts';
 import { storeReader } from '../resume/store-reader.ts';
 import { mayHaveStoppedNode } from '../resume/pass-hold-on.ts';
 import { MigrationClient } from '../temporal/migration-client.ts';
@@ -40,10 +40,9 @@ export async function freezeEffect(
   const ask = <Answer>(work: (temporal: Client) => Promise<Answer>): Promise<Answer | null> => {
     if (client === null) return Promise.resolve(null);
     const asked = client.withDeadline(Date.now() + withinMs, () => work(client));
-    return withTimeLimit(
+    return pTimeout(
       asked.catch(() => null),
-      withinMs,
-      () => null,
+      { milliseconds: withinMs, fallback: () => null },
     );
   };
   const effectiveMs = Math.max(freeze.fromMs ?? 0, Date.now() + freezeTakesEffectMs);
@@ -86,7 +85,7 @@ async function downNodes(
       isCovered(replica.cluster) && mayHaveStoppedNode({ run, outcome: null, phase: phase ?? '' }),
   );
   const down = new Set<string>();
-  const answers = await inParallel(moving, askedAtOnce, async ({ replica }) => {
+  const answers = await pLimit(askedAtOnce).map(moving, async ({ replica }) => {
     const status = await sources.status<MigrationStatus>(replicaWorkflowId(replica));
     if (status !== null && isDownOrStopping(status)) down.add(replicaText(replica));
     return status;

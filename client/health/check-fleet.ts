@@ -6,6 +6,7 @@
 import { createHash } from 'node:crypto';
 
 import type { Client } from '@temporalio/client';
+import pLimit from 'p-limit';
 
 import type { ClusterCheck, ScheduleCheck } from '../../control/health/health-table.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
@@ -14,7 +15,6 @@ import { withoutOutput } from '../../core/text/without-output.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { hasFailedRun, waitingKey } from '../../core/view/health-view.ts';
-import { inParallel } from '../in-parallel.ts';
 import { checkCluster, clustersAtOnce, type MachineProblems } from './check-cluster.ts';
 import { newsOf } from './check-news.ts';
 import { fleetFailures, listedAsFailed, type FleetFailures } from './failed-run.ts';
@@ -46,7 +46,7 @@ export async function checkFleet(checker: FleetChecker, { all = false } = {}): P
   const listed = await listedAsFailed(client);
   const fleets = await fleetFailures(client, store);
   const machines: MachineProblems = new Map();
-  await inParallel(clusters, clustersAtOnce, async (subject) => {
+  await pLimit(clustersAtOnce).map(clusters, async (subject) => {
     const before = known.get(subject.cluster);
     known.delete(subject.cluster);
     const endedMs = results.get(subject.cluster)?.lastResult?.atMs ?? 0;

@@ -1,8 +1,8 @@
 /** The fleet's check as `doctor` reports it. Nothing is stored. */
 import type { Client } from '@temporalio/client';
+import pLimit from 'p-limit';
 
 import type { ControlStore } from '../../control/store/control-store.ts';
-import { inParallel } from '../in-parallel.ts';
 import type { HealthCheck } from '../temporal/health-checks.ts';
 import { checkCluster, clustersAtOnce, type MachineProblems } from './check-cluster.ts';
 import { fleetFailures } from './failed-run.ts';
@@ -38,9 +38,8 @@ export async function fleetChecks(client: Client, store: ControlStore): Promise<
   );
   const fleets = await fleetFailures(client, store);
   const machines: MachineProblems = new Map();
-  const ofClusters = await inParallel(
+  const ofClusters = await pLimit(clustersAtOnce).map(
     clusters,
-    clustersAtOnce,
     async (subject): Promise<HealthCheck[]> => {
       const { health, problems, unchecked } = await checkCluster(client, subject, {
         machines,

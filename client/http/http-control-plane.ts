@@ -1,6 +1,8 @@
 /**
  * The control plane behind the HTTP API. The server determines the caller and the machines itself.
  */
+import pLimit from 'p-limit';
+
 import type { HostedReplica } from '../../activities/contract.ts';
 import type { AuditLine } from '../../control/audit/audit-chain.ts';
 import type { AuditFilter } from '../../control/audit/audit-table.ts';
@@ -11,7 +13,6 @@ import { withFreezes, type WithFreezes } from '../../core/migration/freezes.ts';
 import type { Inventory } from '../../schemas/inventory.ts';
 import type { Asked } from '../../workflows/questions/read-machines.ts';
 import type { ScheduleSource } from '../control-plane.ts';
-import { inParallel } from '../in-parallel.ts';
 import type { CallOptions } from '../run-names.ts';
 import type { StartedFleet } from '../temporal/fleet-client.ts';
 import type { OperationOptions } from '../temporal/workflow-calls.ts';
@@ -144,7 +145,7 @@ export class HttpControlPlane {
     hosts: readonly string[],
     options?: CallOptions,
   ): Promise<Asked<readonly HostedReplica[]>[]> {
-    return inParallel(hosts, askedAtOnce, async (host) => {
+    return pLimit(askedAtOnce).map(hosts, async (host) => {
       const { replicas, problem } = await this.#api.read(
         ({ GET }, signal) => GET('/v1/hosts/{host}', { params: { path: { host } }, signal }),
         options,

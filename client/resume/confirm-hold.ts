@@ -2,6 +2,8 @@
  * A workflow has taken a pause or a stop. An agent that is cut off still rescues its node, so the
  * hold is in effect only once each machine that could do that has it in its record (OPS-20).
  */
+import pLimit from 'p-limit';
+
 import type { PlacedReplica } from '../../activities/contract.ts';
 import { clusterWorkflowId, replicaWorkflowId, runIdOf } from '../../core/ids.ts';
 import { namedClusters } from '../../core/migration/fleet-plan.ts';
@@ -11,7 +13,6 @@ import type {
   FleetStatus,
   MigrationStatus,
 } from '../../workflows/messages.ts';
-import { inParallel } from '../in-parallel.ts';
 import type { RunSubject } from '../run-names.ts';
 import { keptError, type Holder, type HoldRequest } from './hold-run.ts';
 
@@ -71,7 +72,7 @@ async function untilConfirmed(confirmer: Confirmer, workflowId: string): Promise
 }
 
 async function stillOpen(confirmer: Confirmer, runs: readonly Open[]): Promise<Open[]> {
-  const found = await inParallel(runs, askedAtOnce, async (run): Promise<Open[]> => {
+  const found = await pLimit(askedAtOnce).map(runs, async (run): Promise<Open[]> => {
     const status = await confirmer.status(run.workflowId).catch(() => null);
     if (status === null) return [run];
     if ('input' in status) return ofMigration(confirmer, status);

@@ -1,4 +1,6 @@
 /** Passes a hold that the store keeps on to the workflows and machines below its run (OPS-20). */
+import pLimit from 'p-limit';
+
 import type { PlacedReplica } from '../../activities/contract.ts';
 import { clusterWorkflowId, replicaWorkflowId, runIdOf } from '../../core/ids.ts';
 import { withHold, type KeptHold } from '../../core/migration/holds.ts';
@@ -6,7 +8,6 @@ import { isInTransition, isPhase } from '../../core/phases.ts';
 import type { SentHold } from '../../workflows/messages.ts';
 import type { MachinePause } from '../../workflows/questions/keep-hold.ts';
 import type { PlacedRecord } from '../../workflows/questions/recall-runs.ts';
-import { inParallel } from '../in-parallel.ts';
 import { askingOnce, type LatestRun, type RunSources } from './run-sources.ts';
 import { belongsTo, shownHold } from './source-facts.ts';
 
@@ -47,7 +48,7 @@ async function toWorkflow(messenger: Messenger, run: HeldRun, hold: KeptHold): P
   await messenger.signal(subject, { id: runIdOf(run), hold });
   if (subject.startsWith('replica/'))
     return { isInEffect: false, unreached: replicas.length === 1 ? replicas : null };
-  const unreached = await inParallel(replicas, askedAtOnce, async (placed) => {
+  const unreached = await pLimit(askedAtOnce).map(replicas, async (placed) => {
     const latest = await messenger.sources.latest(replicaWorkflowId(placed.replica));
     return latest !== null && belongsTo(latest.id, id) && mayHaveStoppedNode(latest)
       ? [placed]
@@ -71,7 +72,7 @@ async function toParts(messenger: Messenger, run: HeldRun, hold: KeptHold): Prom
   const signals = new Map<string, KeptHold>();
   const pauses: MachinePause[] = [];
   const unreached: PlacedReplica[] = [];
-  await inParallel(records, askedAtOnce, async (placed) => {
+  await pLimit(askedAtOnce).map(records, async (placed) => {
     const { replica, host, record } = placed;
     const [clusterId, memberId] = [clusterWorkflowId(replica.cluster), replicaWorkflowId(replica)];
     const [cluster, member] = await Promise.all([ownRun(clusterId), ownRun(memberId)]);
@@ -88,7 +89,7 @@ async function toParts(messenger: Messenger, run: HeldRun, hold: KeptHold): Prom
       if (isAtRisk && (isMigration || !isSilent || mayBeDown)) signals.set(memberId, own);
     } else if (isOpen && isAtRisk) pauses.push(...pauseOf(placed, own));
   });
-  await inParallel([...signals], askedAtOnce, ([to, sent]) =>
+  await pLimit(askedAtOnce).map([...signals], ([to, sent]) =>
     messenger.signal(to, { id, hold: sent }),
   );
   const obeyed = pauses.length === 0 ? [] : await messenger.pauseOnMachines(pauses);

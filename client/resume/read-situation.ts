@@ -2,13 +2,14 @@
  * Collects the answers from which core/situation/ works out a run's situation. A running workflow's
  * accounts say most of it. The store and the agents are asked only for the rest.
  */
+import pLimit from 'p-limit';
+
 import type { PlacedReplica, Recalled } from '../../activities/contract.ts';
 import { clusterWorkflowId, parseReplica, replicaWorkflowId, rolloutIdOf } from '../../core/ids.ts';
 import { unknownAuthor } from '../../core/migration/holds.ts';
 import type { Account, DescribedWorkflow, RunAnswers } from '../../core/situation/answers.ts';
 import { subjectText } from '../../core/situation/commands.ts';
 import { situationOf, type Answers, type Situation } from '../../core/situation/situation.ts';
-import { inParallel } from '../in-parallel.ts';
 import { outermost, parentOf, type InterruptedRun } from './find-interrupted.ts';
 import type { RunSources } from './run-sources.ts';
 import { belongsTo, ownKeptHolds, recordedFacts, shownHold, storedFacts } from './source-facts.ts';
@@ -208,7 +209,7 @@ async function readParts(
   const subjects = [...clusters, ...replicas.map(({ replica }) => replicaWorkflowId(replica))];
   await Promise.all([
     readRecords(reading, replicas),
-    inParallel(subjects, describedAtOnce, (subject) => describe(reading, subject)),
+    pLimit(describedAtOnce).map(subjects, (subject) => describe(reading, subject)),
   ]);
 }
 

@@ -1,8 +1,8 @@
 /** Explains that no agent serves a machine, which is most often a mistyped name. */
 import type { Client } from '@temporalio/client';
+import pLimit from 'p-limit';
 
 import { hostControlTaskQueue } from '../../core/ids.ts';
-import { inParallel } from '../in-parallel.ts';
 import { recentPollers } from './recent-pollers.ts';
 import { runPage } from './run-page.ts';
 
@@ -24,7 +24,7 @@ export async function missingAgent(
   if ((await isConnected(client, host)) !== false) return null;
   const all = new Set([...(await knownHosts()), ...(await recentHosts(client))]);
   const others = [...all].filter((name) => name !== host).slice(0, mostMachines);
-  const connected = await inParallel(others, mostMachines, (name) => isConnected(client, name));
+  const connected = await pLimit(mostMachines).map(others, (name) => isConnected(client, name));
   const names = others.filter((_name, i) => connected[i] === true).toSorted();
   const missing = `no agent named ${host} is connected to Temporal`;
   return names.length === 0

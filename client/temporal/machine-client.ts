@@ -8,6 +8,7 @@ import {
   WorkflowFailedError,
   type Client,
 } from '@temporalio/client';
+import pLimit from 'p-limit';
 
 import type {
   HostedReplica,
@@ -44,7 +45,6 @@ import type {
   readReplicaLatency,
   readReplicaProof,
 } from '../../workflows/questions/read-machines.ts';
-import { inParallel } from '../in-parallel.ts';
 import { recentPollers } from './recent-pollers.ts';
 
 /** How many machines one workflow queries at once. */
@@ -110,7 +110,7 @@ export class MachineClient {
   async machinesPatiently(hosts: readonly string[]): Promise<Asked<MachineAnswer>[]> {
     const asked = await this.machines(hosts);
     const silent = asked.filter(({ answer }) => answer === null).map(({ host }) => host);
-    const listed = await inParallel(silent, callsAtOnce, (host) => this.#listedAgents(host));
+    const listed = await pLimit(callsAtOnce).map(silent, (host) => this.#listedAgents(host));
     const again = await this.#inGroups(
       silent.filter((_host, i) => (listed[i] ?? 0) > 0),
       (some) =>
@@ -136,9 +136,9 @@ export class MachineClient {
    */
   async duplicateAgents(hosts: readonly string[]): Promise<DuplicateAgents[]> {
     const distinct = [...new Set(hosts)];
-    const listed = await inParallel(distinct, callsAtOnce, (host) => this.#listedAgents(host));
+    const listed = await pLimit(callsAtOnce).map(distinct, (host) => this.#listedAgents(host));
     const suspects = distinct.filter((_host, i) => (listed[i] ?? 0) > 1);
-    const found = await inParallel(suspects, groupsAtOnce, async (host) => ({
+    const found = await pLimit(groupsAtOnce).map(suspects, async (host) => ({
       host,
       agents: await rollCall(() => this.#round(host)),
     }));
@@ -263,7 +263,7 @@ export class MachineClient {
     const groups = Array.from({ length: Math.ceil(served.length / atOnce) }, (_, i) =>
       served.slice(i * atOnce, (i + 1) * atOnce),
     );
-    const asked = (await inParallel(groups, groupsAtOnce, ask)).flat();
+    const asked = (await pLimit(groupsAtOnce).map(groups, ask)).flat();
     const answers = new Map(asked.map((answer) => [answer.host, answer]));
     return hosts.map((host, i) => {
       const problem = absences[i] ?? 'it was not asked';
@@ -273,7 +273,7 @@ export class MachineClient {
 
   /** For each machine, why its agent need not be queried; null if the agent may respond. */
   #absences(hosts: readonly string[]): Promise<(string | null)[]> {
-    return inParallel(hosts, callsAtOnce, async (host) => {
+    return pLimit(callsAtOnce).map(hosts, async (host) => {
       try {
         const isThere = (await this.#pollers(host)).length > 0;
         return isThere ? null : 'its agent did not answer: it is not connected to Temporal';

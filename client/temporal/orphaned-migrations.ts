@@ -1,12 +1,12 @@
 /** Finds the migrations that machines have open and no workflow runs. Changes nothing. */
 import type { Client } from '@temporalio/client';
+import pLimit from 'p-limit';
 
 import type { HostedReplica } from '../../activities/contract.ts';
 import { fail } from '../../core/errors.ts';
 import { replicaText, replicaWorkflowId, rolloutIdOf, type ReplicaName } from '../../core/ids.ts';
 import { isInTransition, type Phase } from '../../core/phases.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
-import { inParallel } from '../in-parallel.ts';
 import { MachineClient } from './machine-client.ts';
 import { runState, WorkflowCalls, type ClientOptions } from './workflow-calls.ts';
 
@@ -38,7 +38,7 @@ export async function orphanedMigrations(
   const calls = new WorkflowCalls(options);
   const asked = await new MachineClient(options.client).replicas(hosts, { withInputs: true });
   const all = asked.flatMap(({ host, answer }) => (answer ?? []).map((one) => ({ ...one, host })));
-  const found = await inParallel(all, describedAtOnce, async (one): Promise<Orphan[]> => {
+  const found = await pLimit(describedAtOnce).map(all, async (one): Promise<Orphan[]> => {
     const { host, replica, migrationId, phase } = one;
     if (migrationId === null) return [];
     const run = await calls.describe(replicaWorkflowId(replica));

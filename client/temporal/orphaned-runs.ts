@@ -1,8 +1,9 @@
 /** Finds every run that has no workflow: migrations by their machines, rollouts by the store. */
+import pLimit from 'p-limit';
+
 import { clusterWorkflowId, replicaWorkflowId, rolloutIdOf } from '../../core/ids.ts';
 import { interruptionIn } from '../../core/view/interruption.ts';
 import type { Orphans } from '../../schemas/http/orphans.ts';
-import { inParallel } from '../in-parallel.ts';
 import { findInterrupted, outermost, type InterruptedRun } from '../resume/find-interrupted.ts';
 import { readSituation } from '../resume/read-situation.ts';
 import { askingOnce, type RunSources } from '../resume/run-sources.ts';
@@ -32,18 +33,17 @@ export async function orphanedRuns(
     .map(({ replica }) => clusterWorkflowId(replica.cluster));
   const subjects = [...new Set([...(open?.subjects ?? []), ...ofMembers])];
   const sources = askingOnce(temporal);
-  const found = await inParallel(subjects, askedAtOnce, (workflowId) =>
+  const found = await pLimit(askedAtOnce).map(subjects, (workflowId) =>
     findInterrupted(sources, { workflowId }),
   );
   const runs = found.filter((run) => run !== null);
   const bySubject = new Map(runs.map((run) => [run.workflowId, run]));
   const rollouts = new Map(runs.map(outermost).map((run) => [run.workflowId, run]));
-  const listed = await inParallel([...rollouts.values()], askedAtOnce, (run) =>
+  const listed = await pLimit(askedAtOnce).map([...rollouts.values()], (run) =>
     listing(sources, run),
   );
-  const migrations = await inParallel(
+  const migrations = await pLimit(askedAtOnce).map(
     orphans,
-    askedAtOnce,
     async ({ input: _input, ...orphan }) => {
       const { replica, migrationId, host } = orphan;
       const own = bySubject.get(clusterWorkflowId(replica.cluster));

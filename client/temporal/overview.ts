@@ -4,9 +4,9 @@
  */
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { isGrpcServiceError, type Client } from '@temporalio/client';
+import pLimit from 'p-limit';
 
 import type { RolloutWaiting, Waiting } from '../../workflows/messages.ts';
-import { inParallel } from '../in-parallel.ts';
 import { runPage, type Page, type Run } from './run-page.ts';
 import { outcomeOfRun } from './run-query.ts';
 import { WorkflowCalls } from './workflow-calls.ts';
@@ -231,7 +231,7 @@ export class OverviewReader {
       .toSorted((a, b) => urgency(waitsOf(a.state)) - urgency(waitsOf(b.state)));
     const asked = candidates.slice(0, mostAsked);
     const reasons = new Map<string, Reason>();
-    const answers = await inParallel(asked, askedAtOnce, async (run) => {
+    const answers = await pLimit(askedAtOnce).map(asked, async (run) => {
       const key = `${run.kind}/${run.name}`;
       const reason = await this.#reasonOf(run, key);
       reasons.set(key, reason);

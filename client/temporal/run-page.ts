@@ -6,11 +6,11 @@ import { isGrpcServiceError, type Client } from '@temporalio/client';
 import { rethrowKnownErrorTypes } from '@temporalio/client/lib/helpers';
 import type { Payload } from '@temporalio/common';
 import { optionalTsToDate } from '@temporalio/common/time';
+import pLimit from 'p-limit';
 
 import { payloadValue } from '../../activities/control/describe-workflow.ts';
 import { runStateByNumber, type RunState } from '../../core/temporal/run-state.ts';
 import type { SearchAttributeName } from '../../core/temporal/search-attributes.ts';
-import { inParallel } from '../in-parallel.ts';
 import { outcomeOfRun } from './run-query.ts';
 
 type RunFilter = Exclude<RunState, 'other'> | 'closed';
@@ -103,7 +103,7 @@ export async function listedPage<Name>(
   nameOf: (run: Run) => Name,
 ): Promise<Page<Name & ListedRun>> {
   const { items, next } = await runPage(client, request);
-  const listed = await inParallel(items, readAtOnce, async (seen) => {
+  const listed = await pLimit(readAtOnce).map(items, async (seen) => {
     const { run, startedAt, closedAt } = seen;
     const outcome = run === 'completed' ? await outcomeOfRun(client, seen) : null;
     const state = run === 'running' ? seen.attribute('QuorumshiftState') : null;

@@ -3,9 +3,10 @@
  * (CUT-11). A running node rarely reads its snapshot, so it would learn of the loss only when it
  * restarts. The replica stays served, because the node's next snapshot repairs the loss.
  */
+import pLimit, { type LimitFunction } from 'p-limit';
+import pTimeout from 'p-timeout';
+
 import { messageOf } from '../../core/errors.ts';
-import { SerialQueue } from '../../core/serial-queue.ts';
-import { withTimeLimit } from '../../core/time/time-limit.ts';
 import type { Instance, SnapshotMeta } from '../../storage/contracts.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { isErrno } from '../../storage/files/durable-files.ts';
@@ -33,20 +34,23 @@ const findings = new WeakMap<SnapshotMeta, Finding>();
  * The checks of one storage host, by its file layer. They run in turn, so that a disk that hangs
  * takes only one of the threads that all replicas share.
  */
-const hosts = new WeakMap<FileLayer, { readonly queue: SerialQueue; late: number }>();
+const hosts = new WeakMap<FileLayer, { readonly queue: LimitFunction; late: number }>();
 
 /** Describes the loss; null if there is none. While a disk hangs, the last finding stands. */
 export async function snapshotLoss(where: Where, instance: Instance): Promise<string | null> {
   const { snapshot } = instance.state();
   if (snapshot === null) return null;
-  const checks = hosts.get(where.files) ?? { queue: new SerialQueue(), late: 0 };
+  const checks = hosts.get(where.files) ?? { queue: pLimit(1), late: 0 };
   hosts.set(where.files, checks);
   if (checks.late === 0) {
     // A failing disk or a closed instance shows in the replica's own operations.
-    const check = checks.queue.run(() => refresh(where, instance, snapshot)).catch(() => {});
-    await withTimeLimit(check, patienceMs, () => {
-      checks.late += 1;
-      void check.finally(() => (checks.late -= 1));
+    const check = checks.queue(() => refresh(where, instance, snapshot)).catch(() => {});
+    await pTimeout(check, {
+      milliseconds: patienceMs,
+      fallback: () => {
+        checks.late += 1;
+        void check.finally(() => (checks.late -= 1));
+      },
     });
   }
   return findings.get(snapshot)?.loss ?? null;

@@ -7,9 +7,10 @@
  * Each change of the record is durable before it takes effect. The work between two changes can be
  * interrupted anywhere and requested again.
  */
+import pLimit from 'p-limit';
+
 import { assert, fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
-import { SerialQueue } from '../../core/serial-queue.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
 import { urisNow } from '../../storage/binding/fences/parking.ts';
 import { settleFormer } from '../../storage/binding/locations/former-mirror.ts';
@@ -40,7 +41,7 @@ export class LiveMirror {
   readonly #prover: MirrorProver;
   readonly #removal: MirrorRemoval;
   /** One operation at a time: each begins with the state that the previous one left. */
-  readonly #operations = new SerialQueue();
+  readonly #operations = pLimit(1);
   readonly #stopping = new AbortController();
 
   constructor(options: LiveMirrorOptions) {
@@ -93,7 +94,7 @@ export class LiveMirror {
 
   /** Runs operations one after the other: operators and agents may request several at once. */
   inTurn<Result>(operation: () => Promise<Result>): Promise<Result> {
-    return this.#operations.run(() => {
+    return this.#operations(() => {
       this.#stopping.signal.throwIfAborted();
       return operation();
     });
@@ -103,7 +104,7 @@ export class LiveMirror {
   async stop(): Promise<void> {
     const instance = replicaText(this.#context.store.replica);
     this.#stopping.abort(fail('instance.closed', { action: 'change the mirror of', instance }));
-    await this.#operations.drained();
+    await this.#operations(() => {});
   }
 
   #stoppable({ signal, ...options }: TransferOptions): TransferOptions {

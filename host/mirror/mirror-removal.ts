@@ -2,6 +2,8 @@
  * Gives up the second side of a replica, but not before the primary was found on disk
  * (host/disk-checks/side-checks.ts).
  */
+import pTimeout from 'p-timeout';
+
 import { fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import {
@@ -21,7 +23,6 @@ import { requireCaller } from '../../storage/binding/migration/step-guard.ts';
 import type { Instance } from '../../storage/contracts.ts';
 import type { Depth } from '../disk-checks/side-checks.ts';
 import { requireClosed, requireNoNewerSnapshot } from '../replicas/external-snapshots.ts';
-import { within } from '../replicas/parallel-with-timeout.ts';
 import { requireNothingUncarried } from '../side-files/uncarried-files.ts';
 import { conflict, presentOf, type Caller } from './mirror-caller.ts';
 import type { MirrorContext } from './mirror-context.ts';
@@ -132,7 +133,8 @@ export class MirrorRemoval {
    * @throws `instance.locked`: earlier writes to a failed mirror may still reach its files
    */
   async #requireDetachedClosed(): Promise<void> {
-    if (await within(this.#context.pair().engine.leftIsClosed, closedWithinMs)) return;
+    const closed = this.#context.pair().engine.leftIsClosed.then(() => true);
+    if (await pTimeout(closed, { milliseconds: closedWithinMs, message: false })) return;
     const action = 'remove the mirror of';
     const instance = replicaText(this.#context.store.replica);
     const holder = 'this storage host, whose writes to it have not returned';

@@ -2,7 +2,7 @@
  * Finds the side of a pair that has the later state. The watermark lags, so a side from a
  * recent backup passes its check, and only the other side shows what it lacks (DUAL-5).
  */
-import { setTimeout as delay } from 'node:timers/promises';
+import pTimeout from 'p-timeout';
 
 import { hasCode } from '../../core/errors.ts';
 import type { BindingRecord, InstanceRef } from '../../schemas/binding-record.ts';
@@ -58,13 +58,10 @@ async function readEnds(
       await instance.close();
     }
   };
-  const done = new AbortController();
   try {
-    return await Promise.race([read(), delay(patienceMs, null, { signal: done.signal })]);
+    return await pTimeout(read(), { milliseconds: patienceMs, fallback: () => null });
   } catch (error) {
     if (hasCode(error, 'instance.locked') || hasCode(error, 'io.too-many-open-files')) throw error;
     return null;
-  } finally {
-    done.abort();
   }
 }

@@ -4,8 +4,9 @@
  */
 import type { Readable } from 'node:stream';
 
+import pTimeout from 'p-timeout';
+
 import { fail } from '../../core/errors.ts';
-import { withTimeLimit } from '../../core/time/time-limit.ts';
 
 /**
  * The limit of messages, and of their bytes, that are read ahead. One message is always allowed.
@@ -68,7 +69,10 @@ export async function inTime(awaited: Promise<unknown>, idleMs: number | null): 
     await awaited;
     return;
   }
-  await withTimeLimit(awaited, idleMs, () => {
-    throw fail('session.stream-idle', { idleMs });
+  await pTimeout(awaited, {
+    milliseconds: idleMs,
+    fallback: () => {
+      throw fail('session.stream-idle', { idleMs });
+    },
   });
 }

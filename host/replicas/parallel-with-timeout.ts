@@ -2,7 +2,8 @@
  * Opens or closes many replicas, a few at a time, with a time limit for each. A disk that does not
  * respond therefore delays only its own replica.
  */
-import { withTimeLimit } from '../../core/time/time-limit.ts';
+import pLimit from 'p-limit';
+import pTimeout from 'p-timeout';
 
 export interface Patience {
   readonly atOnce: number;
@@ -19,22 +20,11 @@ export async function parallelWithTimeout<Item>(
   { atOnce, patienceMs }: Patience,
   work: (item: Item) => Promise<void>,
 ): Promise<ReadonlyMap<Item, Promise<void>>> {
-  const waiting = [...items];
   const late = new Map<Item, Promise<void>>();
-  const next = async (): Promise<void> => {
-    for (let item = waiting.shift(); item !== undefined; item = waiting.shift()) {
-      const one = item;
-      const done = work(one).then(() => void late.delete(one));
-      late.set(one, done);
-      await within(done, patienceMs);
-    }
-  };
-  await Promise.all(Array.from({ length: atOnce }, next));
+  await pLimit(atOnce).map(items, (item) => {
+    const done = work(item).then(() => void late.delete(item));
+    late.set(item, done);
+    return pTimeout(done, { milliseconds: patienceMs, message: false });
+  });
   return late;
-}
-
-/** Whether the work has ended in time. @throws what the work throws in that time */
-export function within(work: Promise<unknown>, patienceMs: number): Promise<boolean> {
-  const ended = work.then(() => true);
-  return withTimeLimit(ended, patienceMs, () => false);
 }

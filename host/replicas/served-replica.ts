@@ -2,9 +2,10 @@
  * One replica that a storage host serves: its store, the lock that keeps other processes out, and
  * the epoch that keeps earlier clients out.
  */
+import pLimit from 'p-limit';
+
 import { fail } from '../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
-import { SerialQueue } from '../../core/serial-queue.ts';
 import type { BindingRecord } from '../../schemas/binding-record.ts';
 import { RecordStore } from '../../storage/binding/record/record-store.ts';
 import type {
@@ -104,7 +105,7 @@ export class ServedReplica {
   /** The epoch of the session that may write; 0 until one opens. */
   #admitted = 0n;
   readonly #presence = new ClientPresence();
-  readonly #openings = new SerialQueue();
+  readonly #openings = pLimit(1);
   /** Why the store, having failed, could not be opened again. */
   #refusal: Error | null = null;
   /** Another process has written the storage; the watermark does not reflect that. */
@@ -197,7 +198,7 @@ export class ServedReplica {
     const { opener, resumes, refuseInUse = false, connection = null } = client;
     const yields = () => refuseInUse && (opener === '' || opener !== this.#epoch.opener);
     if (yields() && this.#epoch.epoch > 0n) await this.#presence.awaitReconnection();
-    return this.#openings.run(async () => {
+    return this.#openings(async () => {
       this.#requireServed();
       if (resumes > 0n && opener !== this.#epoch.opener) throw this.#fenced(resumes);
       if (yields() && this.#presence.mayResume)
@@ -224,7 +225,7 @@ export class ServedReplica {
    * @returns why it cannot be served then
    */
   lookAtDisk(): Promise<Error | null> {
-    const looked = this.#openings.run(async () => {
+    const looked = this.#openings(async () => {
       if (this.#closed) return;
       this.#admitted = 0n;
       await this.#serving.commits.drained();
@@ -384,7 +385,7 @@ export class ServedReplica {
     if (this.#closed) return;
     this.#closed = true;
     this.#admitted = 0n;
-    await this.#openings.drained();
+    await this.#openings(() => {});
     try {
       await this.mirror.stop();
       await this.#serving.commits.drained();

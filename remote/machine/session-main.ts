@@ -9,8 +9,9 @@ import { open, readFile, realpath, rm } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { setTimeout as delay } from 'node:timers/promises';
 
+import pLimit from 'p-limit';
+
 import { unitName } from '../../core/installed-paths.ts';
-import { SerialQueue } from '../../core/serial-queue.ts';
 import { openJobText } from '../machine-obstacles.ts';
 import { hookProblems } from './enrollment/agent-access.ts';
 import { applyChange, changePlanned, settleChange, undoChange } from './enrollment/change.ts';
@@ -113,11 +114,11 @@ async function admitAgent(namespace: string): Promise<void> {
   });
 }
 
-const changes = new SerialQueue();
+const changes = pLimit(1);
 
 /** Queues a change, because that of an interrupted command must end before a removal. */
 function inTurn<Given extends unknown[], Result>(change: (...given: Given) => Promise<Result>) {
-  return (...given: Given) => changes.run(() => change(...given));
+  return (...given: Given) => changes(() => change(...given));
 }
 
 const operator: Peer<OperatorCalls> = new Peer(process.stdin, process.stdout, {
@@ -155,7 +156,7 @@ const operator: Peer<OperatorCalls> = new Peer(process.stdin, process.stdout, {
 } satisfies MachineCalls);
 for (const signal of ['SIGINT', 'SIGHUP', 'SIGTERM']) process.on(signal, () => operator.close());
 await operator.closed;
-await changes.drained();
+await changes(() => {});
 // Nobody has seen the changed agent answer.
 await undoChange().catch((error: unknown) =>
   spawnSync('logger', ['-t', 'quorumshift', '--', String(error)]),

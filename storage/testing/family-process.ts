@@ -2,7 +2,8 @@
 import { fork, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 
-import { withTimeLimit } from '../../core/time/time-limit.ts';
+import pTimeout from 'p-timeout';
+
 import type { InstanceUris } from '../contracts.ts';
 import type { StateDump } from './state-dump.ts';
 
@@ -48,7 +49,10 @@ export class FamilyProcess {
     // If it cannot be sent, the end of the process gives the reason.
     this.#child.send(request, () => {});
     const late: ChildOutcome = { kind: 'crashed', reason: `no answer in ${answerMs / 1000} s` };
-    return withTimeLimit(Promise.race([answered, this.#ended]), answerMs, () => late);
+    return pTimeout(Promise.race([answered, this.#ended]), {
+      milliseconds: answerMs,
+      fallback: () => late,
+    });
   }
 
   async end(): Promise<void> {

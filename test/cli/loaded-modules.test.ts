@@ -6,7 +6,7 @@ import { modulesOf, packagesOf } from './loaded-packages.ts';
 const nowhere = '127.0.0.1:1';
 
 const always = ['commander', 'picocolors'];
-const httpClient = ['eventsource-parser', 'openapi-fetch'];
+const httpClient = ['eventsource-parser', 'openapi-fetch', 'p-limit', 'yocto-queue'];
 
 test.each([
   { args: ['--help'] },

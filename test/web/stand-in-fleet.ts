@@ -4,8 +4,8 @@
  */
 import type { Client } from '@temporalio/client';
 import { defineSearchAttributeKey } from '@temporalio/common';
+import pLimit from 'p-limit';
 
-import { inParallel } from '../../client/in-parallel.ts';
 import type { SearchAttributeName } from '../../core/temporal/search-attributes.ts';
 import type { TemporalServer } from '../../worker/dev/temporal-server.ts';
 import { connectClient } from '../../worker/temporal/temporal-connection.ts';
@@ -29,7 +29,7 @@ export class StandInFleet {
 
   /** Of the fleet "prod". */
   async addClusters(names: readonly string[], state: string): Promise<void> {
-    await inParallel(names, startedAtOnce, (name) =>
+    await pLimit(startedAtOnce).map(names, (name) =>
       this.#begin('migrateCluster', `cluster/${name}`, {
         QuorumshiftFleet: 'prod',
         QuorumshiftCluster: name,
@@ -40,7 +40,7 @@ export class StandInFleet {
 
   /** `kv/n1`. */
   async addReplicas(names: readonly string[]): Promise<void> {
-    await inParallel(names, startedAtOnce, (name) =>
+    await pLimit(startedAtOnce).map(names, (name) =>
       this.#begin('migrateReplica', `replica/${name}`, {
         QuorumshiftCluster: name.split('/')[0] ?? '',
         QuorumshiftPhase: 'copy',

@@ -5,6 +5,7 @@
  */
 import { join } from 'node:path';
 
+import pLimit from 'p-limit';
 import { z } from 'zod';
 
 import { launcherVariable } from '../../core/migrate-launcher.ts';
@@ -77,21 +78,19 @@ async function readRun(stateDir: string): Promise<AgentRun> {
 }
 
 /** The changes of one process follow each other. */
-let lastChange: Promise<unknown> = Promise.resolve();
+const inTurn = pLimit(1);
 
 function changeRun(
   stateDir: string,
   change: (run: AgentRun) => Partial<AgentRun>,
 ): Promise<AgentRun> {
-  const changed = lastChange.then(async () => {
+  return inTurn(async () => {
     const before = await readRun(stateDir);
     const run = { ...before, ...change(before) };
     const text = JSON.stringify({ format: 'quorumshift-agent-run/1', ...run });
     await writeDurably(nodeFileLayer, fileOf(stateDir), Buffer.from(`${text}\n`));
     return run;
   });
-  lastChange = changed.catch(() => {});
-  return changed;
 }
 
 function fileOf(stateDir: string): string {

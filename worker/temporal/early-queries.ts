@@ -15,9 +15,9 @@
  */
 import proto from '@temporalio/proto';
 import { Worker } from '@temporalio/worker';
+import pTimeout from 'p-timeout';
 
 import { markers } from '../../core/text/frozen-texts.ts';
-import { withTimeLimit } from '../../core/time/time-limit.ts';
 
 const { WorkflowActivationCompletion } = proto.coresdk.workflow_completion;
 
@@ -66,7 +66,11 @@ export class QueryGuardedWorker extends Worker {
       namespace,
       execution,
     });
-    const run = asked && (await withTimeLimit(asked, askWithinMs, () => null).catch(() => null));
+    const run =
+      asked &&
+      (await pTimeout(asked, { milliseconds: askWithinMs, fallback: () => null }).catch(
+        () => null,
+      ));
     const info = run?.workflowExecutionInfo;
     if (info?.closeTime) return true;
     return !run?.pendingWorkflowTask && Number(info?.historyLength) === length + 1;

@@ -4,10 +4,10 @@ import { isDeepStrictEqual } from 'node:util';
 
 import type { TLSConfig } from '@temporalio/client';
 import { NativeConnection, type Worker } from '@temporalio/worker';
+import pTimeout from 'p-timeout';
 
 import { messageOf } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
-import { withTimeLimit } from '../../core/time/time-limit.ts';
 import { presentCertificates } from './certificates.ts';
 import { connectConfig } from './connect-config.ts';
 import { drainWithinMs } from './create-worker.ts';
@@ -84,7 +84,7 @@ export async function runWorkers(workers: readonly Worker[]): Promise<void> {
     await Promise.all(runs);
   } catch (error) {
     workers.forEach(drain);
-    await withTimeLimit(Promise.allSettled(runs), drainWithinMs, () => null);
+    await pTimeout(Promise.allSettled(runs), { milliseconds: drainWithinMs, fallback: () => null });
     throw error;
   }
 }

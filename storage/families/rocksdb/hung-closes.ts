@@ -6,7 +6,7 @@
  */
 import { setTimeout } from 'node:timers/promises';
 
-import { withTimeLimit } from '../../../core/time/time-limit.ts';
+import pTimeout from 'p-timeout';
 
 const recoveryMs = 1000;
 /** A close takes milliseconds, or a flush of 8 MiB; beyond this it hangs. */
@@ -38,8 +38,11 @@ function attempt(close: () => Promise<void>): Promise<boolean> {
   const closed: Promise<boolean> = close()
     .then(() => true)
     .finally(() => hung.delete(closed));
-  return withTimeLimit(closed, maxCloseMs, () => {
-    hung.add(closed);
-    return false;
+  return pTimeout(closed, {
+    milliseconds: maxCloseMs,
+    fallback: () => {
+      hung.add(closed);
+      return false;
+    },
   });
 }

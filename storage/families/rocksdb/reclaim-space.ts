@@ -4,6 +4,7 @@
  * enough, and beside later writes. If it fails or is skipped, the next truncation covers its keys.
  */
 import type RocksDb from '@salto-io/rocksdb';
+import pLimit from 'p-limit';
 
 /** Less is not worth a flush and its syncs. */
 const minReclaimedBytes = 1024 * 1024;
@@ -16,7 +17,7 @@ interface KeyRange {
 }
 
 /** A compaction occupies one of libuv's few threads, so the process runs one at a time. */
-let turn: Promise<void> = Promise.resolve();
+const turn = pLimit(1);
 
 export class SpaceReclaimer {
   readonly #db: RocksDb;
@@ -47,8 +48,7 @@ export class SpaceReclaimer {
   }
 
   #inTurn(work: () => Promise<void>): Promise<void> {
-    turn = turn.then(() => (this.#isStopped ? undefined : (this.#running = work())));
-    return turn;
+    return turn(() => (this.#isStopped ? undefined : (this.#running = work())));
   }
 
   #bytesOf({ gte, lte }: KeyRange): Promise<number> {

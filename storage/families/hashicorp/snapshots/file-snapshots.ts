@@ -8,8 +8,9 @@
  */
 import { join } from 'node:path';
 
+import pLimit from 'p-limit';
+
 import { assert, fail } from '../../../../core/errors.ts';
-import { SerialQueue } from '../../../../core/serial-queue.ts';
 import type {
   FoundSnapshot,
   PreparedSnapshot,
@@ -92,7 +93,7 @@ export class FileSnapshots implements SnapshotStorage {
   #held: Promise<SnapshotReader | null> | null = null;
   #serial = 0;
   /** Keeps the opening of a snapshot apart from its replacement. */
-  readonly #queue = new SerialQueue();
+  readonly #queue = pLimit(1);
 
   private constructor(options: FileSnapshotsOptions) {
     this.#options = options;
@@ -171,7 +172,7 @@ export class FileSnapshots implements SnapshotStorage {
   latest(): Promise<SnapshotReader | null> {
     if (this.#held !== null)
       return this.#held.then((held) => held && { ...held, close: async () => {} });
-    return this.#queue.run(async () => {
+    return this.#queue(async () => {
       const { files, directory, instance } = this.#options;
       const stored = this.#newest;
       return stored && openState(files, { path: join(directory, stored.id), stored, instance });
@@ -199,7 +200,7 @@ export class FileSnapshots implements SnapshotStorage {
     const { files, directory } = this.#options;
     const { stored } = prepared;
     const path = join(directory, stored.id);
-    return this.#queue.run(async () => {
+    return this.#queue(async () => {
       const isReplacing = (await files.stat(path)) !== null;
       if (isReplacing) await removeTag(files, path);
       await (isReplacing ? files.exchange(prepared.path, path) : files.rename(prepared.path, path));
