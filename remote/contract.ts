@@ -43,6 +43,10 @@ export const jobSchema = z.object({
   /** The directory, in the operator's state directory, with the keys and Temporal's database. */
   runId: z.string().regex(/^[0-9a-f]{12}$/),
   isRollingBack: z.boolean(),
+  /** The members of `--skip`. */
+  skipped: z.array(nameSchema).exactOptional(),
+  /** The members that had completed their soak, or needed none, when the last command ended. */
+  soaked: z.array(nameSchema).exactOptional(),
   /** Absent in a job of 6acfd42, which gets `warnsOnly` when it is continued. */
   site: z
     .object({

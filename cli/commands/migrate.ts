@@ -36,7 +36,7 @@ export async function migrate(program: ProgramName | undefined, given: MigrateOp
   }
   const tools = program === undefined ? [] : ['curl'];
   const upload = uploadChoice({ env: process.env, say, nodeArchives: options.nodeArchive });
-  const beforeUpload = () => requireTemporal(say);
+  const beforeUpload = () => requireTemporal(options, say);
   const machines = new Machines({ upload, beforeUpload, password, directory, tools, say });
   let failure: unknown;
   try {

@@ -56,7 +56,7 @@ export async function wantedByDiscovery(run: Run, program: ProgramName): Promise
     ...run.options,
     program,
     enrolledAs: cluster,
-    skip: skipped.skip,
+    onUnreached: skipped.skip,
     explain: (link: Link) => beingMigrated(link, cluster),
   };
   const first = await machines.openFirst(firstDestination(options));

@@ -32,7 +32,7 @@ import {
 
 interface Options extends MigrateOptions {
   readonly program: ProgramName;
-  readonly skip?: Skip | undefined;
+  readonly onUnreached?: Skip | undefined;
   /** Finds a better error for a machine whose server does not answer; null if there is none. */
   readonly explain?: (link: Link) => Promise<Error | null>;
 }
@@ -56,8 +56,8 @@ export async function findServers(machines: Machines, first: Link, options: Opti
   for (const { name } of cluster.unknown ?? []) {
     const reason = `it does not know the server at ${name}`;
     const error = fail('migrate.refused', { machine: first.name, reason });
-    if (options.skip === undefined) throw error;
-    options.skip(name, error);
+    if (options.onUnreached === undefined) throw error;
+    options.onUnreached(name, error);
   }
   const servers = options.ssh === undefined ? [own] : all;
   // If the first machine goes by its server's name, the user's SSH configuration knows such names.
@@ -68,7 +68,7 @@ export async function findServers(machines: Machines, first: Link, options: Opti
   addresses[own.name] = asked;
   requireKnownNames(options, Object.entries(addresses).flat());
   machines.links.set(own.name, first);
-  await machines.openAll(destinationsOf(options, addresses), options.skip);
+  await machines.openAll(destinationsOf(options, addresses), options.onUnreached);
   // The first machine may have been reached by a name that all servers share.
   const usesRaftHosts = domain === null && options.ssh?.length === 1 && servers.length > 1;
   const lasting = usesRaftHosts ? { ...addresses, [own.name]: own.host } : addresses;
@@ -99,8 +99,8 @@ export async function askServers(
   };
   const answers = await machines.each((link, host) =>
     ask(link, host).catch((error: unknown) => {
-      if (options.skip === undefined || !(error instanceof QuorumshiftError)) throw error;
-      options.skip(host, error);
+      if (options.onUnreached === undefined || !(error instanceof QuorumshiftError)) throw error;
+      options.onUnreached(host, error);
       return null;
     }),
   );

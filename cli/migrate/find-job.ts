@@ -99,11 +99,12 @@ function allowsReverted({ allow = [], finalize }: MigrateOptions): boolean {
   return isAllowed;
 }
 
-function requireStart({ finalize, rollback, to, compact, program }: MigrateOptions): void {
+function requireStart({ finalize, rollback, skip, to, compact, program }: MigrateOptions): void {
   if (finalize === true || rollback === true)
     throw usage(
       'no migration is open, so there is nothing to finalize or roll back; if this machine was reverted to a snapshot, name another server with --ssh',
     );
+  if (skip !== undefined) throw usage('no migration is open, so there is no server to skip');
   if (program !== undefined && to === undefined && compact !== true)
     throw usage('no migration is open: start one with --to wal, --to boltdb or --compact');
 }

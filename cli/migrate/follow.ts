@@ -5,13 +5,15 @@ import type { ClusterClient, ClusterReportSeen } from '../../client/temporal/clu
 import { isOverloaded } from '../../client/temporal/overload.ts';
 import { hasCode, messageOf } from '../../core/errors.ts';
 import { addOverrides, type Override } from '../../core/migration/overrides.ts';
-import type { Job } from '../../remote/contract.ts';
+import type { Job, MemberRecord } from '../../remote/contract.ts';
 import type { Machines } from '../../remote/machines.ts';
 import { ServerWatch, type Servers } from '../../remote/server-watch.ts';
 import { Wait } from '../../remote/waits.ts';
+import { oldFilesText } from './finalizing.ts';
 import { rolloutOfJob } from './job-rollout.ts';
 import {
   attemptsOf,
+  hasRolledBack,
   nextMove,
   wishAfter,
   type Move,
@@ -19,6 +21,7 @@ import {
   type Sight,
   type Wish,
 } from './next-move.ts';
+import { passSkips, reportOf } from './skipping.ts';
 import type { LowDisks } from './space/low-disks.ts';
 import type { StuckWorkflows } from './stuck-workflows.ts';
 import type { Display } from './text/display.ts';
@@ -69,6 +72,7 @@ export async function follow(run: Followed, given: Wish): Promise<Ending> {
         return look(run);
       });
       if (await continueReverted(run, seen, wish)) continue;
+      if (await passSkips(run, seen.report)) continue;
       if (nextMove(seen, wish).do !== 'wait') seen = { ...seen, ...(await watch.refresh()) };
       if (nextMove(seen, wish).do === 'finalize')
         seen = { ...seen, blocksFinalize: await blocksFinalize(run) };
@@ -84,6 +88,7 @@ export async function follow(run: Followed, given: Wish): Promise<Ending> {
       if (room === 'offered') continue;
       if (room === 'stuck') return { ...ending, question: 'stuck' };
       if (move.do === 'ask') {
+        if (move.question === 'soaked') await noteSoaked(run, seen);
         const answer = run.mayAsk ? await answerTo(run, move.question, wish) : null;
         if (answer === null) return { ...ending, question: move.question };
         wish = answer;
@@ -92,6 +97,7 @@ export async function follow(run: Followed, given: Wish): Promise<Ending> {
         // A new rollout would otherwise move forward until the next look.
         if (move.do === 'start' && wish.decision === 'rollback')
           await request(run, { do: 'rollback' });
+        else if (move.do === 'start') await passSkips(run, await reportOf(run));
         wish = wishAfter(move, seen, wish);
       }
     } catch (error) {
@@ -112,9 +118,10 @@ export async function follow(run: Followed, given: Wish): Promise<Ending> {
 export async function tellRecords(
   { job, machines, display }: Pick<Followed, 'job' | 'machines' | 'display'>,
   isFinalizing: boolean,
-): Promise<void> {
+): Promise<readonly MemberRecord[]> {
   const servers = await new ServerWatch(machines, job.rollout).refresh();
   display.tell(progressEvents({ ...servers, job, report: null, isFinalizing }));
+  return servers.records;
 }
 
 /** Says what the work waits for if it takes long. */
@@ -161,15 +168,11 @@ async function continueReverted(
 }
 
 async function look({ client, job, watch }: Followed): Promise<Look> {
-  const { cluster, rolloutId, policy } = job.rollout;
+  const { cluster, policy } = job.rollout;
   const isProbed =
     policy.replica.probeEverySeconds !== null && policy.replica.probeFailures !== null;
   const standing = await client.standing(cluster);
-  const found = await client.workflowStatus(cluster).catch((error: unknown) => {
-    if (hasCode(error, 'rollout.not-found')) return null;
-    throw error;
-  });
-  const report = found?.rolloutId === rolloutId ? found : null;
+  const report = await reportOf({ client, job });
   const migrations = (report?.migrations ?? [])
     .filter(({ run }) => run === 'running')
     .map(({ replica, status }) => ({
@@ -183,7 +186,17 @@ async function look({ client, job, watch }: Followed): Promise<Look> {
     standing: report?.status ? standing : null,
     migrations,
     isProbed,
+    skipped: job.skipped ?? [],
   };
+}
+
+/** A later `--finalize` then knows that it ends no soak early. */
+async function noteSoaked({ job, machines }: Followed, { report }: Look): Promise<void> {
+  const members = report?.status?.members ?? [];
+  const done = members.filter(({ stage }) => stage === 'soaking' || stage === 'finalized');
+  const soaked = done.map(({ member }) => member);
+  // Without the note, that command only assumes less.
+  await machines.each((link) => link.keepJob({ ...job, soaked }).catch(() => {}));
 }
 
 async function blocksFinalize({ machines, display }: Followed): Promise<boolean> {
@@ -227,7 +240,12 @@ async function answerTo(run: Followed, question: Question, wish: Wish): Promise<
   const others = isBack ? (question === 'step-downs' ? ['stop-leader'] : []) : ['rollback'];
   const answer = await whileAsking(run, () =>
     question === 'soaked'
-      ? ask('The soak has ended. Finalize cannot be undone.', 'finalize', 'rollback', 'later')
+      ? ask(
+          `The soak has ended. Finalize ${oldFilesText(job)}, and cannot be undone. A rollback restarts the servers.`,
+          'finalize',
+          'rollback',
+          'later',
+        )
       : ask('The migration has stopped. What now?', 'resume', ...others, 'later'),
   );
   if (answer === 'later') return null;
@@ -238,7 +256,10 @@ async function answerTo(run: Followed, question: Question, wish: Wish): Promise<
       [...machines.links.values()].map((link) => link.keepJob({ ...job, isRollingBack: true })),
     ).catch(({ errors }: AggregateError) => Promise.reject(errors[0]));
   }
-  const decision = answer === 'rollback' || answer === 'finalize' ? answer : wish.decision;
+  // A server that is migrated again gets its soak, and the question after it.
+  const kept =
+    isBack || !hasRolledBack({ ...watch.latest, skipped: job.skipped }) ? wish.decision : null;
+  const decision = answer === 'rollback' || answer === 'finalize' ? answer : kept;
   return { decision, retry: answer === 'finalize' ? null : attemptsOf(watch.latest) };
 }
 

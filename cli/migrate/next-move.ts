@@ -26,6 +26,8 @@ export interface Sight {
   readonly isProbed: boolean;
   /** A machine would refuse to finalize, or cannot be asked. */
   readonly blocksFinalize?: boolean;
+  /** The members that the operator has skipped. */
+  readonly skipped?: readonly string[] | undefined;
 }
 
 export interface Wish {
@@ -55,6 +57,17 @@ const wait: Move = { do: 'wait' };
 const stuck: Move = { do: 'ask', question: 'stuck' };
 
 export function nextMove(sight: Sight, wish: Wish): Move {
+  const move = wantedMove(sight, wish);
+  // Either would migrate that member again, and finalize it without a soak.
+  const isRetry = (move.do === 'start' || move.do === 'resume') && hasRolledBack(sight);
+  return isRetry && wish.decision === 'finalize' ? stuck : move;
+}
+
+export function hasRolledBack({ records, skipped }: Pick<Sight, 'records' | 'skipped'>): boolean {
+  return records.some(({ member, state }) => state === 'rolled-back' && !skipped?.includes(member));
+}
+
+function wantedMove(sight: Sight, wish: Wish): Move {
   const { run, standing, records } = sight;
   if (run !== 'running') return withoutRun(sight, wish);
   if (standing === null) return wait;

@@ -33,6 +33,8 @@ export interface MigrateOptions extends PerMachine, Secrets {
   readonly finalize?: boolean;
   readonly rollback?: boolean;
   readonly status?: boolean;
+  readonly skip?: readonly string[];
+  readonly trustLocalUsers?: boolean;
   readonly allow?: readonly Override[];
   readonly remoteDir?: string;
   readonly nodeArchive?: readonly string[];

@@ -13,7 +13,7 @@ import {
   trustedKeysFile,
 } from '../../control/signing/key-directory.ts';
 import { publicKeyOf } from '../../control/signing/signatures.ts';
-import { assert } from '../../core/errors.ts';
+import { assert, fail } from '../../core/errors.ts';
 import { controlTaskQueue } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import { oneLine } from '../../core/text/one-line.ts';
@@ -35,34 +35,48 @@ import {
 import { serveApi } from '../commands/api.ts';
 import { processToken } from '../commands/token.ts';
 import { identity } from '../connection/identity.ts';
-import { usage } from './options.ts';
+import { usage, type MigrateOptions } from './options.ts';
+import { ask } from './text/prompts.ts';
 
 export type OwnControlPlane = Awaited<ReturnType<typeof startControlPlane>>;
 
-let foundServer: Promise<{ readonly isExternal: boolean }> | undefined;
+let foundServer: Promise<void> | undefined;
 
-/** Finds, installs or reaches the Temporal server, once for each command. */
-export function requireTemporal(say: Log): Promise<{ readonly isExternal: boolean }> {
-  return (foundServer ??= findServer(say).catch((error: unknown) => {
+/**
+ * Finds, installs or reaches the Temporal server, once for each command.
+ * @throws `migrate.exposed`
+ */
+export function requireTemporal(options: MigrateOptions, say: Log): Promise<void> {
+  return (foundServer ??= findServer(options, say).catch((error: unknown) => {
     throw temporalFailure(temporalTarget(), error);
   }));
 }
 
-async function findServer(say: Log): Promise<{ readonly isExternal: boolean }> {
+async function findServer(options: MigrateOptions, say: Log): Promise<void> {
   // A first use downloads the server, which the user should see.
   const wanted = { env: process.env, install: true, external: true, log: say };
   const server = await resolveTemporalServer(wanted);
-  const isExternal = server.kind === 'external';
-  if (isExternal)
-    say(`using the Temporal server at ${server.address}, because of ${server.foundBy}`);
-  if (isExternal) await requireOwnNamespace();
-  return { isExternal };
+  if (server.kind !== 'external') return requirePrivacy(options);
+  say(`using the Temporal server at ${server.address}, because of ${server.foundBy}`);
+  await requireOwnNamespace();
 }
 
-/** Resolves when every agent polls. */
-export async function startControlPlane(machines: Machines, directory: string, say: Log) {
-  const { isExternal } = await requireTemporal(say);
-  const exposure = isExternal ? null : await whyNoPrivateNetwork();
+/**
+ * Temporal's embedded server has neither authentication nor Unix sockets, so only a namespace can
+ * close its ports. `--yes` confirms a plan, and does not answer this.
+ */
+async function requirePrivacy({ trustLocalUsers }: MigrateOptions): Promise<void> {
+  const exposure = trustLocalUsers === true ? null : await whyNoPrivateNetwork();
+  if (exposure === null) return;
+  const error = fail('migrate.exposed', { reason: oneLine(exposure) });
+  const question = `${error.message}
+They could end its runs, and replay its orders at a time that costs the cluster its quorum.
+Do you trust every account and program on this machine?`;
+  if (!process.stdin.isTTY || (await ask(question, 'trust', 'cancel')) !== 'trust') throw error;
+}
+
+/** No step runs before `admitAgents`. Call {@link requireTemporal} first. */
+export async function startControlPlane(machines: Machines, directory: string) {
   await mkdir(directory, { recursive: true, mode: 0o700 });
   await enroll(machines, directory);
   const control = controlConfigSchema.parse({
@@ -74,17 +88,12 @@ export async function startControlPlane(machines: Machines, directory: string, s
   const dev = await startDev({
     config: agentConfigSchema.parse({ host: 'operator', stateDir: directory, roots: [directory] }),
     agent: false,
-    isPrivate: exposure === null,
-    isTied: true,
     control,
     port: await serverPort(directory),
     log: (line) => appendFileSync(logFile, `${new Date().toISOString()} ${line}\n`),
   });
   const client = await connectClient(dev);
-  const [api] = await Promise.all([
-    serveApi(dev, control, join(directory, 'log')),
-    machines.each((link, host) => link.admitAgent(temporalGateway(client, host), dev.namespace)),
-  ]);
+  const api = await serveApi(dev, control, join(directory, 'log'));
   const reason = 'for the web page, while migrate runs';
   const token = await processToken(api.store, { name: 'migrate-page', role: 'admin', reason });
   return {
@@ -92,7 +101,9 @@ export async function startControlPlane(machines: Machines, directory: string, s
     address: dev.address,
     namespace: dev.namespace,
     page: `${api.url}/#token=${token.secret}`,
-    notes: exposure === null ? [] : [exposedNote(exposure)],
+    /** Resolves when every agent polls. */
+    admitAgents: () =>
+      machines.each((link, host) => link.admitAgent(temporalGateway(client, host), dev.namespace)),
     ended: dev.ended,
     showOnPage: (inventory: DeclaredInventory) => api.store.inventories.put(inventory, identity()),
     stop: async () => {
@@ -104,14 +115,6 @@ export async function startControlPlane(machines: Machines, directory: string, s
       }
     },
   };
-}
-
-function exposedNote(reason: string): string {
-  return `Warning: every user of this machine can reach the embedded Temporal server, end its runs
-and replay its orders, because it cannot have a private network namespace:
-  ${oneLine(reason)}
-That includes every account and every program on this machine, but no other machine.
-If you do not trust them, run the command on a machine that only you use.`;
 }
 
 /** Each private key is made where it is used, and never leaves that machine. */

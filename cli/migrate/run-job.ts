@@ -16,11 +16,19 @@ import { confirmName } from '../options/confirm-name.ts';
 import { clusterPlanText, isRefused } from '../text/cluster-text.ts';
 import { durationText, print } from '../text/output.ts';
 import type { Draft } from './declared-cluster.ts';
+import {
+  finalizeText,
+  oldFilesText,
+  requireMigrated,
+  rollbackText,
+  withSkipped,
+} from './finalizing.ts';
 import { awaiting, follow, tellRecords, type Ending } from './follow.ts';
 import { attemptsOf } from './next-move.ts';
-import { goalOf, type MigrateOptions } from './options.ts';
-import { startControlPlane, type OwnControlPlane } from './own-control-plane.ts';
+import { goalOf, usage, type MigrateOptions } from './options.ts';
+import { requireTemporal, startControlPlane, type OwnControlPlane } from './own-control-plane.ts';
 import { hasRun, keepOnlyLogs, noteError, retireRun, runDirectory } from './run-directory.ts';
+import { skipBeforeAgents } from './skipping.ts';
 import { LowDisks } from './space/low-disks.ts';
 import { acceptsTrim, planJob } from './space/plan-with-trim.ts';
 import { StuckWorkflows } from './stuck-workflows.ts';
@@ -48,6 +56,7 @@ const newRunId = (): string => randomBytes(6).toString('hex');
 export async function runJob(command: Command, found: Job | Draft): Promise<void> {
   const { options, machines, display } = command;
   const isContinued = 'runId' in found;
+  await requireTemporal(options, display.say);
   const job = isContinued ? await continuedJob(command, found) : await proposedJob(command, found);
   const directory = runDirectory(options, job.runId);
   const isConfirmed = (): boolean => [...machines.links.values()].some((link) => link.job !== null);
@@ -61,10 +70,13 @@ export async function runJob(command: Command, found: Job | Draft): Promise<void
   try {
     const told = isContinued && tellRecords({ ...command, job }, options.finalize === true);
     plane = await awaiting(command, 'the control plane to start', () =>
-      startControlPlane(machines, directory, display.say),
+      startControlPlane(machines, directory),
     );
-    await told;
+    const records = await told;
     const running = { ...command, job, plane, client: new ClusterClient(plane.clientOptions) };
+    if (records !== false) await skipBeforeAgents(running, records);
+    await awaiting(command, 'the control plane to start', plane.admitAgents);
+    if (options.skip !== undefined) await machines.each((link) => link.keepJob(job));
     if (isContinued || (await confirm(running, found)))
       hasEnded = await carryOut(running, isContinued);
   } catch (error) {
@@ -116,19 +128,34 @@ async function continuedJob({ options, machines, display }: Command, found: Job)
   display.say(
     `continuing ${found.rollout.rolloutId}${isKnown ? '' : ' from the records on the machines'}`,
   );
-  if (options.finalize === true && options.yes !== true) await confirmName(found.rollout.cluster);
   // A machine may have been disconnected when the rollback was noted.
-  const wasRollingBack = options.finalize !== true && jobs.some((it) => it?.isRollingBack);
+  const wasRollingBack = jobs.some((it) => it?.isRollingBack);
+  // Only a decision about single servers needs the records of all.
+  const records =
+    options.finalize === true || options.skip !== undefined
+      ? await machines.records(found.rollout)
+      : (await new ServerWatch(machines, found.rollout).refresh()).records;
+  const skipped = withSkipped(found, records, options.skip ?? []);
+  if (options.finalize === true) {
+    if (wasRollingBack && isKnown)
+      throw usage('the migration is being rolled back: finish that with --rollback');
+    requireMigrated({ ...found, skipped }, records);
+    display.write(finalizeText({ ...found, skipped }, records));
+    if (options.yes !== true) await confirmName(found.rollout.cluster);
+  } else if (options.rollback === true || wasRollingBack) display.write(rollbackText(records));
   const job = {
     ...found,
+    // Any other command may migrate a server again, or begin its soak anew.
+    ...(options.finalize !== true && { soaked: [] }),
     runId: isKnown ? found.runId : newRunId(),
     operator: identity(),
-    isRollingBack: options.rollback ?? wasRollingBack,
+    isRollingBack: options.rollback ?? (wasRollingBack && options.finalize !== true),
     site: addOverrides(found, options.allow),
   };
   await machines.each((link) => link.keepJob(job));
   if (!isKnown && hasRun(options, found.runId)) await retireRun(runDirectory(options, found.runId));
-  return job;
+  // The machines get a skip only once the rollout can follow it.
+  return { ...job, skipped };
 }
 
 /** Shows the plan, and gives the machines their job if it is confirmed. */
@@ -147,9 +174,13 @@ async function confirm(running: Running, draft: Draft): Promise<boolean> {
   }
   await showValidators(running);
   const agents = agentNotes([...machines.links.values()]);
-  for (const note of [...agents, ...notes, ...plane.notes]) display.write(`\n${note}`);
+  for (const note of [...agents, ...notes]) display.write(`\n${note}`);
   const soak = durationText(rollout.policy.soakSeconds * 1000);
-  const question = `\nMigrate ${members.length === 1 ? 'this server' : 'one server at a time'}, and soak for ${soak}?`;
+  const then =
+    rollout.policy.finalize === 'manual'
+      ? `and soak for ${soak}`
+      : `soak for ${soak}, and then finalize, which ${oldFilesText(job)}`;
+  const question = `\nMigrate ${members.length === 1 ? 'this server' : 'one server at a time'}, ${then}?`;
   const isPossible = !isRefused(plan) && options.dryRun !== true;
   if (!isPossible || !(options.yes ?? (await ask(question, 'yes', 'no')) === 'yes')) {
     const result = { t: 'plan', cluster: rollout.cluster, rollout, ...plan };
@@ -171,7 +202,6 @@ async function confirm(running: Running, draft: Draft): Promise<boolean> {
 async function carryOut(running: Running, isContinued: boolean): Promise<boolean> {
   const { options, machines, display, job, plane } = running;
   const { cluster, rolloutId } = job.rollout;
-  if (isContinued) for (const note of plane.notes) display.write(note);
   display.say(`web page: ${plane.page}`);
   const watch = new ServerWatch(machines, job.rollout);
   const ending = await followToEnd(running, watch, isContinued);

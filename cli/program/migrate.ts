@@ -39,16 +39,23 @@ export function addCommands(program: Command): void {
       repeated,
     )
     .option('--soak <time>', 'how long to watch the migrated servers; by default 1h', parseSeconds)
-    .option('-y, --yes', 'ask nothing, and exit after the soak')
+    .option('-y, --yes', 'confirm the plan or --finalize, and exit after the soak')
     .option('--dry-run', 'show the plan, and remove the agents again')
     .addOption(allowOption(overrideNames))
     .optionsGroup('For an open migration:')
-    .addOption(new Option('--finalize', 'finalize the open migration').conflicts('rollback'))
-    .option('--rollback', 'roll the open migration back')
+    .addOption(
+      new Option(
+        '--finalize',
+        'end the soak and finalize, once every server is migrated or skipped',
+      ).conflicts('rollback'),
+    )
+    .option('--rollback', 'roll the open migration back, which restarts its servers')
+    .option('--skip <server>', 'do not migrate this server, or try it again; repeatable', repeated)
     .addOption(
       new Option('--status', 'show the open migration, and change nothing').conflicts([
         'finalize',
         'rollback',
+        'skip',
         'dryRun',
       ]),
     )
@@ -68,6 +75,10 @@ export function addCommands(program: Command): void {
     .optionsGroup('Options:')
     .option('--cluster <name>', 'name of the cluster; by default the program’s, or the only one')
     .option('--state-dir <dir>', 'keys and history; by default ~/.local/state/quorumshift')
+    .option(
+      '--trust-local-users',
+      'run although other users of this machine can reach its Temporal server, as on macOS',
+    )
     .option(
       '--node-archive <file>',
       'Node’s .tar.gz for servers that cannot run yours, instead of its download',

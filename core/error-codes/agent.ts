@@ -113,6 +113,19 @@ export const agentErrors = {
     message: 'Cannot migrate on {machine}: {reason}',
     remedy: 'Correct that, and run the command again. See docs/operate/migrate.md.',
   },
+  'migrate.unfinished': {
+    ...refused,
+    message: 'Cannot finalize: {reason}',
+    remedy:
+      'Run the command without --finalize to migrate and soak the remaining servers, or with --rollback to undo the migration.',
+  },
+  'migrate.exposed': {
+    ...refused,
+    message:
+      'Other users of this machine could steer the migration, because its Temporal server cannot have a private network namespace: {reason}',
+    remedy:
+      'Run the command on Linux, with "unshare" and "ip", as root or with unprivileged user namespaces. If you trust every account and program on this machine, add --trust-local-users.',
+  },
   'migrate.disk-full': {
     ...refused,
     message: 'The cluster cannot be examined, and these disks are full:{disks}\n  {reason}',

@@ -162,6 +162,15 @@ test.for<readonly [string, string, Sight, Wish]>([
   ['a rollback, before any retry', 'rollback', stopped, rollback],
   ['a rollback that runs', 'wait', waiting('member', { isRollingBack: true }), rollback],
   ['finalize, with members left', 'wait', waiting('member'), finalize],
+  [
+    'finalize after a rollback',
+    'stuck',
+    { ...stopped, ...back },
+    { ...again, decision: 'finalize' },
+  ],
+  ['finalize after a rescue', 'stuck', { ...stopped, ...recorded(rescue) }, finalize],
+  ['the same without a run', 'stuck', { ...without(null), ...back }, finalize],
+  ['the same after a skip', 'start', { ...without(null), ...back, skipped: ['n1'] }, finalize],
   ['finalize in the soak', 'finalize', waiting('soak'), finalize],
   [
     'finalize that the members have refused [CUT-19]',

@@ -145,6 +145,11 @@ function endingLines(
     ],
     stuck: [
       `The migration has stopped. Fix the cause and run this command again to resume${isRollingBack ? ' the rollback' : ', or add --rollback'}.`,
+      ...(isRollingBack
+        ? []
+        : members
+            .filter(({ state }) => state === 'rolled-back')
+            .map(({ member }) => oneLine(`To continue without ${member}, add --skip ${member}.`))),
       stays,
     ],
   }[outcome];

@@ -122,10 +122,11 @@ test.skipIf(isMissing || missing('cc'))(
     const prefix = await withoutLinux(cluster.network, asUser.split(' '));
     const shell = { prefix, variables, bin: `${home}/bin/quorumshift` };
     const expectUnharmed = underWrites(cluster);
-    const migrate = startMigrate(cluster, command, shell);
+    const trusting = `${command} --trust-local-users`;
+    const migrate = startMigrate(cluster, trusting, shell);
     expect((await migrate.result()).outcome).toBe('soaked');
     expect(migrate.said.text).not.toMatch(/downloading|no native addon/);
-    const { outcome } = await startMigrate(cluster, `${command} --finalize`, shell).result();
+    const { outcome } = await startMigrate(cluster, `${trusting} --finalize`, shell).result();
     expect(outcome).toBe('finalized');
     await expectUninstalled(cluster);
     await expectUnharmed();

@@ -129,3 +129,44 @@ test.skipIf(missing('machines') || missing('temporal') || missing('consul'))(
     await expect.poll(() => cluster.lostKeys()).toEqual([]);
   },
 );
+
+test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
+  'migrate --finalize stops no server after a failed start, and names what it skips [CUT-19]',
+  { timeout: timeLimits.longJourney },
+  async () => {
+    const cluster = await InstalledCluster.start('vault');
+    onTestFinished(() => cluster.network.close());
+    const compact = 'vault --compact --ssh admin@vault-1 --soak 10m';
+    const failing = cluster.servers[2] as Machine;
+    const hasOldCopy = 'find /opt/vault -name "*-source" | grep -q .';
+    await failing.write(
+      '/run/systemd/system/vault.service.d/fail.conf',
+      `[Service]\nExecStartPre=+/bin/sh -c '! ${hasOldCopy}'\n`,
+    );
+    await failing.run('systemctl daemon-reload');
+    const failed = onTerminal(cluster, compact);
+    await failed.answer('[yes/no]', 'yes');
+    await failed.answer('[resume/rollback/later]', 'later');
+    expect(await failed.ended).toMatchObject({
+      code: 8,
+      out: expect.stringContaining('add --skip raft_c'),
+    });
+
+    const pids = () =>
+      Promise.all(cluster.servers.map((one) => one.run('systemctl show -P MainPID vault')));
+    const before = await pids();
+    expect(await onTerminal(cluster, `${compact} --finalize`).ended).toMatchObject({
+      code: 3,
+      out: expect.stringMatching(/raft_a has not been migrated.*raft_c was rolled back/s),
+    });
+    const finalize = onTerminal(cluster, `${compact} --finalize --skip raft_a --skip raft_c`);
+    await finalize.answer('Type the name', 'vault');
+    expect(await finalize.ended).toMatchObject({
+      code: 11,
+      out: expect.stringMatching(/deletes the old files of raft_b.*soak of 10.*Only some servers/s),
+    });
+    expect(await pids()).toEqual(before);
+    await expectUninstalled(cluster);
+    await expect.poll(() => cluster.lostKeys()).toEqual([]);
+  },
+);

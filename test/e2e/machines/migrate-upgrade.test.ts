@@ -82,7 +82,7 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault')).for(
       return (await result()).outcome;
     }
 
-    if (decision === 'rollback') expect(await outcomeOf(command)).toBe('soaked');
+    expect(await outcomeOf(command)).toBe('soaked');
     expect(await outcomeOf(`${command} --${decision}`)).toBe(outcome);
     const log = decision === 'finalize' ? 'wal/wal-meta.db' : 'raft.db';
     for (const server of cluster.servers) await server.run(`test -f /opt/vault/data/raft/${log}`);

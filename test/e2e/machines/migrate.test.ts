@@ -29,7 +29,11 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault') || mi
 
     const untilStopped = await holdNext(cluster, 'ExecStopPost');
     const prefix = await withoutLinux(cluster.network);
-    let migrate = startMigrate(cluster, command, { prefix });
+    const exposed = await startMigrate(cluster, command, { prefix }).ended;
+    expect(exposed.code).toBe(3);
+    expect(exposed.out + exposed.text).toMatch(/needs Linux.*--trust-local-users/s);
+    const trusting = `${command} --trust-local-users`;
+    let migrate = startMigrate(cluster, trusting, { prefix });
     const expectUnharmed = underWrites(cluster);
 
     const stopped = await migrate.before(untilStopped());
@@ -37,7 +41,6 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault') || mi
       code: 3,
       text: expect.stringMatching(/@.* is running .*migrate/),
     });
-    expect(migrate.said.text).toMatch(/every user of this machine.*needs Linux/s);
     const status = await startMigrate(cluster, '--ssh admin@vault-1 --status', { prefix }).result();
     expect(status).toMatchObject({ outcome: 'open', isFollowed: true });
     expect(status.members.filter(({ server }) => server === 'down')).toMatchObject([
@@ -51,9 +54,12 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault') || mi
     await stopped.run('rm /run/hold');
     await untilRescued(stopped);
     await stopped.run('systemctl is-active vault; test -f /opt/vault/data/raft/raft.db');
+    const early = await startMigrate(cluster, `${command} --finalize`).ended;
+    expect(early.code).toBe(3);
+    expect(early.out + early.text).toMatch(/was rolled back.*--skip raft_/s);
 
     // The stored token works, so that of the shell does not replace it.
-    migrate = startMigrate(cluster, command, {
+    migrate = startMigrate(cluster, trusting, {
       prefix,
       variables: { VAULT_TOKEN: 'of-another-cluster' },
     });
@@ -86,7 +92,9 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault') || mi
       text: expect.stringContaining('has no record of the migration'),
     });
     await stopped.run('rm -rf /var/lib/quorumshift; mv /var/lib/unmounted /var/lib/quorumshift');
-    migrate = startMigrate(cluster, 'vault --ssh admin@vault-2 --rollback', { prefix });
+    migrate = startMigrate(cluster, 'vault --ssh admin@vault-2 --rollback --trust-local-users', {
+      prefix,
+    });
     expect((await migrate.result()).outcome).toBe('rolled-back');
     for (const server of cluster.servers) {
       await server.run('test -f /opt/vault/data/raft/raft.db -a -d /var/lib/quorumshift/replicas');
