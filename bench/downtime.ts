@@ -159,7 +159,11 @@ async function withAgent<Result>(
   // The checks before the stop read the file, so only the hook can leave the cache cold.
   const stop = { exec: ['sh', '-c', `${cacheCommand(cache, vaultDb)}; ${clock.exec.at(-1)}`] };
   const hooks = { stop: cache === 'warm' ? clock : stop, repoint: { exec: ['true'] }, start };
-  writeFileSync(config, JSON.stringify({ host, stateDir, roots: [data], hooks, replicas }));
+  const signing = { enforce: false };
+  writeFileSync(
+    config,
+    JSON.stringify({ host, stateDir, roots: [data], hooks, replicas, signing }),
+  );
   const words = [
     'agent',
     '--config',
@@ -340,7 +344,12 @@ const clock = { exec: ['sh', '-c', `date +%s.%N >> "${times}"`] };
 // As a program would, `start` locks the file of its backend until the probe has seen that.
 const lock = `cd "${data}/raft"; for f in raft.db wal/wal-meta.db; do [ ! -f $f ] || setsid -f flock $f sleep 2 >/dev/null 2>&1; done`;
 const start = { exec: ['sh', '-c', `${clock.exec.at(-1)}; ${lock}`] };
-const idle = { host: 'idle', stateDir: join(work, 'dev'), roots: [work] };
+const idle = {
+  host: 'idle',
+  stateDir: join(work, 'dev'),
+  roots: [work],
+  signing: { enforce: false },
+};
 const dev = await startDev({
   config: agentConfigSchema.parse(idle),
   log: () => {},

@@ -92,6 +92,7 @@ async function startAll(): Promise<void> {
       stateDir: join(cluster.directory(host), 'state'),
       hostAdminSocket: adminSocket(host),
       roots: [cluster.directory(host)],
+      signing: { enforce: false },
       hostedReplicas: { adapter: { kind: 'braft', peer: cluster.peer(host) } },
     });
     await processes.start(host, ['agent', '--config', config], env);

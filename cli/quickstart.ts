@@ -95,7 +95,7 @@ async function quickstart(): Promise<void> {
   });
   try {
     const client = await connectClient(dev);
-    const story = tell(new MigrationClient({ client, identity: identity() }), {
+    const story = tell(new MigrationClient({ client, identity: identity(), keyDir: dev.keyDir }), {
       source,
       target,
       before,

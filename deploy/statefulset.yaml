@@ -3,7 +3,10 @@
 # It needs Kubernetes 1.29 or later, and the Secret "temporal" with the TEMPORAL_* variables.
 # Each volume must already have its node's storage in /data/raft. For a new cluster, add
 # "create": true to the replica in host.json, and remove it once the cluster has formed.
-# The agents do not require signed orders until you give each pod its keys (docs/operate/security.md).
+# The Secret "kv-keys" has "trusted-keys", and each pod's key under its name (docs/operate/security.md):
+#   for pod in kv-0 kv-1 kv-2; do quorumshift key enroll $pod --out $pod; done
+#   kubectl create secret generic kv-keys --from-file=kv-2/trusted-keys \
+#     --from-file=kv-0=kv-0/signing.key --from-file=kv-1=kv-1/signing.key --from-file=kv-2=kv-2/signing.key
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -14,6 +17,7 @@ data:
       "host": "POD",
       "stateDir": "/data/quorumshift",
       "roots": ["/data"],
+      "signing": { "keyDir": "/keys" },
       "hooks": { "probe": "none" },
       "replicas": {
         "kv/POD": { "adapter": { "kind": "http", "url": "http://127.0.0.1:8080" } }
@@ -80,12 +84,16 @@ spec:
           restartPolicy: Always
           args: [agent, --config, /run/quorumshift/agent.json, --wait, --listen, '0.0.0.0:9465']
           envFrom: [{ secretRef: { name: temporal } }]
+          env: [{ name: POD, valueFrom: { fieldRef: { fieldPath: metadata.name } } }]
           ports: [{ name: agent, containerPort: 9465 }]
           livenessProbe:
             httpGet: { path: /healthz, port: 9465 }
             initialDelaySeconds: 30
             timeoutSeconds: 10
           volumeMounts:
+            # A pod mounts only its own key. Restart it after a change of the Secret.
+            - { name: keys, mountPath: /keys/signing.key, subPathExpr: $(POD) }
+            - { name: keys, mountPath: /keys/trusted-keys, subPath: trusted-keys }
             - { name: data, mountPath: /data }
             - { name: run, mountPath: /run/quorumshift }
       containers:
@@ -97,6 +105,7 @@ spec:
       volumes:
         - { name: templates, configMap: { name: kv-quorumshift } }
         - { name: run, emptyDir: {} }
+        - { name: keys, secret: { secretName: kv-keys, defaultMode: 0440 } }
   volumeClaimTemplates:
     # The records are stored on the same volume as the storage, and stay with it.
     - metadata: { name: data }

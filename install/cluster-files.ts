@@ -15,8 +15,11 @@ import { portableFiles, type NewFile, type ServerDescription } from './wanted-fi
 
 export type { NewFile };
 
-/** @throws `inventory.invalid`, `policy.invalid`, `rollout.invalid`, `config.invalid` */
-export function clusterFiles(setup: ClusterSetup): NewFile[] {
+/**
+ * @param settings further ones for every agent
+ * @throws `inventory.invalid`, `policy.invalid`, `rollout.invalid`, `config.invalid`
+ */
+export function clusterFiles(setup: ClusterSetup, settings: Settings = {}): NewFile[] {
   const inventory = { path: 'inventory.yaml', text: inventoryText(setup), mode: 0o644 };
   const policy = { path: 'policy.yaml', text: policyText(setup), mode: 0o644 };
   clusterRollouts(controlPlaneFamilies, {
@@ -24,11 +27,21 @@ export function clusterFiles(setup: ClusterSetup): NewFile[] {
     policy: parsePolicy(controlPlaneFamilies, policy.text, policy.path),
     name: { rolloutId: 'init', requestedBy: 'init' },
   });
-  return [inventory, policy, ...setup.machines.flatMap((one) => machineFiles(setup, one))];
+  return [
+    inventory,
+    policy,
+    ...setup.machines.flatMap((one) => machineFiles(setup, one, settings)),
+  ];
 }
 
-export function machineFiles(setup: ClusterSetup, machine: Machine): NewFile[] {
-  return portableFiles(describeServer(setup, machine), `machines/${machine.member}/`);
+export function machineFiles(
+  setup: ClusterSetup,
+  machine: Machine,
+  settings: Settings = {},
+): NewFile[] {
+  const server = describeServer(setup, machine);
+  const config = { ...server.config, ...settings };
+  return portableFiles({ ...server, config }, `machines/${machine.member}/`);
 }
 
 type AgentSettings = { host: string; roots: string[]; replicas: Settings };

@@ -186,8 +186,12 @@ const signingSchema = z.strictObject({
   keyDir: z
     .string()
     .startsWith('/')
+    .exactOptional()
     .describe('The directory that "quorumshift key enroll" wrote for this machine.'),
-  enforce: z.boolean().default(false).describe('Change nothing without a signed order.'),
+  enforce: z
+    .boolean()
+    .default(true)
+    .describe('If false, anyone who can write to the Temporal namespace controls this machine.'),
   maxOrderAgeDays: z
     .number()
     .int()
@@ -239,8 +243,13 @@ export const agentConfigSchema = z.strictObject({
     'URI schemes that the Raft processes of this machine can open themselves: ["local"] for plain braft. A stopped replica is not moved to any other scheme. If absent, nothing is checked.',
   ),
   signing: signingSchema
+    .refine(({ keyDir, enforce }) => keyDir !== undefined || !enforce, {
+      error: 'needs "keyDir", or "enforce": false',
+    })
     .exactOptional()
-    .describe('Signed orders and health answers (docs/operate/security.md).'),
+    .describe(
+      'Signed orders and health answers (docs/operate/security.md). If absent, the agent takes no new migration, unless "dev" gives it keys.',
+    ),
   hooks: hooksSchema
     .prefault({})
     .describe('How the replicas of this machine are stopped, repointed, started and probed.'),

@@ -18,6 +18,8 @@ export interface MachineAnswer extends PingAnswer {
   readonly findings: readonly Finding[];
   /** The machine's public keys. Absent if it has none. */
   readonly signing?: MachineSigning;
+  /** It has no keys, and takes no new migration without them. */
+  readonly needsKeys?: true;
 }
 
 /** The public keys of a machine. */

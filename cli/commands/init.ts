@@ -5,6 +5,7 @@ import { join, resolve } from 'node:path';
 
 import { fail } from '../../core/errors.ts';
 import { isName } from '../../core/ids.ts';
+import { keyDir } from '../../core/installed-paths.ts';
 import { programs, type LogStore, type ProgramName } from '../../core/raft/programs.ts';
 import { printedWord } from '../../core/text/shell-word.ts';
 import { changeFiles } from '../../install/change-files.ts';
@@ -14,6 +15,7 @@ import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
 import { isErrno } from '../../storage/files/durable-files.ts';
 import { clusterFiles, uriOf, type NewFile } from '../../install/cluster-files.ts';
 import { clusterSetup, type ClusterSetup, type SetupOptions } from '../../install/cluster-setup.ts';
+import { askForSigning } from '../setup/signing-choice.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 
 interface InitOptions extends SetupOptions {
@@ -24,8 +26,12 @@ interface InitOptions extends SetupOptions {
   readonly keyFile?: string;
   readonly serverName?: string;
   readonly dir?: string;
+  readonly signing?: boolean;
   readonly output: OutputFormat;
 }
+
+const keysText = `The agents require signed orders, so also move the directory that
+"quorumshift key enroll <machine> --out <dir>" writes to ${keyDir} on each machine.`;
 
 export async function init(program: ProgramName, options: InitOptions): Promise<void> {
   const { cluster = program, dir = `${cluster}-rollout` } = options;
@@ -37,7 +43,8 @@ export async function init(program: ProgramName, options: InitOptions): Promise<
   const directory = resolve(dir);
   await requireAbsent(directory);
   const setup = clusterSetup(access, await askCluster(access), options);
-  const files = clusterFiles(setup);
+  const isSigned = options.signing ?? (await askForSigning());
+  const files = clusterFiles(setup, isSigned ? {} : { signing: { enforce: false } });
   await writeDirectory(directory, files);
   const { from, to, machines, warnings } = setup;
   const members = machines.map(({ member, raftId, raftDir, access: { url } }) => {
@@ -45,7 +52,7 @@ export async function init(program: ProgramName, options: InitOptions): Promise<
   });
   const paths = files.map(({ path }) => path);
   const answer = { t: 'init', cluster, from, to, members, directory, files: paths, warnings };
-  print(options.output, answer, () => summary(setup, dir));
+  print(options.output, answer, () => summary(setup, dir, isSigned));
 }
 
 function accessOf(kind: ProgramName, options: InitOptions): ServerAccess {
@@ -85,7 +92,7 @@ async function writeDirectory(directory: string, files: readonly NewFile[]): Pro
   }
 }
 
-function summary(setup: ClusterSetup, dir: string): string {
+function summary(setup: ClusterSetup, dir: string, isSigned: boolean): string {
   const { release, from, to, machines, warnings = [] } = setup;
   const goal = from === to ? `compacts ${to}` : `migrates from ${from} to ${to}`;
   const servers = machines.length === 1 ? '1 server' : `${machines.length} servers`;
@@ -99,6 +106,7 @@ function summary(setup: ClusterSetup, dir: string): string {
       `    unit ${unit}, API ${access.url}, storage ${raftDir}`,
     ]),
     '',
+    ...(isSigned ? [keysText] : []),
     'There, "quorumshift setup agent --from <directory> --user <owner>" installs them.',
     'Start the agents. Then run the checks, which change nothing:',
     ...planCommands(setup, dir),

@@ -8,7 +8,8 @@ import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
 import { runAgent } from '../../worker/agent/run-agent.ts';
 import { createControlWorker } from '../../worker/control/control-worker.ts';
 import { createStoreWorker } from '../../worker/control/store-worker.ts';
-import { defaultAddress, noteDev } from '../../worker/dev/dev-discovery.ts';
+import { defaultAddress, devKeyDir, noteDev } from '../../worker/dev/dev-discovery.ts';
+import { withDevKeys } from '../../worker/dev/dev-keys.ts';
 import { serveHealth, type Listen } from '../../worker/health-server.ts';
 import { processLog, type LogFormat } from '../../worker/process-log.ts';
 import { temporalTarget } from '../../worker/temporal/temporal-connection.ts';
@@ -49,13 +50,28 @@ export async function dev(options: ProcessOptions): Promise<void> {
   const { devControlConfig, startDev } = await import('../../worker/dev/dev.ts');
   const { keepChecking } = await import('../../client/health/keep-checking.ts');
   const config = await readAgentConfig(options.config);
-  const controlConfig =
+  const configured =
     options.controlConfig === undefined
       ? devControlConfig(config)
       : await readControlConfig(options.controlConfig);
   const { port, uiPort, logFormat } = options;
-  const given = { config, control: controlConfig, log, logFormat, port, uiPort };
-  const environment = await startDev(given);
+  const environment = await startDev({
+    config,
+    control: configured,
+    log,
+    logFormat,
+    port,
+    uiPort,
+    onServer: ({ address, namespace }, keyDir) => {
+      const { host, stateDir } = config;
+      const { controlDir, postgres } = configured;
+      const keys = keyDir === undefined ? undefined : { keyDir, namespace };
+      const note = { pid: process.pid, address, host, stateDir, controlDir, postgres, keys };
+      process.once('exit', noteDev(note));
+    },
+  });
+  const { keyDir } = environment;
+  const controlConfig = { ...configured, ...(keyDir && { keyDir }) };
   const checking = new AbortController();
   void keepChecking({ target: environment, config: controlConfig, log, signal: checking.signal });
   try {
@@ -74,15 +90,7 @@ export async function dev(options: ProcessOptions): Promise<void> {
     log(apiText(served.url, api));
     const page = api.authentication === 'off' ? null : await pageToken(served.store);
     if (page !== null) log(`web page, signed in: ${served.url}/#token=${page.secret}`);
-    const forget = noteDev({
-      pid: process.pid,
-      address,
-      host: config.host,
-      stateDir: config.stateDir,
-      controlDir: controlConfig.controlDir,
-      postgres: controlConfig.postgres,
-    });
-    await Promise.race([stopped, environment.ended]).finally(forget);
+    await Promise.race([stopped, environment.ended]);
     await page?.revoke();
     await served.close();
   } finally {
@@ -100,10 +108,13 @@ async function pageToken(store: ControlStore) {
 
 export async function agent(options: ProcessOptions): Promise<void> {
   const log = processLog('agent', options.logFormat);
-  const config = await readAgentConfig(options.config);
+  const target = targetOf(options);
+  const written = await readAgentConfig(options.config);
+  const keyDir = devKeyDir(target);
+  const config = keyDir === undefined ? written : await withDevKeys(written, keyDir);
   await loadEngines();
   const { listen, metricsPort, wait } = options;
-  await runAgent({ config, target: targetOf(options), log, listen, metricsPort, wait }, onStop);
+  await runAgent({ config, target, log, listen, metricsPort, wait }, onStop);
 }
 
 export async function control(options: ControlOptions): Promise<void> {
@@ -119,7 +130,7 @@ export async function control(options: ControlOptions): Promise<void> {
   const connection = await untilAvailable(patience, () =>
     connectWorker(target, log, health?.sdkPort),
   );
-  const keyDir = options.keyDir || config?.keyDir;
+  const keyDir = options.keyDir || (config?.keyDir ?? devKeyDir(target));
   const worker = await createControlWorker({ ...target, connection, log, keyDir });
   const store =
     config === null

@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs';
 import { join, resolve } from 'node:path';
 
 import { changeFiles } from '../../install/change-files.ts';
+import { settingsIn } from '../../install/kept-edits.ts';
 import { wantedFiles } from '../../install/wanted-files.ts';
 import { readText } from '../../schemas/parsing/text-file.ts';
 import { createUserAndKey, requireFirstControl } from '../setup/first-control.ts';
@@ -19,6 +20,7 @@ import {
   type RoleOptions,
 } from '../setup/role-files.ts';
 import { agentWarnings, unusedOptions } from '../setup/role-warnings.ts';
+import { withSigning } from '../setup/signing-choice.ts';
 import { checkText } from '../text/check-text.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 import { forOutput } from '../watch/fit-lines.ts';
@@ -27,6 +29,7 @@ interface SetupOptions extends RoleOptions {
   readonly first?: boolean;
   readonly root: string;
   readonly from?: string;
+  readonly signing?: boolean;
   readonly output: OutputFormat;
 }
 
@@ -47,15 +50,23 @@ export async function setup(role: Role, options: SetupOptions): Promise<void> {
       present[path] = await readText(join(root, path)).catch(() => '');
   // All contents first, so that a wrong option leaves nothing behind.
   const installation = installationOf(role, { ...options, hasKeys, user, ...init }, present);
-  const files = wantedFiles(installation, present).map((file) => {
+  const isValid = role === 'agent' && (await readAgentConfig(config).then(Boolean, () => false));
+  const settings =
+    installation.config ?? (isValid ? settingsIn(present[configPath(role)]) : undefined);
+  const chosen =
+    role === 'agent' && settings && (await withSigning(settings, { ...options, hasKeys }));
+  const wanted = { ...installation, ...(chosen && { config: chosen }) };
+  const files = wantedFiles(wanted, present).map((file) => {
     const path = join(root, file.path);
     const isFromInit = init && ['script', 'config'].includes(file.kind);
-    return { ...file, path, written: isFromInit || !existsSync(path) };
+    const isKept = !isFromInit && existsSync(path);
+    const hasNewChoice = file.kind === 'config' && isValid && file.text !== present[file.path];
+    return { ...file, path, isKept, written: !isKept || hasNewChoice };
   });
   process.umask(0o022);
   const created = first ? await createUserAndKey(user) : [];
   await changeFiles(files.filter(({ written }) => written));
-  const kept = files.flatMap(({ path, written }) => (written ? [] : path));
+  const kept = files.flatMap(({ path, isKept }) => (isKept ? path : []));
   const checks = [
     ...(await unusedOptions(role, { ...options, root }, kept)),
     ...(await roleChecks(role, root)),

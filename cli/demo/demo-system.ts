@@ -9,8 +9,11 @@ import { join } from 'node:path';
 
 import { fail } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
+import { agentConfigSchema } from '../../schemas/agent-config.ts';
 import { controlConfigSchema } from '../../schemas/control-config.ts';
+import { ensureOrderKey, withDevKeys } from '../../worker/dev/dev-keys.ts';
 import { useOnlyOwnServers } from '../../worker/dev/own-servers.ts';
+import { whyNoPrivateNetwork } from '../../worker/dev/private-network.ts';
 import { findTemporalBinary } from '../../worker/dev/temporal-server-source.ts';
 import { startTemporalServer, type TemporalServer } from '../../worker/dev/temporal-server.ts';
 import { serveApi } from '../commands/api.ts';
@@ -62,18 +65,28 @@ export class DemoSystem {
   async start({ apiPort, log }: { readonly apiPort: number; readonly log: Log }) {
     useOnlyOwnServers();
     const { binary } = await findTemporalBinary({ env: process.env, install: true, log });
+    const isPrivate = (await whyNoPrivateNetwork()) === null;
+    const keyDir = this.#path('keys');
+    await ensureOrderKey(keyDir);
     this.#requireOpen();
+    this.#startSweeper();
     this.#server = startTemporalServer({
       bin: binary,
       dbFile: this.#path('temporal.db'),
-      onSpawn: (pid) => this.#startSweeper(pid),
+      isPrivate,
+      isTied: true,
     });
     const server = await this.#server;
     const reason = 'the Temporal server has exited';
     void server.exited.then(() => this.#fail(fail('demo.failed', { reason })));
     process.env['TEMPORAL_ADDRESS'] = server.address;
     const listen = `127.0.0.1:${apiPort}`;
-    const control = { controlDir: this.#path('control'), api: { listen }, fleetCheckSeconds: 20 };
+    const control = {
+      controlDir: this.#path('control'),
+      keyDir,
+      api: { listen },
+      fleetCheckSeconds: 20,
+    };
     await this.#configure({ command: 'control' }, control);
     const { url, store } = await serveApi(
       server,
@@ -145,13 +158,11 @@ export class DemoSystem {
     await this.#sweeper?.kill();
   }
 
-  #startSweeper(serverPid: number): void {
-    // A repeated start has another process.
-    void this.#sweeper?.kill();
+  #startSweeper(): void {
     this.#sweeper = new DemoProcess({
       name: 'the sweeper',
       program: new URL('sweeper-child.js', import.meta.url),
-      args: [this.layout.root, String(serverPid)],
+      args: [this.layout.root],
       logFile: this.#path('sweeper.log'),
     });
   }
@@ -174,7 +185,11 @@ export class DemoSystem {
     nodes.failed().catch(this.#fail);
     const order: NodesOrder = { root: layout.root, machine, beganMs };
     const { url } = await nodes.ask<NodesReady>(order);
-    await this.#configure({ command: 'agent', machine }, layout.agentConfig(machine, url));
+    const agent = agentConfigSchema.parse(layout.agentConfig(machine, url));
+    await this.#configure(
+      { command: 'agent', machine },
+      await withDevKeys(agent, this.#path('keys')),
+    );
     await this.run({ command: 'agent', machine });
   }
 

@@ -2,6 +2,7 @@
  * The process with one machine's demo nodes. It answers the agent's `http` adapter for each of
  * them. There are no elections: a file names each cluster's leader, and a transfer rewrites it.
  */
+import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import { createServer } from 'node:http';
@@ -44,6 +45,8 @@ const nodes = new Map(
   ]),
 );
 
+/** Other users of the machine can reach the port, but do not know this path. */
+const secret = randomUUID();
 const server = createServer((request, response) => {
   const [status, text] = answerTo(new URL(request.url ?? '/', 'http://localhost'));
   response.writeHead(status).end(text);
@@ -51,7 +54,7 @@ const server = createServer((request, response) => {
 await once(server.listen(0, '127.0.0.1'), 'listening');
 while ([...nodes.values()].some(({ problem }) => problem !== null)) await delay(100);
 const { port } = server.address() as AddressInfo;
-process.send?.({ url: `http://127.0.0.1:${port}` } satisfies NodesReady);
+process.send?.({ url: `http://127.0.0.1:${port}/${secret}` } satisfies NodesReady);
 
 await stopped;
 await Promise.all([...nodes.values()].map((node) => node.stop()));
@@ -59,8 +62,8 @@ const last = [...nodes].map(([name, node]) => [name, String(node.acknowledged)] 
 process.send?.(Object.fromEntries(last) satisfies Acknowledged);
 
 function answerTo({ pathname, searchParams }: URL): [status: number, text: string] {
-  const [, cluster = '', call] = pathname.split('/');
-  const node = nodes.get(cluster);
+  const [, given, cluster = '', call] = pathname.split('/');
+  const node = given === secret ? nodes.get(cluster) : undefined;
   if (node === undefined) return [404, 'there is no such cluster'];
   if (node.problem !== null) return [503, node.problem];
   if (call === 'status') return [200, JSON.stringify({ raft: viewOf(cluster, node) })];

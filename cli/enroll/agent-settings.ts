@@ -89,10 +89,12 @@ export function agentSettings(
         ? entry
         : { ...entry, adapter: { ...within(adapter), ...given } };
   }
+  const signing = within(kept['signing']);
   const written = {
     host,
-    signing: { keyDir, enforce: true },
     ...kept,
+    // An agent that was unsigned for lack of keys now gets them.
+    signing: 'keyDir' in signing ? signing : { ...signing, keyDir, enforce: true },
     ...unitedLists(present, { ...settings, roots }),
     replicas,
   };

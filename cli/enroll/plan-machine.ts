@@ -297,7 +297,7 @@ class Planning {
     const list = files[trustedKeysFile(directory)] ?? '';
     this.#writeCredential(signingKeyFile(directory), text);
     this.#writeCredential(trustedKeysFile(directory), list + linesAfter(list, lacking), 0o644);
-    if (config !== null && config.signing === undefined)
+    if (config !== null && config.signing?.keyDir === undefined)
       this.#notes.push('its agent will require signed orders, also for its other replicas');
     const enrolled = machineKeys(keys, name);
     if (enrolled.includes(key)) return [];

@@ -1,6 +1,6 @@
 /** How commands reach Temporal itself. */
 import type { ClientOptions } from '../../client/temporal/workflow-calls.ts';
-import { devBeside } from '../../worker/dev/dev-discovery.ts';
+import { devBeside, devKeyDir } from '../../worker/dev/dev-discovery.ts';
 import { requireListening } from '../../worker/temporal/require-listening.ts';
 import { connectClient, temporalFailure } from '../../worker/temporal/temporal-connection.ts';
 import { identity } from '../connection/identity.ts';
@@ -20,7 +20,7 @@ export async function withTemporal<T>(
   const client = await connectClient(target, leftMs());
   try {
     const knownHosts = async () => [devBeside(target.address)?.host ?? []].flat();
-    const keyDir = process.env['QUORUMSHIFT_KEY_DIR'] || undefined;
+    const keyDir = process.env['QUORUMSHIFT_KEY_DIR'] || devKeyDir(target);
     return await work({
       client,
       identity: identity(),

@@ -49,6 +49,8 @@ export function addCommands(program: Command): void {
     .option('--agent-dir <dir>', 'on the machines: directory of the hooks', '/etc/quorumshift')
     .option('--agent-state-dir <dir>', 'on the machines: state directory of the agent')
     .option('--member-url <member=url...>', 'on the machines: API of a server, if it differs')
+    .option('--signing', 'on the machines: require signed orders; by default, it asks')
+    .option('--no-signing', 'on the machines: obey anyone who can write to the Temporal namespace')
     .optionsGroup('Options:')
     .addOption(outputOption())
     .addHelpText('after', help)

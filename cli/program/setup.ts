@@ -30,6 +30,8 @@ export function addCommands(program: Command): void {
     )
     .option('--from <path>', 'agent: install and merge what init has written for this machine')
     .option('--unit <name...>', 'agent: let it stop and start these units, by a polkit rule')
+    .option('--signing', 'agent: require signed orders, with the keys in /etc/quorumshift/keys')
+    .option('--no-signing', 'agent: obey anyone who can write to the Temporal namespace')
     .optionsGroup('Options:')
     .option('--listen <host:port>', 'where it serves metrics and health; api: where it serves all')
     .option('--postgres <url>', 'control, api: keep the store in this database; no password')

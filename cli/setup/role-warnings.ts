@@ -77,8 +77,12 @@ export async function agentWarnings(root: string): Promise<HealthCheck[]> {
   const config = await readAgentConfig(join(root, configPath('agent'))).catch(() => null);
   if (config === null) return [];
   const warnings: HealthCheck[] = [];
-  if (existsSync(join(root, keyDir, 'trusted-keys')) && config.signing?.enforce !== true) {
-    const remedy = `Add "signing": ${JSON.stringify({ keyDir, enforce: true })} to ${configPath('agent')}. Install the files of init with --from, which keeps that setting.`;
+  if (config.signing === undefined) {
+    const measured = 'this machine has no keys, so its agent takes no new migration';
+    const remedy = `Run "quorumshift key enroll ${config.host} --out <dir>" on the control machine, and move that directory to ${keyDir}. Or add --no-signing, which lets anyone who can write to the Temporal namespace stop nodes and delete their storage.`;
+    warnings.push({ check: 'signed orders', ok: false, status: 'failed', measured, remedy });
+  } else if (existsSync(join(root, keyDir, 'trusted-keys')) && !config.signing.enforce) {
+    const remedy = 'Run this command again with --signing.';
     warnings.push(warning('signed orders', 'not required, although this machine has keys', remedy));
   }
   const unit = await readFile(join(root, unitPath('agent')), 'utf8').catch(() => '');

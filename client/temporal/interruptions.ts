@@ -23,11 +23,12 @@ import { needsSituation, ownKeptHolds } from '../resume/source-facts.ts';
 import type { RunSubject } from '../run-names.ts';
 import { SearchAttributes } from './search-attributes.ts';
 import { TemporalSources } from './temporal-sources.ts';
-import type {
-  ClientOptions,
-  OperationOptions,
-  RunReport,
-  WorkflowCalls,
+import {
+  keyDirOf,
+  type ClientOptions,
+  type OperationOptions,
+  type RunReport,
+  type WorkflowCalls,
 } from './workflow-calls.ts';
 
 export interface ResumeOptions extends OperationOptions, ResumeRequest {}
@@ -57,7 +58,7 @@ export class Interruptions {
     this.sources = new TemporalSources(options);
     this.freezes = new FreezeReader(options);
     this.#calls = calls;
-    this.#keyDir = options.keyDir;
+    this.#keyDir = keyDirOf(options);
     this.#store = options.runs;
   }
 

@@ -6,6 +6,7 @@ import {
   orderKeys,
   type TrustedKey,
 } from '../../control/signing/key-directory.ts';
+import { fail } from '../../core/errors.ts';
 import type { CheckCodes } from '../../core/migration/warnings.ts';
 
 interface SigningCheck extends CheckCodes {
@@ -21,11 +22,16 @@ interface SigningCheck extends CheckCodes {
  */
 export function signingChecks(
   host: string,
-  { signing }: MachineAnswer,
+  { signing, needsKeys }: MachineAnswer,
   keys: readonly TrustedKey[] | null,
 ): SigningCheck[] {
+  const check = `signed orders on ${host}`;
+  if (needsKeys === true) {
+    const { message: measured, definition } = fail('order.no-keys', { host });
+    return [{ check, ok: false, status: 'failed', measured, remedy: definition.remedy }];
+  }
   const enforcement: SigningCheck = {
-    check: `signed orders on ${host}`,
+    check,
     ok: true,
     ...(signing?.isEnforced === true
       ? { status: 'passed', measured: 'required', remedy: '' }

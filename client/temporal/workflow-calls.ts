@@ -6,6 +6,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 
 import {
+  Connection,
   WorkflowExecutionAlreadyStartedError,
   WorkflowFailedError,
   WorkflowNotFoundError,
@@ -27,6 +28,7 @@ import type { Situation } from '../../core/situation/situation.ts';
 import { runState, type RunState } from '../../core/temporal/run-state.ts';
 import type { Interruption } from '../../core/view/interruption.ts';
 import type { Unanswered } from '../../core/view/run-view.ts';
+import { devKeyDir } from '../../worker/dev/dev-discovery.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import { ownIdentity } from '../own-identity.ts';
 import { idIn, type CallOptions, type RunSubject } from '../run-names.ts';
@@ -64,12 +66,21 @@ export interface ClientOptions {
   readonly identity?: string;
   /** Machines that a message may suggest in place of a mistyped one. */
   readonly knownHosts?: () => Promise<readonly string[]>;
-  /** The directory of the key that signs starts and decisions (docs/operate/security.md). */
+  /**
+   * The directory of the key that signs starts and decisions (docs/operate/security.md).
+   * Defaults to that of this user's `quorumshift dev`, if the client is connected to one.
+   */
   readonly keyDir?: string | undefined;
   /** The control store, if this process has it open. Otherwise a control worker reads it. */
   readonly runs?: StoreReader | undefined;
   /** Opens this machine's control store, to keep a hold while no control worker answers. */
   readonly openStore?: OpenStore | undefined;
+}
+
+export function keyDirOf({ client, keyDir }: ClientOptions): string | undefined {
+  const { connection, options } = client;
+  if (keyDir !== undefined || !(connection instanceof Connection)) return keyDir;
+  return devKeyDir({ address: connection.options.address, namespace: options.namespace });
 }
 
 /** What a request decides. It is signed for the run that it is sent to. */
@@ -136,7 +147,9 @@ export class WorkflowCalls {
   readonly identity: string;
   readonly signer: OrderSigner | null;
 
-  constructor({ client, identity = ownIdentity(), keyDir }: ClientOptions) {
+  constructor(options: ClientOptions) {
+    const { client, identity = ownIdentity() } = options;
+    const keyDir = keyDirOf(options);
     this.client = client;
     this.identity = identity;
     this.signer = keyDir === undefined ? null : new OrderSigner({ keyDir, by: identity });

@@ -8,6 +8,12 @@ export const signingErrors = {
     remedy:
       'Repeat the request through the API, or with a signing key in QUORUMSHIFT_KEY_DIR. A run that waits also needs the resume that its status prints. See "When an order is refused" in docs/operate/security.md.',
   },
+  'order.no-keys': {
+    ...refused,
+    message: 'Machine {host} has no keys to check orders with, so it takes no new migration',
+    remedy:
+      'Give it keys with "quorumshift key enroll <machine> --out <dir>", and name them as "signing.keyDir" in its agent’s configuration (docs/operate/security.md). Or set "signing": { "enforce": false } there, which lets anyone who can write to the Temporal namespace stop its nodes and delete their storage. Then restart the agent.',
+  },
   'key.unusable': {
     ...away,
     message: 'Cannot use the key file {file}: {reason}',

@@ -79,6 +79,15 @@ test.for([
   expect(await readFile(join(config, 'zz-quorumshift.hcl'), 'utf8')).toBe(setting);
 });
 
+test('the agents work unsigned only by choice [OPS-8]', async () => {
+  const file = join(root, 'out/machines/s2/agent.json');
+  expect((await init('vault', vault())).stdout.toString()).toContain('key enroll');
+  expect((await readAgentConfig(file)).signing).toBeUndefined();
+  await rm(join(root, 'out'), { recursive: true });
+  await init('vault', vault(), '--no-signing');
+  expect((await readAgentConfig(file)).signing).toMatchObject({ enforce: false });
+});
+
 test('Vault’s hook changes one line, and stops no server whose file it cannot change', async () => {
   const file = join(root, 'vault.hcl');
   const { url } = await init('vault', vault(), '--server-config', file);

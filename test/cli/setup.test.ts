@@ -45,12 +45,17 @@ describe.skipIf(missing('temporal'))('setup', () => {
       namespace,
       '--listen',
       '0.0.0.0:9465',
+      '--no-signing',
     );
     expect(agent, agent.said).toMatchObject({
       code: 0,
       said: expect.stringContaining('enable --now quorumshift-agent'),
     });
-    expect(JSON.parse(await read('quorumshift/agent.json'))).toEqual({ host: 'm1', roots: [root] });
+    expect(JSON.parse(await read('quorumshift/agent.json'))).toEqual({
+      host: 'm1',
+      roots: [root],
+      signing: { enforce: false },
+    });
     expect(await read('systemd/system/quorumshift-agent.service')).toMatch(
       /^ExecStart=\/.* agent .* --listen 0.0.0.0:9465$/m,
     );
@@ -155,6 +160,27 @@ test('setup switches signing on where the keys are in place', async () => {
     signing: { enforce: true },
   });
   expect(await read('quorumshift/control.yaml')).toContain('keyDir: /etc/quorumshift/keys');
+});
+
+test('setup has an agent without keys choose, and changes a choice only on request [OPS-8]', async () => {
+  const { root, setup, read } = await machine();
+  const address = ['--address', `127.0.0.1:${await freePort()}`];
+  const agent = async (...more: string[]) => {
+    const { said } = await setup('agent', '--host', 'm1', '--storage', root, ...address, ...more);
+    const { signing }: { signing?: object } = JSON.parse(await read('quorumshift/agent.json'));
+    return { said, signing };
+  };
+  const undecided = /problem signed orders.*key\s+enroll\s+m1.*--no-signing/s;
+  expect(await agent()).toEqual({ said: expect.stringMatching(undecided), signing: undefined });
+  expect((await agent('--no-signing')).signing).toEqual({ enforce: false });
+  expect((await agent()).said).not.toContain('signed orders');
+
+  const keyDir = '/etc/quorumshift/keys';
+  const env = { QUORUMSHIFT_KEY_DIR: join(root, 'control') };
+  await runCli(['key', 'create', 'api'], { env });
+  await runCli(['key', 'enroll', 'm1', '--out', join(root, keyDir)], { env });
+  expect((await agent()).said).toMatch(/warning signed orders.*--signing/s);
+  expect((await agent('--signing')).signing).toEqual({ keyDir, enforce: true });
 });
 
 test("the StatefulSet's configuration is valid", async () => {

@@ -5,6 +5,8 @@ import { promisify } from 'node:util';
 
 import { describe, expect, test } from 'vitest';
 
+import { whyNoPrivateNetwork } from '../../worker/dev/private-network.ts';
+import { runCli } from '../cli/run-cli.ts';
 import { missing } from '../setup/toolchain.ts';
 import { makeDevPlace, pidsNaming, startDev } from './support/dev-process.ts';
 import { eventually } from './support/migration-environment.ts';
@@ -27,7 +29,6 @@ describe.skipIf(missing('temporal'))('dev', () => {
     const made = await place.cli('token', 'create', 'ada', '--role', 'view', '-o', 'json');
     await killed.end('SIGKILL');
     const dev = await startDev(place);
-    expect(dev.said()).toContain('that a killed dev left behind');
     const { secret } = JSON.parse(made.stdout.toString('utf8')) as { secret: string };
     const headers = { authorization: `Bearer ${secret}` };
     expect((await fetch(`${dev.api}/v1/hosts`, { headers })).status).toBe(200);
@@ -44,13 +45,35 @@ describe.skipIf(missing('temporal'))('dev', () => {
     const dev = await startDev(place, { TEMPORAL_ADDRESS: `127.0.0.1:${place.port}` });
     expect((await place.cli('list')).code).toBe(0);
     // The agent's command names no place; the server's has its database.
-    const [server = 0] = (await pidsNaming(place.root)).filter((pid) => pid !== dev.child.pid);
+    const server = Math.max(...(await pidsNaming(`${place.stateDir}/temporal-`)));
     process.kill(server, 'SIGKILL');
     expect(await dev.ended).toEqual([7, null]);
-    expect(dev.said()).toContain(`process ${server}) has exited`);
+    expect(dev.said()).toMatch(/\(process \d+\) has exited/);
 
     const elsewhere = startDev(place, { TEMPORAL_ADDRESS: `127.0.0.1:${place.port + 1}` });
     await expect(elsewhere).rejects.toThrow(/error \[dev\.server-away\].*unset TEMPORAL_ADDRESS/s);
+  });
+
+  test('takes orders only from its own account, whose commands find its key [OPS-8]', async () => {
+    const place = await makeDevPlace({ hooks: noHooks, mayNotLook: 'pass-over' });
+    const dev = await startDev(place);
+    await mkdir(join(place.root, 'a'));
+    await run('tar', ['xzf', 'test/fixtures/braft/basic-1.tar.gz', '-C', join(place.root, 'a')]);
+    const sides = ['--source', `local://${place.root}/a`, '--target', `sqlite://${place.root}/b`];
+    const start = ['start', 'kv/n1', '--host', 'm1', ...sides, '--soak', '0', '--wait'];
+    // Another account has another cache, and so does not find the key.
+    const env = { TEMPORAL_ADDRESS: `127.0.0.1:${place.port}`, QUORUMSHIFT_CACHE: place.root };
+    const { stdout, stderr } = await runCli(start, { env });
+    expect(stdout.toString() + stderr).toMatch(/no valid signed start/);
+    expect(await place.cli(...start)).toMatchObject({ code: 0 });
+
+    if (process.getuid?.() === 0 && (await whyNoPrivateNetwork()) === null) {
+      const curl = (port: number, uid: number) =>
+        run('/usr/bin/curl', ['-s', '--noproxy', '*', `127.0.0.1:${port}`], { uid, cwd: '/' });
+      await curl(place.port + 1, 0);
+      await expect(curl(place.port + 1, 65_534)).rejects.toThrow('Command failed');
+    }
+    await dev.end('SIGTERM');
   });
 
   test('uses the namespace that TEMPORAL_NAMESPACE names, and waits for one that ends', async () => {

@@ -12,7 +12,10 @@ test.skipIf(process.getuid?.() !== 0 || (await whyNoPrivateNetwork()) !== null)(
   async () => {
     const port = await freePorts(2);
     const serve = `for (const p of [${port + 1}, ${port}]) http.createServer((_, r) => r.end('inside')).listen(p, '127.0.0.1')`;
-    const child = await spawnPrivately([process.execPath, '-e', serve], { port, outputFd: 2 });
+    const child = await spawnPrivately([process.execPath, '-e', serve], {
+      ports: [port],
+      outputFd: 2,
+    });
     onTestFinished(() => void child.kill());
     const ask = (at: number, uid: number) =>
       promisify(execFile)('/usr/bin/curl', ['-s', '--noproxy', '*', `127.0.0.1:${at}`], {

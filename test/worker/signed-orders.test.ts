@@ -85,7 +85,7 @@ async function machine() {
     mayNotLook: 'pass-over',
     hooks: { probe: { exec: ['test', '!', '-e', join(root, 'broken')] } },
     clusters: { kv: { adapter: { kind: 'exec', status, transferLeadership: nothing } } },
-    signing: { keyDir, enforce: true },
+    signing: { keyDir },
   });
   const context = { ...(await agentContext(config, quiet)), now: () => new Date(clock.ms) };
   const [steps, control] = [guardedHostActivities(context), guardedControlActivities(context)];

@@ -1,7 +1,7 @@
 /** The agent as a process: its workers, from the first connection to the last step. */
 import type { NativeConnection } from '@temporalio/worker';
 
-import { messageOf } from '../../core/errors.ts';
+import { fail, messageOf } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
 import { markers } from '../../core/text/frozen-texts.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
@@ -41,7 +41,9 @@ export async function runAgent(run: AgentRun, onReady: (stop: () => void) => voi
   const { config, target, log } = run;
   const { host, stateDir } = config;
   // Report unusable keys now, not at the first order.
-  if (config.signing !== undefined) await machineSigning(config.signing);
+  const { keyDir, enforce = true } = config.signing ?? {};
+  if (keyDir !== undefined) await machineSigning({ keyDir, enforce });
+  else if (enforce) log(noKeysText(host), { code: 'order.no-keys' }, 'warn');
   const context = await agentContext(config, log);
   // Before the connection, because Temporal may be the part that is gone.
   void watchForSilence(context);
@@ -86,4 +88,9 @@ export async function runAgent(run: AgentRun, onReady: (stop: () => void) => voi
   health?.close();
   await connection.close().catch(() => {});
   await endRun(stateDir);
+}
+
+function noKeysText(host: string): string {
+  const { message, definition } = fail('order.no-keys', { host });
+  return `${message}. ${definition.remedy}`;
 }

@@ -1,5 +1,5 @@
 /**
- * Lets commands find the local `dev` process, its store and its records. They read a file in the
+ * Lets commands find the local `dev` process, its store, records and keys. They read a file in the
  * user's cache, which is named after the address at which they reach its Temporal server.
  */
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
@@ -20,6 +20,8 @@ export interface DevNote {
   readonly stateDir: string;
   readonly controlDir: string;
   readonly postgres?: PostgresConfig | undefined;
+  /** The keys that it has made for itself, and the namespace that they are for. */
+  readonly keys?: { readonly keyDir: string; readonly namespace: string } | undefined;
 }
 
 /** Returns a function that removes the file. */
@@ -27,7 +29,10 @@ export function noteDev(dev: DevNote): () => void {
   const file = fileOf(dev.address);
   mkdirSync(dirname(file), { recursive: true });
   writeFileSync(file, JSON.stringify(dev));
-  return () => rmSync(file, { force: true });
+  return () => {
+    // The next `dev` may have started while this one was ending.
+    if (devBeside(dev.address)?.pid === dev.pid) rmSync(file, { force: true });
+  };
 }
 
 /** Null if this user has no `dev` running. */
@@ -42,6 +47,15 @@ export function devBeside(
   } catch {
     return null;
   }
+}
+
+/** Undefined unless this user's `dev` serves that namespace with keys of its own. */
+export function devKeyDir(target: {
+  readonly address: string;
+  readonly namespace: string;
+}): string | undefined {
+  const keys = devBeside(target.address)?.keys;
+  return keys?.namespace === target.namespace ? keys.keyDir : undefined;
 }
 
 function fileOf(address: string): string {

@@ -1,12 +1,14 @@
 /**
  * Everything in one process tree: a Temporal server, the control worker, the store worker and this
- * machine's agent, which is a process of its own.
+ * machine's agent, which is a process of its own. Other accounts cannot reach the server, where the
+ * system allows that (private-network.ts), and cannot sign orders (dev-keys.ts).
  */
 import { join } from 'node:path';
 
 import { startOwnServer, type RunningServer } from './own-server.ts';
 import { fail } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
+import { oneLine } from '../../core/text/one-line.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
 import { controlConfigSchema, type ControlConfig } from '../../schemas/control-config.ts';
 import { AgentProcess, type AgentEnd } from '../agent/agent-process.ts';
@@ -17,6 +19,8 @@ import type { LogFormat } from '../process-log.ts';
 import { requireListening } from '../temporal/require-listening.ts';
 import { temporalTarget, type TemporalTarget } from '../temporal/temporal-connection.ts';
 import { connectWorker } from '../temporal/worker-connection.ts';
+import { ensureOrderKey, withDevKeys } from './dev-keys.ts';
+import { whyNoPrivateNetwork } from './private-network.ts';
 import { holdStateDir } from './state-dir-lock.ts';
 import { findTemporalBinary, resolveTemporalServer } from './temporal-server-source.ts';
 import { endLeftServer, isFreePort } from './temporal-server.ts';
@@ -24,6 +28,8 @@ import { endLeftServer, isFreePort } from './temporal-server.ts';
 export interface DevEnvironment extends TemporalTarget {
   /** Where the web UI is; null for a server that somebody else runs. */
   readonly uiUrl: string | null;
+  /** The control plane's key directory, which may be one that it has made for itself. */
+  readonly keyDir: string | undefined;
   /** The current agent's pid. The agent is restarted if it exits unexpectedly. */
   readonly agentPid: () => number | undefined;
   /** Resolves when everything has ended; rejects when a worker or the server failed. */
@@ -42,10 +48,8 @@ export interface DevOptions {
   /** Defaults to free ports. */
   readonly port?: number;
   readonly uiPort?: number;
-  /** Hides the Temporal server from other users. It then has no web UI. */
-  readonly isPrivate?: boolean;
-  /** Ends the Temporal server even if this process is killed. */
-  readonly isTied?: boolean;
+  /** Called before any worker polls, with the directory of the keys that it has made, if any. */
+  readonly onServer?: (server: TemporalTarget, ownKeyDir: string | undefined) => void;
   /** Receives the agent's log. Defaults to this process's stderr. */
   readonly agentOutput?: (text: string) => void;
   /** Called, in addition to logging, when the agent has exited unexpectedly. */
@@ -64,9 +68,11 @@ export function devControlConfig({ stateDir }: AgentConfig): ControlConfig {
 export async function startDev(options: DevOptions): Promise<DevEnvironment> {
   const held = await holdStateDir(options.config.stateDir, options.log);
   try {
+    const keyed = await withOwnKeys(options);
     const server = await startServer(options);
     try {
-      const workers = await startWorkers(server, options);
+      options.onServer?.(server, keyed?.control.keyDir);
+      const workers = await startWorkers(server, { ...options, ...keyed });
       server.endStartup?.();
       return {
         ...workers,
@@ -85,6 +91,17 @@ export async function startDev(options: DevOptions): Promise<DevEnvironment> {
     await held.release();
     throw error;
   }
+}
+
+/** Null if either configuration has its own setting for keys. */
+async function withOwnKeys({
+  config,
+  control = devControlConfig(config),
+}: DevOptions): Promise<{ config: AgentConfig; control: ControlConfig } | null> {
+  if (config.signing !== undefined || control.keyDir !== undefined) return null;
+  const keyDir = join(config.stateDir, 'dev-keys');
+  await ensureOrderKey(keyDir);
+  return { config: await withDevKeys(config, keyDir), control: { ...control, keyDir } };
 }
 
 async function startWorkers(server: RunningServer, options: DevOptions): Promise<DevEnvironment> {
@@ -110,6 +127,7 @@ async function startWorkers(server: RunningServer, options: DevOptions): Promise
     address,
     namespace,
     uiUrl,
+    keyDir,
     agentPid: () => agent?.pid,
     ended: endedOrFailed,
     stop: async () => {
@@ -148,14 +166,7 @@ async function isOwnAddress(address: string, port = 0): Promise<boolean> {
   return isHere && (await isFreePort(port));
 }
 
-async function startServer({
-  config,
-  log,
-  port,
-  uiPort,
-  isPrivate,
-  isTied,
-}: DevOptions): Promise<RunningServer> {
+async function startServer({ config, log, port, uiPort }: DevOptions): Promise<RunningServer> {
   const { namespace } = temporalTarget();
   const given = { env: process.env, install: true, log };
   const configured = await resolveTemporalServer({ ...given, external: true });
@@ -173,12 +184,17 @@ async function startServer({
   const left = port === undefined ? null : await endLeftServer({ dbFile, port });
   if (left !== null)
     log(`stopped the Temporal server (process ${left}) that a killed dev left behind`);
+  const exposure = await whyNoPrivateNetwork();
+  if (exposure !== null) {
+    const can = 'read, pause and terminate runs, because Temporal has no private network namespace';
+    log(`other users of this machine can ${can}: ${oneLine(exposure)}`, {}, 'warn');
+  }
   return startOwnServer(
     {
       bin: found.binary,
       dbFile,
-      isPrivate,
-      isTied,
+      isPrivate: exposure === null,
+      isTied: true,
       namespace,
       ...(port !== undefined && { port }),
       ...(uiPort !== undefined && { uiPort }),

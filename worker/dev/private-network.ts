@@ -1,7 +1,7 @@
 /**
  * Runs a server that has no authentication in a network namespace of its own, where other users of
  * the machine cannot reach any of its ports. Temporal's SDK needs a TCP address, so this process
- * listens at the same port outside, and hands in only the connections of its own user.
+ * listens at the same ports outside, and hands in only the connections of its own user.
  */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
@@ -40,7 +40,7 @@ const relay = fileURLToPath(new URL('private-network-child.js', import.meta.url)
 
 /** Like {@link spawnPrivately}, but in this machine's network, where every user can reach it. */
 export function spawnTied(command: readonly string[], outputFd: number): ChildProcess {
-  const child = spawn(process.execPath, [relay, '0', ...command], {
+  const child = spawn(process.execPath, [relay, ...command], {
     stdio: ['ignore', outputFd, outputFd, 'ipc'],
     detached: true,
   });
@@ -50,25 +50,32 @@ export function spawnTied(command: readonly string[], outputFd: number): ChildPr
 /** @returns a process that ends with the server. The server ends with this process at the latest */
 export async function spawnPrivately(
   command: readonly string[],
-  { port, outputFd }: { readonly port: number; readonly outputFd: number },
+  { ports, outputFd }: { readonly ports: readonly number[]; readonly outputFd: number },
 ): Promise<ChildProcess> {
-  const entrance = createServer({ pauseOnConnect: true }).listen(port, loopback);
-  await once(entrance, 'listening');
-  const args = [...unshareArguments, process.execPath, relay, String(port), ...command];
+  const entrances = ports.map((port) =>
+    createServer({ pauseOnConnect: true }, (socket) => {
+      socket.on('error', () => socket.destroy());
+      void isOwnUser(socket).then((isOwn) => {
+        if (isOwn) child.send(port, socket, (error) => error && socket.destroy());
+        else socket.destroy();
+      });
+    }).listen(port, loopback),
+  );
+  const close = (): void => entrances.forEach((entrance) => entrance.close());
+  await Promise.all(entrances.map((entrance) => once(entrance, 'listening'))).catch(
+    (error: unknown) => {
+      close();
+      throw error;
+    },
+  );
+  const args = [...unshareArguments, process.execPath, relay, ...command];
   const child = spawn('unshare', args, {
     stdio: ['ignore', outputFd, outputFd, 'ipc'],
     detached: true,
   });
   child.once('exit', () => {
-    entrance.close();
+    close();
     endGroup(child);
-  });
-  entrance.on('connection', (socket) => {
-    socket.on('error', () => socket.destroy());
-    void isOwnUser(socket).then((isOwn) => {
-      if (isOwn) child.send('connection', socket, (error) => error && socket.destroy());
-      else socket.destroy();
-    });
   });
   return child;
 }

@@ -109,13 +109,8 @@ export async function startTemporalServer(options: TemporalServerOptions): Promi
 }
 
 async function startOnce(options: TemporalServerOptions): Promise<TemporalServer> {
-  const port = await freePort(options.port ?? 0).catch(async (cause: unknown) => {
-    const said = messageOf(cause);
-    const holder = await portHolder(options.port ?? 0);
-    const reason = holder === null ? said : `${said}: ${holderText(holder)}`;
-    const address = `${loopback}:${options.port}`;
-    throw fail('temporal.start-failed', { binary: options.bin, address, reason }, { cause });
-  });
+  const port = await requireFree(options.port ?? 0, options.bin);
+  if (options.uiPort !== undefined) await requireFree(options.uiPort, options.bin);
   const namespace = options.namespace ?? 'default';
   const logFile = `${options.dbFile}.log`;
   const output = await open(logFile, 'w');
@@ -160,6 +155,16 @@ async function startOnce(options: TemporalServerOptions): Promise<TemporalServer
   };
 }
 
+function requireFree(port: number, binary: string): Promise<number> {
+  return freePort(port).catch(async (cause: unknown) => {
+    const said = messageOf(cause);
+    const holder = await portHolder(port);
+    const reason = holder === null ? said : `${said}: ${holderText(holder)}`;
+    const address = `${loopback}:${port}`;
+    throw fail('temporal.start-failed', { binary, address, reason }, { cause });
+  });
+}
+
 /**
  * The server writes to a file, so that it can survive a killed parent. It has its own process
  * group, so that Ctrl-C reaches only this process, and the workers stop before their server.
@@ -168,8 +173,9 @@ async function spawnServer(
   args: readonly string[],
   options: TemporalServerOptions & { readonly port: number; readonly outputFd: number },
 ): Promise<ChildProcess> {
-  const { bin, outputFd } = options;
-  if (options.isPrivate) return spawnPrivately([bin, ...args], options);
+  const { bin, outputFd, port, uiPort } = options;
+  const ports = uiPort === undefined ? [port] : [port, uiPort];
+  if (options.isPrivate) return spawnPrivately([bin, ...args], { ports, outputFd });
   if (options.isTied) return spawnTied([bin, ...args], outputFd);
   return spawn(bin, args, { detached: true, stdio: ['ignore', outputFd, outputFd] });
 }

@@ -21,6 +21,7 @@ import type { ClusterStatus, MemberStage, MigrationStatus } from '../../../workf
 import { runCli } from '../../cli/run-cli.ts';
 import { KvCluster, type NodeStatus } from '../../integrations/go/kv-cluster.ts';
 import { startTestServer } from '../../setup/test-server.ts';
+import { configure } from '../signing/signing-fleet.ts';
 import { changeHook, failingWhere, waitingWhere, type Hook } from '../stand-in-node/agent-hooks.ts';
 import { eventually } from '../support/eventually.ts';
 import { begin, ProductEnvironment, type Beginnings } from '../support/product-environment.ts';
@@ -78,6 +79,7 @@ export class ClusterEnvironment extends ProductEnvironment {
     await this.leader();
     for (const member of this.members) {
       const agent = this.#agentOf(member);
+      await configure(agent, { signing: { enforce: false } });
       await changeHook(agent, 'probe', failingWhere(this.#brokenOf(member)));
       await changeHook(agent, 'probe', waitingWhere(this.#heldOf(member)));
     }

@@ -251,9 +251,24 @@ export class FleetEnvironment extends ProductEnvironment {
     const ofMachine = this.machines.includes(name);
     const config = ['--config', this.path(ofMachine ? `${name}.json` : 'control.json')];
     const kind = ofMachine ? 'agent' : name.startsWith('api') ? 'api' : 'control';
+    if (ofMachine) await this.#chooseUnsigned(name);
     const args = [kind, ...(name === storeless ? [] : config), ...more];
     const said = await this.launch(name, args, this.#commandOf(name));
     if (kind === 'api') this.apiUrl = /ready at (http:\S+),/.exec(said)?.[1] ?? '';
+  }
+
+  /** An earlier release refuses the setting that today's agent needs to work without keys. */
+  async #chooseUnsigned(machine: string): Promise<void> {
+    const file = this.path(`${machine}.json`);
+    const { signing, ...config }: { signing?: { keyDir?: string } } = JSON.parse(
+      await readFile(file, 'utf8'),
+    );
+    const isEarlier = this.#commandOf(machine) !== program;
+    if (signing?.keyDir !== undefined || isEarlier === (signing === undefined)) return;
+    await writeFile(
+      file,
+      JSON.stringify(isEarlier ? config : { ...config, signing: { enforce: false } }),
+    );
   }
 
   /** kill -9 of everything at once, the Temporal server included. */
@@ -409,6 +424,7 @@ export class FleetEnvironment extends ProductEnvironment {
           reserveBytes: 0,
           // Tests run as anyone, and in sandboxes whose init shows nothing.
           mayNotLook: 'pass-over',
+          signing: { enforce: false },
           replicas,
         }),
       );

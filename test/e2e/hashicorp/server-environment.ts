@@ -61,7 +61,7 @@ export class ServerEnvironment extends ProductEnvironment {
   async #prepare(settings: string, isSigned: boolean): Promise<void> {
     const { servers } = this;
     await servers.start(settings);
-    await this.succeed(servers.initArguments(this.path('rollout')));
+    await this.succeed([...servers.initArguments(this.path('rollout')), '--no-signing']);
     const config = this.path('control.json');
     const notify = { exec: ['tee', '-a', this.path('notices')] };
     await writeFile(config, JSON.stringify({ controlDir: this.path('control'), notify }));

@@ -55,7 +55,9 @@ async function expectMistakesFound(control: Machine, server: Machine): Promise<v
   );
   expect(await server.run('cat /etc/quorumshift/agent.json')).toContain('"enforce": true');
   await server.run('cp vault-1/agent.json /etc/quorumshift');
-  expect(await setup()).toContain('not required, although this machine has keys');
+  await setup();
+  expect(await server.run('cat /etc/quorumshift/agent.json')).toContain('"enforce": true');
+  expect(await setup('--no-signing')).toContain('not required, although this machine has keys');
   await server.run('cp -a saved/. /etc/quorumshift');
 }
 

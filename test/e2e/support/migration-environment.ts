@@ -71,6 +71,7 @@ export class MigrationEnvironment extends ProductEnvironment {
         reserveBytes: 0,
         // Tests run as anyone, and in sandboxes whose init shows nothing.
         mayNotLook: 'pass-over',
+        signing: { enforce: false },
         ...(options.hooks && { hooks: options.hooks(environment.root) }),
         ...(options.replicas && { replicas: options.replicas }),
       }),

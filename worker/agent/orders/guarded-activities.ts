@@ -38,6 +38,7 @@ import { allowDecision, isDecidable } from './decision-rules.ts';
 import { keyFindings } from './key-findings.ts';
 import { signedTerms } from './override-rules.ts';
 import { allowOwn, allowTransfer } from './start-rules.ts';
+import { noKeyFindings, requireBegun, requireOpen } from './without-keys.ts';
 
 type Activity = (request: never) => Promise<unknown>;
 
@@ -91,7 +92,9 @@ const transferSchema = z.object({
 export function guardedHostActivities(context: AgentContext): HostActivities {
   const plain = createHostActivities(context);
   const { signing } = context.config;
-  if (signing?.enforce !== true) return plain;
+  if (signing?.enforce === false) return plain;
+  const keyDir = signing?.keyDir;
+  if (keyDir === undefined) return keylessHostActivities(context, plain);
   // An activity that is added later is guarded as a step until it gets a rule of its own.
   const guardedSteps = Object.entries<Activity>({ ...plain }).map(([name, run]) => [
     name,
@@ -112,7 +115,7 @@ export function guardedHostActivities(context: AgentContext): HostActivities {
       }),
       async (request: PreflightRequest) => {
         const answer = await plain.preflight(request);
-        const ofKeys = await keyFindings(signing.keyDir, request);
+        const ofKeys = await keyFindings(keyDir, request);
         return { ...answer, findings: [...answer.findings, ...ofKeys] };
       },
     ),
@@ -143,30 +146,63 @@ export function guardedHostActivities(context: AgentContext): HostActivities {
   };
 }
 
+function keylessHostActivities(context: AgentContext, plain: HostActivities): HostActivities {
+  return {
+    ...plain,
+    preflight: async (request) => {
+      const answer = await plain.preflight(request);
+      const ofKeys = await noKeyFindings(context, request.input.replica);
+      return { ...answer, findings: [...answer.findings, ...ofKeys] };
+    },
+    own: guarded(
+      context,
+      (request: OwnActivityRequest) => requireBegun(context, request).then(() => request),
+      (request) => plain.own(request),
+    ),
+  };
+}
+
+function keylessControlActivities(
+  context: AgentContext,
+  plain: ControlActivities,
+): ControlActivities {
+  return {
+    ...plain,
+    readMachine: async () => ({ ...(await plain.readMachine()), needsKeys: true }),
+    transferLeadership: guarded(
+      context,
+      (request: TransferRequest) => requireOpen(context, request.replica).then(() => request),
+      (request) => plain.transferLeadership(request),
+    ),
+  };
+}
+
 /** Activities on the queue `host-<id>-control`. */
 export function guardedControlActivities(context: AgentContext): ControlActivities {
   const plain = createControlActivities(context);
   const { host, signing } = context.config;
-  if (signing === undefined) return plain;
+  if (signing === undefined) return keylessControlActivities(context, plain);
+  const { keyDir, enforce } = signing;
+  if (keyDir === undefined) return plain;
   const answering: ControlActivities = {
     ...plain,
     readMachine: asActivity<void, MachineAnswer>(async () => ({
       ...(await plain.readMachine()),
-      signing: await machineSigning(signing),
+      signing: await machineSigning({ keyDir, enforce }),
     })),
     listReplicas: asActivity(async (request) => {
       const answer = await plain.listReplicas(request);
       if (request.discover === undefined) return answer;
-      return signPage(signing.keyDir, { host, request, answer });
+      return signPage(keyDir, { host, request, answer });
     }),
     readMember: asActivity(async (request) => {
       const { replica, challenge } = request;
       const answer = await plain.readMember(request);
       if (challenge === undefined) return answer;
-      return signAnswer(signing.keyDir, { host, replica, challenge, answer });
+      return signAnswer(keyDir, { host, replica, challenge, answer });
     }),
   };
-  if (!signing.enforce) return answering;
+  if (!enforce) return answering;
   const allowed = async (request: TransferRequest) => {
     await allowTransfer(context, parsed(transferSchema, request));
     return request;
@@ -202,7 +238,8 @@ function guarded<Request, Answer>(
 ): (request: Request) => Promise<Answer> {
   const allowed = asActivity((request: Request) =>
     allow(request).catch((error: unknown) => {
-      if (hasCode(error, 'order.refused')) log(error.message, { code: error.code }, 'warn');
+      if (hasCode(error, 'order.refused') || hasCode(error, 'order.no-keys'))
+        log(error.message, { code: error.code }, 'warn');
       throw error;
     }),
   );

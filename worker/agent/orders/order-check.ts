@@ -55,7 +55,7 @@ export class OrderCheck {
     request: Signed & { readonly replica: ReplicaName },
   ): Promise<OrderCheck> {
     const { host, signing } = context.config;
-    assert(signing !== undefined, 'orders are checked only where keys are configured');
+    assert(signing?.keyDir !== undefined, 'orders are checked only where keys are configured');
     const store = recordStore(context, request);
     const keys = orderKeys(await readTrustedKeys(signing.keyDir));
     const texts = Object.values(request.signed ?? {});
