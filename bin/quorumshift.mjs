@@ -5,8 +5,10 @@ import { existsSync, statSync } from 'node:fs';
 
 const compiled = new URL('../dist/', import.meta.url);
 const main = new URL('cli/main.js', compiled);
-const isOffline = ['inspect', 'verify', 'copy', 'export', 'import'].includes(process.argv[2]);
-const bundle = new URL(isOffline ? 'offline/main.js' : 'commands/main.js', compiled);
+const [, , command] = process.argv;
+const isOffline = ['inspect', 'verify', 'copy', 'export', 'import'].includes(command);
+const bundleName = isOffline ? 'offline' : command === 'status' ? 'status' : 'commands';
+const bundle = new URL(`${bundleName}/main.js`, compiled);
 
 const changedMs = (url) => statSync(url, { throwIfNoEntry: false })?.mtimeMs ?? 0;
 

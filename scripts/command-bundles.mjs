@@ -1,6 +1,7 @@
 // The command line in fewer files, for bin/quorumshift.mjs. Loading hundreds of modules one by one
 // is a third of a short command's time, and of the time for which a storage host's replicas wait at
 // its restart.
+import { readFileSync } from 'node:fs';
 import { join, relative } from 'node:path';
 
 import { build } from 'vite';
@@ -12,10 +13,22 @@ const commandList = join(dist, 'cli', 'program', 'command-list.js');
 
 /**
  * By their directories in dist/. The fewer commands share one, the fewer files it has.
- * `commands`: modules of cli/program; null: all.
+ * `commands`: modules of cli/program; null: all. `packages`: included in this bundle only.
  */
 const bundles = {
   offline: { commands: ['transfer', 'inspect'], programs: [] },
+  status: {
+    commands: ['operate'],
+    programs: [],
+    // A worker needs the installed copies, and a process can load only one.
+    packages: [
+      '@temporalio/client',
+      '@temporalio/common',
+      '@temporalio/envconfig',
+      '@temporalio/proto',
+      '@grpc/grpc-js',
+    ],
+  },
   commands: {
     commands: null,
     programs: ['host/disk-checks/digest-process.js', 'host/disk-checks/reopen-process.js'],
@@ -34,7 +47,6 @@ const included = [
   '@bufbuild/protobuf',
   'p-limit',
   'p-timeout',
-  'yocto-queue',
 ];
 
 /** A module finds files beside it as if it lay where it did, but for programs that are bundled. */
@@ -65,14 +77,20 @@ function otherCommands(outDir, commands) {
 }
 
 export async function writeCommandBundles() {
-  for (const [name, { commands, programs }] of Object.entries(bundles)) {
+  const { dependencies, optionalDependencies } = JSON.parse(
+    readFileSync(join(root, 'package.json'), 'utf8'),
+  );
+  for (const [name, { commands, programs, packages = [] }] of Object.entries(bundles)) {
+    const external = Object.keys({ ...dependencies, ...optionalDependencies }).filter(
+      (one) => !included.includes(one) && !packages.includes(one),
+    );
     const outDir = join(dist, name);
     await build({
       root: dist,
       configFile: false,
       logLevel: 'warn',
       plugins: [ownPlaces(outDir, programs), commands && otherCommands(outDir, commands)],
-      ssr: { noExternal: included },
+      ssr: { noExternal: true, external },
       build: {
         license: { fileName: 'licenses.md' },
         ssr: true,

@@ -3,11 +3,7 @@ import type { MigrationReport, Migrations } from '../../client/migrations.ts';
 import { migrationSubject, type MigrationRun } from '../../client/run-names.ts';
 import { parseReplica, type ReplicaName } from '../../core/ids.ts';
 import { readHolder, type Holder } from '../../storage/binding/record/holder-file.ts';
-import {
-  migrationStatus,
-  withMigrations,
-  type ConnectionOptions,
-} from '../connection/connection.ts';
+import { withMigrations, type ConnectionOptions } from '../connection/connection.ts';
 import {
   configuredPlaces,
   localRecord,
@@ -41,7 +37,8 @@ export async function status(text: string, given: StatusOptions): Promise<void> 
   if (options.watch === true) {
     return withMigrations(options, (client) => watchReplica(client, replica, options));
   }
-  const report = await merged(await migrationStatus(replica, options), options);
+  const reported = await withMigrations(options, (client) => client.status(replica));
+  const report = await merged(reported, options);
   print(options.output, report, () => forOutput(reportText(report, options)));
 }
 

@@ -4,9 +4,8 @@
  */
 import type { ControlPlane } from '../../client/control-plane.ts';
 import { HttpControlPlane } from '../../client/http/http-control-plane.ts';
-import type { MigrationReport, Migrations } from '../../client/migrations.ts';
+import type { Migrations } from '../../client/migrations.ts';
 import { fail } from '../../core/errors.ts';
-import type { ReplicaName } from '../../core/ids.ts';
 import type { ControlStoreOptions } from '../options/control-store-options.ts';
 import type { TemporalOptions } from '../options/temporal-address.ts';
 
@@ -49,22 +48,6 @@ export async function withMigrations<T>(
     import('../../client/temporal/migration-client.ts'),
   ]);
   return withTemporal(options, (given) => work(new MigrationClient(given)));
-}
-
-/** Returns one report, usually without Temporal's client. @throws as {@link withControlPlane} */
-export async function migrationStatus(
-  replica: ReplicaName,
-  options: ConnectionOptions,
-): Promise<MigrationReport> {
-  if (byApi(options) === null) {
-    const [{ quickStatus }, { leftMs, targetOf }] = await Promise.all([
-      import('../../client/temporal/quick-status/quick-status.ts'),
-      import('../options/temporal-address.ts'),
-    ]);
-    const report = await quickStatus(replica, targetOf(options), leftMs());
-    if (report !== null) return report;
-  }
-  return withMigrations(options, (client) => client.status(replica));
 }
 
 /** Null where no API is named. @throws `usage.invalid` */

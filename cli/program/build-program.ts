@@ -2,7 +2,7 @@
 import { Command, Option } from 'commander';
 
 import { packageVersion } from '../package-version.ts';
-import { commandSections, otherNames } from './command-list.ts';
+import { commandSections } from './command-list.ts';
 import { firstPage } from './first-page.ts';
 import { groupOptions } from './option-groups.ts';
 
@@ -24,8 +24,7 @@ export async function buildProgram(args: readonly string[]): Promise<Command> {
   if (args.includes('--all'))
     program.addHelpText('after', '\nFor options and examples, run: quorumshift <command> --help');
   else program.helpInformation = () => firstPage;
-  const given = args.find((arg) => arg !== 'help' && !arg.startsWith('-')) ?? '';
-  const asked = otherNames[given] ?? given;
+  const asked = args.find((arg) => arg !== 'help' && !arg.startsWith('-')) ?? '';
   const listed = commandSections.flatMap(([, commands]) => commands);
   // A completion script has all of them.
   const meant = listed.filter(([name]) => name === asked || asked === 'completion');

@@ -15,9 +15,6 @@ const transfers = () => import('./transfer.ts');
 const copies = () => import('./store-copies.ts');
 const processes = () => import('./processes.ts');
 
-/** Aliases of commands. Each command's own declaration repeats its alias. */
-export const otherNames: Readonly<Record<string, string>> = { complete: 'finalize' };
-
 /** Each heading with its commands, in the order of the help. */
 export const commandSections: readonly (readonly [string, readonly ListedCommand[]])[] = [
   [

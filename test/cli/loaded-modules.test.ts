@@ -19,15 +19,15 @@ test.each([
   expect(await packagesOf(args)).toEqual(always);
 });
 
-test('a status loads neither schemas nor storage engines, and of Temporal only its settings', async () => {
+test('a status loads neither schemas nor storage engines, and of Temporal only its client', async () => {
   // Not that of a `dev` that runs on this machine: its records are read with schemas.
   const status = ['status', 'kv/n1', '--state-dir', '/nowhere'];
   const reading = ['@koromix/koffi-linux-x64', ...always, 'koffi', ...httpClient].toSorted();
   expect(await packagesOf([...status, '--local'])).toEqual(reading);
   expect(await packagesOf([...status, '--api', `http://${nowhere}`])).toEqual(reading);
   const direct = await packagesOf([...status, '--address', nowhere]);
-  expect(direct).toContain('@temporalio/envconfig');
-  for (const heavy of ['zod', 'yaml', 'libsql', '@temporalio/client', '@salto-io/rocksdb'])
+  expect(direct).toContain('@temporalio/client');
+  for (const heavy of ['zod', 'yaml', 'libsql', '@temporalio/worker', '@salto-io/rocksdb'])
     expect(direct).not.toContain(heavy);
 });
 
@@ -38,11 +38,11 @@ test("the check of an inventory does not load Temporal's client", async () => {
   expect(loaded).not.toContain('@temporalio/client');
 });
 
-test('a status starts from its bundle, which brings no client of Temporal along', async () => {
+test('a status starts from its bundle, which includes Temporal’s client', async () => {
   const status = ['status', 'kv/n1', '--state-dir', '/nowhere', '--address', nowhere];
   const loaded = (await modulesOf(status)).join('\n');
-  expect(loaded).toContain('/dist/commands/main.js');
-  expect(loaded).not.toContain('@temporalio/client');
+  expect(loaded).toContain('/dist/status/main.js');
+  expect(loaded).not.toMatch(/node_modules\/@(temporalio|grpc)\//);
 });
 
 test.each(['host', 'agent', 'control'])(

@@ -3,7 +3,7 @@ import { isBuiltin } from 'node:module';
 
 import { expect, test } from 'vitest';
 
-test.each(['dist/offline', 'dist/commands'])(
+test.each(['dist/offline', 'dist/status', 'dist/commands'])(
   '%s imports no package that an installation may lack',
   (directory) => {
     const manifest: { dependencies: object } = JSON.parse(readFileSync('package.json', 'utf8'));

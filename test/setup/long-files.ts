@@ -49,7 +49,6 @@ export const gateAndAll: readonly string[] = [
   'cli/inspect-directory.test.ts',
   'cli/inspect.test.ts',
   'cli/loaded-modules.test.ts',
-  'cli/quick-status.test.ts',
   'cli/remedies.test.ts',
   'cli/server-down.test.ts',
   'cli/setup.test.ts',

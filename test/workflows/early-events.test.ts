@@ -6,7 +6,6 @@ import { gunzipSync } from 'node:zlib';
 import { NativeConnection, Worker } from '@temporalio/worker';
 import { describe, expect, onTestFinished, test } from 'vitest';
 
-import { quickStatus } from '../../client/temporal/quick-status/quick-status.ts';
 import { queryRun } from '../../client/temporal/run-query.ts';
 import { replicaWorkflowId } from '../../core/ids.ts';
 import { quiet } from '../../core/log.ts';
@@ -119,12 +118,6 @@ describe.skipIf(missing('temporal'))('a query that brings a signal before its ta
     const { handle, overtakeQuery, status } = await idleLock(await workflowBundle());
     const [answer] = await Promise.all([status(), overtakeQuery(() => handle.terminate())]);
     expect(answer.unanswered).toBeNull();
-  });
-
-  test('is left to the full client by the quick status', async () => {
-    const { target, replica, overtakeQuery } = await idleLock(await workflowBundle());
-    const [report] = await Promise.all([quickStatus(replica, target, withinMs), overtakeQuery()]);
-    expect(report).toBeNull();
   });
 });
 

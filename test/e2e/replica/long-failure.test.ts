@@ -3,7 +3,6 @@ import { randomUUID } from 'node:crypto';
 import { DefaultLogger, NativeConnection, Runtime, Worker } from '@temporalio/worker';
 import { expect, onTestFinished, test } from 'vitest';
 
-import { quickStatus } from '../../../client/temporal/quick-status/quick-status.ts';
 import { hostControlTaskQueue, hostTaskQueue } from '../../../core/ids.ts';
 import { sharedTemporal } from '../../setup/shared-temporal.ts';
 import { missing } from '../../setup/toolchain.ts';
@@ -32,16 +31,12 @@ test.skipIf(missing('temporal'))(
     );
     const [source, target] = [environment.uri('local', 'a'), environment.uri('sqlite', 'b')];
     await client.start(environment.input({ source, target }));
-    const lastFailures = async () => {
-      const reports = [await client.status(replica), await quickStatus(replica, server, 5_000)];
-      const failures = reports.map((report) => report?.attempt?.lastFailure);
-      return failures.every((failure) => failure != null) && failures;
-    };
+    const lastFailure = async () => (await client.status(replica)).attempt?.lastFailure ?? null;
     const shown = await control?.runUntil(async () =>
-      work?.runUntil(eventually('a failure', lastFailures)),
+      work?.runUntil(eventually('a failure', lastFailure)),
     );
     await client.abandon(replica, 'test');
     await connection.close();
-    expect(shown).toEqual(['the disk', 'the disk']);
+    expect(shown).toBe('the disk');
   },
 );
