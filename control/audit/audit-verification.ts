@@ -1,5 +1,6 @@
 /** Checks whether the audit log is complete, in the store or in an export. */
-import { textLines } from '../../schemas/parsing/text-file.ts';
+import { fail, messageOf } from '../../core/errors.ts';
+import { textLines, unreadableFile } from '../../schemas/parsing/text-file.ts';
 import type { ControlStore } from '../store/control-store.ts';
 import { AuditChain, type AuditFault, type AuditHead, type AuditLine } from './audit-chain.ts';
 import type { AuditFilter } from './audit-table.ts';
@@ -58,7 +59,7 @@ export async function verifyStore(
 
 /**
  * Runs the same check on an export in JSON lines.
- * @throws Error with the file system's own reason
+ * @throws `file.unreadable`
  */
 export async function verifyExport(
   file: string,
@@ -67,8 +68,15 @@ export async function verifyExport(
   return verifyChain(parsedLines(file), expected);
 }
 
-async function* parsedLines(path: string): AsyncGenerator {
-  for await (const line of textLines(path)) yield parsedOrNull(line);
+async function* parsedLines(file: string): AsyncGenerator {
+  try {
+    for await (const line of textLines(file)) yield parsedOrNull(line);
+  } catch (cause) {
+    throw (
+      unreadableFile(file, cause) ??
+      fail('file.unreadable', { file, reason: messageOf(cause) }, { cause })
+    );
+  }
 }
 
 function parsedOrNull(text: string): unknown {

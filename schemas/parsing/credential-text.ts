@@ -2,7 +2,7 @@
 import { createPrivateKey, X509Certificate } from 'node:crypto';
 
 import { messageOf } from '../../core/errors.ts';
-import { decodeText } from './text-file.ts';
+import { decodeText, encodingOf } from './text-file.ts';
 
 export type CredentialKind = 'tokenFile' | 'caFile' | 'certFile' | 'keyFile';
 
@@ -19,21 +19,14 @@ export function credentialIn(kind: CredentialKind, bytes: Buffer, subject = 'it'
 }
 
 function extracted(kind: CredentialKind, bytes: Buffer): string {
-  // The comments between the blocks of PEM may have any encoding.
-  const text = bytes.toString(bytes[0] === 0xff ? 'utf16le' : 'utf8');
+  // The comments between the blocks of PEM may have any encoding, and none of them is returned.
+  const text = new TextDecoder(encodingOf(bytes)).decode(bytes);
   if (kind === 'tokenFile') return tokenIn(text);
-  // DER begins with a sequence and its length, which is short only for a small key.
-  if (bytes[0] === 0x30 && ((bytes[1] ?? 0) > 0x7f || bytes[2] === 0x02)) {
-    const tool = kind === 'keyFile' ? 'pkey' : 'x509';
-    throw new Error(
-      `is DER or PKCS #12, not PEM; convert it with "openssl ${tool} -inform der -in <file>" or "openssl pkcs12 -nodes -in <file>"`,
-    );
-  }
-  if (kind === 'keyFile') return `${keyIn(text)}\n`;
-  const certificates = certificatesIn(text);
-  if (certificates === '') throw new Error('has no complete PEM certificate');
-  requireParsed('certificate', () => new X509Certificate(certificates));
-  return `${certificates}\n`;
+  if (kind === 'keyFile') return keyIn(text);
+  const certificates = parsedCertificates(text);
+  if (certificates.length === 0) throw new Error(`has no PEM certificate; ${conversion('x509')}`);
+  if (certificates.includes(null)) throw new Error('has a damaged or incomplete certificate');
+  return `${certificatesIn(text)}\n`;
 }
 
 /** Without a byte-order mark. @throws Error if it is neither UTF-8 nor UTF-16 */
@@ -41,9 +34,9 @@ export function plainText(bytes: Buffer): string {
   return decodeText(bytes).text.replace(/^\ufeff/, '');
 }
 
-/** Without the private keys that may be stored beside them. */
+/** The valid ones, as OpenSSL writes them, and so without a private key that is beside them. */
 export function certificatesIn(text: string): string {
-  return [...new Set(blocksIn(text, 'CERTIFICATE'))].join('\n');
+  return [...new Set(parsedCertificates(text))].filter((one) => one !== null).join('\n');
 }
 
 /** Also as a line of a shell's variables. */
@@ -57,29 +50,37 @@ function tokenIn(text: string): string {
 }
 
 function keyIn(text: string): string {
-  if (/BEGIN ENCRYPTED|Proc-Type: 4,ENCRYPTED/.test(text))
-    throw new Error('has an encrypted key; decrypt it with "openssl pkey -in <file>"');
-  const [key] = blocksIn(text, 'PRIVATE KEY');
-  if (key === undefined) throw new Error('has no complete PEM private key');
-  requireParsed('key', () => createPrivateKey(key));
-  return key;
-}
-
-/** OpenSSL reads no block that is indented, as one from a YAML file is. */
-function blocksIn(text: string, label: string): string[] {
-  const blocks = text.matchAll(
-    new RegExp(String.raw`-BEGIN ([\w ]*${label})-+([^-]+)-+END \1-`, 'g'),
-  );
-  return [...blocks].map(([, name, body = '']) =>
-    [`-----BEGIN ${name}-----`, ...body.trim().split(/\s+/), `-----END ${name}-----`].join('\n'),
-  );
-}
-
-function requireParsed(what: string, parse: () => unknown): void {
   try {
-    parse();
+    return createPrivateKey(unindented(text)).export({ type: 'pkcs8', format: 'pem' }).toString();
   } catch {
     // OpenSSL's message names only its decoder.
-    throw new Error(`has a damaged ${what}`);
+    throw new Error(
+      text.includes('ENCRYPTED')
+        ? 'has an encrypted key; decrypt it with "openssl pkey -in <file>"'
+        : `has no complete and undamaged PEM private key; ${conversion('pkey')}`,
+    );
   }
+}
+
+/** Null for a damaged one. Node reads only the first certificate of a text. */
+function parsedCertificates(text: string): (string | null)[] {
+  const blocks = unindented(text).split(/^(?=-----BEGIN )/m);
+  return blocks
+    .filter((block) => /^.*BEGIN .*CERTIFICATE-/.test(block))
+    .map((block) => {
+      try {
+        return new X509Certificate(block).toString().trim();
+      } catch {
+        return null;
+      }
+    });
+}
+
+/** OpenSSL reads no block that is indented or folded, as one from a YAML file is. */
+function unindented(text: string): string {
+  return text.match(/-----[\w ]+-----|[^\s-]+/g)?.join('\n') ?? '';
+}
+
+function conversion(tool: string): string {
+  return `convert DER with "openssl ${tool} -inform der -in <file>", or PKCS #12 with "openssl pkcs12 -nodes -in <file>"`;
 }

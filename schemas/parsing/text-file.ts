@@ -1,10 +1,9 @@
 /**
- * Text of files that people write: UTF-8, or UTF-16 as Windows saves it. The first bytes say which,
- * by the table of YAML 1.2.2, section 5.2. Other encodings are refused, because reading them as
- * UTF-8 would silently change names and paths.
+ * Text of files that people write: UTF-8, or UTF-16 with a byte-order mark, as Windows saves it.
+ * Other encodings are refused, because reading them as UTF-8 would silently change names and paths.
  */
-import { isUtf8 } from 'node:buffer';
 import { open, readFile, stat } from 'node:fs/promises';
+import { TextDecoder } from 'node:util';
 
 import { fail, type QuorumshiftError } from '../../core/errors.ts';
 
@@ -12,6 +11,8 @@ import { fail, type QuorumshiftError } from '../../core/errors.ts';
 export const maxFileBytes = 16 * 1024 * 1024;
 
 export const tooLarge = `it is larger than ${maxFileBytes / 1024 / 1024} MiB`;
+
+const notText = 'it is not UTF-8, or UTF-16 with a byte-order mark: save it as UTF-8';
 
 export type TextEncoding = 'utf-8' | 'utf-16le' | 'utf-16be';
 
@@ -33,23 +34,19 @@ export async function readTextFile(path: string): Promise<TextFile> {
   return decodeText(await readFile(path));
 }
 
-/**
- * The lines of a file of any size, without its byte-order mark. Invalid bytes become U+FFFD, so
- * that the caller's check of the lines can locate them.
- */
+/** The lines of a file of any size, without its byte-order mark. @throws as {@link readText} */
 export async function* textLines(path: string): AsyncGenerator<string> {
   const file = await open(path, 'r');
   try {
-    const { buffer, bytesRead } = await file.read(Buffer.alloc(4), 0, 4, 0);
-    const encoding = encodingOf(buffer.subarray(0, bytesRead));
-    const decoder = new TextDecoder(encoding === 'utf-32' ? 'utf-8' : encoding);
+    const { buffer } = await file.read(Buffer.alloc(2), 0, 2, 0);
+    const decoder = new TextDecoder(encodingOf(buffer), { fatal: true });
     let rest = '';
     for await (const bytes of file.createReadStream({ start: 0, autoClose: false })) {
-      const lines = (rest + decoder.decode(bytes as Buffer, { stream: true })).split('\n');
+      const lines = (rest + decoded(decoder, bytes as Buffer, true)).split('\n');
       rest = lines.pop() ?? '';
       yield* lines;
     }
-    rest += decoder.decode();
+    rest += decoded(decoder, Buffer.alloc(0));
     if (rest !== '') yield rest;
   } finally {
     await file.close();
@@ -64,18 +61,13 @@ export function unreadableFile(file: string, cause: unknown): QuorumshiftError |
   return fail('file.unreadable', { file, reason }, { cause });
 }
 
-/** @throws Error saying where the text does not match the encoding that its first bytes indicate */
+/** @throws Error if the bytes are not text in one of the encodings */
 export function decodeText(bytes: Buffer): TextFile {
   const encoding = encodingOf(bytes);
-  if (encoding === 'utf-32') throw new Error('it is UTF-32: save it as UTF-8');
-  if (encoding === 'utf-8' && !isUtf8(bytes)) throw new Error(notUtf8(bytes));
-  try {
-    const text = new TextDecoder(encoding, { fatal: true, ignoreBOM: true }).decode(bytes);
-    return { text, encoding };
-  } catch (cause) {
-    const name = encoding.toUpperCase();
-    throw new Error(`it starts like ${name} but is damaged: save it as UTF-8`, { cause });
-  }
+  const text = decoded(new TextDecoder(encoding, { fatal: true, ignoreBOM: true }), bytes);
+  // UTF-32, and UTF-16 without its mark, are valid bytes with many zeros.
+  if (text.includes('\0')) throw new Error(notText);
+  return { text, encoding };
 }
 
 /** The inverse of {@link decodeText}. */
@@ -85,27 +77,16 @@ export function encodeText({ text, encoding }: TextFile): Buffer {
   return encoding === 'utf-16be' ? bytes.swap16() : bytes;
 }
 
-function encodingOf(bytes: Buffer): TextEncoding | 'utf-32' {
-  const [a, b, c, d] = bytes;
-  if (a === 0 && b === 0 && ((c === 0xfe && d === 0xff) || c === 0)) return 'utf-32';
-  if (c === 0 && d === 0 && ((a === 0xff && b === 0xfe) || b === 0)) return 'utf-32';
-  if ((a === 0xfe && b === 0xff) || a === 0) return 'utf-16be';
-  if ((a === 0xff && b === 0xfe) || b === 0) return 'utf-16le';
-  return 'utf-8';
+/** The encoding that the byte-order mark names. */
+export function encodingOf([a, b]: Buffer): TextEncoding {
+  if (a === 0xff && b === 0xfe) return 'utf-16le';
+  return a === 0xfe && b === 0xff ? 'utf-16be' : 'utf-8';
 }
 
-/** Names the line of the first invalid byte. A UTF-8 character never spans lines. */
-function notUtf8(bytes: Buffer): string {
-  let line = 1;
-  let rest = bytes;
-  for (; ; line += 1) {
-    const next = rest.indexOf(0x0a) + 1;
-    if (next === 0 || !isUtf8(rest.subarray(0, next))) break;
-    rest = rest.subarray(next);
+function decoded(decoder: TextDecoder, bytes: Buffer, stream = false): string {
+  try {
+    return decoder.decode(bytes, { stream });
+  } catch (cause) {
+    throw new Error(notText, { cause });
   }
-  // What cannot be decoded becomes U+FFFD.
-  const good = rest.toString('utf8').split('\u{fffd}', 1)[0] ?? '';
-  const byte = rest[Buffer.byteLength(good)]?.toString(16) ?? '';
-  const place = `line ${line}, column ${good.length + 1}`;
-  return `it is not UTF-8: ${place} has the byte 0x${byte}: save it as UTF-8`;
 }

@@ -124,7 +124,7 @@ describe.skipIf(missing('temporal'))('a request that is wrong is told what is', 
     }
     const body = Buffer.from(json, 'latin1');
     const { detail } = (await api.problem('POST', '/v1/migrations', { body })).body;
-    expect(detail).toContain('it is not UTF-8: line 1, column');
+    expect(detail).toContain('it is not UTF-8');
   });
 
   test('what there is not: resources, methods, replicas, operations', async () => {

@@ -8,6 +8,7 @@ import { runInNewContext } from 'node:vm';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { parse, stringify } from 'yaml';
 
+import { someCertificate } from '../setup/some-certificate.ts';
 import { agentTemporal } from '../../cli/enroll/agent-temporal.ts';
 import { failureAfter } from '../../cli/enroll/carry-out.ts';
 import { whyAhead } from '../../cli/enroll/control-side.ts';
@@ -234,7 +235,7 @@ describe('a machine', () => {
 
   test('loses a private key that came with its CA, and the plan says so [ENROLL-3]', () => {
     const [machine, ca] = [enrolled(), token.replace('token', 'ca.pem')];
-    const certificate = '-----BEGIN CERTIFICATE-----\nAA\n-----END CERTIFICATE-----\n';
+    const certificate = `${someCertificate}\n`;
     machine.files[ca] = newSigningKey().text + certificate;
     expect(JSON.stringify(machine.survey)).not.toContain('PRIVATE KEY');
     expect(machine.plan().notes.join()).toContain(`${ca} has a private key, which is removed`);

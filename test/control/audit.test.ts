@@ -148,7 +148,9 @@ describe('the files of the audit log', () => {
         writeFileSync(file, Buffer.from(redirected, encoding));
         expect(await verifyExport(file)).toEqual(await verifyStore(store));
       }
-      await expect(verifyExport(join(controlDir, 'none'))).rejects.toThrow(/ENOENT/);
+      writeFileSync(file, Buffer.from(`${lines[0]}\n\u{e4}`, 'latin1'));
+      await expect(verifyExport(file)).rejects.toThrow(/audit.jsonl.*it is not UTF-8/);
+      await expect(verifyExport(join(controlDir, 'none'))).rejects.toThrow('does not exist');
     }));
 });
 

@@ -9,7 +9,6 @@ describe('text of files', () => {
     ['UTF-8', Buffer.from(text), text],
     ['UTF-8 with a mark', Buffer.from(`\u{feff}${text}`), `\u{feff}${text}`],
     ['UTF-16 as Windows saves it', Buffer.from(`\u{feff}${text}`, 'utf16le'), `\u{feff}${text}`],
-    ['UTF-16 without a mark', Buffer.from(text, 'utf16le'), text],
     [
       'UTF-16, the other way round',
       Buffer.from(`\u{feff}${text}`, 'utf16le').swap16(),
@@ -23,23 +22,12 @@ describe('text of files', () => {
   });
 
   test.each([
-    [
-      'Latin-1',
-      Buffer.from(`a: 1\n${text}`, 'latin1'),
-      /^it is not UTF-8: line 2, column 9 has the byte 0xe4/,
-    ],
-    [
-      'half a character at the end',
-      Buffer.from('m\u{e4}').subarray(0, 2),
-      /line 1, column 2 has the byte 0xc3/,
-    ],
-    ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0]), /it is UTF-32/],
-    [
-      'half a unit of UTF-16',
-      Buffer.from(`\u{feff}${text}`, 'utf16le').subarray(0, 9),
-      /UTF-16LE but is damaged/,
-    ],
-  ])('%s is refused, with its place', (_what, bytes, says) => {
-    expect(() => decodeText(bytes)).toThrow(says);
+    ['Latin-1', Buffer.from(text, 'latin1')],
+    ['half a character at the end', Buffer.from('m\u{e4}').subarray(0, 2)],
+    ['UTF-16 without a mark', Buffer.from('a: 1\n', 'utf16le')],
+    ['UTF-32', Buffer.from([0xff, 0xfe, 0, 0, 0x61, 0, 0, 0])],
+    ['half a unit of UTF-16', Buffer.from(`\u{feff}${text}`, 'utf16le').subarray(0, 9)],
+  ])('%s is refused, with a remedy', (_what, bytes) => {
+    expect(() => decodeText(bytes)).toThrow(/^it is not UTF-8.*save it as UTF-8$/);
   });
 });

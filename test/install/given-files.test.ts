@@ -113,6 +113,11 @@ describe.skipIf(missing('openssl'))('PEM', () => {
       certFile: certificate,
       keyFile: key,
     });
+    const folded = fileWith(Buffer.from(`\ufeff${both.replaceAll('\n', '\u00a0')}`, 'utf16le'));
+    expect(await readSecrets({ caFile: folded, keyFile: folded })).toEqual({
+      caFile: certificate,
+      keyFile: key,
+    });
     for (const form of [`PATH=${file}`, `DATA='${both}'`]) {
       const sent = JSON.stringify(await temporalEnv(`TEMPORAL_TLS_SERVER_CA_CERT_${form}`));
       expect(sent.match(/BEGIN \w+/g)).toEqual(['BEGIN CERTIFICATE']);
@@ -127,11 +132,16 @@ describe.skipIf(missing('openssl'))('PEM', () => {
       passphrase: 'a',
     } as const;
     for (const [kind, content, cause] of [
-      ['caFile', new X509Certificate(certificate).raw, 'it is DER'],
-      ['keyFile', createPrivateKey(key).export({ type: 'pkcs8', format: 'der' }), 'it is DER'],
+      ['caFile', new X509Certificate(certificate).raw, 'it has no PEM certificate; convert DER'],
+      [
+        'keyFile',
+        createPrivateKey(key).export({ type: 'pkcs8', format: 'der' }),
+        'it has no complete and undamaged PEM private key; convert DER',
+      ],
       ['keyFile', createPrivateKey(key).export(locked), 'it has an encrypted key'],
-      ['certFile', certificate.replace(/\n.*/, ''), 'it has a damaged certificate'],
-      ['caFile', key, 'it has no complete PEM certificate'],
+      ['certFile', certificate.replace(/\n.*/, ''), 'it has a damaged or incomplete certificate'],
+      ['caFile', certificate + certificate.slice(0, 99) + key, 'it has a damaged'],
+      ['caFile', key, 'it has no PEM certificate'],
     ] as const) {
       const file = fileWith(content);
       await expect(readSecrets({ [kind]: file })).rejects.toThrow(
@@ -140,6 +150,6 @@ describe.skipIf(missing('openssl'))('PEM', () => {
     }
     onTestFinished(() => void vi.unstubAllEnvs());
     vi.stubEnv('TEMPORAL_TLS_SERVER_CA_CERT_PATH', fileWith(new X509Certificate(certificate).raw));
-    expect(connectConfig).toThrow('/file: it is DER');
+    expect(connectConfig).toThrow('/file: it has no PEM');
   });
 });

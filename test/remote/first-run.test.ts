@@ -7,6 +7,7 @@ import { join } from 'node:path';
 
 import { describe, expect, onTestFinished, test } from 'vitest';
 
+import { someCertificate } from '../setup/some-certificate.ts';
 import { vaultAdapter } from '../../activities/members/adapters/vault-adapter.ts';
 import { fitsOnlyInMemory, obstaclesIn, warningsIn } from '../../remote/machine-obstacles.ts';
 import { inspectScript } from '../../remote/machine-scripts.ts';
@@ -18,7 +19,7 @@ import { standIn, vault, type Answers } from '../activities/members/stand-in-ser
 test('options take precedence over variables, and those over ~/.vault-token', async () => {
   const HOME = await mkdtemp(join(tmpdir(), 'quorumshift-home-'));
   onTestFinished(() => rm(HOME, { recursive: true }));
-  const certificate = '-----BEGIN CERTIFICATE-----\nAA\n-----END CERTIFICATE-----';
+  const certificate = someCertificate;
   await writeFile(join(HOME, '.vault-token'), 'stored');
   await writeFile(join(HOME, 'ca.pem'), `a private key\n${certificate}`);
   expect(await shellCredentials('vault', {}, { HOME, VAULT_CAPATH: HOME })).toEqual({
