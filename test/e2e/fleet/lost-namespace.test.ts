@@ -36,7 +36,12 @@ test.skipIf(missing('temporal'))(
     const port = await freePort();
     const metrics = ['--metrics-port', `${port}`];
     await others.start('m2', ['agent', '--config', fleet.path('m2.json'), ...metrics], fleet.env);
-    const idle = { host: 'idle', stateDir: fleet.path('idle'), roots: [fleet.path('idle')] };
+    const idle = {
+      host: 'idle',
+      stateDir: fleet.path('idle'),
+      roots: [fleet.path('idle')],
+      signing: { enforce: false },
+    };
     await writeFile(fleet.path('idle.json'), JSON.stringify(idle));
     await others.start('idle', ['agent', '--config', fleet.path('idle.json')], fleet.env);
     await writeFile(

@@ -95,6 +95,7 @@ describe.skipIf(missing('machines') || missing('temporal') || missing('nomad'))(
       expect(out).not.toContain(password);
 
       await stopped.run('rm /etc/nomad.d/typo.hcl');
+      expect((await startMigrate(cluster, command).result()).outcome).toBe('soaked');
       expect((await startMigrate(cluster, `${command} --finalize`).result()).outcome).toBe(
         'finalized',
       );
