@@ -91,8 +91,6 @@ const groupsSchema = z
     }
   });
 
-export const defaultRoleHeader = 'x-forwarded-role';
-
 const proxySchema = z.strictObject({
   addresses: z
     .array(z.union([z.ipv4(), z.ipv6()]))
@@ -105,13 +103,11 @@ const proxySchema = z.strictObject({
   userHeader: headerName
     .default('x-forwarded-user')
     .describe('Header with the name of the signed-in user.'),
-  // The default is applied on use, so that a warning can tell it from a choice.
   roleHeader: headerName
     .nullable()
     .exactOptional()
-    .meta({ default: defaultRoleHeader })
     .describe(
-      'Header with the role: view, operate, approve or admin. The proxy must strip it from client requests. null: every user has the role view.',
+      'Header with the role: view, operate, approve or admin. The proxy must strip it from client requests. Without it and without groups, every user has the role view.',
     ),
   groups: groupsSchema
     .exactOptional()

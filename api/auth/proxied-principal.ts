@@ -8,7 +8,7 @@ import type { FastifyRequest } from 'fastify';
 
 import { fail, type QuorumshiftError } from '../../core/errors.ts';
 import { highestRole, roles } from '../../core/roles.ts';
-import { defaultRoleHeader, type ProxyConfig } from '../../schemas/control-config.ts';
+import type { ProxyConfig } from '../../schemas/control-config.ts';
 import type { Principal } from './principal.ts';
 
 type Request = Pick<FastifyRequest, 'headers' | 'socket'> & Partial<Pick<FastifyRequest, 'raw'>>;
@@ -19,7 +19,7 @@ const longestName = 128;
 export function proxiedPrincipal(request: Request, proxy: ProxyConfig | null): Principal | null {
   const name = userOf(request, proxy);
   if (proxy === null || name === null || nameProblem(name) !== null) return null;
-  const { roleHeader = defaultRoleHeader, groups } = proxy;
+  const { roleHeader = null, groups } = proxy;
   const { grants, warning } =
     groups === undefined
       ? byRole(roleHeader, request.headers)
@@ -88,8 +88,13 @@ function byGroups(
     return { ...viewer, warning };
   }
   const list = decoded(lines[0] ?? '');
+  const ambiguity = ambiguityOf(list, separator);
+  if (ambiguity !== null) {
+    const warning = `the header ${header} is ignored, because ${ambiguity}, as if a group’s name contained "${separator}"; send group ids, or use another api.proxy.groups.separator`;
+    return { ...viewer, warning };
+  }
   const grantsBy = (between: string): Granted['grants'] => {
-    const groups = new Set(list.split(between).map((group) => group.trim()));
+    const groups = new Set(list.split(between).map((group) => group.replace(/^ /, '')));
     return mapped
       .filter(({ group }) => groups.has(group))
       .map(({ role, labels }) => ({ role, labels: labels ?? null }));
@@ -100,6 +105,19 @@ function byGroups(
   if (other === undefined) return viewer;
   const warning = `the header ${header} may separate its groups with "${other}", but api.proxy.groups.separator is "${separator}"`;
   return { ...viewer, warning };
+}
+
+/** A sign that the separator also occurs within a name, whose parts would count as groups. */
+function ambiguityOf(list: string, separator: string): string | null {
+  const parts = list.split(separator);
+  if (parts.length === 1) return null;
+  if (parts.some((part) => part.trim() === '')) return 'it has an empty name';
+  if (parts.some((part) => part.endsWith('\\') || part.split('"').length % 2 === 0))
+    return 'it has an escaped or quoted separator';
+  if (new Set(parts.slice(1).map((part) => part.startsWith(' '))).size > 1)
+    return 'a space follows only some separators';
+  const isLdap = separator === ',' && parts.slice(1).some((part) => /^ ?(ou|dc)=/i.test(part));
+  return isLdap ? 'it has an LDAP name' : null;
 }
 
 /** A dual-stack socket reports IPv4 addresses in IPv6 form. */

@@ -1,10 +1,8 @@
 /** `quorumshift api`: the HTTP API, over Temporal and the control plane's store. */
 
-import { proxyWarning } from '../../api/auth/proxy-warning.ts';
 import { startApi, type RunningApi } from '../../api/start-api.ts';
 import { readControlConfig } from '../../control/control-config-file.ts';
 import { openControlStore, type ControlStore } from '../../control/store/control-store.ts';
-import type { Log } from '../../core/log.ts';
 import { markers } from '../../core/text/frozen-texts.ts';
 import {
   controlConfigSchema,
@@ -39,17 +37,11 @@ export async function api(options: ApiOptions): Promise<void> {
   const config = controlConfigSchema.parse({ ...file, api: overridden(file.api, listen, tokens) });
   const log = processLog('api', options.logFormat);
   warnOfVariables((text) => log(text, {}, 'warn'));
-  warnOfProxy(config.api, log);
   const running = await untilAvailable({ ...options, log }, () => serveApi(target, config));
   const stopped = new Promise<void>((resolve) => onStop(() => resolve()));
   log(apiText(running.url, config.api));
   await stopped;
   await running.close();
-}
-
-export function warnOfProxy(config: ApiConfig, log: Log): void {
-  const warning = proxyWarning(config);
-  if (warning !== null) log(`${warning.measured}. What to do: ${warning.remedy}`, {}, 'warn');
 }
 
 export function overridden(config: ApiConfig, listen: string | undefined, tokens: boolean) {

@@ -4,18 +4,12 @@ import {
   withControlStore,
   type ControlStoreOptions,
 } from '../options/control-store-options.ts';
-import { proxyWarning } from '../../api/auth/proxy-warning.ts';
-import {
-  HealthChecks,
-  type ExpectedMachine,
-  type HealthCheck,
-} from '../../client/temporal/health-checks.ts';
-import { readControlConfig } from '../../control/control-config-file.ts';
+import { HealthChecks, type ExpectedMachine } from '../../client/temporal/health-checks.ts';
 import { readInventory } from '../../control/inventory/inventory-file.ts';
 import { moduleSchemes } from '../../control/inventory/module-schemes.ts';
 import { readTrustedKeys } from '../../control/signing/key-directory.ts';
 import { exitCodes } from '../../core/error-registry.ts';
-import { fail, messageOf } from '../../core/errors.ts';
+import { fail } from '../../core/errors.ts';
 import { nativePartMissing } from '../../storage/bulk/native-addon.ts';
 import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import { devBeside } from '../../worker/dev/dev-discovery.ts';
@@ -40,7 +34,7 @@ interface DoctorOptions extends TemporalOptions, ControlStoreOptions {
 export async function doctor(options: DoctorOptions): Promise<void> {
   const machines = await machinesOf(options);
   const keys = options.keyDir ? await readTrustedKeys(options.keyDir) : null;
-  const ofTemporal = await withTemporal(options, async ({ client }) => {
+  const checks = await withTemporal(options, async ({ client }) => {
     const found = await new HealthChecks({ client, version: packageVersion(), keys }).run(machines);
     const made = found.map((one) => ({ ...one, ok: one.ok && !isUnchecked(one) }));
     const workers = made.filter(({ id }) => id === 'control-workers');
@@ -51,27 +45,12 @@ export async function doctor(options: DoctorOptions): Promise<void> {
     );
     return [...made, ...ofFleet];
   });
-  const checks = [...ofTemporal, ...(await proxyChecks(options))];
   const ok = checks.every((check) => check.ok);
   const answer = { t: 'doctor', ok, checks, bulkWork: bulkWork() };
   print(options.output, answer, () =>
     forOutput([...checks.map(checkText), answer.bulkWork].join('\n')),
   );
   if (!ok) process.exitCode = exitCodes.needsOperator;
-}
-
-/** Only warns, because the other checks do not need the file. */
-async function proxyChecks({ controlConfig }: DoctorOptions): Promise<HealthCheck[]> {
-  if (controlConfig === undefined) return [];
-  const warning = await readControlConfig(controlConfig).then(
-    ({ api }) => proxyWarning(api),
-    (error: unknown) => ({
-      measured: messageOf(error),
-      remedy: 'correct the file, or run doctor as a user who may read it',
-    }),
-  );
-  if (warning === null) return [];
-  return [{ id: 'api-proxy', check: 'API configuration', ok: true, status: 'warning', ...warning }];
 }
 
 /**

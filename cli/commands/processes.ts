@@ -46,7 +46,7 @@ export async function dev(options: ProcessOptions): Promise<void> {
   onStop(() => stop());
   const log = processLog('dev', options.logFormat);
   // Not imported at the top, because every agent would then load the API into memory.
-  const { apiText, overridden, serveApi, warnOfProxy } = await import('./api.ts');
+  const { apiText, overridden, serveApi } = await import('./api.ts');
   const { devControlConfig, startDev } = await import('../../worker/dev/dev.ts');
   const { keepChecking } = await import('../../client/health/keep-checking.ts');
   const config = await readAgentConfig(options.config);
@@ -77,7 +77,6 @@ export async function dev(options: ProcessOptions): Promise<void> {
   try {
     const listen = `127.0.0.1:${options.apiPort}`;
     const api = overridden(controlConfig.api, listen, options.tokens);
-    warnOfProxy(api, log);
     const served = await serveApi(environment, { ...controlConfig, api });
     const stopped = new Promise<void>((resolve) => (stop = resolve));
     const { address, namespace } = environment;

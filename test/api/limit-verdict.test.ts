@@ -7,7 +7,6 @@ import type { HostedReplica, ReplicaProcess } from '../../activities/contract.ts
 import { limitRefusal } from '../../api/auth/limit-verdict.ts';
 import type { Principal } from '../../api/auth/principal.ts';
 import { proxiedPrincipal } from '../../api/auth/proxied-principal.ts';
-import { proxyWarning } from '../../api/auth/proxy-warning.ts';
 import {
   reachOf,
   type PinnedStorage,
@@ -205,7 +204,7 @@ describe('a user behind a proxy [AUTH-3]', () => {
   }
 
   test('gets each grant of the groups, with its own labels', () => {
-    const user = signIn({ groups: { grants } }, ['X-Forwarded-Groups', 'admin, Équipe A,oncall']);
+    const user = signIn({ groups: { grants } }, ['X-Forwarded-Groups', 'admin, Équipe A, oncall']);
     expect(user?.grants).toEqual([
       { role: 'approve', labels: { team: 'a' } },
       { role: 'operate', labels: null },
@@ -213,14 +212,14 @@ describe('a user behind a proxy [AUTH-3]', () => {
   });
 
   test('keeps the role of the role header, without a warning', () => {
-    const user = signIn({}, ['x-forwarded-role', 'approve']);
+    const user = signIn({ roleHeader: 'x-role' }, ['x-role', 'approve']);
     expect(user?.grants).toEqual([{ role: 'approve', labels: null }]);
     expect(user).not.toHaveProperty('warning');
     expect(signIn({})).not.toHaveProperty('warning');
   });
 
   test('gains nothing from a list in the role header, and learns why', () => {
-    expect(signIn({}, ['x-forwarded-role', 'everyone,approve'])).toMatchObject({
+    expect(signIn({ roleHeader: 'x-role' }, ['x-role', 'everyone,approve'])).toMatchObject({
       grants: viewer,
       warning: expect.stringContaining('api.proxy.groups'),
     });
@@ -233,15 +232,25 @@ describe('a user behind a proxy [AUTH-3]', () => {
     expect(signIn({ groups: { grants } }, oncall, oncall)?.grants).toEqual(viewer);
   });
 
-  test('cannot claim a role once the header is switched off, and a default warns', () => {
-    expect(signIn({ roleHeader: null }, ['x-forwarded-role', 'admin'])?.grants).toEqual(viewer);
-    expect(proxyWarning(configured({}))?.measured).toContain('x-forwarded-role');
-    const chosen = [
-      { roleHeader: null },
-      { roleHeader: 'x-forwarded-role' },
-      { groups: { grants } },
-    ];
-    expect(chosen.map((config) => proxyWarning(configured(config)))).toEqual([null, null, null]);
+  test.each([{}, { roleHeader: null }])('[AUTH-3] cannot claim a role under %j', (config) => {
+    expect(signIn(config, ['x-forwarded-role', 'admin'])?.grants).toEqual(viewer);
+  });
+
+  test.each([
+    ['oncall,', 'an empty name'],
+    ['x\\,oncall', 'escaped or quoted'],
+    ['"x,oncall,y"', 'escaped or quoted'],
+    ['a,x, oncall', 'only some separators'],
+    ['cn=x,oncall,dc=example', 'an LDAP name'],
+  ])('[AUTH-3] gains nothing from the ambiguous list %s', (list, reason) => {
+    expect(signIn({ groups: { grants } }, ['x-forwarded-groups', list])).toMatchObject({
+      grants: viewer,
+      warning: expect.stringContaining(reason),
+    });
+  });
+
+  test.each(['a,oncall ,b', 'a,\u00a0oncall'])('gains nothing from a similar name: %s', (list) => {
+    expect(signIn({ groups: { grants } }, ['x-forwarded-groups', list])?.grants).toEqual(viewer);
   });
 
   test('has groups that only the configured separator divides', () => {

@@ -166,18 +166,6 @@ describe.skipIf(missing('temporal'))('a machine and its inventory', () => {
     expect(mended.said.checks.find(({ check }) => check === directory)).toMatchObject({ ok: true });
   });
 
-  test('doctor warns of a proxy’s role header that nobody has chosen', async () => {
-    const file = join(environment.data, 'proxy.yaml');
-    const warnings = async (more: object) => {
-      const proxy = { addresses: ['127.0.0.1'], origin: 'https://example.com', ...more };
-      await writeFile(file, JSON.stringify({ api: { proxy } }));
-      const { said } = await ask('doctor', '--control-config', file);
-      return said.checks.filter(({ check }) => check === 'API configuration');
-    };
-    expect(await warnings({})).toMatchObject([{ ok: true, status: 'warning' }]);
-    expect(await warnings({ roleHeader: null })).toEqual([]);
-  });
-
   test('doctor of a later release names the control workers and agents to upgrade', async () => {
     const { temporal: client, host } = environment;
     const behind = async (version: string): Promise<string[]> =>
