@@ -8,6 +8,7 @@ import { CommanderError } from 'commander';
 
 import { exitCodes } from '../core/error-registry.ts';
 import { fail } from '../core/errors.ts';
+import { isBlank } from '../worker/temporal/temporal-variables.ts';
 import { buildProgram } from './program/build-program.ts';
 import { logError, printError, type OutputFormat } from './text/output.ts';
 
@@ -23,6 +24,10 @@ process.stdout.on('error', (error: NodeJS.ErrnoException) => {
   if (error.code !== 'EPIPE') throw error;
   process.exit(128 + constants.signals.SIGPIPE);
 });
+
+// Commander would take an empty variable for the value of its option.
+for (const [name, value = ''] of Object.entries(process.env))
+  if (isBlank(name, value)) delete process.env[name];
 
 const given = process.argv.slice(2);
 try {

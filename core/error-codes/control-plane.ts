@@ -252,6 +252,12 @@ export const controlPlaneErrors = {
     message: 'Cannot use configuration {file}: {reason}',
     remedy: 'Correct the fields that the message lists.',
   },
+  'variable.invalid': {
+    ...invalid,
+    message: 'Cannot use the environment variable {name}: its value is none of {values}',
+    remedy:
+      'Set it to one of those values, or unset it. An installed service reads its variables from /etc/quorumshift/temporal.env.',
+  },
   'init.no-answer': {
     ...away,
     message: 'Cannot read the cluster from {url}: {reason}',

@@ -8,6 +8,8 @@ import { existsSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { fileURLToPath } from 'node:url';
 
+import { switchValue } from '../../core/text/switch-value.ts';
+
 import { messageOf } from '../../core/errors.ts';
 
 export interface WantedRun {
@@ -215,7 +217,8 @@ export function nativeFile(ending: string): string {
 
 function load(): Loaded {
   const without = (missing: string): Loaded => ({ part: null, missing });
-  if (process.env[variable] === 'off') return without(`${variable}=off is set`);
+  if (switchValue(variable, process.env[variable]) === false)
+    return without(`${variable}=off is set`);
   const path = nativeFile('.node');
   if (!existsSync(path)) return without(`this installation has no native addon for ${platform}`);
   try {

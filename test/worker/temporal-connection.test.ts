@@ -11,6 +11,8 @@ import { proxyChannelArgs } from '../../worker/temporal/grpc-proxy.ts';
 import { withOwnSignal } from '../../worker/temporal/own-signal.ts';
 import { variableWarnings } from '../../worker/temporal/temporal-variables.ts';
 import { connectClient } from '../../worker/temporal/temporal-connection.ts';
+import { runCli } from '../cli/run-cli.ts';
+import { freePort } from '../setup/free-ports.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { startTestServer } from '../setup/test-server.ts';
 import { missing } from '../setup/toolchain.ts';
@@ -116,20 +118,38 @@ test.skipIf(missing('temporal')).for(['the retry', 'its pause', 'no request'])(
 );
 
 test.each([
-  ['True', true, 0],
-  ['YES', true, 0],
-  ['on', true, 0],
-  ['1', true, 0],
-  [undefined, true, 0],
-  ['False', false, 0],
-  ['', false, 0],
-  ['ture', false, 1],
-])('with an API key and TEMPORAL_TLS=%s, TLS is %s', (value, isOn, warnings) => {
+  ['True', true],
+  ['YES', true],
+  ['on', true],
+  ['1', true],
+  [undefined, true],
+  ['', true],
+  [' ', true],
+  ['False', false],
+])('with an API key and TEMPORAL_TLS=%j, TLS is %s', (value, isOn) => {
   onTestFinished(() => void vi.unstubAllEnvs());
   vi.stubEnv('TEMPORAL_API_KEY', 'key');
   vi.stubEnv('TEMPORAL_TLS', value);
   expect(Boolean(connectConfig().connectionOptions.tls)).toBe(isOn);
-  expect(variableWarnings({ TEMPORAL_TLS: value })).toHaveLength(warnings);
+});
+
+test.each([
+  ['TEMPORAL_TLS', ['status', 'c1/m1']],
+  ['TEMPORAL_TLS', ['control']],
+  ['TEMPORAL_TLS_DISABLE_HOST_VERIFICATION', ['doctor']],
+  ['QUORUMSHIFT_NATIVE', ['doctor']],
+])('an unknown value of %s is refused by %j, and is not shown', async (name, args) => {
+  const env = { [name]: 'enabled', TEMPORAL_ADDRESS: `127.0.0.1:${await freePort()}` };
+  const { code, stderr } = await runCli(args, { env });
+  expect(`${code} ${stderr}`).toMatch(new RegExp(`^2 error .variable.invalid.* ${name}:`));
+  expect(stderr).not.toContain('enabled');
+});
+
+test('an empty variable is not the value of its option', async () => {
+  const { stderr } = await runCli(['token', 'list'], {
+    env: { QUORUMSHIFT_CONTROL_DIR: '', QUORUMSHIFT_CONTROL_CONFIG: '/nonexistent/control.yaml' },
+  });
+  expect(stderr).toContain('/nonexistent/control.yaml');
 });
 
 test('a misspelled variable has a warning without its value', () => {

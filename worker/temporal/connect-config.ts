@@ -11,7 +11,7 @@ type ConnectConfig = ReturnType<typeof loadClientConnectConfig>;
 
 /**
  * Loads the connection's settings, and checks its certificates.
- * @throws `file.unreadable` for a certificate or key that TLS could not use
+ * @throws `variable.invalid`; `file.unreadable` for a certificate or key that TLS could not use
  */
 export function connectConfig(): ConnectConfig {
   const config = loaded();
@@ -46,7 +46,7 @@ function loaded(): ConnectConfig {
     return loadClientConnectConfig({ overrideEnvVars });
   } catch (error) {
     const { code, path = '' } = error as NodeJS.ErrnoException;
-    const isNamed = process.env['TEMPORAL_CONFIG_FILE'] ?? process.env['TEMPORAL_PROFILE'];
+    const isNamed = overrideEnvVars['TEMPORAL_CONFIG_FILE'] ?? overrideEnvVars['TEMPORAL_PROFILE'];
     const isHidden = (code === 'EACCES' || code === 'ENOTDIR') && !existsSync(path);
     if (!isHidden || isNamed !== undefined) throw error;
     return loadClientConnectConfig({ overrideEnvVars, disableFile: true });

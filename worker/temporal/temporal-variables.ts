@@ -1,11 +1,13 @@
 /**
  * Reads Temporal's environment variables as people write them. The SDK alone takes every value of
- * TEMPORAL_TLS but `1` and `true` for false, and ignores a misspelled name.
+ * TEMPORAL_TLS but `1` and `true` for false, takes an empty variable for a value, and ignores a
+ * misspelled name.
  */
+import { switchValue } from '../../core/text/switch-value.ts';
+
 type Variables = Readonly<Record<string, string | undefined>>;
 
-const isTrue = (value: string): boolean => /^(1|t|true|y|yes|on)$/i.test(value.trim());
-const isFalse = (value: string): boolean => /^(0|f|false|n|no|off|)$/i.test(value.trim());
+const switches: readonly string[] = ['TEMPORAL_TLS', 'TEMPORAL_TLS_DISABLE_HOST_VERIFICATION'];
 
 const knownNames: readonly RegExp[] = [
   /^TEMPORAL_(ADDRESS|NAMESPACE|API_KEY|CONFIG_FILE|PROFILE|CODEC_(ENDPOINT|AUTH)|GRPC_META_.+)$/,
@@ -17,19 +19,23 @@ const knownNames: readonly RegExp[] = [
   /_(SERVICE_HOST|SERVICE_PORT_\w+|PORT|PORT_\d+_\w+)$/,
 ];
 
-/** The variables as the SDK understands them. */
+/** An empty variable counts as unset, except the kind that removes a header of the profile. */
+export function isBlank(name: string, value: string): boolean {
+  return /^(TEMPORAL_(?!GRPC_META_)|QUORUMSHIFT_)/.test(name) && value.trim() === '';
+}
+
+/** The variables as the SDK understands them. @throws `variable.invalid` */
 export function sdkVariables(variables: Variables = process.env): Record<string, string> {
-  const entries = Object.entries(variables).flatMap(([name, value]): [string, string][] =>
-    value === undefined ? [] : [[name, name === 'TEMPORAL_TLS' ? String(isTrue(value)) : value]],
-  );
+  const entries = Object.entries(variables).flatMap(([name, value]): [string, string][] => {
+    if (value === undefined || isBlank(name, value)) return [];
+    return [[name, switches.includes(name) ? String(switchValue(name, value)) : value]];
+  });
   return Object.fromEntries(entries);
 }
 
-/** One sentence for each unknown name or value. None quotes a value, which may be a secret. */
+/** One sentence for each unknown name. None quotes a value, which may be a secret. */
 export function variableWarnings(variables: Variables = process.env): string[] {
-  return Object.entries(variables).flatMap(([name, value = '']) => {
-    if (name === 'TEMPORAL_TLS' && !isTrue(value) && !isFalse(value))
-      return 'TEMPORAL_TLS has an unknown value, so TLS is off. Set it to true or false.';
+  return Object.keys(variables).flatMap((name) => {
     if (!name.startsWith('TEMPORAL_') || knownNames.some((known) => known.test(name))) return [];
     return `${name} is unknown, and has no effect. Correct its name (docs/operate/production.md), or unset it.`;
   });
@@ -48,6 +54,6 @@ export function warnOfVariables(say: (text: string) => void): void {
 /** Explains a failed connection that may have worked without TLS before an upgrade; else empty. */
 export function tlsHint(): string {
   const value = process.env['TEMPORAL_TLS'] ?? '';
-  if (!isTrue(value) || value === '1' || value === 'true') return '';
+  if (switchValue('TEMPORAL_TLS', value) !== true || value === '1' || value === 'true') return '';
   return ` (TEMPORAL_TLS=${value} enables TLS since 0.9.0; set it to false if the server has none)`;
 }
