@@ -8,7 +8,7 @@ import type { ApiConfig } from '../schemas/control-config.ts';
 import { listenFailure } from '../storage/files/system-errors.ts';
 import { connectClient, type TemporalTarget } from '../worker/temporal/temporal-connection.ts';
 import { createApiServer } from './api-server.ts';
-import { isLoopback } from './auth/loopback.ts';
+import { isLoopback } from '../core/loopback.ts';
 
 export interface RunningApi {
   readonly url: string;

@@ -8,7 +8,7 @@ import type { FastifyRequest } from 'fastify';
 import { fail } from '../../core/errors.ts';
 import type { ProxyConfig } from '../../schemas/control-config.ts';
 import { isChange } from '../route-schemas.ts';
-import { isLoopback } from './loopback.ts';
+import { isLoopback } from '../../core/loopback.ts';
 import type { Principal } from './principal.ts';
 
 /** @throws `auth.origin` */

@@ -1,4 +1,4 @@
-/** Two options of libpq's URLs that `pg` would ignore or misread. */
+/** The options of libpq's URLs that `pg` would ignore or misread. */
 import { existsSync } from 'node:fs';
 
 import type { Client } from 'pg';
@@ -20,6 +20,38 @@ export function resolveSystemRoots({ searchParams: options }: URL): void {
   if (bundle === undefined) throw new Error('sslrootcert=system needs the package ca-certificates');
   options.set('sslrootcert', bundle);
   options.set('sslmode', 'verify-full');
+}
+
+const sslModes = ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full'];
+
+/** An option of the URL, or else its variable. Null if both are absent or empty. */
+function choiceOf(url: URL, option: string, values: readonly string[]): string | null {
+  const variable = `PG${option.replace('_', '').toUpperCase()}`;
+  if (url.searchParams.get(option) === '') url.searchParams.delete(option);
+  const value = url.searchParams.get(option) ?? (process.env[variable] || null);
+  if (value === null || values.includes(value)) return value;
+  const name = url.searchParams.has(option) ? option : variable;
+  throw new Error(`${name} must be one of ${values.join(', ')}`);
+}
+
+export function channelBindingOf(url: URL): string | null {
+  return choiceOf(url, 'channel_binding', ['disable', 'prefer', 'require']);
+}
+
+/**
+ * Makes `prefer` the default, as in libpq, because `pg` would not request TLS. A URL that names a
+ * certificate or has `ssl=true` needs no default, because `pg` then verifies the server.
+ * @returns whether TLS is only preferred
+ */
+export function requestTls(url: URL): boolean {
+  const options = url.searchParams;
+  const mode = choiceOf(url, 'sslmode', sslModes);
+  const isVerified =
+    ['sslrootcert', 'sslcert', 'sslkey', 'sslnegotiation'].some((name) => options.get(name)) ||
+    /^(true|1)$/.test(options.get('ssl') ?? '');
+  if (isVerified || ![null, 'allow', 'prefer'].includes(mode)) return false;
+  options.set('sslmode', 'prefer');
+  return true;
 }
 
 /** `pg` only prefers channel binding, so other requests are cut off before it sends a password. */

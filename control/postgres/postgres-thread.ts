@@ -8,9 +8,15 @@ import { workerData } from 'node:worker_threads';
 import { Client, DatabaseError, types } from 'pg';
 
 import { messageOf } from '../../core/errors.ts';
+import { isLoopback } from '../../core/loopback.ts';
 import { plainText } from '../../schemas/parsing/credential-text.ts';
 import type { Row, Value } from '../store/store-database.ts';
-import { connectWithChannelBinding, resolveSystemRoots } from './libpq-options.ts';
+import {
+  channelBindingOf,
+  connectWithChannelBinding,
+  requestTls,
+  resolveSystemRoots,
+} from './libpq-options.ts';
 import {
   connectMs,
   statementMs,
@@ -27,6 +33,9 @@ const { config, port, replies } = workerData as PostgresThreadData;
  * server that has become a standby.
  */
 const lostStates = /^(08|57|25P03|55P03|25006)/;
+
+/** `pg` gives this error no code. */
+const noTls = 'The server does not support SSL connections';
 
 const nothing: PostgresResult = { rows: [], changed: 0 };
 
@@ -56,7 +65,26 @@ async function connect(): Promise<void> {
     url.searchParams.set('password', password.replace(/\r?\n$/, ''));
   }
   resolveSystemRoots(url);
-  const binding = url.searchParams.get('channel_binding') ?? process.env['PGCHANNELBINDING'];
+  const isTlsOptional = requestTls(url);
+  try {
+    await connectTo(url);
+  } catch (error) {
+    const host = client?.host ?? '';
+    const isLocal = isLoopback(host) || host.startsWith('/');
+    if (!isTlsOptional || !isLocal || !refusesTls(error)) throw error;
+    await close();
+    url.searchParams.set('sslmode', 'disable');
+    await connectTo(url);
+  }
+}
+
+/** 28000 is the state of a connection for which pg_hba.conf has no rule, as with `hostnossl`. */
+function refusesTls(error: unknown): boolean {
+  return error instanceof DatabaseError ? error.code === '28000' : messageOf(error) === noTls;
+}
+
+async function connectTo(url: URL): Promise<void> {
+  const binding = channelBindingOf(url);
   client = new Client({
     enableChannelBinding: binding === 'require' || binding === 'prefer',
     connectionString: url.href,
@@ -105,6 +133,8 @@ function reasonOf(error: unknown): string {
   // One for each address of the server's name.
   if (error instanceof AggregateError) return error.errors.map(reasonOf).join('; ');
   const message = messageOf(error);
+  if (message === noTls)
+    return 'it does not offer TLS. Enable TLS on the server, or set sslmode=disable in the URL, which sends the password and the store in plain text';
   return message.includes('client password must be') ? 'it requires a password' : message;
 }
 

@@ -140,6 +140,25 @@ describe.skipIf(missing('postgres'))('a store in PostgreSQL', () => {
       await (await openControlStore(locationOf(controlDir))).close();
     }));
 
+  test('a server without TLS is used only on loopback, or with sslmode=disable', () =>
+    withStore(async (_, controlDir) => {
+      const local = urlOf(controlDir).href;
+      // This address reaches the test's server too, but is not one of loopback.
+      const remote = local.replace('127.0.0.1', '0.0.0.0');
+      const file = join(controlDir, 'control.yaml');
+      const list = async (url: string, env = {}): Promise<string> => {
+        writeFileSync(file, JSON.stringify({ controlDir, postgres: { url } }));
+        return (await runCli(['token', 'list', '--control-config', file], { env })).stderr;
+      };
+      expect(await list(`${local}?sslmode=prefer`)).toBe('');
+      expect(await list(`${remote}?sslmode=disable`)).toBe('');
+      for (const url of [remote, `${remote}?sslmode=`, `${local}?sslmode=require`])
+        expect(await list(url)).toContain('does not offer TLS');
+      expect(await list(remote, { PGSSLMODE: 'allow' })).toContain('does not offer TLS');
+      expect(await list(local, { PGSSLMODE: 'on' })).toContain('PGSSLMODE must be one of');
+      expect(await list(`${local}?channel_binding=yes`)).toContain('channel_binding must be');
+    }));
+
   test.skipIf(missing('openssl'))('TLS is verified, and no password is ever shown', () =>
     withStore(async (_, controlDir) => {
       const postgres = await server();
@@ -164,6 +183,7 @@ describe.skipIf(missing('postgres'))('a store in PostgreSQL', () => {
       const open = async (given: { url: string; passwordFile?: string }) =>
         (await openControlStore({ controlDir, postgres: given })).close();
       await open({ url, passwordFile });
+      await open({ url: plain, passwordFile });
       await open({ url: `${plain}?sslmode=require`, passwordFile });
       await expect(open({ url })).rejects.toThrow('it requires a password');
       const untrusted = { url: `${plain}?sslmode=verify-full`, passwordFile };
