@@ -1,5 +1,6 @@
 /**
  * The output of an operator's command: two files beside the ledger, of which only the end is kept.
+ * They are private, because a command may print a secret.
  *
  * The command appends (`O_APPEND`), so its file can be truncated while it runs, and later output
  * goes to the new end. Only the output between reading the tail and truncating is lost.
@@ -27,21 +28,30 @@ const longBytes = 1024 * 1024;
 /** The interval between size checks. A loop that prints writes a few megabytes in this time. */
 const lookMs = 20;
 
+const ownerOnly = 0o600;
+
 /** Enough for the lines that say why a command failed. */
 const tailBytes = 4096;
 
 export async function openOutput(ledgerPath: string): Promise<HookOutput> {
   // A link on the way to the state directory must not keep a stopped node from starting.
   const path = join(await realpath(dirname(ledgerPath)), basename(ledgerPath));
-  // Append, because a leftover process and the next command may share the file.
-  const flags = constants.O_RDWR | constants.O_CREAT | constants.O_APPEND;
-  const stdout = await openGuarded(`${path}.stdout`, flags);
+  const stdout = await openPrivate(`${path}.stdout`);
   try {
-    return { stdout, stderr: await openGuarded(`${path}.stderr`, flags) };
+    return { stdout, stderr: await openPrivate(`${path}.stderr`) };
   } catch (error) {
     await stdout.close();
     throw error;
   }
+}
+
+async function openPrivate(path: string): Promise<FileHandle> {
+  // Append, because a leftover process and the next command may share the file.
+  const flags = constants.O_RDWR | constants.O_CREAT | constants.O_APPEND;
+  const file = await openGuarded(path, flags, ownerOnly);
+  // An existing file keeps its mode. One that cannot be changed must not keep a node from starting.
+  await file.chmod(ownerOnly).catch(() => {});
+  return file;
 }
 
 /**

@@ -49,9 +49,6 @@ export interface HookRun {
 }
 
 export interface HookResult {
-  /** The last 4 KiB. */
-  readonly stdoutTail: string;
-  readonly stderrTail: string;
   readonly durationMs: number;
 }
 
@@ -60,7 +57,7 @@ export interface PreviousHook {
   readonly ledgerPath: string;
 }
 
-/** How much of each stream an error message includes. */
+/** How much standard error a failure includes. No other output leaves the machine (OPS-7). */
 const messageCharacters = 400;
 
 const gateScript = 'read go && exec "$@"';
@@ -78,17 +75,14 @@ export async function runHook(run: HookRun): Promise<HookResult> {
     const { child, ledger } = await guard(() => launchHook(run, output));
     const begun = performance.now();
     const ended = await keptShort(output, () => waitForEnd(run, child, ledger));
-    const stdoutTail = await readTail(output.stdout);
     const stderrTail = await readTail(output.stderr);
     const hasLeftNode = run.hook === 'start' && (await livingProcesses(ledger)).length > 0;
     if (hasLeftNode) await leaveOutput(run.ledgerPath);
     if (ended !== null) {
-      const printed = [stdoutTail, stderrTail]
-        .map((text) => text.trim().slice(-messageCharacters))
-        .filter((text) => text !== '');
-      throw failed(run, [ended, ...(printed.length > 0 ? [printed.join('\n')] : [])].join(': '));
+      const said = stderrTail.trim().slice(-messageCharacters);
+      throw failed(run, said === '' ? ended : `${ended}: ${said}`);
     }
-    return { stdoutTail, stderrTail, durationMs: performance.now() - begun };
+    return { durationMs: performance.now() - begun };
   } finally {
     await output.stdout.close();
     await output.stderr.close();

@@ -11,9 +11,6 @@ import { runHook, waitForPreviousHook, type HookResult } from './hook-runner.ts'
 import { hasCode } from '../../core/errors.ts';
 import { refuseOtherBackend, requireBackend } from './backend-in-use.ts';
 
-/** How much of a hook's last output a result includes; far below the history's limits. */
-const shownOutputCharacters = 500;
-
 /**
  * How long a step's first attempt waits for processes that the previous hook left behind. It then
  * fails, so that the status shows the reason while the next attempt waits.
@@ -29,8 +26,7 @@ export function hookOn(hook: HookName, on: CopyName): StepBody {
     const asked = { hook, on, store, migration, phase, signal, effect };
     const ran = await runHookOn(context, { ...asked, isFirstAttempt: attempt.attempt === 1 });
     if (ran === null) return { outcome: 'done', info: { hook: 'none' } };
-    const output = ran.stdoutTail.trim().slice(-shownOutputCharacters);
-    return { outcome: 'done', info: { hook, ms: Math.round(ran.durationMs), output } };
+    return { outcome: 'done', info: { hook, ms: Math.round(ran.durationMs) } };
   };
 }
 

@@ -29,7 +29,7 @@ const shownCharacters = 400;
 /** The command has ended by itself, but not with exit code 0. */
 export class CommandFailed extends Error {
   readonly code: number | null;
-  /** The end of its error output, or else of its standard output. */
+  /** The end of its standard error. Its standard output is never shown: it may hold a secret. */
   readonly said: string;
 
   constructor(child: ChildProcess, said: string) {
@@ -80,9 +80,8 @@ export async function runCommand(command: Command): Promise<string> {
       ? new Error(`${program} printed more than ${maxOutputBytes} bytes`)
       : new CommandTimedOut(`${program} ran longer than ${timeoutMs / 1000} s and was killed`);
   }
-  const stdout = Buffer.concat(printed).toString('utf8');
-  if (child.exitCode === 0) return stdout;
-  throw new CommandFailed(child, stderr.trim() || stdout.trim().slice(-shownCharacters));
+  if (child.exitCode === 0) return Buffer.concat(printed).toString('utf8');
+  throw new CommandFailed(child, stderr.trim());
 }
 
 /** Waits for a process, and returns null when it has ended. Otherwise the caller must kill it. */

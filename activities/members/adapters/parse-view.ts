@@ -23,8 +23,8 @@ export function checkView(view: unknown): RaftView {
 function parseJson(text: string): unknown {
   try {
     return JSON.parse(text);
-  } catch (cause) {
-    const shown = JSON.stringify(text.slice(0, 200));
-    throw new Error(`its response is not JSON: ${shown}`, { cause });
+  } catch {
+    // The parser's error quotes the text, which may hold a secret.
+    throw new Error(`its response of ${text.length} characters is not JSON`);
   }
 }

@@ -15,6 +15,7 @@ import {
 } from '../../../activities/hooks/hook-runner.ts';
 import { makeDirectories } from '../../../storage/files/durable-files.ts';
 import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
+import { runCommand } from '../../../storage/os/run-command.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 
 let directory: string;
@@ -75,15 +76,28 @@ function isAlive(pid: string | number): boolean {
   }
 }
 
+function printed(stream = 'stdout'): Promise<string> {
+  return readFile(`${ledgerPath}.${stream}`, 'utf8');
+}
+
 describe('a hook', () => {
-  it('runs with its arguments and variables, and gives back what it printed last', async () => {
+  it('runs with its arguments and variables, and keeps its output in private files [OPS-7]', async () => {
     const run = shell('echo "$1 $GIVEN"; echo warning >&2', { env: { GIVEN: 'value' } });
+    await writeFile(`${ledgerPath}.stderr`, '', { mode: 0o644 });
     const result = await runHook({ ...run, args: [...run.args, 'sh', 'two words'] });
-    expect(result).toMatchObject({ stdoutTail: 'two words value\n', stderrTail: 'warning\n' });
-    expect(result.durationMs).toBeGreaterThan(0);
-    const long = await runHook(shell('yes 12345678 | head -c 100000; echo end'));
-    expect(long.stdoutTail).toHaveLength(4096);
-    expect(long.stdoutTail.endsWith('end\n')).toBe(true);
+    expect(result).toEqual({ durationMs: expect.any(Number) });
+    expect([await printed(), await printed('stderr')]).toEqual(['two words value\n', 'warning\n']);
+    for (const stream of ['stdout', 'stderr'])
+      expect((await stat(`${ledgerPath}.${stream}`)).mode & 0o777).toBe(0o600);
+  });
+
+  it.each([
+    ['echo secret; exit 3', /exit code 3$/],
+    ['echo secret; echo why >&2; exit 3', /exit code 3: why$/],
+  ])('or another command that runs %j reports only standard error [OPS-7]', async (script, end) => {
+    await expect(runHook(shell(script))).rejects.toThrow(end);
+    const command = { exec: ['sh', '-c', script], timeoutMs: 60_000, maxOutputBytes: 100 };
+    await expect(runCommand(command)).rejects.toThrow(end);
   });
 
   it('that prints without end leaves the end of it, and tells that when it fails', async () => {
@@ -116,15 +130,15 @@ describe('a hook', () => {
   });
 
   it("does not see the agent's own variables", async () => {
-    vi.stubEnv('TEMPORAL_API_KEY', 'secret');
-    expect((await runHook(shell('env'))).stdoutTail).not.toContain('secret');
-    expect((await runHook(shell('env'))).stdoutTail).toContain('PATH=');
+    vi.stubEnv('TEMPORAL_API_KEY', 'hunter2');
+    await runHook(shell('env'));
+    expect(await printed()).not.toContain('hunter2');
+    expect(await printed()).toContain('PATH=');
     vi.unstubAllEnvs();
   });
 
   it.each([
     ['exit code 3: no such unit', shell('echo no such unit >&2; exit 3')],
-    ['exit code 1: cannot open it\nended', shell('echo ended >&2; echo cannot open it; exit 1')],
     ['ended by SIGKILL', shell('kill -9 $$')],
   ])('that ends badly fails with "%s"', async (actual, run) => {
     const message = `The stop hook of c1/m1 failed: ${actual}`;
@@ -181,7 +195,8 @@ describe('a hook', () => {
     const node = `(while [ -d ${directory} ]; do echo node; sleep 0.01; done) &`;
     await runHook(shell(`${node} echo $! > ${directory}/pid`, { hook: 'start' }));
     expect(await waitForPreviousHook({ files, ledgerPath, timeoutMs: 0 })).toBe(true);
-    expect((await runHook(shell('sleep 0.1; echo probe'))).stdoutTail).toBe('probe\n');
+    await runHook(shell('sleep 0.1; echo probe'));
+    expect(await printed()).toBe('probe\n');
     expect(isAlive(await marker('pid'))).toBe(true);
   });
 

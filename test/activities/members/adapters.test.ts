@@ -85,8 +85,8 @@ describe('an adapter that runs a command', () => {
   });
 
   test.each([
-    ['garbage', 'echo hello', /not JSON: "hello\\n"/],
-    ['nothing', 'true', /not JSON: ""/],
+    ['garbage', 'echo hello', /response of 6 characters is not JSON$/],
+    ['nothing', 'true', /response of 0 characters is not JSON/],
     ['a failure', 'echo why >&2; exit 3', /^\/bin\/sh: exit code 3: why$/],
     ['its end by a signal', 'kill -9 $$', /ended by SIGKILL/],
   ])('says that it got %s', async (_what, script, said) => {
@@ -111,7 +111,7 @@ describe('an adapter that runs a command', () => {
 
   test('sees which member is meant, and nothing of the variables of the agent', async () => {
     vi.stubEnv('AGENTS_SECRET', 'secret');
-    const script = `echo "$QUORUMSHIFT_CLUSTER/$QUORUMSHIFT_MEMBER [$AGENTS_SECRET]"`;
+    const script = `echo "$QUORUMSHIFT_CLUSTER/$QUORUMSHIFT_MEMBER [$AGENTS_SECRET]" >&2; exit 1`;
     expect(await problemOf(status(script))).toContain('kv/n1 []');
   });
 

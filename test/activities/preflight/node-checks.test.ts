@@ -21,7 +21,7 @@ const input = migrationInput('m1', {
 test('a check that fails refuses, and one that cannot tell has not passed [ROLL-2]', async () => {
   const { plan } = await planMachine();
   const hooks = {
-    stop: checked('echo it is down; exit 77'),
+    stop: checked('echo it is down >&2; exit 77'),
     repoint: checked('echo no $QUORUMSHIFT_FAMILY >&2; exit 1'),
     start: checked('true'),
     probe: { ...checked('sleep 60'), timeoutSeconds: 1 },
@@ -41,7 +41,7 @@ test('a check that fails refuses, and one that cannot tell has not passed [ROLL-
 
 test('the checks of a rollback get the sides that its hooks get', async () => {
   const { context } = await planMachine();
-  const hook = checked('echo $QUORUMSHIFT_DIRECTION $QUORUMSHIFT_FAMILY; exit 1');
+  const hook = checked('echo $QUORUMSHIFT_DIRECTION $QUORUMSHIFT_FAMILY >&2; exit 1');
   const config = { ...context.config, hooks: hooksSchema.parse({ stop: hook, repoint: hook }) };
   const findings = await hookCheckFindings(
     { ...context, config },

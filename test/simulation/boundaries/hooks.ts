@@ -21,7 +21,7 @@ export async function runHook(run: HookRun): Promise<HookResult> {
   const failure = await ended;
   const said = failure?.replace(/^(?!exit code)/, 'exit code 1: ');
   if (said) throw fail('hook.failed', { hook, replica, actual: `${said}: ${hookOutput}` });
-  return { stdoutTail: '', stderrTail: '', durationMs: 0 };
+  return { durationMs: 0 };
 }
 
 /** The machine runs one command after another by itself. */
