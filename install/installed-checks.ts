@@ -1,8 +1,8 @@
 /**
- * Checks the files of a role as they are on disk, whoever wrote them. The only thing that it
- * creates is the store's directory, whose path and owner those files determine.
+ * Checks the files of a role as they are on disk, whoever wrote them. It only creates the store's
+ * directory and restricts the configuration, because the unit determines the user of both.
  */
-import { existsSync, statSync } from 'node:fs';
+import { constants, existsSync, statSync } from 'node:fs';
 import { mkdir, readFile } from 'node:fs/promises';
 import { dirname, join, basename } from 'node:path';
 
@@ -28,6 +28,7 @@ import type { StoreLocation } from '../control/store/store-messages.ts';
 import { messageOf } from '../core/errors.ts';
 import { postgresPlace } from '../schemas/control-config.ts';
 import { isErrno } from '../storage/files/durable-files.ts';
+import { openGuarded } from '../storage/os/guarded-path.ts';
 import { roleNeeds, type RoleNeeds } from './role-needs.ts';
 
 const roles: readonly Role[] = ['agent', 'host', 'control', 'api'];
@@ -104,9 +105,10 @@ export async function installedChecks(
   const credentials = [...needs.reads, ...secrets.map(([, path]) => path)];
   const reads = [...program, config, ...credentials];
   if (await check('user', `useradd --system ${printedWord(user)}`, () => idOf(user))) {
-    await check('access', `Create it, and let ${user} use it.`, () =>
-      requireAccess(user, { reads, writes }, credentials),
-    );
+    await check('access', `Create it, and let ${user} use it.`, async () => {
+      await restrictTo(user, config);
+      return requireAccess(user, { reads, writes }, credentials);
+    });
     if (keyDir !== undefined) {
       const made = role === 'agent' ? 'key enroll' : 'key create';
       const remedy = `Use the keys of "quorumshift ${made}", and run: chown -R ${printedWord(user)} ${printedWord(keyDir)}`;
@@ -147,6 +149,21 @@ async function verifyUnit(path: string): Promise<string | Warning> {
         'Check the unit on a machine with systemd.',
       );
     throw error;
+  }
+}
+
+/** Lets the user's group read a configuration in place of all users, because it may hold a secret. */
+async function restrictTo(user: string, config: string): Promise<void> {
+  if (process.geteuid?.() !== 0 || !existsSync(config)) return;
+  const file = await openGuarded(config, constants.O_RDONLY);
+  try {
+    const { mode, uid } = await file.stat();
+    const isForGroup = uid === 0 && (mode & 0o040) !== 0;
+    if ((mode & 0o004) === 0 && (!isForGroup || (await mayAccess(user, '-r', config)))) return;
+    await file.chown(uid, Number(await run('id', '-g', '--', user)));
+    await file.chmod((mode & 0o700) | 0o040);
+  } finally {
+    await file.close();
   }
 }
 

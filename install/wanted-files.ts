@@ -81,8 +81,11 @@ export function wantedFiles(
   ];
 }
 
-/** systemd reads the environment as root, and it may have an API key. */
-const modes = { script: 0o755, rule: 0o644, config: 0o644, environment: 0o600, unit: 0o644 };
+/**
+ * systemd reads the environment as root, and it may have an API key. A configuration may have a
+ * webhook's URL, or a token among a hook's arguments, so only the service's group reads it.
+ */
+const modes = { script: 0o755, rule: 0o644, config: 0o640, environment: 0o600, unit: 0o644 };
 
 /** For one directory, as `init` and `migrate` keep them, with the configuration first. */
 export function portableFiles(server: ServerDescription, prefix = ''): NewFile[] {

@@ -117,6 +117,25 @@ describe.skipIf(missing('temporal'))('setup', () => {
     },
   );
 
+  test.runIf(process.geteuid?.() === 0)(
+    'lets only the service’s group read a configuration, also one that exists',
+    async () => {
+      const { root, setup } = await machine();
+      await chmod(root, 0o755);
+      const file = join(root, 'etc/quorumshift/control.yaml');
+      const { address } = await sharedTemporal();
+      const restricted = { mode: 0o100_640, uid: 0, gid: Number(execSync('id -g nobody')) };
+      await setup('control', '--user', 'nobody', '--address', address);
+      expect(await stat(file)).toMatchObject(restricted);
+      execSync(`chown 0:0 ${file} && chmod 644 ${file}`);
+      await setup('api', '--user', 'nobody');
+      expect(await stat(file)).toMatchObject(restricted);
+      execSync(`chown nobody:0 ${file} && chmod 600 ${file}`);
+      await setup('api');
+      expect(await stat(file)).toMatchObject({ mode: 0o100_600, gid: 0 });
+    },
+  );
+
   test('warns about paths that the unit hides or makes read-only', async () => {
     const { root, setup } = await machine();
     await mkdir(join(root, 'etc/quorumshift'), { recursive: true });

@@ -1,4 +1,4 @@
-import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { mkdtemp, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { Client, Connection } from '@temporalio/client';
@@ -58,6 +58,8 @@ describe.skipIf(missing('temporal'))('a development server', () => {
     const port = Number(first.address.split(':')[1]);
     await withClient(first, (client) => startWorkflow(client, 'before-kill'));
     await first.kill();
+    for (const name of ['temporal.db', 'temporal.db-wal'])
+      expect((await stat(join(scratch, name))).mode & 0o777).toBe(0o600);
 
     const second = await start({ port });
     expect(await withClient(second, (client) => status(client, 'before-kill'))).toBe('RUNNING');

@@ -5,7 +5,7 @@
  * cluster or Temporal Cloud instead; only the address and credentials change.
  */
 import { spawn, type ChildProcess } from 'node:child_process';
-import { open, readFile } from 'node:fs/promises';
+import { chmod, open, readFile } from 'node:fs/promises';
 import { createServer } from 'node:net';
 import { dirname } from 'node:path';
 
@@ -144,6 +144,9 @@ async function startOnce(options: TemporalServerOptions): Promise<TemporalServer
     const reason = `${problem ?? 'it has no process'}. ${said}`.trim();
     throw fail('temporal.start-failed', { binary: options.bin, address, reason });
   }
+  // Histories have signed orders and the errors of hooks. The server must create its files itself.
+  for (const ending of ['', '-wal', '-shm', '.log'])
+    await chmod(options.dbFile + ending, 0o600).catch(() => {});
   return {
     address,
     namespace,

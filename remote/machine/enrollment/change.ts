@@ -3,12 +3,12 @@
  * so one that runs has read them, and an interrupted change shows as an agent that does not run.
  */
 import { statSync } from 'node:fs';
-import { mkdir, rename } from 'node:fs/promises';
+import { chmod, chown, mkdir, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 
 import { fail, messageOf } from '../../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../../core/ids.ts';
-import type { Role } from '../../../core/installed-paths.ts';
+import { configPath, type Role } from '../../../core/installed-paths.ts';
 import { installedChecks } from '../../../install/installed-checks.ts';
 import { namingAlone } from '../../../storage/binding/record/named-instances.ts';
 import { RecordStore } from '../../../storage/binding/record/record-store.ts';
@@ -130,6 +130,10 @@ async function giveStateTo(user: string): Promise<void> {
 /** The agent itself proves the connection to Temporal. */
 async function requireSetUp(build: string, role: Role): Promise<void> {
   const program = [`${build}/bin/node`, `${build}/bin/quorumshift.mjs`];
+  // The checks give the configuration to the group of the unit's user, who may be a new one.
+  const config = configPath(role);
+  const { uid, gid, mode } = statSync(config);
+  undos.push(() => chown(config, uid, gid).then(() => chmod(config, mode & 0o7777)));
   const failed = (await installedChecks(role, { root: '/', program })).checks
     .filter(({ ok }) => !ok)
     .map(({ check, measured, remedy }) => `${check}: ${measured}. ${remedy}`);
