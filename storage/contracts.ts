@@ -393,6 +393,11 @@ export interface OpenContext {
    * parts of its files that only the program relies on. It applies only to the mode `read-only`.
    */
   readonly isCopy?: boolean;
+  /**
+   * Asks for those checks of `isCopy` that every healthy instance passes, even after a crash. The
+   * parts that are not read are not checked.
+   */
+  readonly isAudited?: boolean;
   /** Opens it despite files that no copy would carry, if the program ignores them too. */
   readonly skipsStrayFiles?: boolean;
   /**

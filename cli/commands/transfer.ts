@@ -168,13 +168,13 @@ export async function verifyCommand(
     throw fail('usage.invalid', { reason: 'name a second instance, or use --image' });
   }
   const { compareWithImage } = await comparing();
-  const a = await openToCompare(families, one);
+  const a = await openToCompare(families, one, options);
   const judge = StateJudge.of(a);
   try {
     const comparison = await withProgress('verify', (progress) =>
       other === null
         ? compareWithImage(a, imageBytes(options.image ?? '-'), { ...progress, judge })
-        : compareWithOther(a, openToCompare(families, other), { ...progress, judge }),
+        : compareWithOther(a, openToCompare(families, other, options), { ...progress, judge }),
     );
     if (comparison.equal) {
       const { root } = comparison.a;
@@ -230,6 +230,10 @@ async function compareWithOther(a: Instance, opening: Promise<Instance>, options
   }
 }
 
-function openToCompare(families: FamilyRegistry, uris: InstanceUris): Promise<Instance> {
-  return openNamed(families, uris, { files, readsAll: true });
+function openToCompare(
+  families: FamilyRegistry,
+  uris: InstanceUris,
+  { force }: VerifyOptions,
+): Promise<Instance> {
+  return openNamed(families, uris, { files, readsAll: true, isAudited: force !== true });
 }

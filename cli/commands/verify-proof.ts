@@ -74,10 +74,12 @@ async function verdictOn(
   if (places === null) return 'deleted';
   // A fence shows that the disk is mounted, so data that is missing behind it was deleted.
   const isFenced = ownPaths(families, places).join() !== ownPaths(families, uris).join();
-  const instance = await families.open(places, 'read-only', { files }).catch((error: unknown) => {
-    if (isFenced && isNoInstance(error)) return null;
-    throw error;
-  });
+  const instance = await families
+    .open(places, 'read-only', { files, isAudited: true })
+    .catch((error: unknown) => {
+      if (isFenced && isNoInstance(error)) return null;
+      throw error;
+    });
   return instance === null ? 'deleted' : checkAndClose(proof, instance);
 }
 
@@ -87,11 +89,13 @@ async function verdictInPlace(
   uris: InstanceUris | null,
 ): Promise<SideVerdict> {
   if (uris === null) return 'not-found';
-  const instance = await openNamed(families, uris, { files }).catch((error: unknown) => {
-    // A copy in another family has taken the path.
-    if (hasCode(error, 'instance.misnamed')) return null;
-    throw error;
-  });
+  const instance = await openNamed(families, uris, { files, isAudited: true }).catch(
+    (error: unknown) => {
+      // A copy in another family has taken the path.
+      if (hasCode(error, 'instance.misnamed')) return null;
+      throw error;
+    },
+  );
   return instance === null ? 'not-found' : checkAndClose(proof, instance);
 }
 

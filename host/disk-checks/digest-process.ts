@@ -26,7 +26,10 @@ try {
 
 async function digestOf(uris: InstanceUris): Promise<string> {
   const families = await withFamilyModules(defaultFamilies(), process.argv.slice(3));
-  const instance = await families.open(uris, 'read-write', { files: nodeFileLayer });
+  const instance = await families.open(uris, 'read-write', {
+    files: nodeFileLayer,
+    isAudited: true,
+  });
   try {
     return (await digestInstance(instance)).root;
   } finally {

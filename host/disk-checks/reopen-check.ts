@@ -31,6 +31,11 @@ export interface Reopened {
   readonly stray?: StrayFile;
 }
 
+interface Reopening extends Pick<OpenContext, 'peeks'> {
+  /** The log URIs of the instances to open with `isAudited`. */
+  readonly audited?: readonly string[];
+}
+
 /**
  * Returns one result per instance. With `peeks`, an unfinished append is not damage, but a log that
  * is being cut or a snapshot that is being replaced may still look damaged.
@@ -38,11 +43,12 @@ export interface Reopened {
 export type ReopenElsewhere = (
   instances: readonly InstanceUris[],
   signal: AbortSignal,
-  how?: Pick<OpenContext, 'peeks'>,
+  how?: Reopening,
 ) => Promise<readonly Reopened[]>;
 
 /** Not an argument, because a running storage host may start the program of another release. */
 export const peeksVariable = 'QUORUMSHIFT_REOPEN_PEEKS';
+export const auditedVariable = 'QUORUMSHIFT_REOPEN_AUDITED';
 
 const program = fileURLToPath(new URL('reopen-process.js', import.meta.url));
 
@@ -54,10 +60,14 @@ export async function reopenElsewhere(
   instances: readonly InstanceUris[],
   signal: AbortSignal,
   modules: readonly string[] = [],
-  { peeks = false }: Pick<OpenContext, 'peeks'> = {},
+  { peeks = false, audited = [] }: Reopening = {},
 ): Promise<readonly Reopened[]> {
   const args = [program, JSON.stringify(instances), ...modules];
-  const env = { ...process.env, [peeksVariable]: String(peeks) };
+  const env = {
+    ...process.env,
+    [peeksVariable]: String(peeks),
+    [auditedVariable]: JSON.stringify(audited),
+  };
   const { error, stdout } = await new Promise<{ error: Error | null; stdout: string }>((resolve) =>
     execFile(process.execPath, args, { env, signal, killSignal: 'SIGKILL' }, (failure, printed) =>
       resolve({ error: failure, stdout: printed }),

@@ -14,7 +14,7 @@ import { withFamilyModules } from '../../storage/families/family-modules.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
-import { peeksVariable, reachOf, type Reopened } from './reopen-check.ts';
+import { auditedVariable, peeksVariable, reachOf, type Reopened } from './reopen-check.ts';
 
 // Exit with the parent storage host.
 process.stdin.once('end', endNow);
@@ -44,7 +44,10 @@ function endNow(): void {
 
 async function reopen(uris: InstanceUris): Promise<Reopened> {
   const peeks = process.env[peeksVariable] === 'true';
-  const context = { files, readsAll: true, skipsStrayFiles: true, peeks };
+  const isAudited = (JSON.parse(process.env[auditedVariable] ?? '[]') as string[]).includes(
+    uris.log,
+  );
+  const context = { files, readsAll: true, skipsStrayFiles: true, peeks, isAudited };
   const instance = await families.open(uris, 'read-only', context);
   if (instance.hazards.length > 0) return { problem: instance.hazards.join('; ') };
   await openSnapshotFiles(instance);

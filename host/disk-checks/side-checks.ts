@@ -180,7 +180,7 @@ export class SideChecks {
     if (depth === 'names' || open.length === 0 || reopenElsewhere === undefined) return losses;
     const acknowledged = reachOf(pair().instance.state());
     const uris = open.map((side) => side.uris);
-    const reopened = await reopenElsewhere(uris, signal, { peeks });
+    const reopened = await reopenElsewhere(uris, signal, { peeks, audited: await this.#audited() });
     for (const [i, side] of open.entries()) {
       const stray = reopened[i]?.stray;
       if (stray) throw fail('instance.stray-file', { instance: side.uris.log, ...stray });
@@ -188,6 +188,17 @@ export class SideChecks {
       if (loss !== null) losses.set(side, loss);
     }
     return losses;
+  }
+
+  /**
+   * The sides that the replica may cut over to, or has cut over to (EQ-3). A source is not audited,
+   * because the migration is its repair.
+   */
+  async #audited(): Promise<string[]> {
+    const { store, pair } = this.#options;
+    const { primary, mirror } = pair().engine;
+    const hasCutOver = (await store.read())?.mirror?.wasPrimary === true;
+    return [mirror, hasCutOver ? primary : null].flatMap((side) => side?.uris.log ?? []);
   }
 
   async #stampLoss({ uris }: Instance): Promise<string | null> {

@@ -35,11 +35,12 @@ export function raftFamily(format: StoreFormat): Family {
   const { name } = format;
   const placeOf = (
     uris: InstanceUris,
-    { files, skipsStrayFiles = false, isCopy = false }: OpenContext,
+    { files, skipsStrayFiles = false, isCopy = false, isAudited = false }: OpenContext,
   ) => ({
     files,
     skipsStrayFiles,
     isCopy,
+    isAudited,
     format,
     uri: parseRaftUri(uris),
   });

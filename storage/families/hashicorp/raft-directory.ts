@@ -27,6 +27,7 @@ export interface RaftPlace extends MetaPlace {
   readonly files: FileLayer;
   readonly skipsStrayFiles?: boolean;
   readonly isCopy?: boolean;
+  readonly isAudited?: boolean;
 }
 
 export class RaftDirectory {
@@ -91,6 +92,7 @@ export class RaftDirectory {
       gapsUpTo,
       skipsStrayFiles,
       isCopy: place.isCopy === true,
+      isAudited: place.isAudited === true,
     });
     try {
       if (mode !== 'import') refuseSplitStore(place, { store, sideFiles });

@@ -60,6 +60,7 @@ export interface StoreOptions {
   /** As in OpenContext. */
   readonly skipsStrayFiles?: boolean;
   readonly isCopy?: boolean;
+  readonly isAudited?: boolean;
 }
 
 export interface StoreFormat {

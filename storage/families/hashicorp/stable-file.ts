@@ -37,6 +37,7 @@ export interface StableFileOptions {
   readonly isPeeking?: boolean;
   /** As in OpenContext. */
   readonly isCopy?: boolean;
+  readonly isAudited?: boolean;
   /** The bucket of the stable keys, and the library's only other bucket. */
   readonly stableBucket: string;
   readonly otherBucket: string;
@@ -74,12 +75,13 @@ export class StableFile {
   ): Promise<Store> {
     const { files, path, isWriting, isPeeking = false } = options;
     const handle = isPeeking
-      ? await openFrozen(files, path)
+      ? await openFrozen(files, path, options.isAudited)
       : await files.open(path, isWriting ? 'read-write' : 'read');
     let stable: StableFile | undefined;
     try {
       const file = await BoltFile.of(handle, options.path);
       if (options.isCopy === true && !isWriting) await CopyAudit.begin(file);
+      else if (options.isAudited === true) await CopyAudit.begin(file, { isNew: false });
       stable = new StableFile(options, file, await file.buckets());
       await stable.#load();
       return await use(stable);
@@ -175,6 +177,8 @@ export class StableFile {
     if (this.#writer !== null) return this.#writer;
     const [hazard] = this.hazards;
     if (hazard !== undefined) throw this.#damaged(hazard);
+    // An audit knows only the transaction that was opened.
+    this.file.pages.onNode = undefined;
     this.#writer = await BoltWriter.of(this.file, this.#committed.buckets);
     this.#writer.bucket(this.#options.stableBucket);
     this.#writer.bucket(this.#options.otherBucket);

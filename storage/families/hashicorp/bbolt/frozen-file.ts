@@ -12,28 +12,40 @@ import { fstatSync, readSync } from 'node:fs';
 import { hasCode } from '../../../../core/errors.ts';
 import type { FileHandle, FileLayer } from '../../../files/file-layer.ts';
 import { BoltFile } from './bolt-file.ts';
+import { listedPages } from './freelist.ts';
 
 const attempts = 100;
 
 /** Opens the file for reading, without a lock. @throws Error if it changes during every attempt */
-export async function openFrozen(files: FileLayer, path: string): Promise<FileHandle> {
+export async function openFrozen(
+  files: FileLayer,
+  path: string,
+  withFreelist = false,
+): Promise<FileHandle> {
   const handle = await files.open(path, 'read');
   try {
-    return await frozenView(handle, path);
+    return await frozenView(handle, path, withFreelist);
   } catch (error) {
     await handle.close();
     throw error;
   }
 }
 
-/** The newest transaction of an open file. Closing the view closes the file. */
-export async function frozenView(handle: FileHandle, path: string): Promise<FileHandle> {
+/**
+ * The newest transaction of an open file. Closing the view closes the file.
+ * @param withFreelist also keeps its list of free pages, which may have megabytes
+ */
+export async function frozenView(
+  handle: FileHandle,
+  path: string,
+  withFreelist = false,
+): Promise<FileHandle> {
   const { descriptor } = handle;
   if (descriptor === undefined) return handle;
   for (let attempt = 0; attempt < attempts; attempt += 1) {
     const frozen = new FrozenFile(handle, descriptor);
     const file = await BoltFile.of(frozen, path);
-    await readEdges(file);
+    await readEdges(file, withFreelist);
     const after = await BoltFile.of(new FrozenFile(handle, descriptor), path);
     if (after.meta.txid === file.meta.txid && after.hasInvalidMeta === file.hasInvalidMeta)
       return frozen.freeze();
@@ -42,9 +54,12 @@ export async function frozenView(handle: FileHandle, path: string): Promise<File
 }
 
 /** Listing the buckets reads their left edges. The later reader finds real damage again. */
-async function readEdges(file: BoltFile): Promise<void> {
+async function readEdges(file: BoltFile, withFreelist: boolean): Promise<void> {
   try {
     for (const bucket of (await file.buckets()).values()) await file.lastLeaf(bucket);
+    const { freelist: page } = file.meta;
+    if (page !== null && withFreelist)
+      await listedPages(file, { page, pages: await file.pages.freelistPages(page) });
   } catch (error) {
     if (!hasCode(error, 'data.corrupt')) throw error;
   }

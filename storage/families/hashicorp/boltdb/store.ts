@@ -57,7 +57,7 @@ export const boltdbFormat: StoreFormat = {
   rivalName: 'wal',
   create: (files, directory) => createBoltFile(files, join(directory, fileName)),
   open: (options) => {
-    const { files, directory, mode, isCopy = false } = options;
+    const { files, directory, mode, isCopy = false, isAudited = false } = options;
     const buckets = { stableBucket: 'conf', otherBucket: logBucket };
     const file = {
       files,
@@ -65,6 +65,7 @@ export const boltdbFormat: StoreFormat = {
       isWriting: isWriting(mode),
       isPeeking: mode === 'peek',
       isCopy,
+      isAudited,
       ...buckets,
     };
     return StableFile.open(file, (stable) => new BoltdbStore(options, stable).load());

@@ -71,11 +71,19 @@ export function walFormat(segmentBytes = 64 * 1024 * 1024): StoreFormat {
         (name) => metaNames.includes(name) || idInName(name) !== null,
       ),
     open: (options) => {
-      const { files, directory, mode, isCopy = false } = options;
+      const { files, directory, mode, isCopy = false, isAudited = false } = options;
       const path = join(directory, walName, metaName);
       const buckets = { stableBucket: 'stable', otherBucket: listBucket };
       return StableFile.open(
-        { files, path, isWriting: isWriting(mode), isPeeking: mode === 'peek', isCopy, ...buckets },
+        {
+          files,
+          path,
+          isWriting: isWriting(mode),
+          isPeeking: mode === 'peek',
+          isCopy,
+          isAudited,
+          ...buckets,
+        },
         async (stable) => {
           const stored = (await stable.items(listBucket)).find(({ key }) => key === listKey);
           const list = stored

@@ -1,6 +1,6 @@
 /** A proof refuses a copy that has the right contents, but that bbolt could not use [EQ-3]. */
 import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 
 import { describe, expect, test } from 'vitest';
 
@@ -15,6 +15,7 @@ import { defaultFamilies } from '../../../../storage/families/registry.ts';
 import type { FileLayer } from '../../../../storage/files/file-layer.ts';
 import { nodeFileLayer as files } from '../../../../storage/files/node-file-layer.ts';
 import { copyState } from '../../../../storage/image/copy-state.ts';
+import { runCli } from '../../../cli/run-cli.ts';
 import { missing } from '../../../setup/toolchain.ts';
 import { damaged, fieldsOf, valueOf, type Field } from './bolt-fields.ts';
 import { opened, oracle, scratch } from './raft-directories.ts';
@@ -165,6 +166,46 @@ describe.skipIf(missing('go'))('a new copy [EQ-3]', () => {
         expect(await copy.isProven(flawed), flaw).toBe(false);
     },
   );
+
+  test.each([
+    ['boltdb', 'raft.db'],
+    ['wal', 'wal/wal-meta.db'],
+  ])('of %s with a damaged list of free pages is named by verify', async (format, name) => {
+    const { path, bytes } = await copyOfLog(format, name);
+    const root = path.slice(0, -`/copy/${name}`.length);
+    const sides = [`boltdb://${root}/source`, `${format}://${root}/copy`];
+    const verify = async (content: Buffer, args: string[], native = ''): Promise<string> => {
+      writeFileSync(path, content);
+      const env = { QUORUMSHIFT_NATIVE: native };
+      const { code, stdout, stderr } = await runCli(['verify', ...args], { env });
+      return `${code} ${stdout.toString()}${stderr}`;
+    };
+    const list = pageSize * Number(valueOf(bytes, fieldAt(bytes, 'newer meta freelist')));
+    const zeroed = Buffer.from(bytes).fill(0, list, list + pageSize);
+    const inUse = listing(bytes, [valueOf(bytes, fieldAt(bytes, 'newer meta root'))]);
+    const named = new RegExp(`^[1-9] error .data.corrupt.*${path}`);
+    expect(await verify(bytes, sides)).toMatch(/^0 equal/);
+    expect(await verify(zeroed, sides)).toMatch(named);
+    expect(await verify(inUse, sides.toReversed(), 'off')).toMatch(named);
+    expect(await verify(zeroed, [...sides, '--force'])).toMatch(/^0 equal/);
+  });
+
+  test('in use is refused for a listed leaf that is not read, but not for a torn meta page', async () => {
+    const { path, bytes } = await copyOfLog('boltdb', 'raft.db');
+    const families = defaultFamilies();
+    const uris = families.expand(`boltdb://${dirname(path)}`);
+    const opens = async (content: Buffer): Promise<boolean> => {
+      writeFileSync(path, content);
+      const context = { files, readsAll: true, peeks: true, isAudited: true };
+      const instance = await families.open(uris, 'read-only', context).catch(refused);
+      if (instance !== false) await instance.close();
+      return instance !== false;
+    };
+    const older = fieldAt(bytes, 'older meta root').at;
+    expect(await opens(Buffer.from(bytes).fill(0xff, older, older + 16))).toBe(true);
+    const leaf = valueOf(bytes, fieldAt(bytes, 'branch child', 2));
+    expect(await opens(listing(bytes, [leaf]))).toBe(false);
+  });
 
   test('is not required of a source, so that a copy repairs its list of free pages', async () => {
     const { path, bytes } = await copyOfVaultDb();
