@@ -19,9 +19,10 @@ import { StringDecoder } from 'node:string_decoder';
 import { z } from 'zod';
 
 import { fail, messageOf, QuorumshiftError } from '../../core/errors.ts';
+import type { VersionedDatabase } from '../store/store-database.ts';
 import { syncPath } from '../store/store-files.ts';
-import { newerSchema, sqliteMigrations, tableKeys } from '../store/store-schema.ts';
-import { summarize, type RowsSummary, type StoreRow } from './store-rows.ts';
+import { newerSchema, tableKeys } from '../store/store-schema.ts';
+import { storeRows, summarize, type RowsSummary, type StoreRow } from './store-rows.ts';
 
 const format = 'quorumshift-backup';
 
@@ -43,18 +44,26 @@ export interface BackupSummary extends RowsSummary {
 }
 
 /**
- * Writes the rows to a backup file. The file appears only when it is complete, durable and read
+ * Writes one moment of the store to a backup file, in the store's own version, so that the release
+ * which wrote the store can restore it. The file appears only when it is complete, durable and read
  * back, for its owner alone.
  * @throws `backup.not-written`
  */
-export function writeBackup(file: string, rows: Iterable<StoreRow>): BackupSummary {
+export function writeBackup(file: string, database: VersionedDatabase): BackupSummary {
+  return database.read(() => {
+    const schema = database.version();
+    return writeRows(file, schema, storeRows(database, schema));
+  });
+}
+
+function writeRows(file: string, schema: number, rows: Iterable<StoreRow>): BackupSummary {
   const temporary = `${file}.${randomUUID()}.tmp`;
   try {
     if (existsSync(file)) throw new Error('it exists');
     const handle = openSync(temporary, 'wx', 0o600);
     try {
       const write = (line: string) => writeFileSync(handle, line);
-      const header = { format, version: 1, schema: sqliteMigrations.length, at: new Date() };
+      const header = { format, version: 1, schema, at: new Date() };
       write(`${JSON.stringify(header)}\n`);
       write(`${JSON.stringify(summarize(rows, write))}\n`);
       fsyncSync(handle);

@@ -4,27 +4,39 @@ import { randomUUID } from 'node:crypto';
 import { fail } from '../../core/errors.ts';
 import type { AuditTable } from '../audit/audit-table.ts';
 import { ControlTables } from '../store/control-tables.ts';
-import type { StoreDatabase } from '../store/store-database.ts';
+import { convertStore } from '../store/store-conversion.ts';
+import type { StoreDatabase, VersionedDatabase } from '../store/store-database.ts';
 import { backupRows, checkBackup, writeBackup, type BackupSummary } from './backup-file.ts';
 import { fill, isEmpty, storeRows, summarize, type RowsSummary } from './store-rows.ts';
 
 export class StoreCopies {
   readonly #database: StoreDatabase;
+  /** The same, in its own version. */
+  readonly #stored: VersionedDatabase;
   readonly #audit: AuditTable;
   readonly #controlDir: string;
 
   constructor(
     database: StoreDatabase,
-    { audit, controlDir }: { readonly audit: AuditTable; readonly controlDir: string },
+    {
+      stored,
+      audit,
+      controlDir,
+    }: {
+      readonly stored: VersionedDatabase;
+      readonly audit: AuditTable;
+      readonly controlDir: string;
+    },
   ) {
     this.#database = database;
+    this.#stored = stored;
     this.#audit = audit;
     this.#controlDir = controlDir;
   }
 
   /** Of one moment, while other processes write. @throws `backup.not-written` */
   backup(file: string): BackupSummary {
-    return this.#database.read(() => writeBackup(file, storeRows(this.#database)));
+    return writeBackup(file, this.#stored);
   }
 
   /**
@@ -70,6 +82,7 @@ export class StoreCopies {
     const source = ControlTables.open(this.#controlDir);
     const target = this.#database;
     try {
+      convertStore(source, this.#controlDir);
       return source.change(() => {
         const expected = summarize(storeRows(source));
         target.change(() => {

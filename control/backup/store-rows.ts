@@ -13,7 +13,7 @@ import {
   type Row,
   type StoreDatabase,
 } from '../store/store-database.ts';
-import { tableKeys } from '../store/store-schema.ts';
+import { currentVersion, tableKeys, tablesOf } from '../store/store-schema.ts';
 
 export interface StoreRow {
   readonly table: string;
@@ -30,8 +30,9 @@ export interface RowsSummary {
 const pageRows = (table: string) => (table === 'inventory' ? 1 : 1000);
 
 /** Call it within a transaction. */
-export function* storeRows(database: StoreDatabase): Generator<StoreRow> {
-  for (const [table, keys] of Object.entries(tableKeys)) {
+export function* storeRows(database: StoreDatabase, version = currentVersion): Generator<StoreRow> {
+  for (const table of tablesOf(version)) {
+    const keys = tableKeys[table] ?? [];
     const key = keys.map((column) => `${table}.${column}`).join(', ');
     const select = `SELECT ${database.wholeRow(table)} FROM ${table}`;
     for (let after: (string | number)[] = []; ;) {

@@ -11,8 +11,13 @@ import { randomUUID } from 'node:crypto';
 import { fail, messageOf, QuorumshiftError } from '../../core/errors.ts';
 import type { PostgresConfig } from '../../schemas/control-config.ts';
 import { count, text } from '../store/control-tables.ts';
-import type { Row, StoreDatabase, Value } from '../store/store-database.ts';
-import { newerSchema, postgresMigrations } from '../store/store-schema.ts';
+import type { Row, Value, VersionedDatabase } from '../store/store-database.ts';
+import {
+  newerSchema,
+  postgresMigrations,
+  repeatable,
+  tableStatements,
+} from '../store/store-schema.ts';
 import { PostgresConnection } from './postgres-connection.ts';
 import type { PostgresResult } from './postgres-messages.ts';
 
@@ -33,17 +38,17 @@ const ownTables = `CREATE TABLE store_version(version BIGINT NOT NULL);
   CREATE TABLE store_change(id TEXT PRIMARY KEY, at TIMESTAMPTZ NOT NULL DEFAULT now());
   CREATE INDEX store_change_at ON store_change(at)`;
 
-export class PostgresDatabase implements StoreDatabase {
+export class PostgresDatabase implements VersionedDatabase {
   readonly isShared = true;
   readonly file: string;
   readonly #connection: PostgresConnection;
   #inTransaction = false;
 
-  /** The database must exist. @throws `store.unavailable`, `store.unusable` */
+  /** The database must exist, and is not converted. @throws `store.unavailable`, `store.unusable` */
   static open(config: PostgresConfig, { create }: { readonly create: boolean }): PostgresDatabase {
     const database = new PostgresDatabase(new PostgresConnection(config));
     try {
-      database.#transaction(beginChange, () => database.#migrate(create));
+      database.#transaction(beginChange, () => database.#prepare(create));
       return database;
     } catch (cause) {
       database.close();
@@ -111,6 +116,23 @@ export class PostgresDatabase implements StoreDatabase {
     this.#connection.close();
   }
 
+  version(): number {
+    const present = count(this.one('SELECT version FROM store_version') ?? {}, 'version');
+    const reason = newerSchema(present);
+    if (reason !== null) throw fail('store.unusable', { file: this.file, reason });
+    return present;
+  }
+
+  migrate(): void {
+    for (const sql of postgresMigrations.slice(this.version())) {
+      this.#query(`${repeatable(sql)}; UPDATE store_version SET version = version + 1`);
+    }
+  }
+
+  addTables(): void {
+    for (const sql of tableStatements(postgresMigrations.slice(this.version()))) this.#query(sql);
+  }
+
   #query(sql: string, values: readonly Value[] = []): PostgresResult {
     const send = () => this.#connection.query(sql, values);
     return this.#inTransaction ? send() : this.#connection.withRetries(send);
@@ -133,7 +155,7 @@ export class PostgresDatabase implements StoreDatabase {
     });
   }
 
-  #migrate(create: boolean): void {
+  #prepare(create: boolean): void {
     const server =
       this.one(`SELECT to_regclass('store_version')::text AS store,
         current_setting('server_encoding') AS encoding,
@@ -145,11 +167,6 @@ export class PostgresDatabase implements StoreDatabase {
       if (!create) throw new Error('the database holds no store');
       this.#query(ownTables);
     }
-    const present = count(this.one('SELECT version FROM store_version') ?? {}, 'version');
-    const newer = newerSchema(present);
-    if (newer !== null) throw new Error(newer);
-    for (const sql of postgresMigrations.slice(present)) {
-      this.#query(`${sql}; UPDATE store_version SET version = version + 1`);
-    }
+    if (this.version() === 0) this.migrate();
   }
 }

@@ -15,9 +15,16 @@ import { assert, fail } from '../../core/errors.ts';
 import { connect } from '../../storage/engines/sqlite-connection.ts';
 import { isErrno } from '../../storage/files/durable-files.ts';
 import { LogCheckpoints } from './log-checkpoints.ts';
-import type { Row, StoreDatabase, Value } from './store-database.ts';
+import type { Row, Value, VersionedDatabase } from './store-database.ts';
 import { prepareStoreFiles, syncPath } from './store-files.ts';
-import { newerSchema, sqliteMigrations, tableKeys } from './store-schema.ts';
+import {
+  currentVersion,
+  newerSchema,
+  repeatable,
+  sqliteMigrations,
+  tableKeys,
+  tableStatements,
+} from './store-schema.ts';
 
 export type { Row, Value };
 
@@ -28,14 +35,17 @@ const busyMs = 10_000;
 const movedVersion = 1_000_000;
 
 /** One open database; calls block. */
-export class ControlTables implements StoreDatabase {
+export class ControlTables implements VersionedDatabase {
   readonly isShared = false;
   readonly file: string;
   readonly #db: Database.Database;
   readonly #checkpoints: LogCheckpoints;
   readonly #statements = new Map<string, Database.Statement>();
 
-  /** Creates the directory and the database if they are missing. @throws `store.unusable` */
+  /**
+   * Creates the directory and the database if they are missing. It converts no database.
+   * @throws `store.unusable`
+   */
   static open(controlDir: string): ControlTables {
     const file = join(controlDir, 'control.db');
     try {
@@ -70,7 +80,9 @@ export class ControlTables implements StoreDatabase {
     this.#db.exec('PRAGMA synchronous=FULL');
     this.#checkpoints = new LogCheckpoints(file, db);
     try {
-      this.#migrate();
+      this.change(() => {
+        if (this.version() === 0) this.migrate();
+      });
       // This process may read, and act on, data that another process has committed but not yet
       // synced.
       this.syncLog();
@@ -167,18 +179,22 @@ export class ControlTables implements StoreDatabase {
     this.#db.close();
   }
 
-  #migrate(): void {
-    this.change(() => {
-      this.requireNotMoved();
-      const present = versionOf(this.#db);
-      const reason = newerSchema(present);
-      if (reason !== null) throw fail('store.unusable', { file: this.file, reason });
-      for (const [i, sql] of sqliteMigrations.entries()) {
-        if (i < present) continue;
-        this.#db.exec(sql);
-        this.#db.exec(`PRAGMA user_version=${i + 1}`);
-      }
-    });
+  version(): number {
+    this.requireNotMoved();
+    const present = versionOf(this.#db);
+    const reason = newerSchema(present);
+    if (reason !== null) throw fail('store.unusable', { file: this.file, reason });
+    return present;
+  }
+
+  migrate(): void {
+    for (const sql of sqliteMigrations.slice(this.version())) this.#db.exec(repeatable(sql));
+    this.#db.exec(`PRAGMA user_version=${currentVersion}`);
+    this.#statements.clear();
+  }
+
+  addTables(): void {
+    for (const sql of tableStatements(sqliteMigrations.slice(this.version()))) this.#db.exec(sql);
   }
 
   #prepare(sql: string): Database.Statement {

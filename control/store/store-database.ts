@@ -37,6 +37,16 @@ export interface StoreDatabase {
   close(): void;
 }
 
+/** A database whose tables may be those of an earlier release. */
+export interface VersionedDatabase extends StoreDatabase {
+  /** The number of migrations that it has. @throws `store.moved`, `store.unusable` if it is newer */
+  version(): number;
+  /** Within a change, applies the migrations that it lacks. */
+  migrate(): void;
+  /** Within a change, creates the tables that it lacks, and keeps its version. */
+  addTables(): void;
+}
+
 /** One statement per row would cost a round trip to a server for each. */
 export const rowsPerInsert = 100;
 

@@ -76,7 +76,10 @@ export interface StoreLocation {
 }
 
 export interface StoreOptions extends StoreLocation {
-  /** If false, a missing store is refused instead of created. */
+  /**
+   * If false, a missing store is refused instead of created, and an earlier release's is converted
+   * only at the first write.
+   */
   readonly create?: boolean;
   /** Opens PostgreSQL although the directory still has a SQLite store, for `copies.takeOver`. */
   readonly isMoving?: boolean;

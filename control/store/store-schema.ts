@@ -2,7 +2,8 @@
 
 /**
  * Returns the SQL of the schema's migrations, with one entry per version, in order. An entry never
- * changes once released. A new column must allow NULL, so that earlier backups can be restored.
+ * changes once released. A new column must allow NULL, so that earlier backups can be restored. A
+ * new table may exist already (store-conversion.ts).
  */
 const versions = (auditRules: string): readonly string[] => [
   `
@@ -142,9 +143,26 @@ export const postgresMigrations = versions(`
     .replaceAll('TEXT', 'TEXT COLLATE "C"'),
 );
 
+/** The number of migrations that a store of this release has. */
+export const currentVersion = sqliteMigrations.length;
+
+/** The statements of `migrations` that create a table, unless it exists. */
+export function tableStatements(migrations: readonly string[]): string[] {
+  return migrations.flatMap((sql) => repeatable(sql).match(/CREATE TABLE [^;]+/g) ?? []);
+}
+
+export function repeatable(sql: string): string {
+  return sql.replaceAll('CREATE TABLE', 'CREATE TABLE IF NOT EXISTS');
+}
+
+/** The tables that a store of this version has, in the order of {@link tableKeys}. */
+export function tablesOf(version: number): string[] {
+  const sql = sqliteMigrations.slice(0, version).join('');
+  return Object.keys(tableKeys).filter((table) => sql.includes(`CREATE TABLE ${table}(`));
+}
+
 /** Why this release cannot open a store of this version; null if it can. */
 export function newerSchema(version: number): string | null {
-  const supported = sqliteMigrations.length;
-  if (version <= supported) return null;
-  return `it has version ${version}, and this release supports ${supported}`;
+  if (version <= currentVersion) return null;
+  return `it has version ${version}, and this release supports ${currentVersion}`;
 }

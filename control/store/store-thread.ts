@@ -16,7 +16,8 @@ import { KeptRunTable } from '../runs/kept-run-table.ts';
 import { ControlTables } from './control-tables.ts';
 import { OperationTable } from './operation-table.ts';
 import { ScheduleTable } from './schedule-table.ts';
-import type { StoreDatabase } from './store-database.ts';
+import { convertStore, UnconvertedStore } from './store-conversion.ts';
+import type { StoreDatabase, VersionedDatabase } from './store-database.ts';
 import { makeDirectory } from './store-files.ts';
 import type {
   StoreFailure,
@@ -25,6 +26,7 @@ import type {
   StoreThreadData,
   Tables,
 } from './store-messages.ts';
+import { currentVersion } from './store-schema.ts';
 import { TokenTable } from './token-table.ts';
 import { HealthTable } from '../health/health-table.ts';
 
@@ -68,10 +70,11 @@ class StoreThread {
 
   #openAll(): void {
     const { controlDir, runner } = this.#data;
-    const database = openDatabase(this.#data);
+    const stored = openDatabase(this.#data);
+    const database = withCurrentTables(stored, this.#data);
     const audit = new AuditTable(database, controlDir);
     this.#open = {
-      database,
+      database: stored,
       tables: {
         snapshots: new PinnedConfigurationTable(database),
         inventories: new InventoryTable(database),
@@ -84,13 +87,27 @@ class StoreThread {
         freezes: new FreezeTable(database),
         health: new HealthTable(database),
         schedules: new ScheduleTable(database),
-        copies: new StoreCopies(database, { audit, controlDir }),
+        copies: new StoreCopies(database, { stored, audit, controlDir }),
       },
     };
   }
 }
 
-function openDatabase(data: StoreThreadData): StoreDatabase {
+/** A process that may create the store is one that writes it, and converts it at once. */
+function withCurrentTables(
+  stored: VersionedDatabase,
+  { controlDir, create = true }: StoreThreadData,
+): StoreDatabase {
+  try {
+    if (create) convertStore(stored, controlDir);
+    return stored.version() === currentVersion ? stored : new UnconvertedStore(stored, controlDir);
+  } catch (error) {
+    stored.close();
+    throw error;
+  }
+}
+
+function openDatabase(data: StoreThreadData): VersionedDatabase {
   const { controlDir, postgres, create = true, isMoving = false } = data;
   if (postgres == null) return ControlTables.open(controlDir);
   if (!isMoving && ControlTables.isIn(controlDir)) throw fail('store.not-moved', { controlDir });

@@ -37,9 +37,6 @@ const lastUsedMs = 60_000;
 
 const secretPattern = /^qs_(limited_)?[A-Za-z0-9_-]{43}$/;
 
-const columns = `id, name, role, created_at, created_by, expires_at, last_used_at, revoked_at,
-  suspended_at, labels, hash`;
-
 export class TokenTable {
   readonly #tables: StoreDatabase;
 
@@ -75,7 +72,7 @@ export class TokenTable {
         expiresAt,
         labels && JSON.stringify(labels),
       );
-      const row = this.#tables.one(`SELECT ${columns} FROM token WHERE id = ?`, id);
+      const row = this.#tables.one('SELECT * FROM token WHERE id = ?', id);
       assert(row !== null, 'a token that was written is there');
       return { secret, token: infoOf(row) };
     });
@@ -83,7 +80,7 @@ export class TokenTable {
 
   /** Newest first, including revoked tokens. */
   list(): TokenInfo[] {
-    const rows = this.#tables.all(`SELECT ${columns} FROM token ORDER BY created_at DESC, id`);
+    const rows = this.#tables.all('SELECT * FROM token ORDER BY created_at DESC, id');
     return rows.map(infoOf);
   }
 
@@ -113,7 +110,7 @@ export class TokenTable {
     const [isSecret, isLimited] = secretPattern.exec(secret) ?? [];
     if (isSecret === undefined) return null;
     const hash = hashOf(secret);
-    const row = this.#tables.one(`SELECT ${columns} FROM token WHERE hash = ?`, hash);
+    const row = this.#tables.one('SELECT * FROM token WHERE hash = ?', hash);
     if (row === null) return null;
     // The index compares hashes, so its timing reveals nothing that leads to a secret.
     if (!timingSafeEqual(Buffer.from(hash), Buffer.from(text(row, 'hash')))) return null;
@@ -129,14 +126,14 @@ export class TokenTable {
   }
 
   #named(nameOrId: string, action: string): Row {
-    const byId = this.#tables.one(`SELECT ${columns} FROM token WHERE id = ?`, nameOrId);
+    const byId = this.#tables.one('SELECT * FROM token WHERE id = ?', nameOrId);
     const row = byId ?? this.#active(nameOrId);
     if (row === null) throw fail('token.unknown', { action, name: nameOrId });
     return row;
   }
 
   #active(name: string): Row | null {
-    const sql = `SELECT ${columns} FROM token WHERE name = ? AND revoked_at IS NULL`;
+    const sql = 'SELECT * FROM token WHERE name = ? AND revoked_at IS NULL';
     return this.#tables.one(sql, name);
   }
 }

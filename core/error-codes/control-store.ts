@@ -14,6 +14,12 @@ export const controlStoreErrors = {
     remedy:
       'Check that PostgreSQL is running and has the database, and check "postgres" in the configuration. The password comes from "passwordFile" or PGPASSWORD. Running processes reconnect by themselves.',
   },
+  'store.not-converted': {
+    ...refused,
+    message: 'Cannot convert the control store {place} of an earlier release: {reason}',
+    remedy:
+      'The store is unchanged. A backup is saved in "controlDir" before the conversion, so free space there, and let this user write to that directory. With PostgreSQL, the role must own the tables. Then try again.',
+  },
   'store.moved': {
     ...refused,
     message: 'Cannot use the control store {file}: it has moved to {place}',

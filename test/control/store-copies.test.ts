@@ -88,6 +88,16 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
     }),
 );
 
+test.each([1, 2, 3, 4, 5, 6, 7])(
+  'a command sees all of a store of version %i [OPS-23]',
+  (version) =>
+    withSqlite(async (_, beside) => {
+      const store = await openControlStore({ controlDir: unpack(beside, version), create: false });
+      await expectGolden(store, { version });
+      await store.close();
+    }),
+);
+
 onBothDatabases(missing('postgres'), (withStore) => {
   test('a restore revives no token, and the audit log says what was lost', () =>
     withStore((old, oldDir) =>

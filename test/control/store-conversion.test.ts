@@ -1,0 +1,112 @@
+/** The store of an earlier release is converted only by a write, and after a backup [OPS-23]. */
+import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+
+import { describe, expect, onTestFinished, test } from 'vitest';
+
+import { FreezeTable } from '../../control/freezes/freeze-table.ts';
+import { PostgresDatabase } from '../../control/postgres/postgres-database.ts';
+import type { ControlStore } from '../../control/store/control-store.ts';
+import { ControlTables } from '../../control/store/control-tables.ts';
+import { convertStore, UnconvertedStore } from '../../control/store/store-conversion.ts';
+import type { VersionedDatabase } from '../../control/store/store-database.ts';
+import { currentVersion } from '../../control/store/store-schema.ts';
+import { TokenTable } from '../../control/store/token-table.ts';
+import { runCli } from '../cli/run-cli.ts';
+import { missing } from '../setup/toolchain.ts';
+import { alter, auditFact, locationOf, onBothDatabases, openAgain } from './open-store.ts';
+
+const token = { name: 'ci', role: 'admin', createdBy: 'ann', expiresAt: null } as const;
+
+interface Earlier {
+  readonly database: VersionedDatabase;
+  /** The headers of the backups that conversions have saved. */
+  readonly saved: () => unknown[];
+  readonly run: (...args: string[]) => Promise<string>;
+}
+
+function headerOf(file: string): unknown {
+  return JSON.parse(readFileSync(file, 'utf8').split('\n')[0] ?? '');
+}
+
+/** Makes it a store of version 5, which lacks a column and two tables. */
+async function setBack(store: ControlStore): Promise<Earlier> {
+  const { controlDir, postgres } = locationOf(store.controlDir);
+  await store.tokens.create(token);
+  await store.audit.append(auditFact('a'));
+  await store.close();
+  alter(
+    controlDir,
+    `DROP TABLE change_freeze; DROP TABLE kept_run; ALTER TABLE token DROP COLUMN labels;
+     ${postgres ? 'UPDATE store_version SET version = 5' : 'PRAGMA user_version=5'}`,
+  );
+  const database = postgres
+    ? PostgresDatabase.open(postgres, { create: false })
+    : ControlTables.open(controlDir);
+  onTestFinished(() => database.close());
+  const config = `${controlDir}.yaml`;
+  writeFileSync(config, JSON.stringify({ controlDir, postgres }));
+  return {
+    database,
+    saved: () =>
+      readdirSync(controlDir)
+        .filter((name) => name.startsWith('before-conversion-'))
+        .map((name) => headerOf(join(controlDir, name))),
+    run: async (...args) => {
+      const { code, stdout, stderr } = await runCli([...args, '--control-config', config]);
+      return `${code} ${stdout.toString()}${stderr}`;
+    },
+  };
+}
+
+describe('the store of an earlier release [OPS-23]', () => {
+  onBothDatabases(missing('postgres'), (withStore) => {
+    test('is converted by the first command that writes, and by none that reads', () =>
+      withStore(async (store, controlDir) => {
+        const { database, saved, run } = await setBack(store);
+        const backup = `${controlDir}.jsonl`;
+        expect(await run('token', 'list')).toMatch(/^0 .*\nci +admin/);
+        expect(await run('audit', 'verify')).toMatch(/^0 ok/);
+        expect(await run('backup', backup)).toMatch(/^0 wrote 2 rows/);
+        expect(headerOf(backup)).toMatchObject({ schema: 5 });
+        expect([database.version(), saved()]).toEqual([5, []]);
+
+        expect(await run('token', 'revoke', 'ci')).toMatch(/^0 revoked/);
+        expect([database.version(), saved()]).toMatchObject([currentVersion, [{ schema: 5 }]]);
+        const [name = ''] = readdirSync(controlDir).filter((one) => one.endsWith('.jsonl'));
+        const rows = (file: string): string[] => readFileSync(file, 'utf8').split('\n').slice(1);
+        expect(rows(join(controlDir, name))).toEqual(rows(backup));
+        expect(statSync(join(controlDir, name)).mode & 0o777).toBe(0o600);
+      }));
+
+    test('is backed up once if two services start together', () =>
+      withStore(async (store, controlDir) => {
+        const { database, saved } = await setBack(store);
+        const services = await Promise.all([openAgain(controlDir), openAgain(controlDir)]);
+        for (const service of services) await service.close();
+        expect([database.version(), saved()]).toMatchObject([currentVersion, [{ schema: 5 }]]);
+      }));
+
+    test('takes a freeze and a revocation unconverted if no backup can be saved', () =>
+      withStore(async (store, controlDir) => {
+        const { database } = await setBack(store);
+        const absent = join(controlDir, 'absent');
+        const refusal = expect.objectContaining({ code: 'store.not-converted' });
+        expect(() => convertStore(database, absent)).toThrow(refusal);
+
+        const unconverted = new UnconvertedStore(database, absent);
+        const [tokens, freezes] = [new TokenTable(unconverted), new FreezeTable(unconverted)];
+        const scope = { cluster: null, labels: null, fromMs: null, untilMs: null };
+        freezes.put({ id: 'f', by: 'ann', reason: '', createdMs: 1, ...scope });
+        tokens.revoke('ci');
+        expect(() => tokens.create({ ...token, labels: { team: 'a' } })).toThrow(refusal);
+        expect(freezes.open()).toMatchObject([{ id: 'f' }]);
+        expect(database.version()).toBe(5);
+
+        mkdirSync(absent);
+        convertStore(database, absent);
+        expect(new FreezeTable(database).open()).toMatchObject([{ id: 'f' }]);
+        expect(new TokenTable(database).list()).toMatchObject([{ revokedAt: expect.any(Number) }]);
+      }));
+  });
+});
