@@ -26,6 +26,7 @@ import { ReadBody, takeJsonAlone } from './requests/json-body.ts';
 import { refuseConnection } from './requests/refuse-connection.ts';
 import { completeSchema, isChange } from './route-schemas.ts';
 import { addRoutes } from './routes/all-routes.ts';
+import { escapeControls } from '../core/text/one-line.ts';
 
 /** How long running requests may continue when the server shuts down. */
 const settleMs = 15_000;
@@ -124,6 +125,11 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
   app.addHook('onRequest', gate.enter);
   app.addHook('onRequest', authentication.identify);
   app.addHook('onResponse', metrics.observe);
+  // People read responses in terminals too.
+  app.addHook('onSend', (_request, reply, payload, done) => {
+    const isJson = /\bjson\b/.test(String(reply.getHeader('content-type')));
+    done(null, isJson && typeof payload === 'string' ? escapeControls(payload) : payload);
+  });
   app.addHook('preParsing', async (request, reply) => {
     if (request.is404) return;
     await authentication.authorize(request, reply);

@@ -8,6 +8,7 @@ import { defaultFamilies } from '../storage/families/registry.ts';
 import type { FamilyRegistry } from '../storage/family-registry.ts';
 import { nodeFileLayer } from '../storage/files/node-file-layer.ts';
 import { print, type OutputFormat } from './text/output.ts';
+import { writeLine } from './text/terminal-text.ts';
 
 /**
  * @throws `usage.invalid` for an instance that would be gone with this command,
@@ -43,5 +44,6 @@ export async function discardUnfinished(
 
 /** Prints the problems that "--force" has ignored. */
 export function printProblems(problems: readonly string[]): void {
-  for (const problem of problems) process.stderr.write(`no node could start on it: ${problem}\n`);
+  for (const problem of problems)
+    writeLine(`no node could start on it: ${problem}`, process.stderr);
 }

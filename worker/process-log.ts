@@ -2,6 +2,7 @@
 import { pino } from 'pino';
 
 import type { Log } from '../core/log.ts';
+import { escapeControls } from '../core/text/one-line.ts';
 
 export type LogFormat = 'text' | 'json';
 
@@ -21,17 +22,14 @@ export function processLog(name: string, format: LogFormat): Log {
       timestamp: pino.stdTimeFunctions.isoTime,
       formatters: { level: (level) => ({ level }) },
     },
-    { write: (line) => void stderr.write(line) },
+    { write: (line) => void stderr.write(escapeControls(line)) },
   );
   return (line, parts = {}, level = 'info') => logger[level](parts, line);
 }
 
 /** A reason that a user gave must not look like another log line. */
 function oneLine(line: string): string {
-  return line.replaceAll(
-    /\p{Cc}/gu,
-    (letter) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, '0')}`,
-  );
+  return escapeControls(line).replaceAll('\n', '\\u000a').replaceAll('\t', '\\u0009');
 }
 
 function ignore(): void {}

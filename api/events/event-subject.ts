@@ -6,6 +6,7 @@ import { createHash } from 'node:crypto';
 
 import { lastAsks } from '../../client/watch-runs.ts';
 import { patchBetween } from '../../core/text/json-patch.ts';
+import { escapeControls } from '../../core/text/one-line.ts';
 
 /** How often a subject is read. */
 const pollMs = 1_000;
@@ -104,7 +105,7 @@ export function eventOf({ state, ended }: Seen, before: Event | null = null): Ev
   return { id, data, ended, patch: before === null ? null : new Patch(before, data) };
 }
 
-/** Escapes Unicode's line separators, because clients before 0.12.0 drop an event with one. */
+/** Also escapes Unicode's line separators, because some clients drop an event with one. */
 function oneLine(value: unknown): string {
-  return JSON.stringify(value).replaceAll('\u2028', '\\u2028').replaceAll('\u2029', '\\u2029');
+  return escapeControls(JSON.stringify(value));
 }

@@ -14,6 +14,7 @@ import {
 } from '../../schemas/http/audit.ts';
 import { answer, type ApiApp, type ApiContext } from '../context.ts';
 import { cursorOf, placeOf } from '../requests/cursor.ts';
+import { escapeControls } from '../../core/text/one-line.ts';
 
 const tags = ['audit'];
 
@@ -85,7 +86,7 @@ export function addAudit(app: ApiApp, { store }: ApiContext): void {
 }
 
 async function* ndjson(store: ControlStore): AsyncGenerator<string> {
-  for await (const line of auditLines(store)) yield `${JSON.stringify(line)}\n`;
+  for await (const line of auditLines(store)) yield `${escapeControls(JSON.stringify(line))}\n`;
 }
 
 /** @throws `request.invalid` */

@@ -101,7 +101,7 @@ export async function list(options: ListOptions): Promise<void> {
 export async function exportLines(options: FilterOptions): Promise<void> {
   await withControlStore(options, { create: false }, async (store) => {
     for await (const line of auditLines(store, filterOf(options))) {
-      if (!process.stdout.write(`${JSON.stringify(line)}\n`)) await once(process.stdout, 'drain');
+      if (!process.stdout.write(`${toJson(line)}\n`)) await once(process.stdout, 'drain');
     }
   });
 }

@@ -13,6 +13,7 @@ import {
 } from '../options/instance-options.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 import { withProgress } from '../text/progress.ts';
+import { warn } from '../text/terminal-text.ts';
 
 interface CopyOptions extends SideOptions, FamilyOptions {
   readonly discard?: boolean;
@@ -40,7 +41,7 @@ export async function copyCommand(
   const copied = await copyOffline({ source, target, force, during: withProgress });
   const { digest, problems, warnings = [] } = copied;
   printProblems(problems);
-  for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
+  for (const warning of warnings) warn(warning);
   const entries = Number(digest.range.lastIndex - digest.range.firstIndex + 1n);
   const files = digest.detail.files.length;
   const value = { t: 'copied', instance: target.uris.log, digest: digest.root, entries, files };

@@ -21,6 +21,7 @@ import type { FamilyOptions } from '../options/family-options.ts';
 import { instanceUris, type InstanceOptions } from '../options/instance-options.ts';
 import { toJson, type OutputFormat } from '../text/output.ts';
 import { inspectDirectory } from './inspect-directory.ts';
+import { writeLine } from '../text/terminal-text.ts';
 
 interface InspectOptions extends InstanceOptions, FamilyOptions {
   readonly entries?: boolean;
@@ -188,6 +189,6 @@ function sha256(bytes: Uint8Array): string {
 
 /** Waits while the reader of our output is slower than we are. */
 async function write(line: string): Promise<void> {
-  if (process.stdout.write(`${line}\n`)) return;
+  if (writeLine(line)) return;
   await new Promise<void>((resolve) => process.stdout.once('drain', resolve));
 }

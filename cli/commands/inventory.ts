@@ -28,6 +28,7 @@ import type { DiscoveryOptions } from '../options/discovery.ts';
 import { clustersWithTargets } from '../options/rollout-input.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 import { textTable } from '../text/text-table.ts';
+import { escapeControls } from '../../core/text/one-line.ts';
 
 interface SelectOptions extends SelectionOptions {
   readonly output: OutputFormat;
@@ -50,7 +51,12 @@ export async function discover(hosts: readonly string[], options: DiscoveryOptio
 
 function printInventory(format: OutputFormat, inventory: DeclaredInventory): void {
   const written = writtenInventory(inventory);
-  print(format, written, () => stringify(written, { blockQuote: false }).trimEnd());
+  print(format, written, () => {
+    const yaml = stringify(written, { blockQuote: false }).trimEnd();
+    if (escapeControls(yaml) === yaml) return yaml;
+    // YAML has escapes only in double quotes.
+    return escapeControls(stringify(written, { defaultStringType: 'QUOTE_DOUBLE' }).trimEnd());
+  });
 }
 
 export { put } from './inventory-put.ts';

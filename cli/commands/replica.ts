@@ -11,6 +11,7 @@ import { instanceUris } from '../options/instance-options.ts';
 import { bytesText, print, type OutputFormat } from '../text/output.ts';
 import { ProgressLine } from '../text/progress.ts';
 import { textTable } from '../text/text-table.ts';
+import { warn } from '../text/terminal-text.ts';
 
 interface ReplicaOptions {
   readonly socket: string;
@@ -193,7 +194,7 @@ async function withProgressLine<Result>(
   const line = new ProgressLine();
   try {
     return await work(({ phase, bytesDone, warning }) => {
-      if (warning !== undefined) process.stderr.write(`warning: ${warning}\n`);
+      if (warning !== undefined) warn(warning);
       else
         line.update({ label: `${label} (${phase})`, bytesDone: Number(bytesDone), bytesTotal: 0 });
     });

@@ -23,6 +23,7 @@ import { selectionOf, type SelectionOptions } from '../options/cluster-selection
 import { withRollouts, type RolloutInputOptions } from '../options/rollout-input.ts';
 import { scheduleNotes, scheduleText, whenText } from '../text/fleet-text.ts';
 import { print, toJson, type OutputFormat } from '../text/output.ts';
+import { warn } from '../text/terminal-text.ts';
 
 interface ScheduleOptions extends ConnectionOptions, ControlStoreOptions {
   readonly output: OutputFormat;
@@ -58,7 +59,7 @@ async function withLocalStore<T>(
   return withControlStore(options, { create: false }, work).catch((error: unknown) => {
     if (!(error instanceof QuorumshiftError)) throw error;
     if ((options.controlDir ?? options.controlConfig) !== undefined)
-      process.stderr.write(`warning: continuing without the control store: ${error.message}\n`);
+      warn(`continuing without the control store: ${error.message}`);
     return null;
   });
 }
@@ -197,7 +198,7 @@ export async function list(options: ScheduleOptions & { readonly limit: number }
     await withSchedules(options, (client) =>
       client.list({
         limit: options.limit,
-        onUnreadable: (_, reason) => void process.stderr.write(`warning: ${reason}\n`),
+        onUnreadable: (_, reason) => warn(reason),
       }),
     ),
   );

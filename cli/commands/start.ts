@@ -18,6 +18,7 @@ import { defaultHostSocket, print, type OutputFormat } from '../text/output.ts';
 import { forOutput } from '../watch/fit-lines.ts';
 import type { WatchOptions } from '../watch/watch.ts';
 import { watchReplica } from './status.ts';
+import { writeLine } from '../text/terminal-text.ts';
 
 export interface StartOptions extends ConnectionOptions, SideOptions, WatchOptions {
   readonly wait?: boolean;
@@ -68,7 +69,7 @@ export async function start(replica: string, options: StartOptions): Promise<voi
 function warnOfMissingAgent(replica: string, missing: string): void {
   const otherwise = `If the name is wrong, run "quorumshift abandon ${replica}" and start again.`;
   const text = `warning  ${missing}. The migration waits for that agent. ${otherwise}`;
-  process.stderr.write(`${forOutput(text, process.stderr)}\n`);
+  writeLine(forOutput(text, process.stderr), process.stderr);
 }
 
 /** @throws `usage.invalid`, `uri.*`, `record.corrupt` */

@@ -12,6 +12,7 @@ import { identity } from '../connection/identity.ts';
 import { withControlStore, type ControlStoreOptions } from '../options/control-store-options.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 import { textTable } from '../text/text-table.ts';
+import { warn } from '../text/terminal-text.ts';
 
 interface TokenOptions extends ControlStoreOptions {
   readonly output: OutputFormat;
@@ -38,7 +39,7 @@ export async function create(name: string, options: CreateOptions): Promise<void
   const createdStore = await createMissingStore(options);
   if (createdStore !== null) {
     const warning = `there was no control store, so a new one was created in ${createdStore}. The token works only with an API that uses this store. To use another store, name it with --control-config or --control-dir.`;
-    process.stderr.write(`warning: ${warning}\n`);
+    warn(warning);
   }
   const { token, secret } = await withControlStore(options, { create: false }, (store) =>
     audited(store, change, () =>

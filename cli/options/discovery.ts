@@ -18,6 +18,7 @@ import { withControlStore } from './control-store-options.ts';
 import { shareWithDev } from './dev-inventory.ts';
 import { rolloutTerms, type RolloutInputOptions } from './rollout-input.ts';
 import { withTemporal, type TemporalOptions } from './temporal-options.ts';
+import { writeLine } from '../text/terminal-text.ts';
 
 export interface DiscoveryOptions extends TemporalOptions, SelectionOptions {
   readonly discover?: readonly string[];
@@ -165,5 +166,5 @@ function reasonsText(groups: readonly IncompleteGroup[]): string {
  * plan or the start.
  */
 function report({ output }: DiscoveryOptions, value: object, text: string): void {
-  process.stderr.write(`${output === 'text' ? text : toJson(value)}\n`);
+  writeLine(output === 'text' ? text : toJson(value), process.stderr);
 }

@@ -3,6 +3,7 @@ import { availableParallelism, loadavg } from 'node:os';
 
 import { temporalTarget, type TemporalTarget } from '../../worker/temporal/temporal-target.ts';
 import { warnOfVariables } from '../../worker/temporal/temporal-variables.ts';
+import { warn } from '../text/terminal-text.ts';
 
 /** How long after its start a command reports that the server does not respond. */
 const reportAfterMs = 1_900;
@@ -36,7 +37,7 @@ export interface TemporalOptions {
 }
 
 export function targetOf({ address, namespace }: TemporalOptions): TemporalTarget {
-  warnOfVariables((text) => process.stderr.write(`warning: ${text}\n`));
+  warnOfVariables(warn);
   return temporalTarget({
     ...(address !== undefined && { address }),
     ...(namespace !== undefined && { namespace }),

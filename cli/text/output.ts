@@ -4,11 +4,13 @@ import pc from 'picocolors';
 
 import { errorRegistry, exitCodes, remedyFor } from '../../core/error-registry.ts';
 import { fail, isErrorCode, messageOf, QuorumshiftError } from '../../core/errors.ts';
+import { escapeControls } from '../../core/text/one-line.ts';
 import { bytesOf, secondsOf } from '../../core/text/written-amounts.ts';
 import { systemFailure } from '../../storage/files/system-errors.ts';
 import { ownReader } from '../../storage/os/own-reader.ts';
 import { devBeside } from '../../worker/dev/dev-discovery.ts';
 import { forOutput } from '../watch/fit-lines.ts';
+import { messageText, writeLine } from './terminal-text.ts';
 
 export { bytesText, durationText } from '../../core/text/amount-text.ts';
 export { oneLine } from '../../core/text/one-line.ts';
@@ -54,25 +56,27 @@ export function stateDirOption(): Option {
 
 /** Prints one result: a line of JSON, indented JSON, or the text that `text` makes of it. */
 export function print(format: OutputFormat, value: unknown, text: () => string): void {
-  if (format === 'text') process.stdout.write(`${text()}\n`);
+  if (format === 'text') writeLine(text());
   else process.stdout.write(`${toJson(value, format === 'json' ? 2 : 0)}\n`);
 }
 
 export function toJson(value: unknown, indent = 0): string {
-  return JSON.stringify(
+  const json: string | undefined = JSON.stringify(
     value,
     (_key, inner: unknown) => (typeof inner === 'bigint' ? inner.toString() : inner),
     indent,
   );
+  // It is undefined for undefined.
+  return json && escapeControls(json);
 }
 
 /** Prints an error with code, cause and remedy; returns the exit code that belongs to it. */
 export function printError(format: OutputFormat, thrown: unknown): number {
   const { error, known, message, code, remedy, exitCode } = explained(thrown);
   if (format === 'text') {
-    const text = `${pc.red(`error [${code}]`)} ${message}\n${pc.dim('what to do:')} ${remedy}`;
-    process.stderr.write(`${forOutput(text, process.stderr)}\n`);
-    if (!known && error instanceof Error && error.stack) process.stderr.write(`${error.stack}\n`);
+    const text = `${pc.red(`error [${code}]`)} ${messageText(message)}\n${pc.dim('what to do:')} ${remedy}`;
+    writeLine(forOutput(text, process.stderr), process.stderr);
+    if (!known && error instanceof Error && error.stack) writeLine(error.stack, process.stderr);
   } else {
     const stack = !known && error instanceof Error && { stack: error.stack };
     const machineCode =

@@ -7,7 +7,7 @@ export function textTable(rows: readonly (readonly string[])[]): string {
   return rows
     .map((row) =>
       row
-        .map((cell, i) => cell.padEnd(widths[i] ?? 0))
+        .map((cell, i) => cell.replaceAll('\n', ' ').padEnd(widths[i] ?? 0))
         .join('  ')
         .trimEnd(),
     )

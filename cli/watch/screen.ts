@@ -5,6 +5,7 @@
 import { constants } from 'node:os';
 
 import { cutLine, usableWidth, wrapAtWords, wrapText } from './fit-lines.ts';
+import { terminalText } from '../text/terminal-text.ts';
 
 export interface Terminal {
   readonly columns?: number;
@@ -38,7 +39,7 @@ export class Screen {
       this.#terminal.on('resize', this.#redraw);
       for (const signal of endings) process.once(signal, this.#interrupted);
     }
-    this.#text = text;
+    this.#text = terminalText(text);
     this.#redraw();
   }
 

@@ -6,6 +6,7 @@ import { fail } from '../../core/errors.ts';
 import { durationText, toJson, type OutputFormat } from '../text/output.ts';
 import { Screen } from './screen.ts';
 import type { Watched } from './watched.ts';
+import { oneLine } from '../../core/text/one-line.ts';
 
 export interface WatchOptions {
   readonly output: OutputFormat;
@@ -132,7 +133,7 @@ function textPrinter<Report>({ name, toText }: Subject<Report>): Printer<Report>
     print: (_report, { news }) => {
       const at = new Date().toISOString().replace(/\.\d+/, '');
       const fresh = news.filter((line) => !before.includes(line));
-      stdout.write(fresh.map((line) => `${at} ${name} ${line}\n`).join(''));
+      stdout.write(fresh.map((line) => `${at} ${name} ${oneLine(line)}\n`).join(''));
       before = news;
     },
     end: () => {},

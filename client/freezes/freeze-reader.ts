@@ -14,6 +14,7 @@ import { hasStore } from '../temporal/recent-pollers.ts';
 import { TemporalSources } from '../temporal/temporal-sources.ts';
 import type { ClientOptions } from '../temporal/workflow-calls.ts';
 import { freezeQuestion } from './freeze-question.ts';
+import { oneLine } from '../../core/text/one-line.ts';
 
 /** A question through a worker is a workflow, and a watched status is read every second. */
 const reusedMs = 5_000;
@@ -48,7 +49,10 @@ export class FreezeReader {
     const { freezes = [] } = await this.read({ clusters: [replica.cluster] });
     const [freeze] = standingAt(freezes, Date.now());
     if (freeze === undefined) return;
-    throw fail('freeze.standing', { replica: replicaText(replica), reason: freezeText(freeze) });
+    throw fail('freeze.standing', {
+      replica: replicaText(replica),
+      reason: oneLine(freezeText(freeze)),
+    });
   }
 
   async #ask(scope: FreezeScope): Promise<WithFreezes> {

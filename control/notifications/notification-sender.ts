@@ -4,6 +4,7 @@
  */
 import { messageOf } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
+import { oneLine } from '../../core/text/one-line.ts';
 import type { NotifyConfig } from '../../schemas/control-config.ts';
 import { CommandFailed, CommandTimedOut, runCommand } from '../../storage/os/run-command.ts';
 import type { ControlStore } from '../store/control-store.ts';
@@ -76,7 +77,7 @@ export class NoticeSender {
 
 async function send(notify: NotifyConfig, notice: StoredNotice): Promise<void> {
   const timeoutMs = notify.timeoutSeconds * 1000;
-  const body = JSON.stringify(notice);
+  const body = JSON.stringify({ ...notice, text: chatText(notice.text) });
   if (!('exec' in notify)) return postWebhook(notify, { id: notice.id, body });
   const command = { exec: notify.exec, input: `${body}\n`, timeoutMs, env: withoutOwnSecrets() };
   await runCommand(command).catch((cause: unknown) => {
@@ -86,6 +87,17 @@ async function send(notify: NotifyConfig, notice: StoredNotice): Promise<void> {
     if (!(cause instanceof CommandFailed) || cause.code === null) throw cause;
     throw new Error(`the hook exited with ${cause.code}: ${cause.said}`, { cause });
   });
+}
+
+/**
+ * A text may quote a user's reason, and most receivers show it in a chat. A space breaks up the
+ * mentions and disguised links of Slack (`<!channel>`, `<https://…|…>`) and of Markdown.
+ */
+function chatText(text: string): string {
+  return oneLine(text).replaceAll(
+    /<(?=[!@#]|\w+:)|\](?=\()|(?<![a-z\d])@(?=(?:all|channel|everyone|here)\b)/gi,
+    '$& ',
+  );
 }
 
 /** The credentials for Temporal, PostgreSQL and the API. Other variables may be the hook's own. */

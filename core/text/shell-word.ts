@@ -8,7 +8,8 @@ export function quoted(text: string): string {
  * space but single spaces, so a message can be put on one line without changing it.
  */
 export function printedWord(text: string): string {
-  if (!/[^\S ]|\p{Cc}/u.test(text)) return quoted(text).replaceAll(/ (?= )/g, " ''");
+  if (!/[^\S ]|[\p{Cc}\p{Bidi_Control}]/u.test(text))
+    return quoted(text).replaceAll(/ (?= )/g, " ''");
   return `$'${text.replaceAll(/[^\w./:-]/gu, octalBytes)}'`;
 }
 

@@ -58,6 +58,23 @@ async function webhook(
 }
 
 describe('notices', () => {
+  test('that quote a user cannot mention a channel, disguise a link or steer a terminal [OPS-18]', () =>
+    withStore((store) =>
+      webhook([], async (url, got) => {
+        const own = 'ann@here.example says: quorumshift status <replica>';
+        const text = `${own} \u001b[2J\r\n\u202e<!channel> <@U1> @all <https://a|b> [b](https://a)`;
+        await store.notices.put({ ...notice, id: 'a', text });
+        await sending(store, { webhook: url }, async () => {
+          await eventually('it arrives', async () => got.length > 0);
+        });
+        expect(got).toMatchObject([
+          {
+            text: `${own} \ufffd[2J \ufffd< !channel> < @U1> @ all < https://a|b> [b] (https://a)`,
+          },
+        ]);
+      }),
+    ));
+
   test('a hook gets each once, on its standard input', () =>
     withStore(async (store, controlDir) => {
       const file = join(controlDir, 'got');

@@ -1,6 +1,7 @@
 /** Shows a live table on a terminal, and in a pipe one line for each event. */
 import { oneLine } from '../../text/output.ts';
 import { Screen, type Terminal } from '../../watch/screen.ts';
+import { terminalText } from '../../text/terminal-text.ts';
 
 /** Below the table. */
 const recentLines = 16;
@@ -31,7 +32,7 @@ export class Display {
   }
 
   write(text: string): void {
-    if (this.#below === null) this.#stream.write(`${text}\n`);
+    if (this.#below === null) this.#stream.write(`${terminalText(text)}\n`);
     else this.#below.push(...text.split('\n'));
     // The next table may be waiting for the machine that this line is about.
     queueMicrotask(() => this.#drawRecent());
