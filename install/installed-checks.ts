@@ -152,7 +152,7 @@ async function verifyUnit(path: string): Promise<string | Warning> {
   }
 }
 
-/** Lets the user's group read a configuration in place of all users, because it may hold a secret. */
+/** A configuration may hold a secret, so the user's group reads it in place of all users. */
 async function restrictTo(user: string, config: string): Promise<void> {
   if (process.geteuid?.() !== 0 || !existsSync(config)) return;
   const file = await openGuarded(config, constants.O_RDONLY);

@@ -44,7 +44,7 @@ export class PostgresDatabase implements VersionedDatabase {
   readonly #connection: PostgresConnection;
   #inTransaction = false;
 
-  /** The database must exist, and is not converted. @throws `store.unavailable`, `store.unusable` */
+  /** It must exist, and is not converted. @throws `store.unavailable`, `store.unusable` */
   static open(config: PostgresConfig, { create }: { readonly create: boolean }): PostgresDatabase {
     const database = new PostgresDatabase(new PostgresConnection(config));
     try {

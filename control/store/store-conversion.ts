@@ -51,7 +51,7 @@ export function convertStore(database: VersionedDatabase, controlDir: string): v
 const hasRead = new Error('the work has only read');
 const mustWrite = new Error('the work must write');
 
-/** Shows the store of an earlier release with today's tables, and converts it at the first write. */
+/** Shows an earlier release's store with today's tables, and converts it at the first write. */
 export class UnconvertedStore implements StoreDatabase {
   readonly file: string;
   readonly isShared: boolean;

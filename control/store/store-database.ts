@@ -39,7 +39,7 @@ export interface StoreDatabase {
 
 /** A database whose tables may be those of an earlier release. */
 export interface VersionedDatabase extends StoreDatabase {
-  /** The number of migrations that it has. @throws `store.moved`, `store.unusable` if it is newer */
+  /** The number of its migrations. @throws `store.moved`; `store.unusable` if it is newer */
   version(): number;
   /** Within a change, applies the migrations that it lacks. */
   migrate(): void;

@@ -1,4 +1,4 @@
-/** A user's text cannot steer the terminal of another user, or imitate a line of output [OPS-22]. */
+/** A user's text cannot steer the terminal of another user, or imitate a line of output. */
 import { describe, expect, test } from 'vitest';
 
 import { messageText } from '../../cli/text/terminal-text.ts';
