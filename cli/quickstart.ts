@@ -4,13 +4,16 @@
  * good, by Temporal workflows on an embedded server. The agent is killed with -9 during the first
  * copy, and again during the second cutover.
  */
-import { existsSync } from 'node:fs';
+import { createReadStream, existsSync } from 'node:fs';
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, relative } from 'node:path';
+import { pipeline } from 'node:stream/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
+import { createGunzip } from 'node:zlib';
 
+import { unpackTar } from 'modern-tar/fs';
 import pc from 'picocolors';
 
 import { MigrationClient } from '../client/temporal/migration-client.ts';
@@ -21,7 +24,6 @@ import { migrationInputSchema } from '../schemas/migration.ts';
 import { digestInstance } from '../storage/equivalence/state-digest.ts';
 import { defaultFamilies } from '../storage/families/registry.ts';
 import { nodeFileLayer } from '../storage/files/node-file-layer.ts';
-import { runTool } from '../storage/os/run-command.ts';
 import { endsText } from '../worker/agent/crash-counter.ts';
 import { startDev } from '../worker/dev/dev.ts';
 import { useOnlyOwnServers } from '../worker/dev/own-servers.ts';
@@ -60,7 +62,7 @@ async function quickstart(): Promise<void> {
   const root = await mkdtemp(join(tmpdir(), 'quorumshift-quickstart-'));
   const data = join(root, 'data');
   await mkdir(join(data, 'a'), { recursive: true });
-  await runTool('tar', ['xzf', fixture, '-C', join(data, 'a')]);
+  await pipeline(createReadStream(fixture), createGunzip(), unpackTar(join(data, 'a')));
   const source = `local://${join(data, 'a')}`;
   const target = `rocksdb://${join(data, 'b')}`;
   title('A replica that braft wrote; its node was killed');

@@ -52,9 +52,8 @@ export type Fleets = Pick<
 /** Controls schedules. The methods are documented in {@link ScheduleClient}. */
 export type Schedules = Pick<
   ScheduleClient,
-  'describe' | 'list' | 'pause' | 'resume' | 'trigger' | 'delete'
-> &
-  Partial<Pick<ScheduleClient, 'runNow'>>;
+  'describe' | 'list' | 'pause' | 'resume' | 'trigger' | 'start' | 'delete'
+>;
 
 /** The settings of a schedule, apart from its clusters and their policy. */
 export type ScheduleGiven = Omit<FleetSchedule, 'snapshot' | 'policy' | 'requestedBy' | 'signed'>;
@@ -96,7 +95,7 @@ export interface ControlPlane {
    * @returns the freezes of the clusters
    * @throws `agent.duplicate`
    */
-  checkFleet?(fleet: string, rollouts: readonly ClusterRollout[]): Promise<WithFreezes | void>;
+  checkFleet(fleet: string, rollouts: readonly ClusterRollout[]): Promise<WithFreezes | void>;
   /**
    * Pins the rollouts' configuration, and creates a schedule that runs it.
    * @throws as {@link ScheduleClient.create}

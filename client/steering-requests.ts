@@ -327,7 +327,7 @@ export const scheduleRequests = {
   trigger: {
     description: 'start a run now',
     summary: 'Start a run now, subject to the overlap policy',
-    send: (schedules, schedule) => schedules.runNow?.(schedule) ?? schedules.trigger(schedule),
+    send: async (schedules, schedule) => (await schedules.start(schedule)).run,
   },
   delete: {
     description: 'delete a schedule; rollouts that it has started continue',

@@ -201,11 +201,6 @@ export class ManagedInstance implements Instance {
     return done;
   }
 
-  /** The earlier name of {@link runExclusive}. */
-  alone<Result>(section: () => Promise<Result>): Promise<Result> {
-    return this.runExclusive(section);
-  }
-
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closed = true;

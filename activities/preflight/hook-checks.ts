@@ -6,11 +6,10 @@ import type { HookName } from '../../schemas/agent-config.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import { CommandFailed, runCommand } from '../../storage/os/run-command.ts';
 import type { AgentContext } from '../agent-context.ts';
-import type { Finding } from '../contract.ts';
 import { commandEnvironment } from '../hooks/command-environment.ts';
 import { hookVariables, type HookOccasion } from '../hooks/hook-environment.ts';
 import { hooksOf } from '../hooks/hook-step.ts';
-import { gatherFindings, Obstacle, unchecked, type Check } from './findings.ts';
+import { Obstacle, unchecked, type Check } from './findings.ts';
 import { commandProblem } from './runnable-command.ts';
 
 /** The hooks that each kind of migration runs, in either direction. */
@@ -54,17 +53,10 @@ const longestCheckSeconds = 60;
 
 type CheckedHooks = HookOccasion & { readonly hooks: readonly HookName[] };
 
-/** Runs the `check` of each of these hooks that has one, and returns a finding for each. */
-export async function hookCheckFindings(
-  context: AgentContext,
-  given: CheckedHooks,
-): Promise<readonly Finding[]> {
-  const { findings, check } = gatherFindings();
-  await runHookChecks(context, given, check);
-  return findings;
-}
-
-/** A check changes nothing, so it needs no ledger, and may run while a hook does. */
+/**
+ * Runs the `check` of each of these hooks that has one. A check changes nothing, so it needs no
+ * ledger, and may run while a hook does.
+ */
 export async function runHookChecks(
   context: AgentContext,
   given: CheckedHooks,

@@ -59,7 +59,7 @@ async function withFleetRollouts<T>(
 export async function plan(fleet: string, options: InputOptions & { readonly measure: number }) {
   const { measure } = options;
   const answer = await withFleetRollouts(fleet, options, async (plane, rollouts) => {
-    const frozen = await plane.checkFleet?.(fleet, rollouts);
+    const frozen = await plane.checkFleet(fleet, rollouts);
     return {
       ...(await planFleet({ fleet, rollouts, measure, clusters: plane.clusters })),
       ...frozen,

@@ -14,7 +14,6 @@ import { parseReplica, replicaText, rolloutIdOf } from '../../core/ids.ts';
 import { resumeCommand, subjectText, type ResumeForm } from '../../core/situation/commands.ts';
 import { situationTexts } from '../../core/situation/sentences.ts';
 import { isAbove, type Situation } from '../../core/situation/situation.ts';
-import { interruptionText } from '../../core/view/interruption.ts';
 import type { Orphans } from '../../schemas/http/orphans.ts';
 import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import { devBeside } from '../../worker/dev/dev-discovery.ts';
@@ -49,6 +48,9 @@ interface Outcome {
 
 const startedAtOnce = 8;
 
+/** It lifts no hold. */
+const form: ResumeForm = { ifInterrupted: true };
+
 export async function orphans(replicas: readonly string[], options: OrphansOptions): Promise<void> {
   const named = replicas.map((text) => replicaText(parseReplica(text)));
   const outcome = await withPlane(options, (plane) =>
@@ -70,8 +72,8 @@ async function handle(plane: Plane, named: readonly string[], resumes: boolean):
       const { rolloutId } = run;
       const resume = () =>
         kind === 'fleet'
-          ? plane.fleets.resume({ fleet: name, rolloutId }, formFor(run))
-          : plane.clusters.resume({ cluster: name, rolloutId }, formFor(run));
+          ? plane.fleets.resume({ fleet: name, rolloutId }, form)
+          : plane.clusters.resume({ cluster: name, rolloutId }, form);
       // Somebody has ended or held it on purpose, so only its own command undoes that.
       const { holds = [], next } = run.situation ?? {};
       const isMeant =
@@ -93,7 +95,7 @@ async function handle(plane: Plane, named: readonly string[], resumes: boolean):
     if (rollouts.some(({ workflowId, resumed }) => workflowId === rollout && resumed))
       return handled(orphan, null);
     const [state, above] = orphan.situation?.runs ?? [];
-    const own = above && state && resumeCommand(state.subject, formFor(orphan));
+    const own = above && state && resumeCommand(state.subject, form);
     const next = rollouts.find(({ workflowId }) => workflowId === rollout)?.next;
     const ofRollout = rollout && (next ?? `wait for ${subjectText(rollout)} to continue`);
     return handled(
@@ -102,11 +104,6 @@ async function handle(plane: Plane, named: readonly string[], resumes: boolean):
     );
   });
   return { rollouts, orphans: migrations, problems: found.problems };
-}
-
-/** An API before 0.13.0 sends no situation, and knows only the plain resume. */
-function formFor({ situation }: { readonly situation?: Situation }): ResumeForm {
-  return { ifInterrupted: situation !== undefined };
 }
 
 function handled<Run>(run: Run, remedy: string | null): Handled<Run> {
@@ -136,10 +133,7 @@ function outcomeText({ rollouts, orphans: found, problems }: Outcome): string {
   const said = ({ situation }: { readonly situation?: Situation }): string | undefined =>
     situation && situationTexts(situation).join('; ');
   const facts = [
-    ...rollouts.map((run) => [
-      subjectText(run.workflowId),
-      said(run) ?? interruptionText({ ...run, down: [], unchecked: null }),
-    ]),
+    ...rollouts.map((run) => [subjectText(run.workflowId), said(run)]),
     ...found.map((one) => [replicaText(one.replica), said(one)]),
   ].flatMap(([name, text]) => (text === undefined ? [] : oneLine(`${name}: ${text}`)));
   return [
@@ -163,9 +157,9 @@ async function withPlane<T>(
   const api = hosts === undefined ? byApi(options) : null;
   if (api !== null) {
     const { clusters, fleets, migrations } = api;
-    const resumeMigration = ({ replica, migrationId, host, ...rest }: Orphan) =>
+    const resumeMigration = ({ replica, migrationId, host }: Orphan) =>
       rolloutIdOf(migrationId) === null
-        ? migrations.resume({ replica, migrationId }, formFor(rest))
+        ? migrations.resume({ replica, migrationId }, form)
         : migrations.resumeFromRecord(replica, { host });
     return work({ clusters, fleets, found: await api.orphans(), resumeMigration });
   }

@@ -53,15 +53,6 @@ const whileItStands = {
   },
 } as const satisfies Record<MigrationMode, object>;
 
-/** @param config the agent's configuration, if one was named, so that commands repeat it */
-export function recordText(
-  record: BindingRecord,
-  served: ReplicaStatus | null = null,
-  config?: string,
-): string {
-  return localText(record, { served, config });
-}
-
 /** A status from the machine's record, without Temporal. */
 export function localText(
   record: BindingRecord,

@@ -1,12 +1,11 @@
 /** Creates, shows and steers schedules through the HTTP API. */
 import type { z } from 'zod';
 
-import { fail } from '../../core/errors.ts';
 import type { createScheduleSchema } from '../../schemas/http/schedule.ts';
 import type { ScheduleChange } from '../control-plane.ts';
 import type { CallOptions } from '../run-names.ts';
 import type { ScheduleRun, ScheduleRunResult } from '../schedules/schedule-run.ts';
-import type { ScheduleReport, TriggeredRun } from '../temporal/schedule-client.ts';
+import type { ScheduleReport } from '../temporal/schedule-client.ts';
 import type { OperationOptions } from '../temporal/workflow-calls.ts';
 import { ApiConnection, sentOnce, type ApiPlace } from './api-connection.ts';
 import type { components } from './gen/paths.ts';
@@ -59,19 +58,13 @@ export class HttpScheduleClient {
   }
 
   async trigger(schedule: string, options?: OperationOptions): Promise<void> {
-    await this.runNow(schedule, options);
-  }
-
-  async runNow(schedule: string, options?: OperationOptions): Promise<TriggeredRun> {
-    return (await this.#steer(schedule, 'trigger', '', options)).run ?? 'triggered';
+    await this.start(schedule, options);
   }
 
   /** Starts a run now, like {@link trigger}, and returns it for {@link result}. */
   async start(schedule: string, options?: OperationOptions): Promise<Required<ScheduleRun>> {
-    const { run = 'triggered', scheduledAt } = await this.#steer(schedule, 'trigger', '', options);
-    if (scheduledAt !== undefined) return { schedule, scheduledAt, run };
-    const reason = `schedule ${schedule} was triggered, but only an API of 0.11.0 or later names the run`;
-    throw fail('usage.invalid', { reason });
+    const { run, scheduledAt } = await this.#steer(schedule, 'trigger', '', options);
+    return { schedule, scheduledAt, run } as Required<ScheduleRun>;
   }
 
   /** Waits for the end of a run's rollout. @throws `schedule.not-begun`, `run.failed` */

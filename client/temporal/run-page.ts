@@ -37,7 +37,7 @@ export interface Run {
   readonly closedAt: string | null;
 }
 
-/** What every list says of a run. The API of an earlier release omits the optional fields. */
+/** What every list says of a run. */
 export interface ListedRun {
   readonly run: RunState;
   readonly startedAt: string;

@@ -327,12 +327,7 @@ export class ScheduleClient {
 
   /** Starts a run now, subject to the overlap policy. @throws `schedule.not-found` */
   async trigger(schedule: string): Promise<void> {
-    await this.runNow(schedule);
-  }
-
-  /** Starts a run now, like {@link trigger}, and returns what became of the run. */
-  async runNow(schedule: string): Promise<TriggeredRun> {
-    return (await this.start(schedule)).run;
+    await this.start(schedule);
   }
 
   /** Starts a run now, like {@link trigger}, and returns it for {@link result}. */

@@ -55,13 +55,12 @@ export interface ScheduleReport extends WithFreezes {
   readonly skipped: number;
   /**
    * Notes on where the schedule deviates from its cron expressions: if an earlier release created
-   * it, and at times that a clock change skips or repeats. The API of an earlier release omits
-   * this.
+   * it, and at times that a clock change skips or repeats.
    */
   readonly notes?: readonly string[];
   /** The times that apply instead of `when`, if somebody has edited them in Temporal. */
   readonly timesInTemporal?: string;
-  /** The target and the policy of its runs. The API of an earlier release omits this. */
+  /** The target and the policy of its runs. */
   readonly goal?: ReturnType<typeof plannedGoal>;
   /**
    * Identifies this version of the schedule. It changes with the schedule's settings, its pause and

@@ -116,7 +116,7 @@ export interface RunReport<Status> extends WithFreezes {
   readonly closedAt: string | null;
   /** The workflow's own status. Null if the workflow did not answer. */
   readonly status: Status | null;
-  /** Why the status is null. The API of an earlier release omits this and the outcome. */
+  /** Why the status is null. */
   readonly unanswered?: Unanswered | null;
   /** How a completed run ended, even without a status. */
   readonly outcome?: string | null;
@@ -124,7 +124,7 @@ export interface RunReport<Status> extends WithFreezes {
   readonly failure: string | null;
   /** Present if the run has no workflow, and a resume continues it. */
   readonly interruption?: Interruption;
-  /** Absent if the run has ended or has not answered, and from releases before 0.13.0. */
+  /** Absent if the run has ended or has not answered, or if its workflow is from before 0.13.0. */
   readonly situation?: Situation;
 }
 

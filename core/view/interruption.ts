@@ -2,8 +2,7 @@
 import type { Hold } from '../migration/holds.ts';
 import type { Cause } from '../situation/answers.ts';
 import { resumeCommand, subjectText } from '../situation/commands.ts';
-import { situationTexts } from '../situation/sentences.ts';
-import { situationOf, type Situation } from '../situation/situation.ts';
+import { type Situation } from '../situation/situation.ts';
 
 export { interruptionCauses } from '../situation/answers.ts';
 export { resumeCommand, subjectText };
@@ -37,15 +36,4 @@ export function interruptionIn(situation: Situation, cause: Cause): Interruption
   const areUnknown = !subject.startsWith('replica/') && unchecked.includes(subjectText(subject));
   const command = next?.command ?? resumeCommand(subject, { ifInterrupted: true });
   return { cause, down, unchecked: areUnknown ? null : unchecked, hold, next: command };
-}
-
-/** For the report of an earlier API, which has no situation. */
-export function interruptionText({ cause, down, unchecked, hold }: Interruption): string {
-  return situationTexts({
-    ...situationOf({ subject: '', runs: [] }),
-    runs: [{ subject: '', state: 'interrupted', cause }],
-    down,
-    unchecked: unchecked ?? ['its nodes'],
-    holds: hold === null ? [] : [{ ...hold, subject: '', id: '' }],
-  }).join('; ');
 }

@@ -18,7 +18,7 @@ import type { Situation } from '../situation/situation.ts';
 import { withNames } from '../text/advice.ts';
 import { durationText } from '../text/amount-text.ts';
 import { headlineOf, type Headline } from './headlines.ts';
-import { interruptionText, type Interruption } from './interruption.ts';
+import { type Interruption } from './interruption.ts';
 import { waitRuleOf } from './waits.ts';
 
 export const unansweredKinds = ['no-worker', 'timed-out', 'failed'] as const;
@@ -127,7 +127,7 @@ export function bareView(
   const outcome = outcomeOf(report);
   const isSilent = run === 'running' && status === null;
   const kept = (isSilent && situation?.holds) || [];
-  const interrupted = interruption && whileInterrupted(interruption, report);
+  const interrupted = interruption && situation && whileInterrupted(interruption, situation);
   const possible = isSilent || interrupted ? holds.filter((one) => !hasOwnHold(report, one)) : [];
   const why = unanswered ? unansweredText(unanswered) : 'the workflow did not answer';
   return {
@@ -305,18 +305,15 @@ export function resultText(view: WithEffect): string | null {
   return 'steps' in view ? effectText(view.effect) : totalEffectText(view.effect);
 }
 
-function whileInterrupted(
-  interruption: Interruption,
-  { situation }: Pick<ReportedRun<unknown>, 'situation'>,
-): Partial<RunView> {
+function whileInterrupted(interruption: Interruption, situation: Situation): Partial<RunView> {
   const { cause, down, hold } = interruption;
   // An abandoned run has that outcome, and keeps it as its state.
   const headline = headlineOf(cause === 'abandoned' ? cause : 'interrupted');
-  const isAbandoned = cause === 'abandoned' || situation?.holds[0]?.kind === 'abandoned';
+  const isAbandoned = cause === 'abandoned' || situation.holds[0]?.kind === 'abandoned';
   const text = isAbandoned ? 'Interrupted: abandoned' : headline.text;
-  const reason = situation ? situationTexts(situation).join('; ') : interruptionText(interruption);
-  const next = situation?.next === null ? null : interruption.next;
-  const stays = hold !== null && situation?.next?.lift === undefined;
+  const reason = situationTexts(situation).join('; ');
+  const next = situation.next === null ? null : interruption.next;
+  const stays = hold !== null && situation.next?.lift === undefined;
   const resume = stays ? `resume, after which it is still ${hold.kind}` : 'resume';
   return {
     headline:

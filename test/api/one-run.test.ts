@@ -322,7 +322,7 @@ describe.skipIf(missing('temporal'))('a client', () => {
     for (const send of [
       () => migrations.resume(run.replica),
       () => migrations.resumeFromRecord(run.replica),
-      () => schedules.runNow('s'),
+      () => schedules.start('s'),
     ]) {
       proxy.faults.push(502);
       await expectCode(send(), 'api.unreachable');

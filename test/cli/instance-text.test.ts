@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 
-import { recordText } from '../../cli/text/record-text.ts';
+import { localText } from '../../cli/text/record-text.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
 import { bindingRecordSchema } from '../../schemas/binding-record.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
@@ -22,7 +22,7 @@ describe('an instance is shown as commands take it', () => {
       migration: null,
       lastEnded: null,
     });
-    expect(recordText(record)).toContain(`${uri} (at its path)`);
+    expect(localText(record, { served: null })).toContain(`${uri} (at its path)`);
   });
 
   test('by its log, where the three places have no short URI', () => {

@@ -149,5 +149,3 @@ export function copyingAgain(ending: StepEnding): StepEnding {
     },
   };
 }
-
-// The exports of earlier releases, which serve both directions. No step uses them.

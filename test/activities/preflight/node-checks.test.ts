@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 
 import { serverPrograms } from '../../../activities/members/adapters/registry.ts';
 import { gatherFindings } from '../../../activities/preflight/findings.ts';
-import { hookCheckFindings } from '../../../activities/preflight/hook-checks.ts';
+import { runHookChecks } from '../../../activities/preflight/hook-checks.ts';
 import { checkServer } from '../../../activities/preflight/server-checks.ts';
 import { passedText } from '../../../core/migration/warnings.ts';
 import { stopVerdict } from '../../../core/raft/stop-verdict.ts';
@@ -43,9 +43,11 @@ test('the checks of a rollback get the sides that its hooks get', async () => {
   const { context } = await planMachine();
   const hook = checked('echo $QUORUMSHIFT_DIRECTION $QUORUMSHIFT_FAMILY >&2; exit 1');
   const config = { ...context.config, hooks: hooksSchema.parse({ stop: hook, repoint: hook }) };
-  const findings = await hookCheckFindings(
+  const { findings, check } = gatherFindings();
+  await runHookChecks(
     { ...context, config },
     { ...input, direction: 'back', hooks: ['stop', 'repoint', 'start'] },
+    check,
   );
   expect(findings.map(({ measured }) => measured)).toEqual(['back wal', 'back boltdb']);
 });

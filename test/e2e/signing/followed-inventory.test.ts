@@ -130,7 +130,7 @@ describe.skipIf(missing('temporal'))('a signed schedule', { timeout: timeLimits.
     expect((await show('fixed')).notes?.join()).toContain('inventory adds b, c; removes a');
     expect(await cli('schedule update fixed -o json')).toMatch(/"outdated": ?false/);
 
-    expect(await schedules.runNow('s')).toBe('triggered');
+    expect((await schedules.start('s')).run).toBe('triggered');
     await fleet.until('f', 'it has soaked', ({ waiting }) => waiting?.kind === 'finalize');
     expect(await change('POST', 'schedules/s/trigger', {})).toMatchObject({ run: 'skipped' });
     await store('c');

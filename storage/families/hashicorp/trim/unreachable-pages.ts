@@ -30,11 +30,6 @@ export interface PageSurvey {
   readonly olderBytes: number;
 }
 
-/** Returns the holes of {@link surveyPages}. */
-export async function unreachableRanges(file: BoltFile, pace: Pace): Promise<ByteRange[]> {
-  return (await surveyPages(file, pace)).holes;
-}
-
 /** Walks both trees. @throws `data.corrupt`; `trim.failed` for a flaw that bbolt tolerates */
 export async function surveyPages(file: BoltFile, pace: Pace): Promise<PageSurvey> {
   const { meta, pages, handle } = file;

@@ -8,7 +8,7 @@ import type { BoltMeta } from '../../../../storage/families/hashicorp/bbolt/page
 import { maskedFile } from '../../../../storage/families/hashicorp/trim/masked-file.ts';
 import { trimDirectory } from '../../../../storage/families/hashicorp/trim/trim-directory.ts';
 import { trimFiles } from '../../../../storage/families/hashicorp/trim/trim-files.ts';
-import { unreachableRanges } from '../../../../storage/families/hashicorp/trim/unreachable-pages.ts';
+import { surveyPages } from '../../../../storage/families/hashicorp/trim/unreachable-pages.ts';
 import { lockInstance } from '../../../../storage/files/instance-lock.ts';
 import { nodeFileLayer as files } from '../../../../storage/files/node-file-layer.ts';
 import { freedBytes } from '../../../../storage/trimming.ts';
@@ -70,7 +70,7 @@ describe.skipIf(missing('go'))('a trim [SPACE-5]', () => {
   test('has read beforehand exactly what the holes leave', async () => {
     const { vaultDb } = await dataDirectory(await scratch());
     const foreseen = await withBoltFile(files, vaultDb, async (file) => {
-      const masked = maskedFile(file.handle, await unreachableRanges(file, async () => {}));
+      const masked = maskedFile(file.handle, (await surveyPages(file, async () => {})).holes);
       const bytes = Buffer.alloc(await masked.size());
       for (let at = 0; at < bytes.length;)
         at += await masked.read(bytes, at, Math.min(30_001, bytes.length - at), at);
