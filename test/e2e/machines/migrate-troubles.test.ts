@@ -155,10 +155,11 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault'))(
     const pids = () =>
       Promise.all(cluster.servers.map((one) => one.run('systemctl show -P MainPID vault')));
     const before = await pids();
-    expect(await onTerminal(cluster, `${compact} --finalize`).ended).toMatchObject({
-      code: 3,
-      out: expect.stringMatching(/raft_a has not been migrated.*raft_c was rolled back/s),
-    });
+    const refused = await startMigrate(cluster, `${compact} --yes --finalize`).ended;
+    expect([refused.code, refused.out + refused.text]).toEqual([
+      3,
+      expect.stringMatching(/raft_a has not been migrated.*raft_c was rolled back/s),
+    ]);
     const finalize = onTerminal(cluster, `${compact} --finalize --skip raft_a --skip raft_c`);
     await finalize.answer('Type the name', 'vault');
     expect(await finalize.ended).toMatchObject({
