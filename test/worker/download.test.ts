@@ -39,9 +39,10 @@ test('a mirror gets its password, and the site that it redirects to does not', a
   expect(String(await download(`${url}?to=http://${other}/`, options))).toBe('anonymous');
 });
 
-test('a body above the limit is refused', async () => {
+test('a body above the limit is refused, also through a proxy', async () => {
   const url = `http://${await addressOf(createServer(site))}/`;
-  await expect(download(url, { ...options, maxBytes: 5 })).rejects.toThrow('exceeded max size');
+  for (const env of [{}, { http_proxy: url }])
+    await expect(download(url, { ...options, env, maxBytes: 5 })).rejects.toThrow('more data');
 });
 
 test.skipIf(missing('openssl'))(

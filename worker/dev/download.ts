@@ -27,19 +27,23 @@ export function shownUrl(url: string): string {
 
 /** Returns the body. @throws Error that names the URL, and the proxy's variable if one is set */
 export async function download(url: string, options: DownloadOptions): Promise<Buffer> {
-  const { env, log } = options;
+  const { env, log, maxBytes } = options;
   const variable = [url.startsWith('https:') ? 'https_proxy' : 'http_proxy', 'all_proxy']
     .flatMap((name) => [name, name.toUpperCase()])
     .find((name) => env[name]);
   const pieces: Buffer[] = [];
+  let bytes = 0;
   const progress = setInterval(() => {
-    const bytes = pieces.reduce((sum, { length }) => sum + length, 0);
     log(`downloading … ${(bytes / 2 ** 20).toFixed(0)} MiB`);
   }, progressMs);
   let agent: Dispatcher | undefined;
   try {
-    agent = await agentFor(env[variable ?? ''] ?? '', options);
-    for await (const piece of await bodyAt(new URL(url), agent)) pieces.push(piece);
+    agent = await agentFor(env[variable ?? ''] ?? '', env);
+    for await (const piece of await bodyAt(new URL(url), agent)) {
+      bytes += piece.length;
+      if (bytes > maxBytes) throw new Error('returned more data than expected');
+      pieces.push(piece);
+    }
     return Buffer.concat(pieces);
   } catch (error) {
     const proxy = variable === undefined ? '' : ` (with ${variable} set)`;
@@ -51,9 +55,9 @@ export async function download(url: string, options: DownloadOptions): Promise<B
   }
 }
 
-async function agentFor(given: string, { env, maxBytes }: DownloadOptions): Promise<Dispatcher> {
+async function agentFor(given: string, env: NodeJS.ProcessEnv): Promise<Dispatcher> {
   // Few commands download, and loading it replaces the dispatcher of Node's own `fetch`.
-  const { EnvHttpProxyAgent, interceptors } = await import('undici');
+  const { EnvHttpProxyAgent, interceptors, Pool } = await import('undici');
   const proxy = given === '' || given.includes('://') ? given : `http://${given}`;
   return new EnvHttpProxyAgent({
     httpProxy: proxy,
@@ -61,9 +65,8 @@ async function agentFor(given: string, { env, maxBytes }: DownloadOptions): Prom
     noProxy: env['no_proxy'] || env['NO_PROXY'] || '',
     // Many proxies allow a tunnel only to port 443.
     proxyTunnel: false,
-    headersTimeout: silenceMs,
-    bodyTimeout: silenceMs,
-    maxResponseSize: maxBytes,
+    // The request's limits do not apply to the opening of a tunnel.
+    clientFactory: (origin, options) => new Pool(origin, { ...options, headersTimeout: silenceMs }),
   }).compose(interceptors.redirect({ maxRedirections: 10 }));
 }
 
@@ -71,6 +74,8 @@ async function bodyAt(url: URL, agent: Dispatcher): Promise<AsyncIterable<Buffer
   const login = Buffer.from(decodeURIComponent(`${url.username}:${url.password}`));
   const { statusCode, body, context } = await agent.request({
     method: 'GET',
+    headersTimeout: silenceMs,
+    bodyTimeout: silenceMs,
     origin: url.origin,
     path: url.pathname + url.search,
     headers: url.username === '' ? {} : { authorization: `Basic ${login.toString('base64')}` },
