@@ -7,8 +7,10 @@ import { installation, type Architecture } from './agent-runtime.ts';
 import { lockedPackages, type LockedPackage } from './locked-packages.ts';
 
 /** The API, the control store, downloads, the bundler of workflows, and types. */
-const unusedPackages =
-  /fastify|^(pg|undici|light-my-request|webpack|memfs|unionfs|node-gyp)$|-loader$|^@(swc|types)\/|-musl$/;
+const unusedPackages = [
+  /^(pg|undici|light-my-request|webpack|memfs|unionfs|node-gyp)$/,
+  /fastify|-loader$|^@(swc|types)\/|-musl$/,
+];
 
 /** Matches sources, and the binaries of other platforms, by their paths in a package. */
 export function unusedFiles({ arch, machine }: Architecture): RegExp {
@@ -62,7 +64,7 @@ function dependenciesOf(directory: string): [string, string | undefined][] {
   const { dependencies, optionalDependencies, peerDependencies } = manifestOf(directory);
   const searched = createRequire(join(directory, 'package.json')).resolve.paths('any') ?? [];
   return Object.keys({ ...dependencies, ...optionalDependencies, ...peerDependencies })
-    .filter((name) => !unusedPackages.test(name))
+    .filter((name) => !unusedPackages.some((unused) => unused.test(name)))
     .map((name) => [name, searched.map((path) => join(path, name)).find(existsSync)]);
 }
 
