@@ -2,6 +2,7 @@
 import { assert } from '../../core/errors.ts';
 import type { BindingRecord, LeftAside, MigrationState } from '../../schemas/binding-record.ts';
 import { copiesOf, type Copy, type Migration } from '../../storage/binding/migration/copies.ts';
+import { resultsOf } from '../../storage/binding/migration/migration-history.ts';
 
 type Placement = Pick<Copy, 'ref' | 'tag'>;
 
@@ -48,6 +49,15 @@ export function withFreshTarget(record: BindingRecord, migration: MigrationState
   return { ...migration, ...retagged(copiesOf(migration).to, tag, left), proof: null };
 }
 
+/** Makes the directories that are parked under this tag the source, and leaves the old one aside. */
+export function withSourceUnder(migration: MigrationState, tag: string): MigrationState {
+  const { uris, tag: former } = copiesOf(migration).original;
+  const why = 'the source from before the node wrote to its paths again';
+  const others = migration.leftAside.filter((aside) => aside.tag !== tag);
+  const leftAside = [...others, { kind: 'instance', uris, tag: former, why } as const];
+  return { ...migration, ...asFrom(parkedUnder({ uris, tag })), leftAside };
+}
+
 /** Begins a copy back. */
 export function turnedBack(
   migration: MigrationState,
@@ -70,8 +80,10 @@ export function turnedForward(migration: MigrationState): MigrationState {
 }
 
 /** The source from before the cutover, as `rollback-digest` set it aside. */
-export function sourceAside({ leftAside, id }: Migration): LeftAside {
-  const kept = leftAside.find(({ tag }) => tag === `${id}-source`);
+export function sourceAside(migration: Migration): LeftAside {
+  const { sourceTag = `${migration.id}-source` } =
+    resultsOf(migration, 'rollback-digest').at(-1)?.info ?? {};
+  const kept = migration.leftAside.find(({ tag }) => tag === sourceTag);
   assert(kept !== undefined, 'a reversal has set the source aside');
   return kept;
 }

@@ -31,6 +31,7 @@ import { namesText } from '../../storage/snapshots/snapshot-listing.ts';
 import { hasReachedTarget, inspect } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { locationDoubt } from './checks/copy-findings.ts';
+import { rivalsOf } from './checks/rivals.ts';
 import { ifSourceIsThere } from './checks/source-checks.ts';
 import { survivorDoubt } from './checks/survivor-check.ts';
 import { uncopiedNames } from './checks/uncopied-files.ts';
@@ -61,13 +62,15 @@ export function thenDeleteTarget(probe: StepBody): StepBody {
 }
 
 /**
- * Deletes the target, unless the source has lost something. A node also passes its probe on a
- * source that was emptied, or has lost a file since.
+ * Deletes the target, unless the source has lost something or lacks a write of the target. A node
+ * also passes its probe on a source that was emptied, or has lost a file since.
  */
 async function deleteUnlessBehind(step: Step): Promise<StepEnding> {
   const { signal } = step.attempt;
   const doubt = await survivorDoubt(inspect(step), { side: 'source', serves: true, signal });
-  return doubt === null ? deleteTarget(step) : keepTarget(step, doubt.found.replace(/^The/, 'the'));
+  const rivals = doubt === null ? await rivalsOf(inspect(step), { kept: 'source' }) : [];
+  const found = (doubt ?? rivals.find(({ side }) => side === 'target'))?.found;
+  return found === undefined ? deleteTarget(step) : keepTarget(step, found.replace(/^The/, 'the'));
 }
 
 async function deleteTarget(step: Step): Promise<StepEnding> {

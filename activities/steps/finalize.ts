@@ -3,11 +3,14 @@
  * and only the target is valid. Then the source is moved aside, or deleted on request. The fences
  * at its paths stay, so that nothing starts empty there.
  */
+import { replicaText } from '../../core/ids.ts';
 import { hasOverride } from '../../core/migration/overrides.ts';
 import type { StepFacts } from '../../core/migration/step-facts.ts';
+import type { LeftAside } from '../../schemas/binding-record.ts';
 import { lookAt, writeFence } from '../../storage/binding/fences/fence-file.ts';
 import { movedUris, ownPaths, parkedUris } from '../../storage/binding/fences/parking.ts';
 import {
+  fencePath,
   moveToTrash,
   parkedName,
   removeTrash,
@@ -25,6 +28,7 @@ import type { Step, StepBody } from '../step-runner/step.ts';
 import { locationDoubt } from './checks/copy-findings.ts';
 import { whySourceIsKept } from './checks/uncopied-files.ts';
 import { discardStaging } from './discard.ts';
+import { foundTag, unrecordedFinds } from './rollback-fence.ts';
 
 export const finalize: StepBody = async (step) => {
   const { input, id } = step.guard.migration;
@@ -38,6 +42,7 @@ export const finalize: StepBody = async (step) => {
     return discardStaging(step, { source: 'not found', reason: why }, [left]);
   }
   const { families } = step.context;
+  const finds = await fenceAgain(step);
   const kept = await whySourceIsKept(step, [
     parkedUris(families, uris, tag),
     movedUris(families, uris, (path) => retiredName(path, id)),
@@ -48,10 +53,27 @@ export const finalize: StepBody = async (step) => {
     const aside = await retire(step, original, { path, deleteSource });
     if (aside !== null) retired.push(aside);
   }
-  if (retired.length === 0) return discardStaging(step, { source: 'not found' });
+  if (retired.length === 0) return discardStaging(step, { source: 'not found' }, finds);
   const info = { source: deleteSource ? 'deleted' : retired.join(', ') };
-  return discardStaging(step, kept === null ? info : { ...info, reason: kept });
+  return discardStaging(step, kept === null ? info : { ...info, reason: kept }, finds);
 };
+
+/**
+ * Parks whatever a restore has put at the source's paths, so that no node starts there (CUT-7).
+ * @returns those directories, which are never deleted
+ */
+async function fenceAgain(step: Step): Promise<LeftAside[]> {
+  const { files, families } = step.context;
+  const { migration, record } = step.guard;
+  if (isInPlace(migration)) return [];
+  const owner = { replica: replicaText(record.replica), migration: migration.id };
+  for (const path of ownPaths(families, copiesOf(migration).original.uris)) {
+    if ((await lookAt(files, path)).kind !== 'directory') continue;
+    const parked = parkedName(path, foundTag(step));
+    await step.guard.effect(() => fencePath(files, { path, parked }, owner));
+  }
+  return unrecordedFinds(step, 'source');
+}
 
 export function thenNameSurvivor(body: StepBody): StepBody {
   return async (step) => {

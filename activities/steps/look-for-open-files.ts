@@ -11,6 +11,7 @@ import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { lockingProcess } from '../../storage/binding/fences/program-lock.ts';
 import { unlessFailing } from '../../storage/binding/locations/location-marker.ts';
+import { isFoundTag } from './checks/other-copies.ts';
 import { vaultDbOf } from './vault-db.ts';
 
 /** In characters. A result is one line for people to read, and stays in the workflow's history. */
@@ -22,10 +23,11 @@ export const lookAtSource: StepBody = (step) => look(step, ['original']);
 export const lookAtTarget: StepBody = (step) => look(step, ['new', 'original']);
 
 async function look(step: Step, at: readonly CopyName[]): Promise<StepEnding> {
-  const paths = at.flatMap((name) => {
-    const { uris, tag } = copiesOf(step.guard.migration)[name];
-    return ownPaths(step.context.families, uris).map((path) => parkedName(path, tag));
-  });
+  const { migration } = step.guard;
+  const finds = migration.leftAside.filter(({ tag }) => isFoundTag(tag));
+  const paths = [...at.map((name) => copiesOf(migration)[name]), ...finds].flatMap(
+    ({ uris, tag }) => ownPaths(step.context.families, uris).map((path) => parkedName(path, tag)),
+  );
   const vaultDb = vaultDbOf(step.guard.migration);
   if (vaultDb !== null) paths.push(vaultDb.parked);
   const { mayNotLook } = step.context.config;

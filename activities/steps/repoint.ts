@@ -1,12 +1,12 @@
 /**
  * Repoints a stopped replica. If the disk that it leaves was wiped, restored or not mounted at a
  * reboot, it had no fence, and the node may be running on it. A start would leave that process
- * alone, so it is stopped here, once its configuration leads elsewhere (CUT-14). If it has written
- * on top of the proven state, the migration does not leave that behind (CUT-12).
+ * alone, so it is stopped here, once its configuration leads elsewhere (CUT-14). The migration
+ * leaves nothing behind that it has written there, unless an operator accepts that (CUT-26).
  */
 import { fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
-import { sideOf } from '../../core/migration/losses.ts';
+import { otherSide, sideOf } from '../../core/migration/losses.ts';
 import { lookAt } from '../../storage/binding/fences/fence-file.ts';
 import { isSame, ownPaths } from '../../storage/binding/fences/parking.ts';
 import { unlessFailing } from '../../storage/binding/locations/location-marker.ts';
@@ -25,6 +25,7 @@ import { inspect } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { giveUp } from './checks/copy-back-checks.ts';
 import { expectedOutline } from './checks/copy-findings.ts';
+import { givingUp, requireGivenUp, undecidedRivals } from './checks/rivals.ts';
 import { readOutline } from './checks/read-copy.ts';
 import { hasSourceWrites, noteSourceWrites, sourceWasWritten } from './checks/source-writes.ts';
 import { copyAt, isInPlace } from '../../storage/binding/migration/path-occupant.ts';
@@ -38,12 +39,28 @@ export function repointTo(name: 'from' | 'to'): StepBody {
     const written =
       (mayRun ? await writtenSince(step, left) : null) ?? (await writtenEarlier(step, left));
     if (written !== null) return turnBack(step, written);
-    if (!mayRun) return ending;
+    const rivals =
+      mayRun || isCancelled(step)
+        ? await undecidedRivals(inspect(step), { kept: otherSide(left.side) })
+        : [];
+    const [rival] = rivals;
+    if (rival !== undefined && step.guard.migration.rollback !== null)
+      return turnBack(step, rival.found);
+    await requireGivenUp(inspect(step), rivals);
     const { log } = left.uris;
-    const reason = `stopped again, because ${log} is not fenced`;
-    const warning = `${log} had lost its fence. If the node has run there, it continues without what it wrote there, so replace the member`;
-    return { ...ending, info: { ...ending.info, reason, warning } };
+    const unfenced = mayRun && {
+      reason: `stopped again, because ${log} is not fenced`,
+      warning: `${log} had lost its fence. If the node has run there, it may have voted on an outdated state, so replace the member`,
+    };
+    return { ...ending, info: { ...ending.info, ...unfenced, ...givingUp(rivals) } };
   };
+}
+
+/** A rollback has fenced whatever it found, so a fence does not show that a copy is unchanged. */
+function isCancelled({ guard: { migration } }: Step): boolean {
+  return (
+    migration.rollback === null && migration.results.some(({ next }) => next === 'rollback-stop')
+  );
 }
 
 async function isOpen(
@@ -64,10 +81,7 @@ async function isOpen(
   return false;
 }
 
-/**
- * For a rollback that was cancelled before any node ran on the target. It may have fenced the
- * source again, so a fence does not show that the source is unchanged.
- */
+/** For a rollback that was cancelled before any node ran on the target. */
 async function writtenEarlier(step: Step, left: Copy): Promise<string | null> {
   const { migration } = step.guard;
   if (left.side !== 'source' || wasAdmitted(migration)) return null;

@@ -1,25 +1,32 @@
 /**
- * Decides which copy a stopped replica returns to (CUT-6, CUT-11, CUT-12). It reads both fenced
- * copies, and carries out the verdict of `core/migration/rollback-verdict.ts`. Every other step of
+ * Decides which copy a stopped replica returns to (CUT-6, CUT-11, CUT-12, CUT-26). It reads the
+ * fenced copies, and carries out the verdict of `core/migration/rollback-verdict.ts`. Every other step of
  * a rollback that finds a copy damaged or gone leads back here.
  */
-import { lossNames, type Side } from '../../core/migration/losses.ts';
-import { rollbackVerdict } from '../../core/migration/rollback-verdict.ts';
+import { lossNames, otherSide, sides, type Side } from '../../core/migration/losses.ts';
+import { keptBy } from '../../core/migration/rollback-verdict.ts';
 import type { StepFacts } from '../../core/migration/step-facts.ts';
 import { copiesOf } from '../../storage/binding/migration/copies.ts';
 import { needsChoice } from '../../storage/binding/migration/loss-choice-error.ts';
 import { hasAccepted, wasAdmitted } from '../../storage/binding/migration/migration-history.ts';
 import { isAhead, outlineToJson } from '../../storage/binding/migration/state-outline.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
-import { parkedUnder, turnedBack } from '../step-runner/copy-changes.ts';
+import { parkedUnder, turnedBack, withSourceUnder } from '../step-runner/copy-changes.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { mayHaveRun } from './checks/copy-back-checks.ts';
 import { examineBoth, type Examined } from './checks/examine-copies.ts';
+import { givingUp } from './checks/rivals.ts';
+import {
+  described,
+  rivalsOfBoth,
+  successorOf,
+  verdictWithRivals,
+} from './checks/rollback-rivals.ts';
 import { hasSourceWrites, sourceWasWritten } from './checks/source-writes.ts';
 import { hasAdmission } from './checks/target-admission.ts';
 import { pointFences } from './fence.ts';
 import { areBothFenced, hasFailedOnTarget } from './rollback-fence.ts';
-import { isOnTarget } from '../../storage/binding/migration/path-occupant.ts';
+import { isOnTarget, primaryCopy } from '../../storage/binding/migration/path-occupant.ts';
 
 const notFenced: StepEnding = {
   outcome: 'stale',
@@ -31,17 +38,29 @@ export const rollbackDigest: StepBody = async (step) => {
   const { record, migration } = step.guard;
   if (!(await areBothFenced(step))) return notFenced;
   const { source, target } = await examineBoth(step);
+  const rivals = await rivalsOfBoth(step, { source, target });
+  const successor = successorOf(step, source, rivals.target);
+  if (successor !== null) return takeAsSource(step, successor);
+  const unshared = sides.filter((side) => rivals[otherSide(side)].some(({ isOwn }) => isOwn));
   const accepted = lossNames.filter((loss) => hasAccepted(migration, loss));
   const admitted = hasOvertaken(target, source) ? 'target' : await ranOn(step);
   const last = admitted ?? ((await hasSourceWrites(step)) ? 'source' : null);
-  const verdict = rollbackVerdict({ source, target, accepted, ranOn: last });
+  const findings = { source, target, accepted, unshared, ranOn: last };
+  const verdict = verdictWithRivals(findings, rivals);
   if (verdict.do === 'ask') {
     const why = admitted === null ? sourceWasWritten : mayHaveRun;
-    const found = [...target.found, ...source.found, ...(last === 'source' ? [why] : [])];
+    const found = [
+      ...described(target, 'target', rivals.source),
+      ...described(source, 'source', rivals.target),
+      ...(last === 'source' ? [why] : []),
+    ];
     throw needsChoice({ replica: record.replica, found, choices: verdict.choices });
   }
+  const givenUp = givingUp(rivals[keptBy(verdict)]);
   if (verdict.do === 'copy-back') {
-    return hasFailedOnTarget(migration) ? notFenced : beginCopyBack(step, { source, target });
+    if (hasFailedOnTarget(migration)) return notFenced;
+    const ending = await beginCopyBack(step, { source, target });
+    return { ...ending, info: { ...ending.info, ...givenUp } };
   }
   return {
     outcome: 'done',
@@ -49,9 +68,24 @@ export const rollbackDigest: StepBody = async (step) => {
       digest: target.digest,
       equal: source.fit === 'proven' && target.fit === 'proven',
       ...(source.outline && { sourceState: outlineToJson(source.outline) }),
+      ...givenUp,
     } satisfies StepFacts['rollback-digest'],
   };
 };
+
+/** Makes found directories the source. The rollback then fences and reads both copies again. */
+function takeAsSource({ guard }: Step, tag: string): StepEnding {
+  const { uris } = copiesOf(guard.migration).original;
+  return {
+    outcome: 'stale',
+    info: { reason: `the node has written to ${uris.log} since it was copied` },
+    change: (record, migration) => {
+      const next = withSourceUnder(migration, tag);
+      const primary = copiesOf(next)[primaryCopy(record, migration).name].ref;
+      return { ...record, primary, migration: next };
+    },
+  };
+}
 
 /**
  * Whether the target was written beyond the source. A restored disk can put it back at its paths,
@@ -95,6 +129,7 @@ async function beginCopyBack(
       digest: target.digest,
       equal: false,
       reversalInto: uris.log,
+      sourceTag: copies.original.tag,
       ...(target.outline && { targetState: outlineToJson(target.outline) }),
       ...(!isSound && { reason: source.found.join('. ').slice(0, 500) }),
     } satisfies StepFacts['rollback-digest'],

@@ -1,7 +1,8 @@
 /**
  * Fences both copies before a rollback reads them (CUT-6, CUT-7). The disks may have changed under
  * the migration: a fence may have been deleted, hidden by a mount, or replaced by directories from
- * a backup. Nothing is deleted here, and a directory at a path is parked.
+ * a backup. Nothing is deleted here, and a directory at a path is parked for
+ * `rollback-digest` to read (CUT-26).
  */
 import { dirname } from 'node:path';
 
@@ -31,6 +32,8 @@ import { withMoved } from '../step-runner/copy-changes.ts';
 import { inspect, markSide, replicaAccess } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import { locationDoubt } from './checks/copy-findings.ts';
+import { foundTags } from './checks/other-copies.ts';
+import { noteUnfenced } from './checks/source-writes.ts';
 import { copyAt, isInPlace, primaryCopy } from '../../storage/binding/migration/path-occupant.ts';
 
 export const rollbackFence: StepBody = async (step) => {
@@ -43,7 +46,7 @@ export const rollbackFence: StepBody = async (step) => {
     const fenceIt = () => fenceSide(step, side);
     const found = await (isGivenUp ? unlessFailing(fenceIt) : fenceIt());
     isFenced &&= found !== null;
-    aside.push(...(found ?? []));
+    aside.push(...(found ?? []).filter(({ tag }) => !aside.some((it) => it.tag === tag)));
   }
   const { tag } = copiesOf(step.guard.migration).new;
   return {
@@ -101,26 +104,53 @@ export async function fenceSide(step: Step, side: Side): Promise<LeftAside[]> {
   const { record, migration } = step.guard;
   const { uris, tag, ref } = copyOn(migration, side);
   const owner = { replica: replicaText(record.replica), migration: migration.id };
-  const foundTag = `${migration.id}-found-${record.token.lease}_${record.token.step}`;
   const access = await replicaAccess(inspect(step));
   // The node runs on what is at an admitted target's paths, so that is moved out of the way only
   // once the operator has given it up.
   const isAdmitted = side === 'target' && ref.parkedTag === null;
   const isNeeded = isAdmitted && !hasAccepted(migration, 'target-lost');
   if ((await locationDoubt(inspect(step), side)) !== null) await markSide(step, side);
-  let isAside = false;
+  const isParked = side === 'source' && ref.parkedTag !== null && !isInPlace(migration);
+  if (isParked && (await isOwnUnfenced(step, side))) await noteUnfenced(step, side);
   for (const path of ownPaths(families, uris)) {
     const place = { path, parked: parkedName(path, tag) };
-    const found = parkedName(path, foundTag);
     await step.guard.effect(async () => {
       await makeFor(files, dirname(path), access);
       if (isInPlace(migration) && !(await isToFence(step, side, path))) return;
-      await standFence(files, { place, owner, aside: isNeeded ? place.parked : found });
-      isAside ||= (await lookAt(files, found)).kind === 'directory';
+      await standFence(files, {
+        place,
+        owner,
+        aside: isNeeded ? place.parked : parkedName(path, foundTag(step)),
+      });
     });
   }
+  return unrecordedFinds(step, side);
+}
+
+/** The tag under which a step parks directories that it has found at a path. */
+export function foundTag({ guard: { record, migration } }: Step): string {
+  return `${migration.id}-found-${record.token.lease}_${record.token.step}`;
+}
+
+/** Includes the directories that an attempt has parked which did not reach the record. */
+export async function unrecordedFinds(step: Step, side: Side): Promise<LeftAside[]> {
+  const { migration } = step.guard;
+  const { uris } = copyOn(migration, side);
   const why = `directories that were found at the paths of the parked ${side}`;
-  return isAside ? [{ kind: 'instance', uris, tag: foundTag, why }] : [];
+  return (await foundTags(inspect(step), side))
+    .filter((tag) => !migration.leftAside.some((aside) => aside.tag === tag))
+    .map((tag) => ({ kind: 'instance', uris, tag, why }));
+}
+
+/** Whether a directory is at one of the paths, and is the side's own because none is parked. */
+async function isOwnUnfenced({ context, guard }: Step, side: Side): Promise<boolean> {
+  const { uris, tag } = copyOn(guard.migration, side);
+  const isDirectory = async (name: string) =>
+    (await lookAt(context.files, name)).kind === 'directory';
+  for (const path of ownPaths(context.families, uris)) {
+    if ((await isDirectory(path)) && !(await isDirectory(parkedName(path, tag)))) return true;
+  }
+  return false;
 }
 
 /**

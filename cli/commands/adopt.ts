@@ -1,5 +1,6 @@
 /** `quorumshift adopt`: records a repair by hand, on the replica's own machine. */
 import { parseReplica } from '../../core/ids.ts';
+import { findHolders } from '../../storage/binding/fences/open-files.ts';
 import { adoptStorage } from '../../storage/binding/migration/adoption.ts';
 import { loadFamilies } from '../../storage/families/registry.ts';
 import { identity } from '../connection/identity.ts';
@@ -25,7 +26,15 @@ export async function adopt(text: string, options: AdoptOptions): Promise<void> 
   const isNamed = (options.storage ?? log ?? meta ?? snapshot) !== undefined;
   const storage = isNamed ? instanceUris(families, options.storage, options) : undefined;
   const store = storeOf(replica, stateDir);
-  const adoption = { files: store.files, families, stateDir, storage, by: identity(), reason };
+  const adoption = {
+    files: store.files,
+    families,
+    stateDir,
+    storage,
+    findHolders,
+    by: identity(),
+    reason,
+  };
   const record = await withoutDeletedCopies(await adoptStorage(store, adoption));
   print(
     options.output,

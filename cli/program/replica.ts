@@ -6,7 +6,8 @@ import { onDemand } from './on-demand.ts';
 
 const run = onDemand(() => import('../commands/replica.ts'));
 
-const lostHelp = 'continue without the previous primary, whose disk is permanently lost';
+const lostHelp =
+  'give up the previous primary, even if its disk is missing or it has writes of its own';
 
 export function addCommands(program: Command): void {
   const replica = program

@@ -75,6 +75,13 @@ export const hostErrors = {
       '. Do not restart the node before that, because the primary may have lost the file.',
     ),
   },
+  'mirror.unshared-writes': {
+    ...refused,
+    message:
+      'Cannot give up the previous primary of {replica}, because it holds writes that the primary lacks: {states}',
+    remedy:
+      'Nothing was moved or deleted. A node has run on it without the storage host, as after a restore. Make sure that the other members have those writes, and then repeat the command with "--lost".',
+  },
   'mirror.file-conflict': {
     ...refused,
     message:

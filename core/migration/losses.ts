@@ -16,6 +16,10 @@ export const sides = ['source', 'target'] as const;
 
 export type Side = (typeof sides)[number];
 
+export function otherSide(side: Side): Side {
+  return side === 'source' ? 'target' : 'source';
+}
+
 export function sideOf(loss: Loss): Side {
   return loss === 'source-lost' || loss === 'source-behind' ? 'source' : 'target';
 }

@@ -1,8 +1,8 @@
 /**
- * Which copy a stopped replica returns to (CUT-11, CUT-12). Pure:
+ * Which copy a stopped replica returns to (CUT-11, CUT-12, CUT-26). Pure:
  * `activities/steps/rollback-digest.ts` reads both copies and carries the verdict out.
  */
-import { sideOf, type Loss, type Side } from './losses.ts';
+import { otherSide, sideOf, type Loss, type Side } from './losses.ts';
 
 export interface CopyFinding {
   /**
@@ -15,8 +15,10 @@ export interface CopyFinding {
 }
 
 export interface RollbackFindings extends Readonly<Record<Side, CopyFinding>> {
-  /** The side that may hold writes that the other lacks; null if no node could run on either. */
+  /** The side on which the migration last let a node run; null if it has on neither. */
   readonly ranOn: Side | null;
+  /** The sides whose copy may hold writes that the other copy lacks, by a comparison of both. */
+  readonly unshared: readonly Side[];
   readonly accepted: readonly Loss[];
 }
 
@@ -28,6 +30,33 @@ export type RollbackVerdict =
   | { readonly do: 'ask'; readonly choices: readonly Loss[] };
 
 export function rollbackVerdict(findings: RollbackFindings): RollbackVerdict {
+  const usual = byCondition(findings);
+  if (usual.do === 'ask') return usual;
+  const { unshared, accepted } = findings;
+  const kept = keptBy(usual);
+  const other = otherSide(kept);
+  const isAccepted = accepted.includes(`${other}-lost`) || isUsedAsItIs(findings, kept);
+  if (!unshared.includes(other) || isAccepted) return usual;
+  if (!isUsable(findings, other))
+    return { do: 'ask', choices: [`${other}-lost`, ...asItIs(findings, other)] };
+  const mayGiveUp = accepted.includes(`${kept}-lost`) || isUsedAsItIs(findings, other);
+  if (unshared.includes(kept) && !mayGiveUp)
+    return { do: 'ask', choices: ['source-lost', 'target-lost'] };
+  return other === 'source' ? { do: 'return' } : copyBack(findings);
+}
+
+/** The side whose state the node continues with. */
+export function keptBy(verdict: Exclude<RollbackVerdict, { do: 'ask' }>): Side {
+  return verdict.do === 'return' ? 'source' : 'target';
+}
+
+/** Whether the operator has chosen this copy, and accepted the loss of whatever it lacks. */
+export function isUsedAsItIs(findings: RollbackFindings, side: Side): boolean {
+  return findings[side].fit === 'doubtful' && isUsable(findings, side);
+}
+
+/** The verdict if the copy that is given up has no writes of its own. */
+function byCondition(findings: RollbackFindings): RollbackVerdict {
   const { source, target, ranOn, accepted } = findings;
   if (ranOn !== null && !isUsable(findings, ranOn) && !accepted.includes(`${ranOn}-lost`)) {
     const hasOther = (ranOn === 'target' ? source : target).fit !== 'lost';

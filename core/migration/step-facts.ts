@@ -16,6 +16,8 @@ interface CommonFacts {
   warning: string;
   sourceState: string;
   targetState: string;
+  /** The state of each copy whose own writes an operator has given up, one on each line (CUT-26). */
+  givenUp: string;
   /** Live: how long the writers were held for this step, in all of its attempts. */
   heldMs: number;
   /** Live: since when the storage host counts the pauses of the replica, and their sum. */
@@ -115,8 +117,16 @@ interface FactsByPhase {
   /** Where the target is parked. Null if the target's disk could not be written. */
   'rollback-fence': { parkedUnder: string | null };
   'rollback-look': Search;
-  /** The target's digest, and whether both copies hold the proven state. */
-  'rollback-digest': { digest: string | null; equal: boolean; reversalInto: string };
+  /**
+   * The target's digest, and whether both copies hold the proven state. A copy back names the tag
+   * of the source that it sets aside.
+   */
+  'rollback-digest': {
+    digest: string | null;
+    equal: boolean;
+    reversalInto: string;
+    sourceTag: string;
+  };
   'rollback-swap': Cutover;
   /** The target's tag, under the name of what became of it. */
   discard: { parked: string; discarded: string; kept: string };

@@ -21,13 +21,14 @@ import {
 } from '../../storage/binding/locations/former-mirror.ts';
 import { requireCaller } from '../../storage/binding/migration/step-guard.ts';
 import type { Instance } from '../../storage/contracts.ts';
+import { replacedFiles } from '../disk-checks/replaced-files.ts';
 import type { Depth } from '../disk-checks/side-checks.ts';
 import { requireClosed, requireNoNewerSnapshot } from '../replicas/external-snapshots.ts';
 import { requireNothingUncarried } from '../side-files/uncarried-files.ts';
 import { conflict, presentOf, type Caller } from './mirror-caller.ts';
 import type { MirrorContext } from './mirror-context.ts';
 import type { MirrorProver } from './mirror-prover.ts';
-import { fileOnlyInSecond, mayHaveLostFile } from './only-copy.ts';
+import { fileOnlyInSecond, mayHaveLostFile, requireNoOwnWrites } from './only-copy.ts';
 import { checkSnapshots, whileWritersWait } from './pair-barriers.ts';
 
 export interface FinalizeOptions {
@@ -35,7 +36,7 @@ export interface FinalizeOptions {
   readonly deletes: boolean;
   /** For a rollback: the record keeps naming it, behind its fences, until it is dropped. */
   readonly parks?: boolean;
-  /** The operator confirms that it is lost, so an unrecognised location is skipped. */
+  /** The operator confirms that it is lost, so an unrecognised location and its own writes are given up. */
   readonly lost?: boolean;
 }
 
@@ -56,7 +57,7 @@ export class MirrorRemoval {
    * on request, and fences are put at its paths (CUT-8). Call it again after an interruption.
    * @returns the new location of each of its directories
    * @throws `record.conflict` before a cutover, `instance.locked`, `replica.storage-lost`,
-   *   `mirror.location-missing`
+   *   `mirror.location-missing`, `mirror.unshared-writes`
    */
   async finalize(options: FinalizeOptions, caller: Caller): Promise<string[]> {
     const { families, store } = this.#context;
@@ -64,6 +65,7 @@ export class MirrorRemoval {
     await this.#requireDispensable(caller, { depth: deletes ? 'read' : 'reopen', lost });
     const isKept =
       !deletes ||
+      (await this.#isMirrorReplaced()) ||
       (await this.#fileOnlyInSecond()) !== null ||
       (await mayHaveLostFile(this.#context.pair().engine));
     await this.#endDualWrite(parks ? 'mirror-park' : 'finalize', caller, ({ wasPrimary }) => {
@@ -116,9 +118,27 @@ export class MirrorRemoval {
     if (!lost) await requireRecognised(store, families, second);
     await this.#requirePreviousPrimaryUnused();
     if (lost || record.former?.next === 'retire') return;
+    await this.#requireNoOwnWrites(secondSideOf(record));
     const isCarried = !isUnfinished(record) && (await this.#context.carry());
     const { primary } = this.#context.pair().engine;
     await requireNothingUncarried({ families, store, primary }, { isCarried });
+  }
+
+  /** Only this storage host has written to a mirror whose files it still has open. */
+  async #requireNoOwnWrites(second: MirrorState | FormerMirror | null): Promise<void> {
+    const { families, store } = this.#context;
+    const pair = this.#context.pair();
+    if (second?.wasPrimary !== true) return;
+    if (pair.engine.mirror !== null && !(await this.#isMirrorReplaced())) return;
+    await requireNoOwnWrites({ families, store, pair }, second.ref);
+  }
+
+  async #isMirrorReplaced(): Promise<boolean> {
+    const { families, store, pair } = this.#context;
+    const { mirror } = pair().engine;
+    return (
+      mirror !== null && (await replacedFiles({ files: store.files, families }, mirror)) !== null
+    );
   }
 
   async #fileOnlyInSecond(): Promise<string | null> {

@@ -1,20 +1,27 @@
 /**
- * Finds a snapshot file that only the side to be deleted still has (CUT-11). The primary cannot
- * tell by itself: in braft's format, nothing records an unlisted file or the contents of a listed
- * directory, and a listed file may never have been written.
+ * Finds what only the side to be given up still has (CUT-11, CUT-26). The primary cannot tell by
+ * itself that it lacks a snapshot file: in braft's format, nothing records an unlisted file or the
+ * contents of a listed directory, and a listed file may never have been written.
  */
-import { messageOf } from '../../core/errors.ts';
-import type { BindingRecord, FormerMirror } from '../../schemas/binding-record.ts';
+import { fail, messageOf } from '../../core/errors.ts';
+import { replicaText } from '../../core/ids.ts';
+import type { BindingRecord, FormerMirror, InstanceRef } from '../../schemas/binding-record.ts';
 import { ownPaths, parkedUris, urisNow } from '../../storage/binding/fences/parking.ts';
 import { retiredTag } from '../../storage/binding/locations/former-location.ts';
 import { keepFormer } from '../../storage/binding/locations/former-mirror.ts';
 import { holdsAnything } from '../../storage/binding/locations/location-marker.ts';
+import { outlineOf, outlineText } from '../../storage/binding/migration/state-outline.ts';
+import { unsharedWrites } from '../../storage/binding/migration/unshared-writes.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import type { Instance } from '../../storage/contracts.ts';
 import { digestInstance } from '../../storage/equivalence/state-digest.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
+import { withoutLocks } from '../../storage/files/without-locks.ts';
+import type { Pair } from '../../storage/replication/open-pair.ts';
+import { withPrimaryPinned } from '../../storage/replication/pinned-pair.ts';
 import { fileOnlyIn, latestTree, pathsThatAre } from '../../storage/snapshots/snapshot-listing.ts';
+import { isUnreadable } from '../disk-checks/lost-state.ts';
 import { requireNothingUncarried } from '../side-files/uncarried-files.ts';
 
 interface Sides {
@@ -54,6 +61,35 @@ export async function fileOnlyInSecond(
     return (await fileOnlyIn(detached, primary)) ?? (listsAbsentFiles ? null : absent);
   } finally {
     await detached.close();
+  }
+}
+
+/**
+ * Checks a previous primary that no longer receives the primary's writes (CUT-26). It is normal for
+ * it to be behind, or to have entries that a new leader has replaced since.
+ * @throws `mirror.unshared-writes`
+ */
+export async function requireNoOwnWrites(
+  { families, store, pair }: { families: FamilyRegistry; store: RecordStore; pair: Pair },
+  ref: InstanceRef,
+): Promise<void> {
+  const how = { files: withoutLocks(store.files), skipsStrayFiles: true, peeks: true };
+  const given = await families.open(urisNow(families, ref), 'read-only', how).catch(() => null);
+  if (given === null) return;
+  const compare = async (kept: Instance): Promise<string | null> => {
+    if ((await unsharedWrites({ given, kept })) !== 'certain') return null;
+    return `it holds ${outlineText(await outlineOf(given))}, and the primary ${outlineText(await outlineOf(kept))}`;
+  };
+  try {
+    const states = await withPrimaryPinned(pair, compare).catch((error: unknown) => {
+      // A damaged side must remain removable.
+      if (isUnreadable(error)) return null;
+      throw error;
+    });
+    if (states !== null)
+      throw fail('mirror.unshared-writes', { replica: replicaText(store.replica), states });
+  } finally {
+    await given.close();
   }
 }
 

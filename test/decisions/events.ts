@@ -25,6 +25,7 @@ import { beginStep } from '../../storage/binding/migration/step-guard.ts';
 import { writeStamp } from '../../storage/binding/record/generation-stamp.ts';
 import { appendJournal } from '../../storage/binding/record/journal.ts';
 import { appendOf } from '../../storage/testing/conformance-env.ts';
+import type { ModelMutation } from '../../storage/testing/state-model.ts';
 import { attemptOf, replica } from '../activities/steps/machine-driver.ts';
 import { firstWrites, laterWrite } from '../activities/steps/two-disks.ts';
 import { families, type Machine } from './machine.ts';
@@ -108,6 +109,17 @@ export function ofSides<M extends Machine>(
   );
 }
 
+/** Writes as a node that is configured for this side, even if the side's own copy is parked. */
+async function writeAtPaths(
+  m: Machine,
+  side: Side,
+  writes: (last: bigint) => ModelMutation[],
+): Promise<void> {
+  const instance = await families.open(m[side], 'read-write', { files: m.files });
+  await m.apply(instance, writes(instance.state().lastIndex));
+  await instance.close();
+}
+
 const diskEvents = ofSides({
   'is written': (m, side) =>
     m.write(side, (last) => [{ ...appendOf(last, 3, 3n), meta: { term: 3n } }]),
@@ -177,6 +189,23 @@ const diskEvents = ofSides({
   'is backed up': (m, side) =>
     cpSync(m.disk(side), `${m.root}/backup-${side}`, { recursive: true }),
   'is restored': (m, side) => replace(m.disk(side), `${m.root}/backup-${side}`),
+  'is restored over its fences': (m, side) =>
+    m.paths(side).forEach((path) => {
+      rmSync(path);
+      cpSync(m.locate(side, path), path, { recursive: true });
+    }),
+  'gets five entries at its paths': (m, side) =>
+    writeAtPaths(m, side, (last) => [{ ...appendOf(last, 5, 3n), meta: { term: 3n } }]),
+  'gets an entry of term 4 at its paths': (m, side) =>
+    writeAtPaths(m, side, (last) => [{ ...appendOf(last, 1, 4n), meta: { term: 4n } }]),
+  'gets an entry of term 2 at its paths': (m, side) =>
+    writeAtPaths(m, side, (last) => [appendOf(last, 1, 2n)]),
+  'gets another last entry at its paths': (m, side) =>
+    writeAtPaths(m, side, (last) => [
+      { truncate: { lastKept: last - 1n }, meta: { term: 4n } },
+      appendOf(last - 1n, 2, 4n),
+    ]),
+  'is unreadable at its paths': (m, side) => put(`${m.paths(side)[0]}/log_meta`),
   'is stamped': (m, side) => writeStamp(m.files, m.locate(side), { replica, generation: 2 }),
   'loses its marker': (m, side) => remove(`${m.paths(side)[0]}.quorumshift-m1-location`),
   'runs out of descriptors': (m, side) => failReads(m, side, () => systemError('EMFILE')),
@@ -250,8 +279,9 @@ export const events: Events = {
     );
     world.memory = { ...world.memory, view };
   },
-  adopt: ({ store, files, root }) =>
+  adopt: ({ store, files, root, context }) =>
     adoptStorage(store, {
+      findHolders: context.findHolders,
       files,
       families,
       stateDir: `${root}/state`,
@@ -294,6 +324,7 @@ export const events: Events = {
     await store.open();
     onTestFinished(() => store.close());
   },
+  'node runs on its source': (m) => (m.world.nodeRuns = m.disk('source')),
   'node runs': ({ world }) => (world.nodeRuns = true),
   'node is silent': (m) => answerWith(m, new Error('no answer')),
   'node is sealed': (m) => answerWith(m, new Sealed('sealed')),

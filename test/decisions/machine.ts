@@ -79,8 +79,8 @@ export interface World {
   migrationId: string;
   attempt: number;
   nowMs: number;
-  /** A node has the files open and takes no lock, as braft does. */
-  nodeRuns: boolean;
+  /** A node has the files open and takes no lock, as braft does: all, or those on this disk. */
+  nodeRuns: boolean | string;
   hooks: Record<string, { exec: string[] }>;
   /** What the workflow adds to its requests. */
   request: Partial<StepRequest>;
@@ -191,7 +191,11 @@ export class Machine {
       config: agentConfigSchema.parse(config),
       memberAdapter,
       now: () => new Date(world.nowMs),
-      findHolders: async () => (world.nodeRuns ? [node] : []),
+      findHolders: async (paths) => {
+        const { nodeRuns } = world;
+        const isHeld = typeof nodeRuns === 'string' ? paths[0]?.startsWith(nodeRuns) : nodeRuns;
+        return isHeld === true ? [node] : [];
+      },
     };
   }
 

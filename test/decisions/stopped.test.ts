@@ -147,7 +147,10 @@ stories('no node starts on a target that is not the proven one [CUT-12] [CUT-13]
     warning: /lost its fence/,
   }),
   [`${repointing}, source is unfenced by hand, stop is broken, repoint`]: refuses('hook.failed'),
-  [`${repointing}, source is unfenced by hand, source is unreadable, repoint`]: goesTo('admit'),
+  [`${repointing}, source is unfenced by hand, source is unreadable, repoint`]: asks(
+    'source-lost',
+    'had no fence',
+  ),
   [`${sourceRan}, repoint`]: refuses('target.damaged', 'has written to'),
   [`${admitting}, admit`]: [
     goesTo('start', { savedBytes: undefined }),

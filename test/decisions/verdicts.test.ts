@@ -61,8 +61,36 @@ test.for<[Found, Found, Side | null, Loss[], string]>([
     source: findingOf(source),
     target: findingOf(target),
     ranOn,
+    unshared: [],
     accepted,
   });
+  expect([verdict.do, ...(verdict.do === 'ask' ? verdict.choices : [])].join(' ')).toBe(expected);
+});
+
+test.for<[Found, Found, Side | null, Side[], Loss[], string]>([
+  ['ahead', 'ahead', 'target', ['source', 'target'], [], 'ask source-lost target-lost'],
+  ['ahead', 'ahead', 'source', ['source', 'target'], [], 'ask source-lost target-lost'],
+  ['ahead', 'ahead', 'target', ['source', 'target'], ['source-lost'], 'copy-back'],
+  ['ahead', 'ahead', 'target', ['source', 'target'], ['target-lost'], 'return'],
+  ['ahead', 'ahead', 'source', ['source', 'target'], ['source-lost'], 'copy-back'],
+  [
+    'ahead',
+    'ahead',
+    'target',
+    ['source', 'target'],
+    ['target-behind'],
+    'ask source-lost target-lost',
+  ],
+  ['ahead', 'ahead', 'target', ['source'], [], 'return'],
+  ['ahead', 'ahead', 'source', ['target'], [], 'copy-back'],
+  ['doubtful', 'proven', 'target', ['source'], [], 'ask source-lost source-behind'],
+  ['doubtful', 'ahead', 'target', ['source', 'target'], ['source-behind'], 'return'],
+  ['ahead', 'doubtful', 'target', ['source'], ['target-behind'], 'copy-back'],
+  ['lost', 'ahead', 'target', ['source'], [], 'ask source-lost'],
+])('source %s, target %s, ran on %s, own writes on %j, accepted %j: %s [CUT-26]', (row) => {
+  const [source, target, ranOn, unshared, accepted, expected] = row;
+  const copies = { source: findingOf(source), target: findingOf(target) };
+  const verdict = rollbackVerdict({ ...copies, ranOn, unshared, accepted });
   expect([verdict.do, ...(verdict.do === 'ask' ? verdict.choices : [])].join(' ')).toBe(expected);
 });
 

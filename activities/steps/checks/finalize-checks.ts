@@ -27,8 +27,9 @@ import {
   type Inspection,
 } from './copy-findings.ts';
 import { isInPlace } from '../../../storage/binding/migration/path-occupant.ts';
+import { requireGivenUp, undecidedRivals } from './rivals.ts';
 import { noteDamage, pastDamage } from './past-damage.ts';
-import { adoptionOffer, changedByHand, signOfRepair } from './repair-checks.ts';
+import { adoptionOffer, changedByHand, signOfRepair, sourceOffer } from './repair-checks.ts';
 import { survivorDoubt } from './survivor-check.ts';
 import { requireCurrentVaultDb, requireReadableVaultDb } from './vault-db-checks.ts';
 
@@ -54,7 +55,7 @@ export async function judgeFinalize(
   const inspection = inspectionOf(context, migration);
   await requireFinalizable(context, migration);
   if (migration.phase !== 'finalize') {
-    if (migration.mode === 'live') await requireSourceUnneeded(inspection);
+    await (migration.mode === 'live' ? requireSourceUnneeded : requireNoRival)(inspection);
     await requireSettingKept(context, migration, question);
     return requireGoodTarget(inspection, question);
   }
@@ -65,6 +66,15 @@ export async function judgeFinalize(
     if (!(error instanceof QuorumshiftError) || error.code === 'record.superseded') throw error;
     return error.details['found'] ?? error.message;
   }
+}
+
+/** @throws `migration.needs-choice` if finalize would leave writes behind (CUT-26) */
+async function requireNoRival(inspection: Inspection): Promise<void> {
+  // That choice covers whatever the target lacks, and finalize then keeps the source.
+  if (hasAccepted(inspection.migration, 'target-behind')) return;
+  const rivals = await undecidedRivals(inspection, { kept: 'target' });
+  const isAdoptable = rivals.some(({ side, tag }) => side === 'source' && tag === null);
+  await requireGivenUp(inspection, rivals, isAdoptable ? [sourceOffer(inspection)] : []);
 }
 
 /**

@@ -119,19 +119,21 @@ export function asDamage(thrown: unknown): Damaged {
   return { damage: messageOf(error), isInUse: hasCode(error, 'instance.locked') };
 }
 
-/** A step that was interrupted may have left some directories parked, and others at their paths. */
-async function withCopy<T>(
-  { files, families }: AgentContext,
-  {
-    uris,
-    tag,
-    migration,
-    skipsStrayFiles,
-    peeks,
-    isCopy = false,
-  }: TaggedCopy & Pick<OpenContext, 'skipsStrayFiles' | 'peeks' | 'isCopy'>,
+/** Opens storage on which a node may be running, and takes no lock. */
+export async function peek<T>(
+  context: AgentContext,
+  uris: InstanceUris,
   use: (instance: Instance) => Promise<T>,
 ): Promise<T> {
+  const how = { files: withoutLocks(context.files), skipsStrayFiles: true, peeks: true };
+  return closing(await context.families.open(uris, 'read-only', how), use);
+}
+
+/** A step that was interrupted may have left some directories parked, and others at their paths. */
+export async function locate(
+  { files, families }: AgentContext,
+  { uris, tag, migration }: TaggedCopy,
+): Promise<InstanceUris> {
   const found = new Map<string, string>();
   for (const path of ownPaths(families, uris)) {
     const parked = parkedName(path, tag);
@@ -139,14 +141,26 @@ async function withCopy<T>(
     const isThere = !isParked && (await isAtPath({ files, families, migration }, path, tag));
     found.set(path, isThere ? path : parked);
   }
-  const now = movedUris(families, uris, (path) => found.get(path) ?? path);
-  const instance = await families.open(now, 'read-only', {
-    files,
+  return movedUris(families, uris, (path) => found.get(path) ?? path);
+}
+
+async function withCopy<T>(
+  context: AgentContext,
+  copy: TaggedCopy & Pick<OpenContext, 'skipsStrayFiles' | 'peeks' | 'isCopy'>,
+  use: (instance: Instance) => Promise<T>,
+): Promise<T> {
+  const { skipsStrayFiles, peeks, isCopy = false } = copy;
+  const instance = await context.families.open(await locate(context, copy), 'read-only', {
+    files: context.files,
     readsAll: true,
     isCopy,
     ...(skipsStrayFiles !== undefined && { skipsStrayFiles }),
     ...(peeks !== undefined && { peeks }),
   });
+  return closing(instance, use);
+}
+
+async function closing<T>(instance: Instance, use: (instance: Instance) => Promise<T>): Promise<T> {
   try {
     return await use(instance);
   } finally {

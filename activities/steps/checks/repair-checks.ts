@@ -28,6 +28,11 @@ export function adoptionOffer({ context, migration }: Inspection): string {
   return `If you have repaired the node by hand, run ${adoptCommand(context, migration.input.replica)}`;
 }
 
+/** For a choice that would give up what the node has written to its restored source. */
+export function sourceOffer({ context, migration }: Inspection): string {
+  return `To keep the source and delete nothing, run the node on it, and then ${adoptCommand(context, migration.input.replica)}`;
+}
+
 function adoptCommand({ config }: AgentContext, replica: ReplicaName): string {
   const command = onMachine(
     `adopt ${replicaText(replica)} --state-dir ${printedWord(config.stateDir)}`,

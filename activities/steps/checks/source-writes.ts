@@ -4,7 +4,9 @@
  * and has no result, so the journal keeps it.
  */
 import { hasCode } from '../../../core/errors.ts';
+import type { Side } from '../../../core/migration/losses.ts';
 import { commonFactsOf } from '../../../core/migration/step-facts.ts';
+import type { MigrationSite } from '../../../storage/binding/locations/location-marker.ts';
 import {
   copiedOutline,
   recordedOutline,
@@ -13,6 +15,7 @@ import {
 } from '../../../storage/binding/migration/migration-history.ts';
 import { isAhead } from '../../../storage/binding/migration/state-outline.ts';
 import { readJournal } from '../../../storage/binding/record/journal.ts';
+import { replicaDirectory } from '../../../storage/binding/record/replica-directory.ts';
 import type { Step } from '../../step-runner/step.ts';
 
 const event = 'source-written';
@@ -41,14 +44,30 @@ export function noteSourceWrites({ guard }: Step, reason: string): Promise<void>
 }
 
 /** False once a node could start on another copy, because that one then has its latest state. */
-export async function hasSourceWrites({ guard: { migration }, store }: Step): Promise<boolean> {
+export async function hasSourceWrites({ guard: { migration }, context }: Step): Promise<boolean> {
   if (wasAdmitted(migration) || !wasCutOver(migration)) return false;
   const [copied, recorded] = [copiedOutline(migration), recordedOutline(migration, 'source')];
   if (copied !== null && recorded !== null && isAhead(recorded, copied)) return true;
-  const lines = await readJournal(store.files, store.directory.journal).catch((error: unknown) => {
+  return isInJournal({ ...context, stateDir: context.config.stateDir, migration }, event);
+}
+
+/** Call this before the fence is put back, after which nothing else shows that it was missing. */
+export function noteUnfenced({ guard }: Step, side: Side): Promise<void> {
+  return guard.note({}, { event: `${side}-unfenced`, by: guard.migration.claim, details: {} });
+}
+
+/** Whether a rollback has found the side's own copy at its paths, although it had been parked. */
+export function wasFoundUnfenced(site: MigrationSite, side: Side): Promise<boolean> {
+  return isInJournal(site, `${side}-unfenced`);
+}
+
+async function isInJournal(site: MigrationSite, wanted: string): Promise<boolean> {
+  const { files, stateDir, migration } = site;
+  const { journal } = replicaDirectory(stateDir, migration.input.replica);
+  const lines = await readJournal(files, journal).catch((error: unknown) => {
     // A damaged journal must not keep a stopped node from its rollback.
     if (hasCode(error, 'data.corrupt')) return [];
     throw error;
   });
-  return lines.some((line) => line['event'] === event && line['migration'] === migration.id);
+  return lines.some((line) => line['event'] === wanted && line['migration'] === migration.id);
 }

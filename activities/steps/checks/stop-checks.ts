@@ -1,23 +1,31 @@
 /** What the agent itself checks just before it stops, fences or starts a node (AVAIL-2 to 4). */
 import { fail } from '../../../core/errors.ts';
 import { replicaText } from '../../../core/ids.ts';
+import { sides } from '../../../core/migration/losses.ts';
 import { decisionIn } from '../../../core/migration/step-facts.ts';
 import { isNodeDown, rollbackStart } from '../../../core/phases.ts';
 import { pendingRecovery } from '../../../storage/binding/locations/changed-storage.ts';
 import { copiesOf } from '../../../storage/binding/migration/copies.ts';
 import { needsChoice } from '../../../storage/binding/migration/loss-choice-error.ts';
-import { hasDecidedOn } from '../../../storage/binding/migration/migration-history.ts';
+import {
+  copiedOutline,
+  hasDecidedOn,
+} from '../../../storage/binding/migration/migration-history.ts';
+import { isInPlace } from '../../../storage/binding/migration/path-occupant.ts';
+import { isAhead } from '../../../storage/binding/migration/state-outline.ts';
 import { readMember } from '../../members/read-member.ts';
 import { requireWayBack } from '../../preflight/rollback-preflight.ts';
 import { inspect } from '../../step-runner/step-locations.ts';
 import type { StepBody } from '../../step-runner/step.ts';
-import { bothStates, type Inspection } from './copy-findings.ts';
+import { bothStates, readingText, type Inspection } from './copy-findings.ts';
+import { hasTargetDiverged, undecidedRivals } from './rivals.ts';
 import { readOutline } from './read-copy.ts';
 import {
   adoptionOffer,
   changedByHand,
   replacedTarget,
   signOfRepair,
+  sourceOffer,
   unfinishedRepair,
 } from './repair-checks.ts';
 
@@ -83,6 +91,7 @@ export function checkWayBack(stop: StepBody): StepBody {
     const decided = results.findLast((result) => decisionIn(result)?.decision === 'rollback');
     if (!isNodeDown(mode, decided?.did ?? null)) {
       await askIfReplaced(inspect(step));
+      await askIfDiverged(inspect(step));
       await requireWayBack(inspect(step));
     }
     return stop(step);
@@ -101,5 +110,23 @@ async function askIfReplaced(inspection: Inspection): Promise<void> {
     replica,
     found: [doubt, ...(await bothStates(inspection)), adoptionOffer(inspection)],
     choices: isUsable ? ['target-lost', 'target-behind'] : ['target-lost'],
+  });
+}
+
+/** As {@link askIfReplaced}, for a node that has written both to its source and to its target. */
+async function askIfDiverged(inspection: Inspection): Promise<void> {
+  const { context, migration } = inspection;
+  const copied = copiedOutline(migration);
+  if (migration.mode !== 'stopped' || copied === null || isInPlace(migration)) return;
+  if (sides.some((side) => hasDecidedOn(migration, side))) return;
+  const revived = (await undecidedRivals(inspection, { kept: 'target' })).find(
+    ({ tag, outline }) => tag === null && outline !== null && isAhead(outline, copied),
+  );
+  if (revived === undefined || !(await hasTargetDiverged(inspection))) return;
+  const target = await readOutline(context, copiesOf(migration).new);
+  throw needsChoice({
+    replica: migration.input.replica,
+    found: [revived.found, readingText('target', target), sourceOffer(inspection)],
+    choices: ['source-lost', 'target-lost'],
   });
 }

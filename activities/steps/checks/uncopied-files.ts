@@ -12,7 +12,9 @@ import type { Migration } from '../../../storage/binding/migration/copies.ts';
 import { versionsOfCopies } from '../../../storage/binding/migration/migration-history.ts';
 import type { InstanceUris } from '../../../storage/contracts.ts';
 import { namesText, pathsThatAre } from '../../../storage/snapshots/snapshot-listing.ts';
+import { inspect } from '../../step-runner/step-locations.ts';
 import type { Step } from '../../step-runner/step.ts';
+import { rivalsOf } from './rivals.ts';
 import { isInPlace } from '../../../storage/binding/migration/path-occupant.ts';
 import { generationStampName } from '../../../storage/binding/record/generation-stamp.ts';
 
@@ -21,11 +23,16 @@ import { generationStampName } from '../../../storage/binding/record/generation-
  * @param locations where the source may be now; an interrupted attempt may have moved it
  */
 export async function whySourceIsKept(
-  { context, guard: { migration }, targetDoubt }: Step,
+  step: Step,
   locations: readonly InstanceUris[],
 ): Promise<string | null> {
+  const { context, targetDoubt } = step;
+  const { migration } = step.guard;
   if (!migration.input.policy.deleteSource) return null;
   if (targetDoubt) return 'the source was kept, because the target is in doubt';
+  const rivals = migration.mode === 'live' ? [] : await rivalsOf(inspect(step), { kept: 'target' });
+  if (rivals.some(({ isOwn }) => isOwn))
+    return 'the source was kept, because it may hold writes that the target lacks';
   for (const uris of locations) {
     const others = await uncopiedNames(context, migration, uris);
     if (others.length > 0) {

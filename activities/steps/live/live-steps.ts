@@ -22,7 +22,7 @@ import { turnedBack } from '../../step-runner/copy-changes.ts';
 import { type Step, type StepBody } from '../../step-runner/step.ts';
 import { checkProof } from '../swap.ts';
 import { requireTargetRoom } from './full-target.ts';
-import { requireSourceDisk } from './live-removal.ts';
+import { giveUpSide, requireSourceDisk } from './live-removal.ts';
 import { askForBulk, askHost, unlessLost } from './storage-host-calls.ts';
 
 export { dropMirror, finalizeLive } from './live-removal.ts';
@@ -99,7 +99,7 @@ export const validateWayBack: StepBody = async (step) => {
   // A write that the full target has refused is no fault of the source.
   await requireTargetRoom(step.context, step.guard.migration, 'roll back');
   await requireSourceDisk(step);
-  const aside = await askHost(step, (client, asked) =>
+  const aside = await giveUpSide(step, 'source', (client, asked) =>
     client.finalize({ ...asked, deletes: false }),
   );
   const info = { ...ending.info, aside: aside.join(', ') };

@@ -13,17 +13,20 @@ import type { InstanceUris } from '../../contracts.ts';
 import { readFence } from '../../files/fence-text.ts';
 import { openNamed } from '../../uris/open-checked-family.ts';
 import { familiesBetween } from '../fences/in-place.ts';
-import { ownPaths } from '../fences/parking.ts';
+import type { findHolders } from '../fences/open-files.ts';
+import { ownPaths, sameUris } from '../fences/parking.ts';
 import { pendingRecovery, rivalInstance } from '../locations/changed-storage.ts';
 import { removeMarkers } from '../locations/location-marker.ts';
 import { requireNotNewer } from '../record/generation-stamp.ts';
 import { namingAlone, requireUnnamed, type WhereRecordsAre } from '../record/named-instances.ts';
 import type { RecordChange, RecordStore } from '../record/record-store.ts';
 import type { DecisionRequest } from './decisions.ts';
+import { isInPlace } from './path-occupant.ts';
 
 export interface Adoption extends DecisionRequest, WhereRecordsAre {
-  /** By default, the storage that is at the primary's paths. */
+  /** By default, the storage that is at the primary's paths, or a source that the node runs on. */
   readonly storage?: InstanceUris | undefined;
+  readonly findHolders: typeof findHolders;
 }
 
 /** @throws `replica.cannot-adopt`, `record.missing`, `record.stamp-newer` */
@@ -36,7 +39,11 @@ export async function adoptStorage(store: RecordStore, adoption: Adoption): Prom
       throw fail('record.missing', { action: 'adopt', replica: name, path: directory.record });
     }
     const { primary, migration } = record;
-    const uris = adoption.storage ?? (await rivalInstance(adoption, primary.uris)) ?? primary.uris;
+    const uris =
+      adoption.storage ??
+      (await revivedSource(record, adoption)) ??
+      (await rivalInstance(adoption, primary.uris)) ??
+      primary.uris;
     // Only a storage host creates this lock.
     const isHosted = (await files.stat(directory.lock)) !== null && migration?.mode !== 'stopped';
     const reason = isHosted
@@ -54,6 +61,27 @@ export async function adoptStorage(store: RecordStore, adoption: Adoption): Prom
     }
     return adopted;
   });
+}
+
+/**
+ * The source of an open migration, if its fence is gone and the node runs there; else null.
+ * @throws `replica.cannot-adopt` if both copies are in use
+ */
+async function revivedSource(
+  record: BindingRecord,
+  adoption: Adoption,
+): Promise<InstanceUris | null> {
+  const { migration, primary, replica } = record;
+  if (migration?.mode !== 'stopped' || isInPlace(migration)) return null;
+  const { source } = migration.input;
+  const isInUse = async (uris: InstanceUris) => {
+    const paths = ownPaths(adoption.families, uris);
+    return (await adoption.findHolders(paths, { mayNotLook: 'pass-over', inUse: true })).length > 0;
+  };
+  if (sameUris(source, primary.uris) || !(await isInUse(source))) return null;
+  if (!(await isInUse(primary.uris))) return source;
+  const reason = 'both its source and its target are in use, so name one with --storage';
+  throw fail('replica.cannot-adopt', { replica: replicaText(replica), reason });
 }
 
 /** Null if a node could run on it, or does. */

@@ -112,7 +112,7 @@ function reachOf(now: StateOutline, before: StateOutline): bigint {
   return externalIndex > endOf(now) ? externalIndex : endOf(now);
 }
 
-function endOf({ lastIndex, snapshotIndex }: StateOutline): bigint {
+export function endOf({ lastIndex, snapshotIndex }: StateOutline): bigint {
   return lastIndex > snapshotIndex ? lastIndex : snapshotIndex;
 }
 

@@ -151,6 +151,7 @@ export class ServerMember extends Member {
       files: store.files,
       stateDir: '/state',
       families: raftFamilies,
+      findHolders: async () => [],
       by: 'operator',
       reason: 'repaired',
     });

@@ -5,6 +5,7 @@
 import { dirname } from 'node:path';
 
 import type { Disk, Tree } from '../machine/disks.ts';
+import { ProcessFiles } from '../machine/process-files.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
 import type { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
@@ -108,6 +109,8 @@ export class LiveFaults {
       const backup = backups[fault.choice % backups.length] ?? new Map();
       return this.#now(fault, () => this.#replace(fault, backup));
     },
+    'disk is restored, and a node writes to the source': (fault) =>
+      this.#now(fault, () => this.#writeToSource()),
     'disk loses a file': (fault) => this.#loseFile(fault),
     'disk is full for a while': (fault) => this.#refuse(fault, 'ENOSPC'),
     'disk is read-only for a while': (fault) => this.#refuse(fault, 'EROFS'),
@@ -163,6 +166,16 @@ export class LiveFaults {
     if (isOff) this.#losePower();
     model.damaged(disk);
     await machine.disks.replace(disk, tree);
+  }
+
+  /** While the storage host is down, the source is restored as it is now, and a node runs on it. */
+  async #writeToSource(): Promise<void> {
+    const { machine, model, node } = this.#parts;
+    this.#losePower();
+    model.damaged('old');
+    const files = new ProcessFiles(machine.disks);
+    model.wroteToSource(await node.writeToSource(files));
+    files.kill();
   }
 
   #refuse(fault: LiveFault, code: Disk['refuses']): void {

@@ -3,8 +3,12 @@
  * When a call fails it ends, and its next start reads everything again.
  */
 import { batchOf, canonicalBytes, EntryType } from '../../../storage/entry-batch.ts';
+import type { FileLayer } from '../../../storage/files/file-layer.ts';
+import { applyToInstance, emptyModel } from '../../../storage/testing/state-model.ts';
+import { asHashicorpWrite } from '../../host/support/hashicorp-writes.ts';
+import { families } from '../machine/disks.ts';
 import type { World } from '../world.ts';
-import type { Site } from './machine.ts';
+import { uriOf, type Site } from './machine.ts';
 import type { LiveModel } from './model.ts';
 import { Session, type NodeState } from './session.ts';
 
@@ -56,6 +60,28 @@ export class HostedNode {
     this.stop();
     await this.work();
     return this.isRunning;
+  }
+
+  /**
+   * Writes an entry to the source's files, as after many elections without the storage host.
+   * @returns its token, unless no node can start there
+   */
+  async writeToSource(files: FileLayer): Promise<string[]> {
+    const token = `<w${this.#next()}>`;
+    try {
+      const uris = families.expand(uriOf(this.#site, 'source'));
+      const instance = await families.open(uris, 'read-write', { files });
+      const { lastIndex: after, meta } = instance.state();
+      const term = meta.term + 1000n;
+      const list = [{ index: after + 1n, term, type: EntryType.DATA, payload: Buffer.from(token) }];
+      const write = { meta: { term }, entries: { after, list } };
+      const isHashicorp = this.#site.hashicorp !== undefined;
+      await applyToInstance(instance, isHashicorp ? asHashicorpWrite(emptyModel, write) : write);
+      await instance.close();
+      return [token];
+    } catch {
+      return [];
+    }
   }
 
   async #start(): Promise<void> {

@@ -34,6 +34,8 @@ export class LiveModel {
   readonly #troubled = new Set<DataDisk>();
   /** Disks that have received every write, as far as the steps have said. */
   readonly #whole = new Set<DataDisk>(['old']);
+  /** Written to a restored source without the storage host, and not given up by the operator. */
+  readonly #onlyOnSource = new Set<string>();
   /** Counts the faults that keep the host from noting what it has acknowledged. */
   #interruptions = 0;
 
@@ -60,6 +62,18 @@ export class LiveModel {
       if (before !== this.#interruptions) return;
       for (const token of tokens) if (token.startsWith('<')) this.#noticeable.add(token);
     });
+  }
+
+  wroteToSource(tokens: readonly string[]): void {
+    if (tokens.length > 0) this.#world.reached.add('a write to a restored source');
+    for (const token of tokens) this.#onlyOnSource.add(token);
+  }
+
+  /** What only the source has, although the operator was never asked to give it up. */
+  async leftOnSource(served: string): Promise<string[]> {
+    const onDisks = tokensIn(await this.#disks.dataFiles());
+    const found = await tokensAt(this.#disks, served);
+    return [...this.#onlyOnSource].filter((token) => onDisks.has(token) && !found.has(token));
   }
 
   /** Records that the storage host has ended, or that a disk has begun to fail. */
@@ -89,11 +103,12 @@ export class LiveModel {
 
   /**
    * Marks the disk of an accepted loss as damaged if it is not mounted. No loss that a live
-   * migration offers gives up an acknowledged write. But a disk that is mounted again after the
+   * migration offers gives up a write of the storage host. But a disk that is mounted again after the
    * operator has given it up hides what was written to its mount point since.
    */
   accept(loss: Loss): void {
     const disk = loss.startsWith('source') ? 'old' : 'new';
+    if (disk === 'old') this.#onlyOnSource.clear();
     if (!this.#disks.disk(disk).isMounted) this.damaged(disk);
   }
 
@@ -111,12 +126,15 @@ export class LiveModel {
     for (const token of missing) this.#needed.delete(token);
     for (const token of this.#replaced) this.#noticeable.delete(token);
     for (const token of tokens) this.#needed.add(token);
+    // The host's recovery has copied them to the primary.
+    for (const token of tokens) this.#onlyOnSource.delete(token);
     this.#replaced = [];
   }
 
   /** Whether a disk that had no fault holds every write. */
   async hasSoundCopy(): Promise<boolean> {
     if (!this.isDamaged) return true;
+    if (this.#onlyOnSource.size > 0) return false;
     for (const disk of [...this.#whole].filter((one) => !this.#troubled.has(one))) {
       const found = tokensIn((await this.#disks.content(disk)).values());
       if ([...this.#needed].every((token) => found.has(token))) return true;
@@ -139,9 +157,10 @@ export class LiveModel {
     const isFile = (await files.stat(path))?.kind === 'file';
     const held = [...tokensIn([isFile ? await readWhole(files, path, 2 ** 20) : null])];
     await make();
-    if (!held.some((token) => this.#needed.has(token))) return;
+    const isNeeded = (token: string) => this.#needed.has(token) || this.#onlyOnSource.has(token);
+    if (!held.some(isNeeded)) return;
     const elsewhere = tokensIn(await this.#disks.dataFiles());
-    const last = held.filter((token) => this.#needed.has(token) && !elsewhere.has(token));
+    const last = held.filter((token) => isNeeded(token) && !elsewhere.has(token));
     if (last.length === 0) return;
     this.#world.violate('the last copy is destroyed', `${last.join(' ')} in ${path}`);
   }

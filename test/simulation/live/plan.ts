@@ -18,6 +18,8 @@ const weights = {
   'disk is unmounted for a while': 3,
   'disk is wiped': 3,
   'disk is restored': 4,
+  // A plan gets this one after all others.
+  'disk is restored, and a node writes to the source': 0,
   'disk loses a file': 5,
   'disk is full for a while': 3,
   'disk is read-only for a while': 3,
@@ -54,6 +56,7 @@ export const reachable = [
   ...['mirror', 'primary'].map((side) => `request promote ${side}`),
   ...['finalized', 'rolled-back'].map((outcome) => `outcome ${outcome}`),
   ...schemes.flatMap((source) => schemes.map((target) => `${source} to ${target}`)),
+  'a write to a restored source',
   'hand-back',
   'hand-back interrupted',
 ];
@@ -85,7 +88,10 @@ export function planOf(seed: number): LivePlan {
   };
   const host = { onMirrorFailure: world.oneIn(4) ? 'fail' : 'detach' } as const;
   const hashicorp = { source: world.pick(schemes), target: world.pick(schemes) };
-  return { seed, policy, host, faults, ...(!world.oneIn(3) && { hashicorp }) };
+  const plan = { seed, policy, host, faults, ...(!world.oneIn(3) && { hashicorp }) };
+  if (!world.oneIn(6)) return plan;
+  const revival = fault('disk is restored, and a node writes to the source', ['soak']);
+  return { ...plan, faults: [{ ...revival, disk: 'old' }, ...faults] };
 }
 
 export function smallerPlans(plan: LivePlan): LivePlan[] {

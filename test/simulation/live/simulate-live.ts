@@ -196,6 +196,8 @@ class LiveSimulation implements LiveObserver {
     const actual = shown.primary?.logUri;
     if (actual !== families.expand(uriOf(this.#site, side)).log)
       wrong(`${outcome}, but the primary is ${actual}`);
+    const left = await this.#model.leftOnSource(wanted);
+    if (left.length > 0) wrong(`${outcome}, but ${left.join(' ')} stays behind unasked`);
     const missing = this.#model.isDamaged ? [] : await this.#model.missingAt(wanted);
     if (missing.length > 0) wrong(`${outcome}, but ${wanted} lacks ${missing.join(' ')}`);
   }

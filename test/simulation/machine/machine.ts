@@ -109,7 +109,7 @@ export class Machine {
       runsOn: { computer, process: 'pid 1' },
       files,
       families,
-      findHolders: async (paths) => this.#holders(paths),
+      findHolders: async (paths) => this.holders(paths),
       now: () => new Date(this.#world.nowMs),
       memberAdapter: () => null,
       log: quiet,
@@ -216,7 +216,7 @@ export class Machine {
   }
 
   /** A running node holds its directories, also under their parked names. */
-  #holders(paths: readonly string[]): FileHolder[] {
+  holders(paths: readonly string[]): FileHolder[] {
     const { runsOn } = this.node;
     const outer = runsOn?.replace(/\/nested$/, '');
     const held = paths.filter((path) => outer !== undefined && path.startsWith(outer));

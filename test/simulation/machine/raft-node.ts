@@ -35,6 +35,8 @@ export interface Acknowledged {
   readonly added: readonly string[];
   /** Entries that a leader has replaced, and the vote of an earlier term. */
   readonly dropped: readonly string[];
+  /** Set for a vote. */
+  readonly term?: bigint;
 }
 
 interface Running {
@@ -130,7 +132,7 @@ export class RaftNode {
     const token = `10.9.${number >> 8}.${number & 255}:1:0`;
     const dropped = votedFor === null ? [] : [Buffer.from(votedFor).toString()];
     const meta = { term: term + 1n, votedFor: Buffer.from(token) };
-    await this.#apply(instance, { meta }, { added: [token], dropped });
+    await this.#apply(instance, { meta }, { added: [token], dropped, term: meta.term });
   }
 
   /** Removes the last entries, as a new leader does. The leader's own entries may come later. */

@@ -7,6 +7,7 @@ import { dirname } from 'node:path';
 import type { HookRun } from '../../../activities/hooks/hook-runner.ts';
 import type { Disk, DiskName, Tree } from '../machine/disks.ts';
 import type { Machine } from '../machine/machine.ts';
+import { pathsOf } from '../machine/raft-node.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
 import type { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
@@ -112,6 +113,7 @@ export class Faults {
       return this.#parts.machine.disks.replace(disk, new Map());
     },
     'disk is restored': (fault) => this.#restore(fault),
+    'disk is restored, and the node runs on its source': (fault) => this.#revive(fault),
     'state directory is restored': (fault) => this.#restore(fault),
     'machine is reverted': (fault) => this.#revert(fault),
     'machine is cloned': (fault) => this.#clone(fault),
@@ -176,7 +178,7 @@ export class Faults {
       });
     }
     for (const { fault } of this.#waiting) {
-      if (!fault.kind.endsWith('is restored')) continue;
+      if (!fault.kind.includes('is restored')) continue;
       const tree = await machine.disks.content(restoredDisk(fault));
       const isKnown = [...tree.keys()].some((path) => /-location$|generation\.json$/.test(path));
       const side = sideOf(`/${fault.disk}`);
@@ -208,6 +210,31 @@ export class Faults {
     await machine.disks.replace(disk, backup.tree);
     const side = sideOf(`/${disk}`);
     if (backup.isOfOpenCopy) await model.damaged(side, { before, after: backup.tree });
+  }
+
+  /**
+   * Restores a source from before its fence, with the node's configuration. Either the whole disk
+   * comes back, or only the source's directories, beside those that are parked.
+   */
+  async #revive(fault: Fault): Promise<void> {
+    const { machine, model } = this.#parts;
+    const backups = (this.#backups.get(fault) ?? []).filter(({ isOfOpenCopy }) => isOfOpenCopy);
+    // The newest is the likeliest.
+    const backup = backups.at(fault.choice % 3 === 0 ? fault.choice % backups.length : -1);
+    if (backup === undefined || !machine.disks.disk('old').isMounted) return;
+    machine.losePower();
+    const before = await machine.disks.content('old');
+    const isRestored = ([path]: readonly [string, unknown]) =>
+      fault.choice % 4 === 0 ||
+      pathsOf(directories.source).some((own) => path === own || path.startsWith(`${own}/`));
+    const others = [...before].filter((entry) => !isRestored(entry));
+    const after = new Map([...others, ...[...backup.tree].filter(isRestored)]);
+    model.struck('old');
+    await machine.disks.replace('old', after);
+    await model.damaged('source', { before, after });
+    machine.node.directory = directories.source;
+    await machine.supervise();
+    for (let writes = this.#world.between(0, 4); writes > 0; writes -= 1) await machine.node.work();
   }
 
   async #loseFile({ disk, choice }: Fault): Promise<void> {

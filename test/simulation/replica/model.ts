@@ -31,6 +31,7 @@ export class Model {
   isReverted = false;
   readonly #world: World;
   readonly #disks: Disks;
+  readonly #isInPlace: boolean;
   /** Acknowledged, and not replaced by Raft since. */
   readonly #needed = new Set<string>();
   /** What the product has copied; null before it has. */
@@ -41,10 +42,14 @@ export class Model {
   readonly #lostUnread = new Set<string>();
   /** Written to the source after it was copied. */
   readonly #onlyOnSource = new Set<string>();
-  /** Written by a node that had been started on an older state. */
-  readonly #onOlderState = new Set<string>();
-  #isOnOlderState = false;
-  #isToldToReplace = false;
+  /** Written to the target, and so not a part of what was proven. */
+  readonly #onTarget = new Set<string>();
+  /** Written to a source that the product had left, so that it may never have seen them. */
+  readonly #unwatched = new Set<string>();
+  #isUnwatched = false;
+  /** The product has fenced the source, and has not opened it since. */
+  #isSourceLeft = false;
+  readonly #termOfVote = new Map<string, bigint>();
   #hasLostFile = false;
   #runsOn: Side = 'source';
   readonly #struck = new Set<string>();
@@ -57,30 +62,30 @@ export class Model {
   /** A file that the running node has open is gone, so its writes may reach no disk. */
   #writesToNothing = false;
 
-  constructor(world: World, disks: Disks) {
+  constructor(world: World, disks: Disks, isInPlace = false) {
+    this.#isInPlace = isInPlace;
     this.#world = world;
     this.#disks = disks;
   }
 
-  acknowledge({ added, dropped }: Acknowledged): void {
+  acknowledge({ added, dropped, term }: Acknowledged): void {
+    if (term !== undefined) for (const token of added) this.#termOfVote.set(token, term);
     if (this.#isAstray) return;
     for (const token of [...this.#forgotten, ...(this.#writesToNothing ? added : [])]) {
       this.#unseen.add(token);
     }
     for (const token of dropped) this.#needed.delete(token);
     for (const token of added) this.#needed.add(token);
-    if (this.#isOnOlderState) for (const token of added) this.#onOlderState.add(token);
-    if (this.#proven === null || this.#runsOn === 'target') return;
-    for (const token of added) this.#onlyOnSource.add(token);
+    if (this.#proven === null) return;
+    for (const token of added) {
+      (this.#runsOn === 'target' ? this.#onTarget : this.#onlyOnSource).add(token);
+      if (this.#isUnwatched) this.#unwatched.add(token);
+    }
   }
 
   /** The product has read the whole source for the first time. */
   copied(): void {
     this.#proven ??= new Set(this.#needed);
-  }
-
-  warned(warning: string): void {
-    this.#isToldToReplace ||= warning.includes('replace the member');
   }
 
   /** @returns a function for the revert, by which an operator discards everything since now */
@@ -162,9 +167,9 @@ export class Model {
     const missing = this.#missingIn(found);
     const hasNothing = missing.length > 0 && ![...this.#needed].some((token) => found.has(token));
     this.#isAstray = hasNothing && !(await this.#hasOtherFiles(directory));
-    this.#forgotten = missing;
-    this.#isOnOlderState =
-      by === 'supervisor' && [...this.#needed].some((token) => !found.has(token));
+    this.#isUnwatched = by === 'supervisor' && side === 'source' && this.#isSourceLeft;
+    // The target still has its own writes, and the product can see that.
+    this.#forgotten = missing.filter((it) => !this.#isUnwatched || !this.#onTarget.has(it));
     this.#writesToNothing = false;
     if (!this.#isAstray || by === 'supervisor' || this.#mayLose(side)) return;
     this.#world.violate('a node is started empty', `on ${directory}`);
@@ -183,7 +188,10 @@ export class Model {
     const wasOpen = await this.isOpen(side);
     await make();
     if (removed !== null) await this.#checkRemoval(side, path, removed);
-    else if (!wasOpen && (await this.isOpen(side))) await this.#checkOpening(side);
+    else if (wasOpen !== (await this.isOpen(side))) {
+      if (side === 'source') this.#isSourceLeft = wasOpen;
+      if (!wasOpen) await this.#checkOpening(side);
+    }
   }
 
   /** Whether no fence keeps a node from starting there. */
@@ -215,14 +223,11 @@ export class Model {
     const found = [directories[side], `${directories[side]}/nested`].map((directory) =>
       tokensAt(this.#disks, directory),
     );
-    const missing = this.#missingIn(new Set((await Promise.all(found)).flatMap((it) => [...it])));
-    if (missing.length === 0) return;
-    // No copy has both histories. They stay needed, so neither may be deleted.
-    if (this.#isToldToReplace && missing.every((token) => this.#onOlderState.has(token))) return;
-    // With the source, the operator gives up what the node wrote there after the copy.
-    const isGivenUp =
-      this.#accepted.has('source-lost') && missing.every((token) => this.#onlyOnSource.has(token));
-    if (this.#proven === null || this.#mayLose(side) || isGivenUp) {
+    const onDisks = tokensIn(await this.#disks.dataFiles());
+    const missing = this.#missingIn(new Set((await Promise.all(found)).flatMap((it) => [...it])))
+      // A fault has destroyed them before the product had a reason to look.
+      .filter((token) => !this.#unwatched.has(token) || onDisks.has(token));
+    if (this.#proven === null || missing.every((token) => this.#mayLoseToken(side, token))) {
       for (const token of missing) this.#needed.delete(token);
     } else {
       this.#world.violate(
@@ -233,7 +238,23 @@ export class Model {
   }
 
   #missingIn(found: ReadonlySet<string>): string[] {
-    return [...this.#needed].filter((token) => !found.has(token) && !this.#unseen.has(token));
+    const terms = [...found].map((token) => this.#termOfVote.get(token) ?? 0n);
+    // A vote in a later term releases a node from an earlier one.
+    const isReleased = (token: string) =>
+      terms.some((it) => it > (this.#termOfVote.get(token) ?? it));
+    return [...this.#needed].filter(
+      (it) => !found.has(it) && !this.#unseen.has(it) && !isReleased(it),
+    );
+  }
+
+  /** To give up one side is not to give up what the node wrote to the other. */
+  #mayLoseToken(side: Side, token: string): boolean {
+    // In place, the model cannot tell the two apart.
+    if (this.#onlyOnSource.has(token) && !this.#isInPlace)
+      return [...this.#accepted].some((loss) => loss !== 'target-lost');
+    if (this.#onTarget.has(token) && side === 'source')
+      return [...this.#accepted].some((loss) => loss !== 'source-lost');
+    return this.#mayLose(side);
   }
 
   /** A copy back carries the target's state to the source, so every word may concern the source. */

@@ -121,8 +121,10 @@ export class Operator {
   }
 
   async #followRemedy({ reason, remedy }: Waiting, actions: readonly string[]): Promise<void> {
-    const resumes = this.#resumes.get(reason) ?? 0;
-    this.#resumes.set(reason, resumes + 1);
+    // A node that still runs changes the states that a question shows.
+    const question = reason.replace(/(writes that the \w+ lacks):.*/s, '$1');
+    const resumes = this.#resumes.get(question) ?? 0;
+    this.#resumes.set(question, resumes + 1);
     if (remedy.startsWith('Stop that process')) this.stopNode();
     if (reason.includes('The probe hook')) await this.restartNode();
     if (resumes < resumesFirst)

@@ -19,6 +19,8 @@ const weights = {
   'disk is unmounted for a while': 4,
   'disk is wiped': 4,
   'disk is restored': 4,
+  // A plan gets this one after all others.
+  'disk is restored, and the node runs on its source': 0,
   'disk loses a file': 5,
   'disk is full for a while': 2,
   'disk is read-only for a while': 2,
@@ -104,7 +106,12 @@ export function planOf(seed: number): Plan {
   };
   const plan = { seed, policy, faults: withinLimits(faults) };
   if (!world.oneIn(5)) {
-    if (!world.oneIn(3)) return plan;
+    if (!world.oneIn(3)) {
+      if (!world.oneIn(3)) return plan;
+      const phases: readonly Phase[] = world.oneIn(3) ? ['start', 'probe', ...back] : ['soak'];
+      const revival = fault('disk is restored, and the node runs on its source', phases);
+      return { ...plan, faults: withinLimits([{ ...revival, disk: 'old' }, ...faults]) };
+    }
     const onOneDisk = plan.faults.map((one) => ({ ...one, disk: 'old' as const }));
     return { ...plan, inPlace: world.pick(inPlaceKinds), faults: onOneDisk };
   }

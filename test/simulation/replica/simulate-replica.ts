@@ -62,7 +62,7 @@ class ReplicaSimulation implements MachineObserver {
       directory.endsWith('/nested')
         ? families.expand(`nested://${dirname(directory)}`)
         : machine.disks.urisOf(directory);
-    const model = new Model(world, machine.disks);
+    const model = new Model(world, machine.disks, inPlace !== undefined);
     const input = migrationInputSchema.parse({
       contractVersion,
       migrationId: 'm1',
@@ -86,10 +86,15 @@ class ReplicaSimulation implements MachineObserver {
       if (isStoppedByHand || hasCrashed) await machine.supervise();
       isStoppedByHand = false;
     };
-    operator.adopt = () => {
+    operator.adopt = async () => {
       const site = { files: new ProcessFiles(machine.disks), stateDir: '/state' };
       const store = new RecordStore({ ...site, replica: input.replica, now: () => new Date() });
-      return adoptStorage(store, { ...site, families, by: 'operator', reason: 'repaired' });
+      const findHolders = async (paths: readonly string[]) => machine.holders(paths);
+      const adoption = { ...site, families, findHolders, by: 'operator', reason: 'repaired' };
+      const { log } = (await adoptStorage(store, adoption)).primary.uris;
+      const { runsOn } = machine.node;
+      if (inPlace === undefined && runsOn !== null && !log.includes(runsOn))
+        world.violate('the wrong storage is adopted', `${log}, but the node runs on ${runsOn}`);
     };
     operator.onContinue = () => (model.isReverted = false);
     operator.stopNode = () => {
@@ -140,7 +145,6 @@ class ReplicaSimulation implements MachineObserver {
       const { result } = ending.result as StepAnswer;
       world.reached.add(`phase ${name}`);
       this.#noteOnce(result.outcome === 'done' ? name : `${name}: ${result.outcome}`);
-      this.#model.warned(String(result.info['warning']));
       if (name === 'copy') this.#model.copied();
       if (name === 'publish') this.#model.published();
       void checkResult(world, this.#machine, result);

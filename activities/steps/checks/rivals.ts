@@ -1,0 +1,149 @@
+/**
+ * Reads the copies that a step of a stopped migration would leave behind, and finds those with
+ * writes that the kept copy lacks (CUT-26). The node may be running, so no lock is taken.
+ */
+import type { Side } from '../../../core/migration/losses.ts';
+import { commonFactsOf, type StepFacts } from '../../../core/migration/step-facts.ts';
+import { instanceText } from '../../../core/text/instance-text.ts';
+import { unlessFailing } from '../../../storage/binding/locations/location-marker.ts';
+import { copyOn, type Migration } from '../../../storage/binding/migration/copies.ts';
+import { needsChoice } from '../../../storage/binding/migration/loss-choice-error.ts';
+import {
+  copiedOutline,
+  hasAccepted,
+  recordedOutline,
+  resultsOf,
+} from '../../../storage/binding/migration/migration-history.ts';
+import {
+  outlineOf,
+  outlineText,
+  type StateOutline,
+} from '../../../storage/binding/migration/state-outline.ts';
+import {
+  unsharedWrites,
+  type UnsharedWrites,
+} from '../../../storage/binding/migration/unshared-writes.ts';
+import type { Instance, InstanceUris } from '../../../storage/contracts.ts';
+import type { AgentContext } from '../../agent-context.ts';
+import { readingText, type Inspection } from './copy-findings.ts';
+import { otherCopies, type OtherCopy } from './other-copies.ts';
+import { asDamage, locate, peek, readOutline } from './read-copy.ts';
+
+/** A copy that holds, or may hold, writes that the kept copy lacks. */
+export interface Rival extends Pick<OtherCopy, 'side' | 'tag' | 'isOwn'> {
+  /** Null if it cannot be read. */
+  readonly outline: StateOutline | null;
+  /** For an operator: where it is, and what it holds. */
+  readonly found: string;
+  /** An earlier step has recorded that the operator gave up a copy in this state. */
+  readonly isGivenUp: boolean;
+}
+
+export interface Choice {
+  readonly kept: Side;
+  /** The outline of the other side's own copy is not to be trusted, so its entries are compared. */
+  readonly comparesEntries?: boolean;
+}
+
+export async function rivalsOf(inspection: Inspection, choice: Choice): Promise<Rival[]> {
+  const { migration } = inspection;
+  // Before that, no copy but the source has held the node's state.
+  if (resultsOf(migration, 'copy').length === 0) return [];
+  const givenUp = migration.results.flatMap((it) => commonFactsOf(it).givenUp?.split('\n') ?? []);
+  const rivals: Rival[] = [];
+  for (const candidate of await otherCopies(inspection, choice.kept)) {
+    const rival = await asRival(inspection, candidate, choice);
+    if (rival !== null) rivals.push({ ...rival, isGivenUp: givenUp.includes(stateOf(rival)) });
+  }
+  return rivals;
+}
+
+/** The rivals about which no operator has decided. */
+export async function undecidedRivals(inspection: Inspection, choice: Choice): Promise<Rival[]> {
+  return (await rivalsOf(inspection, choice)).filter(({ isGivenUp }) => !isGivenUp);
+}
+
+/**
+ * For a step that keeps the target.
+ * @param offer another way out, for the operator
+ * @throws `migration.needs-choice` unless the operator has given up each rival
+ */
+export async function requireGivenUp(
+  inspection: Inspection,
+  rivals: readonly Rival[],
+  offer: readonly string[] = [],
+): Promise<void> {
+  const { context, migration } = inspection;
+  const open = rivals.find(({ side }) => !hasAccepted(migration, `${side}-lost`));
+  if (open === undefined) return;
+  const kept = readingText('target', await readOutline(context, copyOn(migration, 'target')));
+  const found = [open.found, kept, ...offer];
+  throw needsChoice({ replica: migration.input.replica, found, choices: [`${open.side}-lost`] });
+}
+
+/** The facts by which later steps know not to ask again. A further write makes them ask. */
+export function givingUp(rivals: readonly Rival[]): Pick<StepFacts['repoint'], 'givenUp'> {
+  return rivals.length === 0 ? {} : { givenUp: rivals.map(stateOf).join('\n') };
+}
+
+function stateOf({ side, outline }: Pick<Rival, 'side' | 'outline'>): string {
+  return `${side}: ${outline === null ? 'unreadable' : outlineText(outline)}`;
+}
+
+async function asRival(
+  inspection: Inspection,
+  candidate: OtherCopy,
+  choice: Choice,
+): Promise<Omit<Rival, 'isGivenUp'> | null> {
+  const { context, files, families } = inspection;
+  const { side, tag, isOwn, uris, wasOpen } = candidate;
+  const name = isOwn ? `The ${side}` : `The copy at ${instanceText(uris)}`;
+  const lacks = `writes that the ${choice.kept} lacks`;
+  const read = await peek(context, uris, async (given) => {
+    const outline = await outlineOf(given);
+    const isKnown = isAncestor(inspection.migration, outline, choice.kept);
+    const isCompared = isOwn && choice.comparesEntries === true;
+    if (isKnown && !wasOpen && !isCompared) return null;
+    const kept = await locate(context, copyOn(inspection.migration, choice.kept));
+    const unshared = await comparedWith(context, given, kept);
+    const isExplained = unshared === 'unknown' || (unshared === 'replaceable' && !isCompared);
+    if (unshared === 'none' || (isKnown && isExplained)) return null;
+    const holds = unshared === 'certain' ? 'holds' : 'may hold';
+    return { outline, found: `${name} ${holds} ${lacks}: ${outlineText(outline)}` };
+  }).catch(async (error: unknown) => {
+    const { damage } = asDamage(error);
+    const content = () => families.familyOf(uris).occupied(uris, { files });
+    if (!wasOpen || (await unlessFailing(content)) === null) return null;
+    return { outline: null, found: `${name} had no fence, and may hold ${lacks}: ${damage}` };
+  });
+  return read && { side, tag, isOwn, ...read };
+}
+
+function comparedWith(
+  context: AgentContext,
+  given: Instance,
+  kept: InstanceUris,
+): Promise<UnsharedWrites> {
+  return peek(context, kept, (it) => unsharedWrites({ given, kept: it })).catch(() => 'unknown');
+}
+
+/** Whether the target can be read, and has writes that are not in the copy at the source's paths. */
+export async function hasTargetDiverged({ context, migration }: Inspection): Promise<boolean> {
+  const compare = async (given: Instance) =>
+    !isAncestor(migration, await outlineOf(given), 'source') &&
+    (await comparedWith(context, given, copyOn(migration, 'source').uris)) !== 'none';
+  return peek(context, await locate(context, copyOn(migration, 'target')), compare).catch(
+    () => false,
+  );
+}
+
+/** Whether the migration has recorded this state, and has seen the kept copy continue it. */
+function isAncestor(migration: Migration, outline: StateOutline, kept: Side): boolean {
+  const copied = copiedOutline(migration);
+  // An earlier release recorded only the range of its copy.
+  if (copied === null)
+    return resultsOf(migration, 'copy').some((it) => it.info.lastIndex === `${outline.lastIndex}`);
+  const ofKept = recordedOutline(migration, migration.direction === 'back' ? 'target' : kept);
+  const parts = ['lastIndex', 'lastTerm', 'term', 'vote'] as const;
+  return [copied, ofKept].some((known) => parts.every((part) => known?.[part] === outline[part]));
+}
