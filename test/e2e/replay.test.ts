@@ -64,6 +64,8 @@ const releases = [
   '6556c2c',
   'dda4e0a',
   'c980ecb',
+  // It also has runs that are still open.
+  '952c719',
 ];
 /** How many workflow types a folder has, if not 14. Before 0.5.0, only rollouts were recorded. */
 const typesRecorded: Readonly<Record<string, number>> = {
@@ -77,6 +79,7 @@ const typesRecorded: Readonly<Record<string, number>> = {
   '6556c2c': 17,
   dda4e0a: 19,
   c980ecb: 19,
+  '952c719': 19,
 };
 const update = process.env['QUORUMSHIFT_UPDATE_GOLDEN'] === '1' && !missing('temporal');
 

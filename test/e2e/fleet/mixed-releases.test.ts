@@ -34,6 +34,7 @@ describe.skipIf(missing('temporal') || !isLong)('by QUORUMSHIFT_LONG=1: two rele
       '6556c2c',
       'dda4e0a',
       'c980ecb',
+      '952c719',
     ].flatMap((release) => [
       { release, old: 'agents', upgraded: ['control', 'cli'] },
       { release, old: 'a control worker', upgraded: machines },

@@ -50,6 +50,8 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault')).for(
   [1, 'dda4e0a', 'rollback', 'rolled-back'],
   [3, 'c980ecb', 'finalize', 'finalized'],
   [1, 'c980ecb', 'rollback', 'rolled-back'],
+  [3, '952c719', 'finalize', 'finalized'],
+  [1, '952c719', 'rollback', 'rolled-back'],
 ] as const)(
   '%i servers continue after %s, and %s',
   { timeout: timeLimits.longJourney },

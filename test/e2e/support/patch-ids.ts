@@ -10,7 +10,6 @@ export const racesWithoutHistory: readonly string[] = [
   'held-node-is-reported',
   'interrupted-stop',
   'lifted-pause-settles',
-  'lost-resume-is-repeated',
   'needless-run-ends',
   'node-in-doubt',
   'pause-keeps-failure',

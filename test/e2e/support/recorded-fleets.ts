@@ -121,8 +121,8 @@ async function recordGone(environment: FleetEnvironment): Promise<void> {
   const [cluster, member] = Object.values(goneRuns).map((id) => environment.workflow(id));
   await environment.leaveAtCutover('a', 'gone');
   await environment.startCluster('a', { approval: 'per-cluster' }, 'gone');
-  await environment.untilCluster('a', 'one waits', ({ members, waiting }) => {
-    return waiting?.kind === 'paused' && members.some(({ report }) => report?.proof != null);
+  await environment.untilCluster('a', 'one waits', ({ members, paused }) => {
+    return paused && members.some(({ report }) => report?.waiting?.kind === 'paused');
   });
   await member?.terminate('recorded');
   await clusters.approve('a');
