@@ -1,7 +1,12 @@
 /** What `migrate --finalize` refuses, and what it says before it asks. */
 import { expect, test } from 'vitest';
 
-import { finalizeText, requireMigrated, withSkipped } from '../../cli/migrate/finalizing.ts';
+import {
+  finalizeText,
+  requireMigrated,
+  rollbackText,
+  withSkipped,
+} from '../../cli/migrate/finalizing.ts';
 import { clusterRollout, type RolloutPolicyRequest } from '../../client/rollout-request.ts';
 
 type Seen = Parameters<typeof requireMigrated>[1][number];
@@ -59,4 +64,9 @@ test('finalize names the files that it deletes, and each soak and server that it
     'Finalize sets aside the old files of a, b, and stops no server.',
   );
   expect(finalizeText(job(), [])).toContain('only ends');
+});
+
+test('a rollback names the servers that it restarts', () => {
+  expect(rollbackText(withB('finalized'))).toMatch(/returns a to .* restarts/);
+  expect(rollbackText([])).toContain('only ends');
 });
