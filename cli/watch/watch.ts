@@ -6,7 +6,7 @@ import { fail } from '../../core/errors.ts';
 import { durationText, toJson, type OutputFormat } from '../text/output.ts';
 import { Screen } from './screen.ts';
 import type { Watched } from './watched.ts';
-import { oneLine } from '../../core/text/one-line.ts';
+import { writeLine } from '../text/terminal-text.ts';
 
 export interface WatchOptions {
   readonly output: OutputFormat;
@@ -133,7 +133,7 @@ function textPrinter<Report>({ name, toText }: Subject<Report>): Printer<Report>
     print: (_report, { news }) => {
       const at = new Date().toISOString().replace(/\.\d+/, '');
       const fresh = news.filter((line) => !before.includes(line));
-      stdout.write(fresh.map((line) => `${at} ${name} ${oneLine(line)}\n`).join(''));
+      for (const line of fresh) writeLine(`${at} ${name} ${line.replaceAll('\n', ' ')}`);
       before = news;
     },
     end: () => {},

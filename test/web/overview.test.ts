@@ -102,6 +102,16 @@ describe.skipIf(missing('temporal') || missing('chromium'))('the web page', () =
     await environment.client.resume(environment.replica);
   });
 
+  test('shows a reason without its direction override, which JSON escapes [OPS-22]', async () => {
+    const { client, replica } = environment;
+    const page = await signedIn();
+    await client.pause(replica, { reason: 'left\u202eright' });
+    await waiting(page).getByText('left\ufffdright').first().waitFor();
+    const { text } = await api.call('GET', `/v1/migrations/${replica.cluster}/${replica.member}`);
+    expect(text).toContain(String.raw`left\u202eright`);
+    await client.resume(replica);
+  });
+
   test('has one stream for a tab', async () => {
     const page = await signedIn();
     await page.getByText('Live', { exact: true }).waitFor();
