@@ -106,7 +106,9 @@ describe.skipIf(missing('temporal') || missing('chromium'))('the web page', () =
     const { client, replica } = environment;
     const page = await signedIn();
     await client.pause(replica, { reason: 'left\u202eright' });
-    await waiting(page).getByText('left\ufffdright').first().waitFor();
+    await waiting(page).getByRole('link').first().click();
+    await page.getByText('left\ufffdright').first().waitFor();
+    await page.context().close();
     const { text } = await api.call('GET', `/v1/migrations/${replica.cluster}/${replica.member}`);
     expect(text).toContain(String.raw`left\u202eright`);
     await client.resume(replica);
