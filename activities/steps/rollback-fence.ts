@@ -110,7 +110,7 @@ export async function fenceSide(step: Step, side: Side): Promise<LeftAside[]> {
   const isAdmitted = side === 'target' && ref.parkedTag === null;
   const isNeeded = isAdmitted && !hasAccepted(migration, 'target-lost');
   if ((await locationDoubt(inspect(step), side)) !== null) await markSide(step, side);
-  const isParked = side === 'source' && ref.parkedTag !== null && !isInPlace(migration);
+  const isParked = side === 'source' && ref.parkedTag !== null;
   if (isParked && (await isOwnUnfenced(step, side))) await noteUnfenced(step, side);
   for (const path of ownPaths(families, uris)) {
     const place = { path, parked: parkedName(path, tag) };

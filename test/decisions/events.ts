@@ -24,7 +24,7 @@ import { adoptStorage } from '../../storage/binding/migration/adoption.ts';
 import { beginStep } from '../../storage/binding/migration/step-guard.ts';
 import { writeStamp } from '../../storage/binding/record/generation-stamp.ts';
 import { appendJournal } from '../../storage/binding/record/journal.ts';
-import { appendOf } from '../../storage/testing/conformance-env.ts';
+import { appendOf, snapshotOf } from '../../storage/testing/conformance-env.ts';
 import type { ModelMutation } from '../../storage/testing/state-model.ts';
 import { attemptOf, replica } from '../activities/steps/machine-driver.ts';
 import { firstWrites, laterWrite } from '../activities/steps/two-disks.ts';
@@ -126,6 +126,12 @@ const diskEvents = ofSides({
   'loses an entry': (m, side) => m.write(side, (last) => [{ truncate: { lastKept: last - 1n } }]),
   'is cut by a new leader': (m, side) =>
     m.write(side, () => [{ meta: { term: 3n }, truncate: { lastKept: 5n } }, appendOf(5n, 1, 3n)]),
+  'takes a snapshot': (m, side) =>
+    m.write(side, (last) => {
+      const { meta, files } = snapshotOf(last, 'all');
+      const snapshot = { meta: { ...meta, lastIncludedTerm: 2n }, files };
+      return [{ snapshot, truncate: { firstKept: last + 1n } }];
+    }),
   // No node starts with a gap between its snapshot and its log.
   'gets a gap': (m, side) => m.write(side, () => [{ truncate: { firstKept: 8n } }]),
   // Only its digest shows this.

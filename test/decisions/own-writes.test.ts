@@ -36,6 +36,10 @@ stories('a rollback returns to a restored source that has every write [CUT-26]',
   [`${restored}, ${further}, target is written, rollback, at ended`]: holds('source', 14n),
   [`${stopped}, ${further}, rollback-fence is killed, at ended`]: holds('source', 14n),
   [`${stopped}, ${further}, target rots, accept target-lost, at ended`]: holds('source', 14n),
+  'at soak, source loses an entry, target takes a snapshot, rollback, at ended': holds(
+    'source',
+    9n,
+  ),
   [`${stopped}, target is written, at ended`]: holds('source', 12n),
   [`${stopped}, target is cut by a new leader, at ended`]: holds('source', 6n),
   [`${unfenced}, source is written, target is written, rollback, at ended`]: holds('source', 12n),
@@ -71,6 +75,10 @@ stories('a rollback asks if each copy has writes of its own [CUT-26]', {
     asks('source-lost target-lost'),
   [`${unfenced}, source loses an entry, source loses an entry, ${apart}, source loses an entry, rollback, rollback-digest`]:
     asks('source-lost source-behind'),
+  [`${unfenced}, source loses an entry, target takes a snapshot, rollback, rollback-digest`]: asks(
+    'source-lost source-behind',
+    'may hold writes',
+  ),
   [`${stopped}, source is unreadable at its paths, rollback-digest`]: asks(
     'source-lost',
     'had no fence',

@@ -17,6 +17,7 @@ import {
 import {
   outlineOf,
   outlineText,
+  regression,
   type StateOutline,
 } from '../../../storage/binding/migration/state-outline.ts';
 import {
@@ -107,7 +108,8 @@ async function asRival(
     const kept = await locate(context, copyOn(inspection.migration, choice.kept));
     const unshared = await comparedWith(context, given, kept);
     const isExplained = unshared === 'unknown' || (unshared === 'replaceable' && !isCompared);
-    if (unshared === 'none' || (isKnown && isExplained)) return null;
+    const isBehind = !wasOpen && isBehindCopied(inspection.migration, outline);
+    if (unshared === 'none' || ((isKnown || isBehind) && isExplained)) return null;
     const holds = unshared === 'certain' ? 'holds' : 'may hold';
     return { outline, found: `${name} ${holds} ${lacks}: ${outlineText(outline)}` };
   }).catch(async (error: unknown) => {
@@ -135,6 +137,12 @@ export async function hasTargetDiverged({ context, migration }: Inspection): Pro
   return peek(context, await locate(context, copyOn(migration, 'target')), compare).catch(
     () => false,
   );
+}
+
+/** Whether it could be the copied state after a loss, as of a file. */
+function isBehindCopied(migration: Migration, outline: StateOutline): boolean {
+  const copied = copiedOutline(migration);
+  return copied !== null && regression(copied, outline) === null;
 }
 
 /** Whether the migration has recorded this state, and has seen the kept copy continue it. */

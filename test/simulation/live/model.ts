@@ -99,6 +99,8 @@ export class LiveModel {
     this.hasDoubleFault ||= this.#troubled.has(disk);
     this.troubled(disk);
     this.#damaged.add(disk);
+    // A source that no longer opens shows no sign of having run.
+    if (disk === 'old') this.#onlyOnSource.clear();
   }
 
   /**
