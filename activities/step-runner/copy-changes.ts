@@ -49,7 +49,7 @@ export function withFreshTarget(record: BindingRecord, migration: MigrationState
   return { ...migration, ...retagged(copiesOf(migration).to, tag, left), proof: null };
 }
 
-/** Makes the directories that are parked under this tag the source, and leaves the old one aside. */
+/** Makes the directories under this tag the source, and leaves the old one aside. */
 export function withSourceUnder(migration: MigrationState, tag: string): MigrationState {
   const { uris, tag: former } = copiesOf(migration).original;
   const why = 'the source from before the node wrote to its paths again';

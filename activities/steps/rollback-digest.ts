@@ -1,7 +1,7 @@
 /**
  * Decides which copy a stopped replica returns to (CUT-6, CUT-11, CUT-12, CUT-26). It reads the
- * fenced copies, and carries out the verdict of `core/migration/rollback-verdict.ts`. Every other step of
- * a rollback that finds a copy damaged or gone leads back here.
+ * fenced copies, and carries out the verdict of `core/migration/rollback-verdict.ts`. Every other
+ * step of a rollback that finds a copy damaged or gone leads back here.
  */
 import { lossNames, otherSide, sides, type Side } from '../../core/migration/losses.ts';
 import { keptBy } from '../../core/migration/rollback-verdict.ts';

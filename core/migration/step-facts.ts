@@ -16,7 +16,7 @@ interface CommonFacts {
   warning: string;
   sourceState: string;
   targetState: string;
-  /** The state of each copy whose own writes an operator has given up, one on each line (CUT-26). */
+  /** The state of each copy whose own writes were given up, one on each line (CUT-26). */
   givenUp: string;
   /** Live: how long the writers were held for this step, in all of its attempts. */
   heldMs: number;

@@ -36,7 +36,7 @@ export interface FinalizeOptions {
   readonly deletes: boolean;
   /** For a rollback: the record keeps naming it, behind its fences, until it is dropped. */
   readonly parks?: boolean;
-  /** The operator confirms that it is lost, so an unrecognised location and its own writes are given up. */
+  /** The operator gives it up, even at an unrecognised location or with writes of its own. */
   readonly lost?: boolean;
 }
 

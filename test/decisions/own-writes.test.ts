@@ -1,4 +1,4 @@
-/** The decisions about a copy with writes that the kept one lacks. stories.ts explains the tables. */
+/** The decisions about a copy with writes of its own. stories.ts explains the tables. */
 import { events } from './events.ts';
 import { liveStories } from './live-events.ts';
 import { Machine } from './machine.ts';

@@ -129,7 +129,7 @@ function comparedWith(
   return peek(context, kept, (it) => unsharedWrites({ given, kept: it })).catch(() => 'unknown');
 }
 
-/** Whether the target can be read, and has writes that are not in the copy at the source's paths. */
+/** Whether the target can be read, and has writes that the copy at the source's paths lacks. */
 export async function hasTargetDiverged({ context, migration }: Inspection): Promise<boolean> {
   const compare = async (given: Instance) =>
     !isAncestor(migration, await outlineOf(given), 'source') &&

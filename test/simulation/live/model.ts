@@ -105,8 +105,8 @@ export class LiveModel {
 
   /**
    * Marks the disk of an accepted loss as damaged if it is not mounted. No loss that a live
-   * migration offers gives up a write of the storage host. But a disk that is mounted again after the
-   * operator has given it up hides what was written to its mount point since.
+   * migration offers gives up a write of the storage host. But a disk that is mounted again after
+   * the operator has given it up hides what was written to its mount point since.
    */
   accept(loss: Loss): void {
     const disk = loss.startsWith('source') ? 'old' : 'new';
