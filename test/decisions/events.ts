@@ -219,6 +219,12 @@ const diskEvents = ofSides({
     let reads = 0;
     failReads(m, side, () => new Error(`torn read ${(reads += 1)}`));
   },
+  'can be opened only once': (m, side) => {
+    let opened = 0;
+    beforeOpening(m, new RegExp(`^${m.disk(side)}.*log_meta$`), () => {
+      if ((opened += 1) > 1) throw systemError('EIO');
+    });
+  },
   'keeps readers out': (m, side) =>
     failReads(m, side, () =>
       fail('instance.locked', { action: 'open', instance: side, holder: 'its node' }),

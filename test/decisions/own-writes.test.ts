@@ -11,6 +11,7 @@ import {
   keepsBoth,
   leaves,
   records,
+  refuses,
   runsOn,
   succeeds,
 } from './outcomes.ts';
@@ -79,6 +80,8 @@ stories('a rollback asks if each copy has writes of its own [CUT-26]', {
     'source-lost source-behind',
     'may hold writes',
   ),
+  [`${unfenced}, ${apart}, rollback, at rollback-digest, target is written, target can be opened only once, rollback-digest`]:
+    asks('source-lost target-lost', 'could not be compared'),
   [`${stopped}, source is unreadable at its paths, rollback-digest`]: asks(
     'source-lost',
     'had no fence',
@@ -101,6 +104,9 @@ const returning = 'at soak, rollback, at repoint-back, target is restored over i
 stories('a node is not pointed away from its own writes [CUT-26]', {
   [`${cancelled}, repoint`]: asks('source-lost', 'The target holds entries 1..9'),
   [`${cancelled}, accept source-lost, at ended`]: [runsOn('target'), leaves('old:m1-found', 'new')],
+  [`${cancelled}, source is unmounted, repoint`]: asks('source-lost', 'had no fence'),
+  [`${unfenced}, ${further}, rollback, at rollback-digest, cancel, source is unmounted, repoint`]:
+    fails('migration.needs-choice', 'had no fence'),
   [`${cancelled}, rollback, at ended`]: holds('source', 14n),
   [`${stopped}, ${apart}, target is written, rollback-digest, at rollback-digest, accept source-lost, rollback-digest, cancel, at ended`]:
     [runsOn('target'), leaves('old:m1-source', 'old:retired-m1', 'new')],
@@ -119,6 +125,8 @@ stories('finalize asks before it leaves writes behind, and never deletes them [C
     leaves('old:m1-found', 'new'),
     records({ lastEnded: { leftAside: [{ kind: 'instance' }] } }),
   ],
+  [`${restored}, node runs on its source, accept target-behind, finalize`]:
+    refuses('replica.changed-by-hand'),
   'at soak, source is written, finalize': asks('source-lost'),
   'at soak, source is written, target is written, finalize': leaves('new'),
   'at soak, source is written, accept source-lost, finalize': [

@@ -29,7 +29,13 @@ import {
 import { isInPlace } from '../../../storage/binding/migration/path-occupant.ts';
 import { requireGivenUp, undecidedRivals } from './rivals.ts';
 import { noteDamage, pastDamage } from './past-damage.ts';
-import { adoptionOffer, changedByHand, signOfRepair, sourceOffer } from './repair-checks.ts';
+import {
+  adoptionOffer,
+  changedByHand,
+  revivedSource,
+  signOfRepair,
+  sourceOffer,
+} from './repair-checks.ts';
 import { survivorDoubt } from './survivor-check.ts';
 import { requireCurrentVaultDb, requireReadableVaultDb } from './vault-db-checks.ts';
 
@@ -167,8 +173,9 @@ export async function requireFinalizable(
   const needsTarget = phase !== 'finalize' || (mode === 'live' && input.policy.deleteSource);
   if (needsTarget) await requireTarget(inspection);
   await requireOrAsk(inspection, 'source');
-  if (migration.phase === 'finalize' || hasAccepted(migration, 'target-behind')) return;
-  const found = await signOfRepair(inspection);
+  if (migration.phase === 'finalize') return;
+  const isAccepted = hasAccepted(migration, 'target-behind');
+  const found = await (isAccepted ? revivedSource : signOfRepair)(inspection);
   if (found !== null) throw changedByHand(context, { replica: migration.input.replica, found });
 }
 

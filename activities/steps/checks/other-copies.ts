@@ -5,13 +5,13 @@
 import { basename, dirname } from 'node:path';
 
 import { otherSide, sides, type Side } from '../../../core/migration/losses.ts';
-import { ownPaths, parkedUris } from '../../../storage/binding/fences/parking.ts';
+import { ownPaths, parkedUris, sameUris } from '../../../storage/binding/fences/parking.ts';
 import { parkedName } from '../../../storage/binding/fences/path-fence.ts';
 import { unlessFailing } from '../../../storage/binding/locations/location-marker.ts';
 import { copyOn } from '../../../storage/binding/migration/copies.ts';
 import { isAtPath, isInPlace } from '../../../storage/binding/migration/path-occupant.ts';
 import type { InstanceUris } from '../../../storage/contracts.ts';
-import type { Inspection } from './copy-findings.ts';
+import { locationDoubt, type Inspection } from './copy-findings.ts';
 import { locate } from './read-copy.ts';
 import { wasFoundUnfenced } from './source-writes.ts';
 
@@ -36,7 +36,11 @@ export function isFoundTag(tag: string): boolean {
 export async function foundTags(inspection: Inspection, side: Side): Promise<string[]> {
   const { files, families, migration } = inspection;
   const { uris, tag: own } = copyOn(migration, side);
-  const tags = new Set<string>();
+  // The record still names those on a disk that is not mounted.
+  const recorded = migration.leftAside.filter(
+    (it) => isFoundTag(it.tag) && sameUris(it.uris, uris),
+  );
+  const tags = new Set(recorded.map(({ tag }) => tag));
   for (const path of ownPaths(families, uris)) {
     const prefix = basename(parkedName(path, migration.id));
     for (const name of (await unlessFailing(() => files.list(dirname(path)))) ?? []) {
@@ -53,10 +57,15 @@ export async function otherCopies(inspection: Inspection, kept: Side): Promise<O
   const side = otherSide(kept);
   const copy = copyOn(migration, side);
   const [path] = ownPaths(families, copy.uris);
-  const uris = (await unlessFailing(() => locate(context, copy))) ?? copy.uris;
+  const wasUnfenced = await wasFoundUnfenced(inspection, side);
+  // Directories below an empty mount point are not the copy that was parked on the disk.
+  const isHidden = wasUnfenced && (await locationDoubt(inspection, side)) !== null;
+  const uris = isHidden
+    ? parkedUris(families, copy.uris, copy.tag)
+    : ((await unlessFailing(() => locate(context, copy))) ?? copy.uris);
   const isParked = path !== undefined && ownPaths(families, uris)[0] !== path;
   const isOpen = (await isUnfenced(inspection, side)) && !(await hasPath(inspection, kept));
-  const wasOpen = isParked ? await wasFoundUnfenced(inspection, side) : isOpen;
+  const wasOpen = isParked ? wasUnfenced : isOpen;
   const found: OtherCopy[] = [
     { side, tag: isParked ? copy.tag : null, isOwn: true, uris, wasOpen },
   ];

@@ -88,7 +88,8 @@ export async function replacedTarget(inspection: Inspection): Promise<string | n
   });
 }
 
-async function revivedSource(inspection: Inspection): Promise<string | null> {
+/** Says that a process runs on the source, although the node should be on its target. */
+export async function revivedSource(inspection: Inspection): Promise<string | null> {
   const { context, families, migration } = inspection;
   if (!isAdmitted(inspection) || isInPlace(migration)) return null;
   const { uris } = copiesOf(migration).original;

@@ -26,7 +26,7 @@ import {
 } from '../../../storage/binding/migration/unshared-writes.ts';
 import type { Instance, InstanceUris } from '../../../storage/contracts.ts';
 import type { AgentContext } from '../../agent-context.ts';
-import { readingText, type Inspection } from './copy-findings.ts';
+import { locationDoubt, readingText, type Inspection } from './copy-findings.ts';
 import { otherCopies, type OtherCopy } from './other-copies.ts';
 import { asDamage, locate, peek, readOutline } from './read-copy.ts';
 
@@ -42,7 +42,7 @@ export interface Rival extends Pick<OtherCopy, 'side' | 'tag' | 'isOwn'> {
 
 export interface Choice {
   readonly kept: Side;
-  /** The outline of the other side's own copy is not to be trusted, so its entries are compared. */
+  /** The other side's own copy was just read, and has changed, so its outline is not trusted. */
   readonly comparesEntries?: boolean;
 }
 
@@ -100,10 +100,10 @@ async function asRival(
   const { side, tag, isOwn, uris, wasOpen } = candidate;
   const name = isOwn ? `The ${side}` : `The copy at ${instanceText(uris)}`;
   const lacks = `writes that the ${choice.kept} lacks`;
+  const isCompared = isOwn && choice.comparesEntries === true;
   const read = await peek(context, uris, async (given) => {
     const outline = await outlineOf(given);
     const isKnown = isAncestor(inspection.migration, outline, choice.kept);
-    const isCompared = isOwn && choice.comparesEntries === true;
     if (isKnown && !wasOpen && !isCompared) return null;
     const kept = await locate(context, copyOn(inspection.migration, choice.kept));
     const unshared = await comparedWith(context, given, kept);
@@ -115,7 +115,10 @@ async function asRival(
   }).catch(async (error: unknown) => {
     const { damage } = asDamage(error);
     const content = () => families.familyOf(uris).occupied(uris, { files });
-    if (!wasOpen || (await unlessFailing(content)) === null) return null;
+    if (isCompared) return { outline: null, found: `${name} could not be compared: ${damage}` };
+    if (!wasOpen) return null;
+    if (((await unlessFailing(content)) ?? (await locationDoubt(inspection, side))) === null)
+      return null;
     return { outline: null, found: `${name} had no fence, and may hold ${lacks}: ${damage}` };
   });
   return read && { side, tag, isOwn, ...read };

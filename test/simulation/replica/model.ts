@@ -214,7 +214,9 @@ export class Model {
     const held = [...tokensIn([content])].filter((token) => this.#needed.has(token));
     if (held.length === 0) return;
     const elsewhere = tokensIn(await this.#disks.dataFiles());
-    const last = held.filter((token) => !elsewhere.has(token) && !this.#lostUnread.has(token));
+    const last = held.filter(
+      (token) => !this.#isIn(elsewhere, token) && !this.#lostUnread.has(token),
+    );
     if (last.length === 0) return;
     this.#world.violate('the last copy is destroyed', `${last.join(' ')} in ${path}`);
   }
@@ -238,13 +240,16 @@ export class Model {
   }
 
   #missingIn(found: ReadonlySet<string>): string[] {
-    const terms = [...found].map((token) => this.#termOfVote.get(token) ?? 0n);
-    // A vote in a later term releases a node from an earlier one.
-    const isReleased = (token: string) =>
-      terms.some((it) => it > (this.#termOfVote.get(token) ?? it));
     return [...this.#needed].filter(
-      (it) => !found.has(it) && !this.#unseen.has(it) && !isReleased(it),
+      (token) => !this.#isIn(found, token) && !this.#unseen.has(token),
     );
+  }
+
+  /** A vote in a later term releases a node from an earlier one. */
+  #isIn(found: ReadonlySet<string>, token: string): boolean {
+    const term = this.#termOfVote.get(token);
+    if (term === undefined || found.has(token)) return found.has(token);
+    return [...found].some((other) => (this.#termOfVote.get(other) ?? 0n) > term);
   }
 
   /** To give up one side is not to give up what the node wrote to the other. */
