@@ -36,8 +36,6 @@ import { inspect, markLocations, requireLocations } from './step-locations.ts';
 import { afterStepError, reserveRoom } from './step-space.ts';
 import type { Step, StepBody } from './step.ts';
 
-export type { StepBody } from './step.ts';
-
 interface StepCall {
   readonly phase: StepPhase;
   readonly request: StepRequest;
