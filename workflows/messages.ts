@@ -1,7 +1,7 @@
 /**
  * The messages between clients and workflows, and between workflows. The names of updates, signals
- * and queries, and the fields of their messages, are data, because runs of earlier releases send
- * them. The schemas of the HTTP API define the content of a status.
+ * and queries, and the fields of their messages, are data, because open runs and the previous
+ * release's clients send them. The schemas of the HTTP API define the content of a status.
  */
 import { defineQuery, defineSignal } from '@temporalio/workflow';
 
@@ -72,7 +72,6 @@ export interface Lifting extends Pick<ResumeForm, 'lift'> {
   readonly liftsOnlyOwn?: true;
 }
 
-/** Absent before 0.13.0. */
 export interface WithAccounts {
   readonly accounts?: readonly Account[];
 }
@@ -83,7 +82,7 @@ export interface Accepted extends WithAccounts {
   readonly fresh: boolean;
   /** The workflow is paused, so the request has no effect until it is resumed. */
   readonly paused?: boolean;
-  /** The run that has accepted it. The client adds either id, since 0.11.0. */
+  /** The run that has accepted it. The client adds either id. */
   readonly migrationId?: string;
   readonly rolloutId?: string;
   /** A resume has started a workflow for the interrupted run, or for its interrupted parent. */
@@ -177,7 +176,7 @@ export const coordinateSignal = defineSignal<[CoordinateRequest]>('coordinate');
  * which allows the member to be stopped now.
  */
 export type MemberOrder = Operation & {
-  /** Other migrations of the replica ignore the order. Absent from earlier releases. */
+  /** Other migrations of the replica ignore the order. */
   readonly migrationId?: string;
   readonly inputDigest?: string;
   /** Sent with a rollback, because the members may have changed since the start. */
@@ -294,8 +293,6 @@ export interface MigrateClusterRequest extends Signed, WithSiteTerms, Resuming {
   readonly deadlineAtMs?: number | null;
   /** Its fleet has restarted it without a slot, so it only brings a stopped member back. */
   readonly needsSlot?: boolean;
-  /** False if an earlier release began its fleet, which therefore has no default rescue. */
-  readonly rescues?: boolean;
   readonly searchAttributes?: readonly string[];
 }
 
@@ -341,13 +338,12 @@ interface OfCancel {
 }
 
 export interface SentMemberReport extends MemberReport, OfCancel, Marked, WithAccounts {
-  /** Absent before 0.12.0. */
   readonly inputDigest?: string;
   /** Its rollback is a rescue, and no failure (AVAIL-6). */
   readonly isRescued?: true;
   /** It has started its node again by itself, after a failure that no operator has answered. */
   readonly isRestarted?: true;
-  /** Present from its node's stop until a probe has passed. Absent before 0.12.0. */
+  /** Present from its node's stop until a probe has passed. */
   readonly outage?: {
     /** Null if an earlier run has stopped the node. */
     readonly sinceMs: number | null;
@@ -419,8 +415,6 @@ export type ClusterReport = FleetStatus['clusters'][number];
 export interface SentClusterReport extends ClusterReport, OfSlot, WithEffect, WithAccounts {
   /** Only deleted members remain, so an operator can skip it (ROLL-9). */
   readonly isDeleted?: true;
-  /** It notifies of its own failures, as it does since 0.12.0. */
-  readonly notifiesItself?: true;
   /** It has ended because it was blocked or deleted. */
   readonly hasGivenUp?: true;
   /** The machines of its members; only if it waits for a slot, or its members have changed. */

@@ -48,11 +48,9 @@ export interface GroupHealth {
   readonly maxLagEntries: number;
   /** Present if the policy has `smallGroup`: the most voters that the group was seen to have. */
   readonly voters?: number;
-  /** For replays of earlier releases, which compared ids as text and knew of no witnesses. */
-  readonly isLiteral?: boolean;
-  /** A candidate that is under way counts as stopped even if it leads, as in earlier releases. */
+  /** A candidate that is under way counts as stopped even if it leads. */
   readonly assumesStop?: boolean;
-  /** The names of its undeclared members. Absent if there are none, and in replays. */
+  /** The names of its undeclared members. Absent if there are none. */
   readonly undeclared?: readonly string[];
 }
 
@@ -66,17 +64,7 @@ export interface Candidate {
 
 /** The group as the rules below read it. */
 function asDeclared(group: GroupHealth): GroupHealth {
-  const members = group.isLiteral ? group.members.map(literal) : withDeclaredViews(group.members);
-  return { ...group, members };
-}
-
-/**
- * Returns the member without the fields that an upgraded agent sent to a workflow that ignored
- * them.
- */
-function literal(seen: SeenMember): SeenMember {
-  if (seen.raft === null) return seen;
-  return { ...seen, raft: { ...seen.raft, raftId: seen.raftId, witness: false } };
+  return { ...group, members: withDeclaredViews(group.members) };
 }
 
 /** The member that reports itself as leader in the group's newest term; null if there is none. */

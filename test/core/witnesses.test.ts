@@ -80,11 +80,6 @@ describe('a witness [ROLL-3]', () => {
     expect(refusals(health, 'b')).toEqual([expect.stringContaining('no data member is caught up')]);
     expect(refusals(health, 'c')).toEqual([]);
   });
-
-  test('is ignored in the replay of an earlier release', () => {
-    const health = group({ peers: names, views: { c: { witness: true, raftId: 'b' } } });
-    expect(successor({ ...health, isLiteral: true })).toBe('c');
-  });
 });
 
 describe('the id of a member', () => {
@@ -98,7 +93,6 @@ describe('the id of a member', () => {
     expect(refusals(health, 'b')).toEqual([]);
     expect(orderOf(health, { pending: names, first: [] })).toEqual(['b', 'c', 'a']);
     expect(successor(health)).toBe('c');
-    expect(refusals({ ...health, isLiteral: true }, 'b')).not.toEqual([]);
   });
 
   test('with another index is another member', () => {

@@ -5,7 +5,6 @@ import { notDeclared, type Refusal } from '../../core/raft/quorum.ts';
 import { untilHealthy } from '../../workflows/cluster/group-risk.ts';
 import { nextAction } from '../../workflows/cluster/next-action.ts';
 import { requestLine } from '../../workflows/cluster/audit-lines.ts';
-import type { RuleSets } from '../../workflows/cluster/rules.ts';
 import { stageOf, type ClusterState } from '../../workflows/cluster/state.ts';
 import { stepDownsOf } from '../../workflows/cluster/step-downs.ts';
 import { refusalsOfSoaking } from '../../workflows/cluster/unsealing.ts';
@@ -19,7 +18,6 @@ import {
   operation,
   refusal,
   wait,
-  withoutRules,
   type Setup,
 } from './cluster-states.ts';
 import { cluster, edit, nowMs, proof, raft } from './situations.ts';
@@ -188,81 +186,58 @@ test.each<[string, object, Setup, unknown]>([
   expect(nextAction(cluster(policy, setup), nowMs)).toEqual(expected);
 });
 
-test.each<[keyof RuleSets, string, Setup, unknown, unknown]>([
+test.each<[string, Setup, unknown]>([
   [
-    '0.2.0',
     'a last report ends the search, although it came before the question',
     (state) => {
       finding(state);
       edit(reports(state, 'n2', finalized).contact).state = 'asked';
     },
-    unreported,
     { do: 'go-on' },
   ],
   [
-    '0.2.0',
     'a check expires when a member reports',
     (state) => Object.assign(state.checks.group ?? {}, { progress: 'earlier' }),
-    { do: 'begin', member: 'n2' },
     { do: 'check-group' },
   ],
   [
-    '0.2.0',
     'a new leader is asked to transfer at once',
     (state) => {
       edit(state.checks).order = ['n1'];
       edit(state).transfer = { atMs: nowMs - 1, from: 'n2', problem: null };
     },
-    expect.objectContaining(waits('health', 'n1 is the leader, and must transfer')),
     expect.objectContaining({ do: 'transfer', from: 'n1' }),
   ],
   [
-    '0.3.0',
     'a paused member does not appear to soak',
     (state) => {
       allSoak(state);
       reports(state, 'n2', { ...soaks, waiting: { ...soaks.waiting, kind: 'paused' } });
     },
-    wait('soak', 'n2 soak', 'wait, finalize or roll back'),
     wait('paused', 'an operator paused the migration of n2', 'resume'),
   ],
   [
-    '0.6.0 c',
     'a failure ends the search',
     (state) => {
       finding(state);
       inFleet(state);
       edit(reports(state, 'n2', { waiting: waiting('failed') }).contact).state = 'asked';
     },
-    unreported,
     { do: 'go-on' },
   ],
   [
-    '0.8.0',
     'a finalize waits for a stopped member',
     (state) => finalizeAfterPermit(state, 0),
-    { do: 'finalize' },
     ofMember('n2 is being migrated'),
   ],
-  [
-    '0.14.0',
-    'no ended migration is started with an unverified input',
-    unverified,
-    { do: 'attach', member: 'n2' },
-    { do: 'await-store' },
-  ],
-])('only since %s, %s', (release, _rule, setup, before, since) => {
-  const state = cluster({}, setup);
-  expect(nextAction(state, nowMs)).toEqual(since);
-  withoutRules(state, release);
-  expect(nextAction(state, nowMs)).toEqual(before);
+  ['no ended migration is started with an unverified input', unverified, { do: 'await-store' }],
+])('%s', (_situation, setup, expected) => {
+  expect(nextAction(cluster({}, setup), nowMs)).toEqual(expected);
 });
 
-test('only since 0.3.0, a cluster keeps its slot while one member is finalized and one moves', () => {
+test('a cluster keeps its slot while one member is finalized and one moves', () => {
   const state = cluster({}, (one) => finalizeAfterPermit(one, 0));
   expect(stageOf(state, nowMs)).toBe('moving');
-  withoutRules(state, '0.3.0');
-  expect(stageOf(state, nowMs)).toBe('finalizing');
 });
 
 test('a wait for a changed group advises a new inventory, and one for a wrong adapter does not', () => {
@@ -278,9 +253,6 @@ test('a wait for a changed group advises a new inventory, and one for a wrong ad
   expect(decide({ kind: 'not-as-declared', member: 'n2', reason: 'another node' })).toEqual(
     wait('health', 'n2: another node', repair, untilMs),
   );
-  withoutRules(state, '0.13.0');
-  const { reason } = notDeclared('n5');
-  expect(decide(notDeclared('n5'))).toEqual(wait('health', reason, amend, untilMs));
 });
 
 test.each([

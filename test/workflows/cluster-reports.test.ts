@@ -16,7 +16,7 @@ import {
 import type { ClusterState } from '../../workflows/cluster/state.ts';
 import type { MemberReport } from '../../workflows/messages.ts';
 import { asked, reports, soaks, waiting } from './cluster-rows.ts';
-import { finding, memberOf, withoutRules, type Setup } from './cluster-states.ts';
+import { finding, memberOf, type Setup } from './cluster-states.ts';
 import { cluster, edit, nowMs, report } from './situations.ts';
 
 const fails = { waiting: waiting('failed') };
@@ -52,29 +52,24 @@ describe('a report', () => {
     ['binary', 'r-s1', null],
   ] as const)('to a member in its %s step, from %s, is adopted as %s', (step, from, adopted) => {
     const state = cluster({ shape: 'staged' });
-    edit(state).storing = { stage: 'stored', version: 1 };
     edit(memberOf(state, 'n2')).step = step;
     receiveReport(state, report('n2', { migrationId: from }), nowMs);
     expect(memberOf(state, 'n2').migrationId).toBe(adopted);
   });
 
-  test.each([true, false])('of a restarted run voids its permission since 0.2.0 (%s)', (has) => {
+  test('of a restarted run voids its permission', () => {
     const state = cluster({}, moves);
     const granted = { digest: '', atMs: nowMs };
     edit(memberOf(state, 'n2').ordered).granted = granted;
-    if (!has) withoutRules(state, '0.2.0');
-    expect(reports(state, 'n2', { phase: null }).ordered.granted).toEqual(has ? null : granted);
+    expect(reports(state, 'n2', { phase: null }).ordered.granted).toBeNull();
   });
 
-  test.each([
-    [true, null, 'yes'],
-    [false, fails.waiting, undefined],
-  ])('loses a resumed failure, and shows a record, since 0.3.0 (%s)', (has, shown, names) => {
-    const state = cluster({}, (one) => has || withoutRules(one, '0.3.0'));
+  test('loses a resumed failure, and shows a record', () => {
+    const state = cluster();
     sendOrder(state, reports(state, 'n2', fails), { order: 'resume', by: 'test' });
-    expect(memberOf(state, 'n2').report?.waiting).toEqual(shown);
+    expect(memberOf(state, 'n2').report?.waiting).toBeNull();
     const member = reports(state, 'n2', fails);
-    expect([member.report?.waiting, member.record.namesMigration]).toEqual([shown, names]);
+    expect([member.report?.waiting, member.record.namesMigration]).toEqual([null, 'yes']);
   });
 });
 
@@ -102,27 +97,21 @@ describe('the details of a report', () => {
     expect(memberOf(state, 'n2')).toMatchObject(noted);
   });
 
-  test('name a pause during a step only in the newest one, and since 0.10.0', () => {
+  test('name a pause during a step only in the newest one', () => {
     const state = cluster({}, moves);
     const sent = { ...report('n2', { seq: 5 }), isPausedInStep: true } as const;
-    const earlier = cluster({}, moves);
-    withoutRules(earlier, '0.10.0');
-    receiveDetails(earlier, sent);
     receivePause(state, { ...sent, seq: 4 });
-    const noted = () => [state, earlier].map((one) => memberOf(one, 'n2').details.pausedSeq);
-    expect(noted()).toEqual([undefined, undefined]);
+    expect(memberOf(state, 'n2').details.pausedSeq).toBeUndefined();
     receiveDetails(state, sent);
-    expect(noted()).toEqual([5, undefined]);
+    expect(memberOf(state, 'n2').details.pausedSeq).toBe(5);
   });
 });
 
 test.each([
-  ['keeps a failed member failed', fails, true, 'failed'],
-  ['does not fail a member that was resumed', {}, true, 'soaking'],
-  ['was unknown before 0.12.0', fails, false, 'soaking'],
-])('a repeated start %s [AVAIL-3]', (_what, before, hasRule, stage) => {
+  ['keeps a failed member failed', fails, 'failed'],
+  ['does not fail a member that was resumed', {}, 'soaking'],
+])('a repeated start %s [AVAIL-3]', (_what, before, stage) => {
   const state = cluster({}, (one) => reports(one, 'n2', { ...before, seq: 1 }));
-  if (!hasRule) withoutRules(state, '0.12.0');
   receiveRestart(state, report('n2', { seq: 2 }));
   expect(reports(state, 'n2', { ...soaks, seq: 2 }).stage).toBe(stage);
 });

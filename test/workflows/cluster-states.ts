@@ -1,6 +1,5 @@
 /** Puts the cluster of situations.ts into the states that tests of several subjects begin from. */
 import type { Member } from '../../workflows/cluster/members.ts';
-import type { RuleSets } from '../../workflows/cluster/rules.ts';
 import { memberNamed, type ClusterState } from '../../workflows/cluster/state.ts';
 import type { RolloutWaiting } from '../../workflows/messages.ts';
 import { reports, soaks } from './cluster-rows.ts';
@@ -50,11 +49,6 @@ export function finding(state: ClusterState): void {
 
 export function shows(state: ClusterState, kind: RolloutWaiting['kind']): void {
   edit(state).waiting = { kind, reason: 'why', remedy: 'what', sinceMs: nowMs };
-}
-
-/** As while a history is replayed that was written without the rules of this release. */
-export function withoutRules(state: ClusterState, release: keyof RuleSets): void {
-  edit(state).ruleSets = { ...state.ruleSets, [release]: false };
 }
 
 /** The whole decision to wait. */

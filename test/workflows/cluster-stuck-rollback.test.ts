@@ -7,7 +7,7 @@ import { rollBack } from '../../workflows/cluster/rollbacks.ts';
 import { retriedByResume, type ClusterState } from '../../workflows/cluster/state.ts';
 import type { MemberReport } from '../../workflows/messages.ts';
 import { asked, change, reports, soaks, waiting, waits } from './cluster-rows.ts';
-import { memberOf, stagesOf, wait, withoutRules } from './cluster-states.ts';
+import { memberOf, stagesOf, wait } from './cluster-states.ts';
 import { cluster, edit, nowMs } from './situations.ts';
 
 type Reports = readonly Partial<MemberReport>[];
@@ -53,12 +53,6 @@ describe('n2 is to roll back while n3 is down [ROLL-6]', () => {
     expect(nextAction(state, nowMs)).toEqual(afterN3('why', Infinity));
   });
 
-  test('before 0.3.0, the wait was for health', () => {
-    const state = besideN3([fails]);
-    withoutRules(state, '0.3.0');
-    expect(nextAction(state, nowMs)).toEqual(forHealth);
-  });
-
   test('a resume restarts the lost run of n3, but no run that is in nobody’s way', () => {
     const retried = (sent: Reports) =>
       retriedByResume(besideN3(sent)).map((one) => one.spec.member);
@@ -72,16 +66,13 @@ describe('a member that was ordered to roll back', () => {
     wait('member', 'n2 is rolling back', 'see the member’s own status', untilMs);
 
   test.each([
-    ['has 15 s to begin', false, 14_999, true, goes(nowMs + 1)],
-    ['is stuck if it has not begun by then', false, 15_000, true, stuck],
-    ['is not stuck if it has begun', true, 15_000, true, goes()],
-    ['was stuck at once before 0.2.0', false, 0, false, stuck],
-    ['was not stuck before 0.2.0 if it had begun', true, 0, false, goes()],
-  ])('after a failure %s', (_what, rollingBack, agoMs, hasRule, expected) => {
+    ['has 15 s to begin', false, 14_999, goes(nowMs + 1)],
+    ['is stuck if it has not begun by then', false, 15_000, stuck],
+    ['is not stuck if it has begun', true, 15_000, goes()],
+  ])('after a failure %s', (_what, rollingBack, agoMs, expected) => {
     const state = cluster();
     noteResume(reports(state, 'n2', { ...fails, rollingBack }));
     ordered(state, 'n2', agoMs);
-    if (!hasRule) withoutRules(state, '0.2.0');
     expect(nextAction(state, nowMs)).toEqual(expected);
   });
 
@@ -148,7 +139,6 @@ describe('the decision to roll back [CUT-5]', () => {
   test.each<[string, (state: ClusterState) => void, object]>([
     ['the member, if that began by itself', () => {}, { by: 'quorumshift', reason: 'its own' }],
     ['the requester, if the rollout ordered it', (state) => ordered(state, 'n2', 0), asked],
-    ['the requester before 0.6.0', (state) => withoutRules(state, '0.6.0'), asked],
   ])('attributes a running rollback to %s', (_whom, more, decision) => {
     const state = cluster({}, (one) =>
       reports(one, 'n2', { rollingBack: true, reason: 'its own' }),
@@ -158,13 +148,11 @@ describe('the decision to roll back [CUT-5]', () => {
     expect(memberOf(state, 'n2').back).toEqual({ ...out, ...decision, sentMs: null, pauses: 0 });
   });
 
-  test.each([
-    [true, 'rolled-back'],
-    [false, 'pending'],
-  ])('withdraws an earlier retry since 0.4.0 (%s)', (hasRule, stage) => {
+  test('withdraws an earlier retry', () => {
     const state = cluster({}, (one) => retry(reports(one, 'n2', { rollingBack: true })));
-    if (!hasRule) withoutRules(state, '0.4.0');
     rollBack(state, 'n2', asked);
-    expect(reports(state, 'n2', { phase: 'ended', outcome: 'rolled-back' }).stage).toBe(stage);
+    expect(reports(state, 'n2', { phase: 'ended', outcome: 'rolled-back' }).stage).toBe(
+      'rolled-back',
+    );
   });
 });

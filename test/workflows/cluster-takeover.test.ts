@@ -1,9 +1,8 @@
-/** Which decisions a rollout takes over from an interrupted workflow, or an earlier release. */
+/** Which decisions a rollout takes over from an interrupted workflow. */
 import { describe, expect, test } from 'vitest';
 
 import type { Recalled } from '../../activities/contract.ts';
 import type { KeptCluster } from '../../schemas/kept-run.ts';
-import { presentClusterState } from '../../workflows/cluster/earlier-state.ts';
 import { nextAction } from '../../workflows/cluster/next-action.ts';
 import { rollBack } from '../../workflows/cluster/rollbacks.ts';
 import { ClusterState, rolloutOf } from '../../workflows/cluster/state.ts';
@@ -130,38 +129,5 @@ describe('a new workflow [OPS-16]', () => {
     expect(storedCluster(state)?.run?.rollbacks).toEqual([
       { ...asked, member: 'n2', migrationId: 'r-s1', next: 'out' },
     ]);
-  });
-});
-
-describe('the state of a release before 0.12.0', () => {
-  const { request } = cluster();
-  const first = { version: 1, request, startedMs: nowMs, rollout: input, fleet: {}, members: [] };
-  const usual = { found: 'yes', away: [], rollback: null, isChecked: false, problem: null };
-  const reason = { kind: 'health', reason: 'why', remedy: 'what' };
-
-  test.each<[object, object]>([
-    [
-      { rollback: asked, found: 'asked', rollbackPauses: 2 },
-      {
-        lifecycle: { is: 'finding', hasAsked: true, away: [] },
-        direction: { is: 'back-once-found', decision: asked, pauses: 2 },
-      },
-    ],
-    [{ rollback: asked }, { direction: { is: 'member-back', decision: asked } }],
-    [
-      { problem: { waiting: reason, untilMs: null } },
-      { preflight: { is: 'failed', waiting: reason } },
-    ],
-    [
-      { problem: { waiting: reason, untilMs: 7, next: 'a command' } },
-      { preflight: { is: 'waiting', waiting: reason, untilMs: 7, next: 'a command' } },
-    ],
-  ])('keeps %j', (fields, stages) => {
-    expect(presentClusterState({ ...first, ...usual, ...fields } as never).stages).toEqual({
-      lifecycle: { is: 'migrating' },
-      direction: { is: 'forward' },
-      preflight: { is: 'due' },
-      ...stages,
-    });
   });
 });

@@ -106,7 +106,7 @@ const rows: readonly Row[] = [
     'a cluster whose workflow is gone is started again, once [OPS-6]',
     {},
     (one) => loseCluster(one, begin(one, 'under-way')[0] ?? fail(), 'gone'),
-    { do: 'retry', clusters: named(0) },
+    { do: 'restart', clusters: named(0) },
     'failed',
   ],
   [
@@ -281,8 +281,6 @@ describe('a rollout of a fleet', () => {
     passPosition(state, 9);
     expect(nextAction(state, nowMs)).toEqual(chosen(1));
     expect(waitingOf(state, nowMs)).toBeNull();
-    Object.assign(state, { ruleSets: { ...state.ruleSets, '0.9.0': false } });
-    expect(waitingOf(state, nowMs)?.kind).toBe('finalize');
   });
 
   const forSlot = { kind: 'slot', reason: '', remedy: '', sinceMs: 0 } as const;
@@ -290,7 +288,6 @@ describe('a rollout of a fleet', () => {
     ['failed before it heard of its slot', { stage: 'failed', slotMs: 0 }, 1, 'under-way'],
     ['waited before it did', { waiting: forSlot, slotMs: 0 }, 60_000, 'under-way'],
     ['failed since', { stage: 'failed', slotMs: nowMs }, 1, 'failed'],
-    ['failed, by an earlier release', { stage: 'failed' }, 1, 'failed'],
     ['failed, and will never hear of it', { stage: 'failed', slotMs: 0 }, 600_000, 'failed'],
   ] as const)('of a cluster that %s', (_, said, afterMs, standing) => {
     const state = fleet({}, () => {});
@@ -376,7 +373,7 @@ test('a fleet advises a resume, not a wait, for the soak of a paused cluster [OP
   expect(waitingOf(state, nowMs)?.remedy).toBe('wait');
   receiveReport(state, report(0, { stage: 'soaking', paused: true }), nowMs);
   expect(waitingOf(state, nowMs)?.remedy).toBe(
-    'end the pause of c0 with "quorumshift fleet resume f"',
+    'end the pause of c0 with "quorumshift fleet resume f --lift none"',
   );
 });
 

@@ -1,4 +1,4 @@
-/** Which clusters a fleet takes first, today and while an earlier release's history is replayed. */
+/** Which clusters a fleet takes first. */
 import { expect, test } from 'vitest';
 
 import { nextAction } from '../../workflows/fleet/next-action.ts';
@@ -17,14 +17,7 @@ const to = (action: string, ...clusters: string[]): object => ({ do: action, clu
 
 test.each<[string, Described, object]>([
   ['a fleet without clusters ends', { total: 0 }, { do: 'end', outcome: 'finalized' }],
-  [
-    'lost clusters are found before any begins [OPS-16]',
-    { ...adopted, storing: { stage: 'stored', version: 1 } },
-    adoptLost,
-  ],
-  ['before 0.12.0, they began in their turn', adopted, canary],
-  ['unless the fleet was rolled back', { ...adopted, rollback: decision }, adoptLost],
-  ['or its deadline had passed', { ...adopted, ...late }, adoptLost],
+  ['lost clusters are found before any begins [OPS-16]', adopted, adoptLost],
   [
     'a cluster that has ended is not asked',
     { clusters: [{ standing: 'ended', heardMs: -1e9 }], paused: true },
@@ -44,44 +37,33 @@ test.each<[string, Described, object]>([
   expect(nextAction(described(given), nowMs)).toEqual(action);
 });
 
-test.each<[string, Described, object, object]>([
-  [
-    'a lost cluster is found for a rollback',
-    { ...adopted, rollback: decision, without: '0.6.0' },
-    adoptLost,
-    { do: 'end', outcome: 'rolled-back' },
-  ],
+test.each<[string, Described, object]>([
+  ['a lost cluster is found for a rollback', { ...adopted, rollback: decision }, adoptLost],
   [
     'a failed cluster is retried after the deadline',
-    { ...late, clusters: [retried], without: '0.3.0' },
+    { ...late, clusters: [retried] },
     to('retry', 'c0'),
-    wait,
   ],
   [
     'a cluster with a node down needs no slot [AVAIL-5]',
     {
       policy: alone,
       clusters: [{}, { ...retried, accounts: [{ subject: 'replica/c1/n1', isDown: true }] }],
-      without: '0.13.0',
     },
     to('restart', 'c1'),
-    wait,
   ],
   [
     'a lost cluster gets the only slot',
-    { policy: alone, clusters: [retried, { ...retried, lost: 1 }], without: '0.4.0' },
+    { policy: alone, clusters: [retried, { ...retried, lost: 1 }] },
     to('retry', 'c1'),
-    to('retry', 'c0'),
   ],
   [
     'a cluster’s machines are read before it rolls back',
-    { rollback: decision, clusters: [{ standing: 'soaked', hosts: [] }], without: '0.4.0' },
+    { rollback: decision, clusters: [{ standing: 'soaked', hosts: [] }] },
     { do: 'read-machines', position: 0 },
-    to('roll-back', 'c0'),
   ],
-])('%s, but not under the earlier rules', (_name, { without, ...given }, today, before) => {
-  expect(nextAction(described(given), nowMs)).toEqual(today);
-  expect(nextAction(described({ ...given, ...(without && { without }) }), nowMs)).toEqual(before);
+])('%s', (_name, given, action) => {
+  expect(nextAction(described(given), nowMs)).toEqual(action);
 });
 
 test.each([
@@ -102,8 +84,7 @@ test.each([
   },
 );
 
-test('a recovered cluster between its steps spent the budget only before 0.3.0', () => {
+test('a recovered cluster between its steps does not spend the budget', () => {
   const clusters: Begun[] = [{ standing: 'between-steps', counts: true }];
   expect(failuresOf(described({ clusters }))).toBe(0);
-  expect(failuresOf(described({ clusters, without: '0.3.0' }))).toBe(1);
 });

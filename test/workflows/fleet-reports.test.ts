@@ -39,18 +39,6 @@ test.each<[string, Described, Said, object]>([
     { ...moving, standing: 'soaking' },
   ],
   [
-    'without a slot’s id cannot take away a slot that was just given',
-    { clusters: [{ slotMs: nowMs - 14_999 }] },
-    forSlot,
-    moving,
-  ],
-  [
-    'without a slot’s id gives up an older slot',
-    { clusters: [{ slotMs: nowMs - 15_000 }] },
-    forSlot,
-    { ...moving, standing: 'between-steps' },
-  ],
-  [
     'of a finalize records the freed space',
     {},
     { outcome: 'finalized', effect: { freedBytes: 7 } },
@@ -74,18 +62,6 @@ test.each<[string, Described, Said, object]>([
     { outcome: 'abandoned' },
     failed('it ended abandoned: by an operator'),
   ],
-  [
-    'of an abandon in its rollback ended it before 0.4.0',
-    { ...back, without: '0.4.0' },
-    { outcome: 'abandoned' },
-    ended('abandoned'),
-  ],
-  [
-    'of a failure was notified twice before 0.12.0',
-    { without: '0.12.0' },
-    { stage: 'failed', notifiesItself: true },
-    failed('a member failed'),
-  ],
 ])('a report %s', (_name, given, said, fate) => {
   const state = described({ clusters: [{}], ...given });
   receiveReport(state, report(0, said), nowMs);
@@ -95,11 +71,6 @@ test.each<[string, Described, Said, object]>([
 test.each<[string, Described, object]>([
   ['stays ended', { clusters: [{ standing: 'ended' }] }, { standing: 'ended', lost: 0 }],
   ['continues its rollback', back, { standing: 'failed', lost: 1, retry: true }],
-  [
-    'needed a resume in its rollback before 0.10.0',
-    { ...back, without: '0.10.0 b' },
-    { standing: 'failed', lost: 1, retry: false },
-  ],
 ])('a cluster whose workflow is gone %s [OPS-6]', (_name, given, expected) => {
   const state = described(given);
   for (const member of state.clusters) loseCluster(state, member, 'it is gone');

@@ -64,14 +64,11 @@ test('a resume that a later pause has overtaken lifts nothing [OPS-3]', () => {
   expect(ordersOf(state)).toEqual(['c0 resume']);
 });
 
-test.each([
-  [true, ['c0 resume', 'c1 resume']],
-  [false, ['c0 resume']],
-])('a resume with isThorough %s sends %j', (isThorough, orders) => {
+test('a resume reaches the clusters that are paused, also by a member', () => {
   const clusters = [{ said: { waiting: waiting('paused') } }, { said: { paused: true } }, {}];
   const state = described({ clusters });
-  fleetRequests.resume.apply(state, { ...operation, isThorough });
-  expect(ordersOf(state)).toEqual(orders);
+  fleetRequests.resume.apply(state, operation);
+  expect(ordersOf(state)).toEqual(['c0 resume', 'c1 resume']);
 });
 
 test.each([true, false])('a failed cluster is continued only without a workflow: %s', (absent) => {

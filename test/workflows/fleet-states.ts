@@ -1,6 +1,5 @@
-/** Describes a fleet's state by its fields, with every rule of today in force. */
+/** Describes a fleet's state by its fields. */
 import type { FleetCluster } from '../../workflows/fleet/clusters.ts';
-import type { RuleSets } from '../../workflows/fleet/rules.ts';
 import type { FleetState } from '../../workflows/fleet/state.ts';
 import type { RolloutWaiting, SentClusterReport } from '../../workflows/messages.ts';
 import { begin, fleet, nowMs, report } from './fleet-rows.ts';
@@ -10,26 +9,23 @@ export interface Begun extends Partial<FleetCluster> {
   readonly said?: Partial<SentClusterReport>;
 }
 
-export interface Described extends Partial<Omit<FleetState, 'clusters' | 'ruleSets'>> {
+export interface Described extends Partial<Omit<FleetState, 'clusters'>> {
   readonly policy?: object;
   /** From `c0` on. */
   readonly clusters?: readonly Begun[];
-  /** As while the history of an earlier release is replayed. */
-  readonly without?: keyof RuleSets;
 }
 
 export const decision = { by: 'ann', reason: 'a test' };
 export const oneWave = { waves: [{ clusters: '100%' }] };
 
-export function described({ policy = {}, clusters = [], without, ...more }: Described): FleetState {
+export function described({ policy = {}, clusters = [], ...more }: Described): FleetState {
   return fleet(policy, (state) => {
     const members = begin(state, ...clusters.map(() => 'under-way' as const));
     for (const [n, member] of members.entries()) {
       const { said, ...fields } = clusters[n] ?? {};
       Object.assign(member, said && { report: report(n, said) }, fields);
     }
-    const later = { '0.12.0': true, '0.13.0': true, ...(without && { [without]: false }) };
-    Object.assign(state, more, { ruleSets: { ...state.ruleSets, ...later } });
+    Object.assign(state, more);
   });
 }
 

@@ -5,15 +5,7 @@ import { ownAccount } from '../../workflows/fleet/accounts.ts';
 import { attentionOf, noteStalls, notifyOfWait } from '../../workflows/fleet/attention.ts';
 import { fleetStatus, waitingOf } from '../../workflows/fleet/status.ts';
 import { nowMs } from './fleet-rows.ts';
-import {
-  decision,
-  described,
-  oneWave,
-  unread,
-  waiting,
-  type Begun,
-  type Described,
-} from './fleet-states.ts';
+import { described, oneWave, unread, waiting, type Begun, type Described } from './fleet-states.ts';
 
 const soaking: Begun = { standing: 'soaking' };
 const soaked: Begun = { standing: 'soaked' };
@@ -31,11 +23,6 @@ test.each<[string, Described, [string, string, string] | null]>([
     ['failed', 'it is not pinned', 'a remedy'],
   ],
   ['a cluster lacks it', { clusters: [unread] }, ['failed', 'it is not pinned', 'a remedy']],
-  [
-    'a rollback is stuck before 0.4.0',
-    { rollback: decision, clusters: [{ standing: 'failed', rollingBack: true }], without: '0.4.0' },
-    null,
-  ],
   [
     'the soak is full, and a cluster moves',
     { policy: { ...oneWave, ...ofOne }, clusters: [soaking, {}] },

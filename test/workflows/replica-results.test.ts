@@ -90,15 +90,6 @@ test('a comparison that fails in the soak is its problem, and stops nothing', ()
   expect([state.problem, state.soak.problem]).toEqual([null, expect.stringContaining('it failed')]);
 });
 
-test.for([
-  ['fence', 'quorumshift'],
-  ['copy', undefined],
-] as const)('before 0.6.0, a refused %s was rolled back by %s', ([phase, by]) => {
-  const state = at(phase, { ruleSets: {} });
-  afterFailure(state, { ...failure, kind: 'other' }, { isResumed: false, nowMs });
-  expect(state.rollback?.by).toBe(by);
-});
-
 describe('taking the replica', () => {
   const complete = { by: 'ann', reason: '' };
   const reversion = { reason: '', obstacle: null, rollback: null, isAllowed: true };
@@ -116,7 +107,6 @@ describe('taking the replica', () => {
   test.for([
     [{}, true],
     [{ hasLifted: true }, false],
-    [{ ruleSets: {} }, false],
   ] as const)('with %j takes the machine’s hold back: %s [OPS-16]', ([more, isPaused]) => {
     const state = at(null, { isRequested: { pause: true, limit: false }, ...more });
     const holds = [{ kind: 'paused', by: 'ann', reason: '', atMs: 1 }] as const;
@@ -128,7 +118,6 @@ describe('taking the replica', () => {
   test.for([
     [view('soak'), {}, expect.stringContaining('adopted')],
     [null, {}, null],
-    [view('soak'), { ruleSets: {} }, null],
   ] as const)('that was abandoned there names an adoption only by its record: %$', (row) => {
     const [found, more, reason] = row;
     const state = at(null, more);
@@ -206,14 +195,14 @@ describe('a request', () => {
     expect(() => replicaRequests.cancelRollback.check?.(state, asked)).toThrow('rolling back');
   });
 
-  test.for([
-    [{}, null],
-    [{ ruleSets: {} }, asked],
-  ] as const)('to finalize replaces a refused rollback, since 0.6.0: %j', ([more, rollback]) => {
-    const state = at('soak', { ...refused, ...more });
-    replicaRequests.complete.apply(state, asked);
-    expect(state).toMatchObject({ rollback, problem: null, complete: { by: 'ann' } });
-  });
+  test.for([[{}, null]] as const)(
+    'to finalize replaces a refused rollback, since 0.6.0: %j',
+    ([more, rollback]) => {
+      const state = at('soak', { ...refused, ...more });
+      replicaRequests.complete.apply(state, asked);
+      expect(state).toMatchObject({ rollback, problem: null, complete: { by: 'ann' } });
+    },
+  );
 
   test('to approve needs the present proof, and is the rollout’s for a member', () => {
     const approve = (state: ReplicaState, given = proof) =>

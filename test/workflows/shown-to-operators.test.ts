@@ -58,7 +58,7 @@ test('a fleet may be resumed where an earlier run of it has left a cluster pause
   expect(fleetStatus(state, nowMs).actions).not.toContain('resume');
   edit(member).report = { ...reportOf(member, 'r'), paused: true };
   expect(fleetStatus(state, nowMs).actions).toContain('resume');
-  const given = { by: 'test', operationId: 'o1', isThorough: true };
+  const given = { by: 'test', operationId: 'o1' };
   applyRequest(state, fleetRequests, { name: 'resume', given });
   expect(state.orders).toMatchObject([{ to: 'c0', order: { order: 'resume' } }]);
 });

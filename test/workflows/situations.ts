@@ -65,16 +65,17 @@ export function cluster(
     requestedBy: 'test',
   });
   const state = new ClusterState({ rollout: { kind: 'given', input }, coordinator: null }, nowMs);
+  edit(state.storing).stage = 'stored';
   edit(state.stages).lifecycle = { is: 'migrating' };
   edit(state.stages).preflight = { is: 'passed' };
   edit(state.checks).order = ['n2', 'n3', 'n1'];
   const seen = names.map((member) => {
     return { member, raftId: member, raft: raft(member), problem: null, halfWay: null };
   });
-  edit(state.checks).group = { members: seen, maxLagEntries: 1000, atMs: nowMs };
+  edit(state.checks).group = { members: seen, maxLagEntries: 1000, atMs: nowMs, progress: '' };
   more(state);
-  if (state.checks.group)
-    edit(state.checks).group = { progress: progressOf(state), ...state.checks.group };
+  const { group } = state.checks;
+  if (group) edit(state.checks).group = { ...group, progress: group.progress || progressOf(state) };
   return state;
 }
 

@@ -4,24 +4,19 @@ import { unknownAuthor } from '../../core/migration/holds.ts';
 import type { Account } from '../../core/situation/answers.ts';
 import { holdsOf, noteworthy } from '../shared/holds.ts';
 import { isAdopted, isOpen, type Member } from './members.ts';
-import { rules } from './rules.ts';
 import { clusterNameOf, retriedByResume, type ClusterState } from './state.ts';
 
-/** @param isHeld whether the rollout keeps a stopped node down, even if its member is not paused */
-export function clusterAccounts(
-  state: ClusterState,
-  isHeld = state.controls.paused,
-): [Account, ...Account[]] {
+export function clusterAccounts(state: ClusterState): [Account, ...Account[]] {
   const { storing, controls, startedMs, members } = state;
-  const { abandon } = controls;
+  const { abandon, paused: isHeld } = controls;
   const { coordinator: parent } = state.fleet;
   const cluster = clusterNameOf(state);
   const own = {
     subject: clusterWorkflowId(cluster),
     ...(parent !== null && { parent }),
-    ...(storing?.stage !== 'reading' && { holds: holdsOf(controls, parent) }),
+    ...(storing.stage !== 'reading' && { holds: holdsOf(controls, parent) }),
     ...(abandon && { abandon }),
-    startedMs: storing?.firstStartedMs ?? startedMs,
+    startedMs: storing.firstStartedMs ?? startedMs,
   };
   const retried = retriedByResume(state);
   const parts = members.flatMap((one) =>
@@ -56,7 +51,7 @@ export function shownAccounts(state: ClusterState): Account[] {
 }
 
 function isResumed({ storing, startedMs }: ClusterState): boolean {
-  return (storing?.firstStartedMs ?? Infinity) < startedMs;
+  return (storing.firstStartedMs ?? Infinity) < startedMs;
 }
 
 /** An interrupted workflow may have stopped the member, and its agent has not answered since. */
@@ -64,7 +59,7 @@ function isUnfound(state: ClusterState, { spec, report }: Member): boolean {
   const { lifecycle } = state.stages;
   const isAway =
     lifecycle.is === 'finding' && lifecycle.away.some(({ host }) => host === spec.host);
-  return isResumed(state) && isAway && report === null && rules.namesUnfoundMembers(state);
+  return isResumed(state) && isAway && report === null;
 }
 
 function memberAccount(

@@ -10,7 +10,6 @@ import { agentCalls } from '../shared/agent-calls.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
 import { unlessAbandoned, untilStored } from '../shared/audit-log.ts';
 import { failureOn, hasFailedWith } from '../shared/failures.ts';
-import { rules as sharedRules } from '../shared/rules.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
@@ -40,7 +39,6 @@ import { isGone } from './member/removal.ts';
 import {
   candidateOf,
   hasFailedToStart,
-  hasOwnHold,
   isGoingBack,
   isOpen,
   isSoaking,
@@ -60,7 +58,6 @@ import { preflight } from './preflight.ts';
 import { takeOrder, type ClusterLog } from './requests.ts';
 import { allFound, beginSecondStep } from './results.ts';
 import { rollBack } from './rollbacks.ts';
-import { rules } from './rules.ts';
 import {
   memberNamed,
   membersAt,
@@ -128,13 +125,12 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const key = workflowInfo().firstExecutionRunId;
     if (by !== null) log.add(clusterLine(state, { by, action: 'resume', reason: '', key }));
     const { keptHolds = [], difference } = recalled;
-    if (difference === null && keptHolds.length > 0 && sharedRules.takesKeptHolds())
-      for (const hold of keptHolds) takeKeptHold(state, log, hold);
+    if (difference === null) for (const hold of keptHolds) takeKeptHold(state, log, hold);
   },
 
   amend({ state }, { members }) {
     amend(state, members);
-    if (state.fleet.coordinator !== null && rules.marksAmendmentInFleet()) noteAmended(state);
+    if (state.fleet.coordinator !== null) noteAmended(state);
   },
 
   async drop({ state, migrations }, { member: name }) {
@@ -162,7 +158,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
       });
     noteFinding(state, { away });
     if (away.length > 0) return;
-    if (state.storing !== undefined && !state.takeover.isVerified) {
+    if (!state.takeover.isVerified) {
       const open = members.filter(({ binding }) =>
         memberAttemptOf(binding?.migrationId ?? null, rolloutId),
       );
@@ -176,18 +172,13 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
       const migrationId = binding?.migrationId ?? binding?.lastEnded ?? null;
       const earlier = memberAttemptOf(migrationId, rolloutId);
       const isNamed = isOpen(member) && binding?.migrationId === member.migrationId;
-      if (isNamed && rules.notesEveryRecord(state)) noteRecorded(member, 'yes');
-      if (
-        member.report !== null ||
-        isOpen(member) ||
-        (member.removal.isSkippedByOperator && state.storing)
-      )
-        continue;
+      if (isNamed) noteRecorded(member, 'yes');
+      if (member.report !== null || isOpen(member) || member.removal.isSkippedByOperator) continue;
       if (earlier !== null) {
         adoptMigration(member, { ...earlier, migrationId, stage: 'moving' });
         awaitOnlyOutcome(contact, binding?.migrationId == null);
-        if (!contact.awaitsOutcome && rules.tracksRecords(state)) noteRecorded(member, 'yes');
-        if (state.storing !== undefined && binding && !contact.awaitsOutcome) {
+        if (!contact.awaitsOutcome) noteRecorded(member, 'yes');
+        if (binding && !contact.awaitsOutcome) {
           // A rollback that has not stopped its node yet is not settled, so that a pause can keep
           // it from stopping one more node.
           noteSettled(
@@ -197,9 +188,9 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
           if (binding.rollingBack) restoreRollback(state, member);
         }
         // If its run fails, a retry must read the outcome again, and not begin the migration anew.
-        if (contact.awaitsOutcome && rules.rereadsOutcome()) noteRecorded(member, 'maybe');
+        if (contact.awaitsOutcome) noteRecorded(member, 'maybe');
         // A report that arrived before the record was read was not kept, so request one at once.
-        if (contact.sinceMs > 0 && rules.asksFoundMember()) askAtOnce(contact);
+        if (contact.sinceMs > 0) askAtOnce(contact);
       } else if (contact.state !== 'heard') {
         const first = memberMigrationId({ rolloutId, step: 'storage', attempt: 1 });
         await migrations.ask(member, first);
@@ -251,13 +242,9 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
       await agentCalls(spec.host).ask.transferLeadership({ ...request, ...order });
     } catch (error) {
       problem = failureOn(spec.host, error).reason;
-      isImpossible =
-        hasFailedWith(error, ['member.no-adapter', 'member.cannot-transfer']) &&
-        rules.notesImpossibleTransfer();
+      isImpossible = hasFailedWith(error, ['member.no-adapter', 'member.cannot-transfer']);
     }
-    const round = rules.countsStepDowns()
-      ? nextRound(state, { from, isRollback }, term)
-      : undefined;
+    const round = nextRound(state, { from, isRollback }, term);
     noteTransfer(state, { atMs: Date.now(), problem, from, isImpossible, round });
   },
 
@@ -286,7 +273,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
       state.controls.approvedBy ??
       state.takeover.decisions.approvedBy ??
       rolloutOf(state).requestedBy;
-    if (rules.tracksRecords(state)) noteRecorded(member, 'maybe');
+    noteRecorded(member, 'maybe');
     grantPermission(member, proof?.digest ?? '', nowMs);
     if (proof === null) {
       const notAfterMs = Math.min(closesMs ?? Infinity, expiresMs);
@@ -307,15 +294,8 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     if (!isOpen(member)) await migrations.attach(member);
     // The resume follows the rollback order, or the member could take another step forward.
     // It leaves an operator's pause of the member itself, who may be repairing that server.
-    const liftsAll = hasOwnHold(member) && !rules.keepsPauseAtRollback();
-    const resume = {
-      order: 'resume',
-      by,
-      ...(!liftsAll && { liftsOnlyOwn: true as const }),
-    } as const;
-    if (!rules.resumesAfterRollbackOrder(state)) sendOrder(state, member, resume);
     sendOrder(state, member, { order: 'rollback', by, reason });
-    if (rules.resumesAfterRollbackOrder(state)) sendOrder(state, member, resume);
+    sendOrder(state, member, { order: 'resume', by, liftsOnlyOwn: true });
   },
 
   async 'handle-failure'({ state, log }, { member: name }) {
@@ -356,8 +336,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
       return;
     }
     const { members } = await checkMembers(state);
-    const isTouching = (id: string): boolean =>
-      memberAttemptOf(id, request.rolloutId) !== null || !rules.isBlockedByOthers(state);
+    const isTouching = (id: string): boolean => memberAttemptOf(id, request.rolloutId) !== null;
     if (
       members.flatMap(({ binding }) => binding?.migrationId ?? []).some(isTouching) ||
       !isUntouched(state)
@@ -384,7 +363,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
   },
 
   async finalize({ state }) {
-    if (rules.checksBeforeFinalize() && !(await checkBeforeFinalize(state))) return;
+    if (!(await checkBeforeFinalize(state))) return;
     for (const member of membersAt(state, 'soaking')) {
       if (member.ordered.final === null || isGone(member)) continue;
       const { by } = member.ordered.final;
@@ -400,7 +379,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     requireSlot(state);
     // The rollback came too late for members that were being finalized, but not for this step.
     const rollback = rollsBackAll(state) ? rollbackOf(state) : null;
-    if (rollback !== null && rules.rollsBackSecondStep(state)) rollBack(state, null, rollback);
+    if (rollback !== null) rollBack(state, null, rollback);
   },
 };
 

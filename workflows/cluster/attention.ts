@@ -3,7 +3,7 @@
  * may only say that members soak or move while one of them is stuck.
  */
 import { clusterWorkflowId } from '../../core/ids.ts';
-import { answerCommand, resumeCommand } from '../../core/situation/commands.ts';
+import { answerCommand } from '../../core/situation/commands.ts';
 import { withNames } from '../../core/text/advice.ts';
 import { commandName, waitOf } from '../../core/view/run-view.ts';
 import { lastingMs, waitRuleOf } from '../../core/view/waits.ts';
@@ -14,7 +14,6 @@ import { clusterAccounts } from './accounts.ts';
 import { departureAdvice } from './departure-advice.ts';
 import { isOpen, isWaitingPaused, type Member } from './members.ts';
 import { preflightCommand } from './parts/stages.ts';
-import { rules } from './rules.ts';
 import { clusterNameOf, type ClusterState } from './state.ts';
 
 export interface Need extends Omit<Attention, 'sinceMs'> {
@@ -65,12 +64,9 @@ export function needBehindWait(state: ClusterState): Need | null {
       notice,
     };
   }
-  if (!rules.showsWaits(state)) return null;
   const pause = waitOf({ waiting, paused: hasPause(state) });
   if (pause?.kind === 'paused') {
-    const { reason, next } = rules.reportsSituation(state)
-      ? pauseAdvice(clusterAccounts(state))
-      : { reason: pause.reason, next: resumeCommand(clusterWorkflowId(cluster)) };
+    const { reason, next } = pauseAdvice(clusterAccounts(state));
     const need = { kind: 'paused', reason, remedy: `run "${next}"`, next } as const;
     return isFollowed(state) ? null : ifItLasts('paused', need);
   }

@@ -1,7 +1,4 @@
-/**
- * Makes a rollout's state from its request, or from the state that an earlier run has handed over,
- * and installs its handlers. Histories depend on the order of these calls.
- */
+/** Makes a rollout's state, unless it continues as new, and installs its handlers. */
 import { CancellationScope, workflowInfo } from '@temporalio/workflow';
 
 import type { MigrateClusterRequest } from '../messages.ts';
@@ -9,33 +6,25 @@ import { AuditLog } from '../shared/audit-log.ts';
 import { serveKeptHolds } from '../shared/kept-holds.ts';
 import { applyRequest } from '../shared/requests.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
-import { beginReading, keepStored, wasStored } from '../shared/stored-run.ts';
+import { keepStored, wasStored } from '../shared/stored-run.ts';
 import { startLine } from './audit-lines.ts';
-import { presentClusterState, type HandedOver } from './earlier-state.ts';
 import { takeKeptHold } from './kept-holds.ts';
-import { takeOverCheck } from './parts/checks.ts';
 import { requireSlot } from './parts/fleet-link.ts';
-import { rescueByDefault } from './parts/rescues.ts';
 import { isOver } from './parts/stages.ts';
 import { cancelCluster, clusterRequests, serveCluster, type ClusterLog } from './requests.ts';
-import { chooseRules, rules } from './rules.ts';
 import { ClusterState, unreadRollout } from './state.ts';
 import { storedCluster } from './stored-run.ts';
 
-export function begin(request: MigrateClusterRequest | { readonly state: HandedOver }): {
+export function begin(request: MigrateClusterRequest | { readonly state: ClusterState }): {
   state: ClusterState;
   log: ClusterLog;
   isStored: () => boolean;
 } {
-  const state =
-    'state' in request ? presentClusterState(request.state) : new ClusterState(request, Date.now());
-  chooseRules(state);
+  const state = 'state' in request ? request.state : new ClusterState(request, Date.now());
   if ('rollout' in request) {
     takeSigned(state, request);
-    if (request.needsSlot === true && rules.runsWithoutSlot(state)) requireSlot(state);
-    if (request.rescues !== false && rules.rescuesByDefault(state)) rescueByDefault(state);
-    beginReading(state);
-  } else takeOverCheck(state);
+    if (request.needsSlot === true) requireSlot(state);
+  }
   const log: ClusterLog = new AuditLog(
     state,
     (asked) => applyRequest(state, clusterRequests, asked),

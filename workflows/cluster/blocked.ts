@@ -4,7 +4,6 @@
  */
 import { waitFor } from '../shared/actions.ts';
 import type { ClusterAction } from './action.ts';
-import { rules } from './rules.ts';
 import { deadlineMsOf, type ClusterState } from './state.ts';
 
 /**
@@ -25,7 +24,7 @@ export function isBlocked(state: ClusterState): boolean {
 /** When the rollout gives up; Infinity if it does not. */
 export function giveUpMs(state: ClusterState): number {
   const { obstacle, isSkippedInFleet, notBeforeMs = 0 } = state.earlyEnd;
-  if (!isUntouched(state) || !rules.endsIfBlocked(state)) return Infinity;
+  if (!isUntouched(state)) return Infinity;
   if (isSkippedInFleet) return notBeforeMs;
   if (obstacle === undefined || state.controls.paused) return Infinity;
   const patienceMs = (state.rollout?.policy.skipBlockedAfterSeconds ?? Infinity) * 1000;

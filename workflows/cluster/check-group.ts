@@ -11,7 +11,6 @@ import { groupSize } from '../../core/raft/stop-verdict.ts';
 import type { GroupRoster } from '../messages.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { failureOf } from '../shared/failures.ts';
-import { rules } from './rules.ts';
 
 export interface MemberCheck extends SeenMember {
   readonly binding: BindingView | null;
@@ -37,16 +36,15 @@ interface CheckOptions {
  * Checks the group without its given-up members. If the Raft configuration then lists unknown
  * servers, the check is repeated with those members.
  */
-export function checkGroup(roster: GroupRoster, options: CheckOptions = {}): Promise<GroupCheck> {
-  const { givenUp } = roster;
-  // Not async, because further microtasks could reorder the commands of a replay.
-  if (givenUp === undefined) return checkAll(roster, options);
+export async function checkGroup(
+  roster: GroupRoster,
+  options: CheckOptions = {},
+): Promise<GroupCheck> {
+  const { givenUp = [] } = roster;
   const members = roster.members.filter(({ member }) => !givenUp.includes(member));
-  return checkAll({ ...roster, members }, options).then((check) =>
-    undeclaredNames(check.members).length === 0
-      ? check
-      : checkAll(unpinned(roster, givenUp), options),
-  );
+  const check = await checkAll({ ...roster, members }, options);
+  const isWhole = givenUp.length === 0 || check.undeclared === undefined;
+  return isWhole ? check : checkAll(unpinned(roster, givenUp), options);
 }
 
 /** Lets any agent answer for these members, because a rebuilt machine has a new id. */
@@ -71,7 +69,7 @@ async function checkAll(
     ),
   );
   const undeclared = undeclaredNames(seen);
-  const named = undeclared.length > 0 && rules.namesUndeclared() && { undeclared };
+  const named = undeclared.length > 0 && { undeclared };
   const check = { members: seen.map(withDeadVoter), maxLagEntries: policy.maxLagEntries, ...named };
   if (!withPeers) return check;
   // A declared member that the group has dropped makes it degraded, not small.
@@ -83,7 +81,7 @@ async function checkAll(
 
 function withDeadVoter(own: MemberCheck, _: number, all: readonly MemberCheck[]): MemberCheck {
   const text = own.isAway ? deadVoterText(all, own.raftId) : null;
-  if (text === null || !rules.namesDeadVoter()) return own;
+  if (text === null) return own;
   return { ...own, problem: `${own.problem ?? ''}, and ${text}` };
 }
 

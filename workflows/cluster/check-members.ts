@@ -7,7 +7,6 @@ import { noteHealth, noteMode } from './member/checked.ts';
 import { candidateOf } from './members.ts';
 import { noteCheck, noteGroup, noteOrder, noteRefusals, noteUnsealed } from './parts/checks.ts';
 import { noteSharing } from './parts/freezes.ts';
-import { withRules } from './rules.ts';
 import {
   givenUpOf,
   goingBack,
@@ -21,12 +20,8 @@ import { refusalsOfSoaking, soakingText } from './unsealing.ts';
 
 export async function checkMembers(state: ClusterState): Promise<GroupCheck> {
   const isSigned = state.signed !== undefined;
-  const check = withRules(
-    await checkGroup(
-      { ...rolloutOf(state), ...givenUpOf(state), voters: state.checks.voters },
-      { isSigned },
-    ),
-  );
+  const roster = { ...rolloutOf(state), ...givenUpOf(state), voters: state.checks.voters };
+  const check = await checkGroup(roster, { isSigned });
   noteGroup(state, check);
   noteSharing(
     state,

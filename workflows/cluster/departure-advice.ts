@@ -5,7 +5,6 @@ import { durationText } from '../../core/text/amount-text.ts';
 import type { Attention } from '../messages.ts';
 import { isGone } from './member/removal.ts';
 import { isOver } from './parts/stages.ts';
-import { rules } from './rules.ts';
 import { memberNamed, remainingMembers, rolloutOf, type ClusterState } from './state.ts';
 
 /** The members that have left the group or were rebuilt, and that an operator can give up. */
@@ -62,8 +61,7 @@ export function departureAdvice(state: ClusterState): Omit<Attention, 'sinceMs'>
       next,
     };
   }
-  const isReplaced =
-    state.departed.search?.hasNewServer === true && rules.advisesOnSuccessor(state);
+  const isReplaced = state.departed.search?.hasNewServer === true;
   const first = isReplaced
     ? successorText(state, name)
     : `start the server and the agent on ${host}, so that it can rejoin`;

@@ -21,7 +21,6 @@ import { endEarly } from './parts/early-end.ts';
 import { dropRefusal, refuseFinalize } from './parts/finalizing.ts';
 import { isOver, noteFinding, repeatPreflight } from './parts/stages.ts';
 import { replacementCheckMs, skipReplaced, type LineLog } from './replaced-members.ts';
-import { rules } from './rules.ts';
 import { membersAt, remainingMembers, rolloutOf, type ClusterState } from './state.ts';
 import { soakingText } from './unsealing.ts';
 
@@ -47,7 +46,7 @@ export async function watchDepartures(state: ClusterState, log?: LineLog): Promi
   const hasNoSuspects = (): boolean => suspects().length === 0 && !hasSeenDeletion(state);
   for (;;) {
     if (hasNoSuspects()) endSearch(state);
-    await condition(() => !hasNoSuspects() && rules.knowsDepartures());
+    await condition(() => !hasNoSuspects());
     const search = state.departed.search ?? noteSearch(state, { sinceMs: Date.now(), members: [] });
     const { sinceMs, silent = [], returned = [] } = search;
     const pauseMs = Math.min(
@@ -59,7 +58,7 @@ export async function watchDepartures(state: ClusterState, log?: LineLog): Promi
     );
     // An agent with another id or key answers a ping, but still counts as away.
     const awaited = silent.filter((host) => !returned.includes(host));
-    if (awaited.length > 0 && rules.noticesReturn()) {
+    if (awaited.length > 0) {
       const back = await firstBack(awaited, hasNoSuspects, Date.now() + pauseMs);
       // The pauses become short again, because its server may follow soon.
       if (back !== null)
@@ -75,8 +74,7 @@ export async function watchDepartures(state: ClusterState, log?: LineLog): Promi
     const deleted = deletedMembers(state, group).map(({ spec }) => spec.member);
     const rebuilt: string[] = [];
     for (const one of suspects().filter((suspect) => mayBeRebuilt(group, suspect))) {
-      if (rules.knowsRebuilt() && (await whyNotRebuilt(state, one)) === null)
-        rebuilt.push(one.spec.member);
+      if ((await whyNotRebuilt(state, one)) === null) rebuilt.push(one.spec.member);
     }
     const away = suspects().flatMap((one) => (isAway(group, one) ? one.spec.host : []));
     noteSearch(state, {

@@ -2,7 +2,7 @@
  * A rollout asks every member's agent before it finalizes the first member (CUT-19). If one would
  * refuse, the decision is withdrawn, so that the whole cluster can still roll back.
  */
-import { ActivityFailure, ApplicationFailure, condition } from '@temporalio/workflow';
+import { condition } from '@temporalio/workflow';
 
 import { errorRegistry, remedyFor } from '../../core/error-registry.ts';
 import { contractVersion } from '../../core/ids.ts';
@@ -17,7 +17,6 @@ import { isOpen, isSoaking, type Member } from './members.ts';
 import { sendOrder } from './orders.ts';
 import { dropRefusal, refuseFinalize, spendAllowance } from './parts/finalizing.ts';
 import { rollbackOf } from './parts/stages.ts';
-import { rules } from './rules.ts';
 import { membersAt, rolloutOf, siteTermsOf, type ClusterState } from './state.ts';
 
 /** A refused automatic finalize is retried at growing intervals, within these limits. */
@@ -65,10 +64,7 @@ export async function checkBeforeFinalize(state: ClusterState): Promise<boolean>
   // A member without probes does not notice a reverted or superseded record. This order makes it
   // notice, and is safe because its machine refuses to finalize.
   for (const { member, code } of obstacles)
-    if (
-      code === 'record.reverted' ||
-      (code === 'record.superseded' && rules.tellsSupersededMember())
-    )
+    if (code === 'record.reverted' || code === 'record.superseded')
       sendOrder(state, member, { order: 'complete', by });
   const reasons = obstacles.map(({ member, kind, reason }) =>
     kind === 'agent-away'
@@ -149,14 +145,8 @@ async function obstacleOf(
     });
     return [];
   } catch (error) {
-    return isOfEarlierAgent(error) ? [] : [{ ...failureOf(error), member }];
+    return [{ ...failureOf(error), member }];
   }
-}
-
-/** Whether Temporal's worker has answered that it does not have the activity. */
-function isOfEarlierAgent(error: unknown): boolean {
-  const cause = error instanceof ActivityFailure ? error.cause : null;
-  return cause instanceof ApplicationFailure && cause.type === 'NotFoundError';
 }
 
 /** Waits or tries again after a refused finalize, for a rollout whose members all soak. Pure. */

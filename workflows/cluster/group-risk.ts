@@ -2,14 +2,13 @@
  * Decides whether the group can lose a member now (ROLL-3, I14). This runs right before each step
  * that puts a member at risk, with a check of the group that is seconds old. Pure.
  */
-import { notDeclared, refusalsOf, successorOf, type Refusal } from '../../core/raft/quorum.ts';
+import { notDeclared, successorOf, type Refusal } from '../../core/raft/quorum.ts';
 import { isSmall, refusalsText, stopVerdict } from '../../core/raft/stop-verdict.ts';
 import { waitFor, waitingSince } from '../shared/actions.ts';
 import type { ClusterAction } from './action.ts';
 import { candidateOf, isMoved, type Member } from './members.ts';
 import type { LastCheck } from './parts/checks.ts';
 import type { Reason } from './parts/stages.ts';
-import { rules } from './rules.ts';
 import { progressOf, rolloutOf, type ClusterState } from './state.ts';
 import {
   mayStopLeader,
@@ -46,14 +45,10 @@ export function atRisk(
   const held = whileHeld(state, leader);
   if (held !== null) return held;
   const { atMs, problem, from, isImpossible = false } = state.transfer;
-  const isAsked = from === name || !rules.tracksWhoTransfers(state);
+  const isAsked = from === name;
   // If another member has transferred the leadership since the check, this one may lead by now.
   if (group === null || (!isAsked && group.atMs <= atMs)) return { do: 'check-group' };
-  const candidate = candidateOf(member);
-  const isLenient = isRollback && rules.rollsBackUnhealthyGroup(state);
-  const itself = { ...candidate, staysUp: false, isUnderWay: true };
-  if (isRollback && !isLenient && refusalsOf(group, itself).length === 0) return null;
-  const { refusals } = stopVerdict(group, { ...candidate, isRollback: isLenient });
+  const { refusals } = stopVerdict(group, { ...candidateOf(member), isRollback });
   if (refusals.length > 0) return untilHealthy(state, refusals, nowMs);
   // A transfer would not keep two voters writing, and other members have no agents.
   if (isSmall(group)) return null;
@@ -88,7 +83,7 @@ function rewordUndeclared(state: ClusterState, refusal: Refusal): Refusal {
   const name = state.checks.group?.undeclared?.find(
     (one) => notDeclared(one).reason === refusal.reason,
   );
-  if (name === undefined || !rules.advisesOnSuccessor(state)) return refusal;
+  if (name === undefined) return refusal;
   const reason = `the group has a member ${name} that is not in the inventory with which this rollout began`;
   return { ...refusal, reason };
 }
@@ -116,7 +111,7 @@ export function untilHealthy(
 export function freshCheck(state: ClusterState, nowMs: number): LastCheck | null {
   const { group } = state.checks;
   if (group === null || nowMs >= group.atMs + freshMs) return null;
-  return !rules.expiresCheckOnReport(state) || group.progress === progressOf(state) ? group : null;
+  return group.progress === progressOf(state) ? group : null;
 }
 
 /**

@@ -9,12 +9,10 @@ import { freezesFreshMs } from '../../core/migration/freezes.ts';
 import { isInherited, type KeptHold } from '../../core/migration/holds.ts';
 import { untilStored } from '../shared/audit-log.ts';
 import { pollForLift } from '../shared/freezes.ts';
-import { rules } from '../shared/rules.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import type { ClusterAction } from './action.ts';
 import { noteFreezes, standingFreeze } from './parts/freezes.ts';
 import { takeOrder, type ClusterLog } from './requests.ts';
-import { rules as clusterRules } from './rules.ts';
 import { memberNamed, rolloutOf, type ClusterState } from './state.ts';
 
 /** Applies the hold as the original pause request, so that it counts once if both arrive. */
@@ -43,7 +41,7 @@ export class HoldCheck {
   /** Whether the action has to wait for the store's answer, which raises `news`. */
   delays(action: ClusterAction): boolean {
     const need = needOf(this.#state, action);
-    if (need === null || !rules.takesKeptHolds()) return false;
+    if (need === null) return false;
     // The time counts from the request, since that may have waited for a worker.
     if (Date.now() < this.#askedMs + freezesFreshMs) return false;
     // Outside the loop, so that restarting a stopped member does not wait for the store.
@@ -68,11 +66,11 @@ export class HoldCheck {
     const { workflowId: subject } = workflowInfo();
     const { coordinator: fleet } = state.fleet;
     const { cluster, rolloutId: id } = rolloutOf(state);
-    const freezesOf = { clusters: [cluster, ...(state.freezes?.sharing ?? [])] };
+    const freezesOf = { clusters: [cluster, ...state.freezes.sharing] };
     const request = { subject, id, fleet, onlyHolds: true, freezesOf };
     const answer = await untilStored(state, () => storeCalls().recallRun(request));
     const { keptHolds = [], freezes = [] } = answer;
-    if (clusterRules.obeysFreezes(state)) noteFreezes(state, freezes);
+    noteFreezes(state, freezes);
     const isOvertaken = state.controls.resumes !== resumes || isResumePending(state);
     if (!isOvertaken) {
       for (const hold of keptHolds) takeKeptHold(state, this.#log, hold);
@@ -88,8 +86,7 @@ export class HoldCheck {
  * decided already, continue without it.
  */
 function needOf(state: ClusterState, action: ClusterAction): 'always' | 'if-it-answers' | null {
-  if (action.do === 'begin' || action.do === 'permit') return 'always';
-  if (action.do === 'end-soak') return clusterRules.obeysFreezes(state) ? 'always' : null;
+  if (action.do === 'begin' || action.do === 'permit' || action.do === 'end-soak') return 'always';
   if (action.do === 'transfer') return action.isRollback ? 'if-it-answers' : 'always';
   if (action.do === 'finalize') return 'if-it-answers';
   if (action.do !== 'roll-back') return null;

@@ -28,7 +28,6 @@ import { sendOrder } from './orders.ts';
 import { expectedDigest, memberInputDigest } from './own-migrations.ts';
 import { noteTouched } from './parts/early-end.ts';
 import { areFound } from './parts/stages.ts';
-import { rules } from './rules.ts';
 import {
   givenUpOf,
   memberNamed,
@@ -49,7 +48,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     forgetEndedRun(member);
     if (await this.#start(member, migrationId)) {
       noteStarted(contact);
-      if (hasRolledBackSince(member, attempt) && rules.endsNeedlessRun()) {
+      if (hasRolledBackSince(member, attempt)) {
         // If it had changed nothing, no record tells the new run that it has ended.
         const reason = member.report?.reason ?? 'it has been rolled back already';
         return this.#sendTo(member, migrationId, { order: 'rollback', by: 'quorumshift', reason });
@@ -124,7 +123,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
             notifies: true,
             lastSeen: member.record.lastSeen,
             holdsForWindow: atWindowEnd === 'hold' && windows.length > 0,
-            rescues: rescue && state.rescues.areDefault,
+            rescues: rescue,
             site: siteTermsOf(state),
             ...signedOf(state),
           },
@@ -159,7 +158,7 @@ export class MemberMigrations extends Children<Order, ClusterState> {
     }
     // A serving member rolls back in its turn, after a check of the group, and is not finalized.
     const awaitsTurn = member.stage === 'soaking' && member.back?.sentMs === null;
-    if (awaitsTurn && rules.rollsBackInTurn(state)) return;
+    if (awaitsTurn) return;
     const isSettled = member.record.isFoundSettled === true && !areFound(state);
     if (member.back !== null) {
       sendOrder(state, member, {
@@ -173,18 +172,17 @@ export class MemberMigrations extends Children<Order, ClusterState> {
       sendOrder(state, member, { order: 'pause', by });
     }
     const { final } = member.ordered;
-    if (final === null || (final.sentMs === null && rules.checksBeforeFinalize())) return;
+    if (final === null || final.sentMs === null) return;
     sendOrder(state, member, { order: 'complete', by: final.by });
   }
 
   /** The machine keeps the rollout's pause if the resume was lost with the member's workflow. */
   #repeatResume(member: Member): void {
     const { state } = this;
-    const wasPaused = state.controls.pauses > 0 || state.storing?.wasHeld === true;
+    const wasPaused = state.controls.pauses > 0 || state.storing.wasHeld === true;
     if (!wasPaused || state.controls.paused || member.stage === 'failed') return;
     const by = rolloutOf(state).requestedBy;
-    if (rules.repeatsLostResume())
-      sendOrder(state, member, { order: 'resume', by, liftsOnlyOwn: true });
+    sendOrder(state, member, { order: 'resume', by, liftsOnlyOwn: true });
   }
 
   protected async send(to: string, order: Order): Promise<void> {

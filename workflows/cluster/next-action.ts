@@ -62,7 +62,6 @@ import {
 } from './members.ts';
 import type { Finding } from './parts/stages.ts';
 import { goBack, toRollBack } from './rollback-rules.ts';
-import { rules } from './rules.ts';
 import {
   deadlineMsOf,
   goingBack,
@@ -129,8 +128,7 @@ function toSettleInput(state: ClusterState): ClusterAction | null {
   if (state.takeover.answer !== undefined)
     return { do: 'take-over', recalled: state.takeover.answer };
   // Without the store, the rollout still finds its members, and rolls them back.
-  if (state.storing?.stage === 'reading' && state.log.problem === null)
-    return { do: 'await-store' };
+  if (state.storing.stage === 'reading' && state.log.problem === null) return { do: 'await-store' };
   if (state.departed.dropsDeletedFor !== undefined)
     return { do: 'give-up-deleted', by: state.departed.dropsDeletedFor };
   const left = state.members.find((one) => isGone(one) && one.stage !== 'skipped');
@@ -145,7 +143,7 @@ function toSettleInput(state: ClusterState): ClusterAction | null {
  * record no node is down, so the members that have ended are asked once the store has answered.
  */
 function untilVerified(state: ClusterState): ClusterAction | null {
-  if (state.storing?.stage !== 'reading' || !rules.verifiesBeforeOutcomes(state)) return null;
+  if (state.storing.stage !== 'reading') return null;
   const hasOpenRecord = state.members.some(({ record }) => record.namesMigration === 'yes');
   const hasEnded = state.members.some(({ contact }) => contact.awaitsOutcome);
   return hasEnded && !hasOpenRecord ? { do: 'await-store' } : null;
@@ -174,7 +172,7 @@ function toMigrate(state: ClusterState, nowMs: number): ClusterAction {
  * resume, or for a rollback.
  */
 function isLeftFailed(state: ClusterState, { stage, back, report }: Member): boolean {
-  const needsSlot = state.fleet.coordinator !== null && rules.leavesFailedMember(state);
+  const needsSlot = state.fleet.coordinator !== null;
   return (
     needsSlot &&
     stage === 'failed' &&
@@ -216,9 +214,9 @@ function toFind(state: ClusterState, { hasAsked, away }: Finding, nowMs: number)
   const silent = state.members
     .filter(({ contact }) => ['asked', 'started'].includes(contact.state))
     // A last report may come before the server has confirmed the question.
-    .filter((one) => one.report === null || isOpen(one) || !rules.acceptsEarlyLastReport(state))
+    .filter((one) => one.report === null || isOpen(one))
     // So may that of a failure, and such a member is not asked again.
-    .filter((one) => !isLeftFailed(state, one) || !rules.takesFailureAsFound(state));
+    .filter((one) => !isLeftFailed(state, one));
   if (silent.length === 0) return { do: 'go-on' };
   const reason = 'the earlier migrations have not reported yet';
   // A migration that does not belong to the rollout may end without a report.
@@ -247,8 +245,7 @@ function toEnd(state: ClusterState): ClusterAction | null {
 /** Cuts over or rolls back a member that is down, without waiting for the others (AVAIL-5). */
 function toBringBack(state: ClusterState, nowMs: number): ClusterAction | null {
   const member = membersAt(state, 'moving').find(awaitsCutoverDown);
-  if (member?.back !== null || state.controls.paused || !rules.bringsStoppedMemberBack(state))
-    return null;
+  if (member?.back !== null || state.controls.paused) return null;
   const isStopped = membersAt(state, 'failed', 'rolled-back').length + goingBack(state).length > 0;
   if (!isStopped) return toCutOver(state, member, nowMs);
   return goBack(
@@ -265,11 +262,8 @@ function toFinalize(state: ClusterState, nowMs: number): ClusterAction | null {
   // The checks may take long, and a stopped member would wait for them (AVAIL-5).
   const isOneDown =
     !state.controls.paused &&
-    membersAt(state, 'moving').some(
-      (one) => isDown(one) || (rules.expectsStop(state) && mayBeDown(one, nowMs)),
-    );
-  if (nowMs >= untilMs)
-    return isOneDown && rules.finalizesAfterCutover(state) ? null : { do: 'finalize' };
+    membersAt(state, 'moving').some((one) => isDown(one) || mayBeDown(one, nowMs));
+  if (nowMs >= untilMs) return isOneDown ? null : { do: 'finalize' };
   const standing = untilResumed(state, final);
   if (standing !== null) return standing;
   const names = final.map(({ spec }) => spec.member).join(', ');
@@ -287,10 +281,7 @@ function mayBeDown(member: Member, nowMs: number): boolean {
 
 /** Runs the preflight of all pending members before one begins. */
 function toCheck(state: ClusterState, nowMs: number): ClusterAction | null {
-  if (waitsForSlot(state, nowMs)) {
-    const reason = 'its second step waits for a slot in its fleet';
-    return rules.runsWithoutSlot(state) ? withoutSlot : waitFor({ ...withoutSlot.waiting, reason });
-  }
+  if (waitsForSlot(state, nowMs)) return withoutSlot;
   const isUnderWay = membersAt(state, 'moving').length > 0 || state.members.some(isBeginning);
   if (isChecked(state) || isUnderWay) return null;
   const { preflight } = state.stages;
@@ -351,9 +342,7 @@ function toMove(state: ClusterState, nowMs: number): ClusterAction | null {
  * down to wait for a person (AVAIL-5).
  */
 function isApprovedAtStop(state: ClusterState, member: Member): boolean {
-  return (
-    member.step === 'binary' || (!candidateOf(member).staysUp && rules.approvesBeforeStop(state))
-  );
+  return member.step === 'binary' || !candidateOf(member).staysUp;
 }
 
 /**
@@ -419,7 +408,7 @@ function toCutOver(state: ClusterState, member: Member, nowMs: number): ClusterA
     return toRestartUnapproved(state, member, nowMs) ?? untilApproved(state);
   const permit = { do: 'permit', member: member.spec.member, proof } as const;
   // The cutover is a stopped member's way back into a group, which may need it (AVAIL-2).
-  const isWayBack = awaitsCutoverDown(member) && rules.bringsStoppedMemberBack(state);
+  const isWayBack = awaitsCutoverDown(member);
   return untilOpen(state, nowMs) ?? (isWayBack ? null : atRisk(state, member, { nowMs })) ?? permit;
 }
 
@@ -431,7 +420,7 @@ function whileUp(
   nowMs: number,
 ): ClusterAction | null {
   const isStopping = member.report?.phase === 'stop' && !candidateOf(member).staysUp;
-  if (!isStopping || wait.do !== 'wait' || !rules.looksAtInterruptedStop()) return wait;
+  if (!isStopping || wait.do !== 'wait') return wait;
   const untilMs = checkAgainMs(state, wait.waiting, nowMs);
   return unlessFoundDown(state, member, { ...wait, untilMs }, nowMs);
 }
@@ -449,7 +438,7 @@ function toRestartUnapproved(
     state.log.lines.some(({ request }) => request?.name === 'approve');
   if (isOnItsWay) return null;
   const back = { next: 'again', reason: 'no approval of its cutover is known' } as const;
-  if (isFound) return rules.restartsUnapproved(state) ? goBack(member, back, nowMs) : null;
+  if (isFound) return goBack(member, back, nowMs);
   return whileUp(state, member, untilApproved(state), nowMs) ?? goBack(member, back, nowMs);
 }
 
@@ -483,7 +472,7 @@ function soakProblemsText(members: readonly Member[]): string {
 /** Waits for paused members. A paused migration neither ends its soak nor is finalized. */
 function untilResumed(state: ClusterState, members: readonly Member[]): ClusterAction | null {
   const names = members.filter(isWaitingPaused).map(({ spec }) => spec.member);
-  if (names.length === 0 || !rules.reportsPausedMembers(state)) return null;
+  if (names.length === 0) return null;
   const reason = `an operator paused the migration of ${names.join(', ')}`;
   return waitFor({ kind: 'paused', reason, remedy: 'resume' });
 }

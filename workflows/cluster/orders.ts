@@ -3,7 +3,6 @@ import { queueOrder } from '../shared/children.ts';
 import { noteOrdered } from './member/ordered.ts';
 import { noteResume } from './member/progress.ts';
 import { hasOwnHold, isOpen, type Member } from './members.ts';
-import { rules } from './rules.ts';
 import type { ClusterState, Order } from './state.ts';
 
 /** Sends an order after those before it. */
@@ -13,9 +12,8 @@ export function sendOrder(state: ClusterState, member: Member, order: Order): vo
   // its timestamp is ahead of this clock.
   const keepsFailuresFromMs = Math.max(Date.now(), (member.report?.waiting?.sinceMs ?? 0) + 1);
   const isResume = order.order === 'resume';
-  const staysHeld = order.liftsOnlyOwn && hasOwnHold(member) && rules.reportsSituation(state);
-  if (isResume && !staysHeld && rules.ignoresResumedFailure(state))
-    noteResume(member, order.liftsOnlyOwn);
+  const staysHeld = order.liftsOnlyOwn && hasOwnHold(member);
+  if (isResume && !staysHeld) noteResume(member, order.liftsOnlyOwn);
   queueOrder(state, member.spec.member, isResume ? { ...order, keepsFailuresFromMs } : order);
 }
 
@@ -34,7 +32,7 @@ export function sendToAll(
  * would not get it otherwise.
  */
 export function holdRepeatedStarts(state: ClusterState, by: string): void {
-  if (!state.controls.paused || !rules.knowsRepeatedStarts(state)) return;
+  if (!state.controls.paused) return;
   const repeats = ({ details, ordered }: Member): boolean =>
     details.outage?.repeatsStart === true && !ordered.isPaused;
   sendToAll(state, repeats, { order: 'pause', by });

@@ -3,7 +3,6 @@ import { memberAttemptOf, memberInput } from '../../core/migration/member-input.
 import { migrationInputText } from '../../core/migration/migration-input-text.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type { MemberReport } from '../messages.ts';
-import { rules } from '../shared/rules.ts';
 import { sha256Text } from '../shared/sha256-text.ts';
 import type { Member } from './members.ts';
 import { memberNamed, rolloutOf, type ClusterState } from './state.ts';
@@ -31,7 +30,5 @@ export function asReported(
   if (member === undefined || inputDigest === undefined) return report;
   const hasOurId = memberAttemptOf(migrationId, rolloutOf(state).rolloutId) !== null;
   if (!hasOurId || inputDigest === expectedDigest(state, member, migrationId)) return report;
-  return rules.remembersRuns()
-    ? { ...report, migrationId: `${migrationId} with another input` }
-    : report;
+  return { ...report, migrationId: `${migrationId} with another input` };
 }

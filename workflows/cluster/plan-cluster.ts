@@ -13,7 +13,6 @@ import type { MemberSize } from '../messages.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { areOfHostAway, failureOf } from '../shared/failures.ts';
 import { checkGroup, type GroupCheck } from './check-group.ts';
-import { rules } from './rules.ts';
 
 export interface MemberPlan {
   readonly member: string;
@@ -62,7 +61,7 @@ export async function planCluster(
   rollout: ClusterRollout,
   scope: PreflightScope = {},
 ): Promise<SurveyedPlan> {
-  const isSigned = typeof scope.orderKey === 'string' && rules.verifiesKeysInPlan();
+  const isSigned = typeof scope.orderKey === 'string';
   const group = await checkGroup(rollout, { isSigned });
   const members = await Promise.all(
     rollout.members.map(({ member }) => planMember(rollout, member, { scope })),

@@ -16,7 +16,6 @@ import type { Member } from './members.ts';
 import { forgetObstacle } from './parts/early-end.ts';
 import { endPreflight, requirePreflight, type Reason } from './parts/stages.ts';
 import { planMember } from './plan-cluster.ts';
-import { rules } from './rules.ts';
 import { memberNamed, membersAt, rolloutOf, type ClusterState } from './state.ts';
 
 /** The checks read the whole log, so a refusal is not checked again any sooner. */
@@ -28,13 +27,11 @@ const refusedMs = 2 * 60_000;
  */
 export async function preflight(
   state: ClusterState,
-  hasWorkflow: (member: Member) => Promise<boolean> = async () => true,
+  hasWorkflow: (member: Member) => Promise<boolean>,
 ): Promise<void> {
   const others = ownedByOthers(state, await checkNext(state));
   if (others.length > 0) {
     const reason = others.map(({ text }) => text).join('; ');
-    if (!rules.isBlockedByOthers(state))
-      return checkLater(state, { kind: 'member', reason, remedy: 'wait until it has ended' });
     const owned = others.map(({ member }) => member);
     const running = await Promise.all(owned.map(hasWorkflow));
     return awaitOthers(state, { reason, owned, orphans: owned.filter((_, n) => !running[n]) });
@@ -66,7 +63,7 @@ export async function preflight(
         kind: 'health',
         reason,
         remedy,
-        ...(rules.namesRefusedPreflight() && { code: 'preflight.failed' }),
+        code: 'preflight.failed',
       },
       untilMs: Date.now() + refusedMs,
     });
@@ -139,7 +136,7 @@ async function planOf(state: ClusterState, member: Member) {
   const { findings, size, problem, isAway, skipped = null } = plan;
   noteSize(member, size);
   const isUnneeded = skipped !== null && member.migrationId === null;
-  if (isUnneeded || (isMovedAlready(findings) && rules.skipsMigratedMember())) {
+  if (isUnneeded || isMovedAlready(findings)) {
     becomeUnneeded(member, skipped);
     return { problems: [], isAway: false };
   }

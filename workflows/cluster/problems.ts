@@ -17,7 +17,6 @@ import { giveUpMs } from './blocked.ts';
 import { checkGroup } from './check-group.ts';
 import { hasOwnHold, isDown, isGoingBack, isOpen, needsOperator, type Member } from './members.ts';
 import { isOver, preflightCommand } from './parts/stages.ts';
-import { rules } from './rules.ts';
 import {
   clusterNameOf,
   givenUpOf,
@@ -33,9 +32,9 @@ export function reportProblems(state: ClusterState): void {
     problem: () => problemOf(state),
     isUndecided: () =>
       !['', 'failed', 'stopped'].includes(state.notices.events['run'] ?? '') ||
-      (rules.notifiesRollbackOnce(state) && state.members.some(rereadsRollback)) ||
-      (rules.notifiesFailureOnce(state) && state.members.some(runsAgainUnasked)) ||
-      (state.members.some(hasFailedInRollback) && rules.keepsFailedRollback()) ||
+      state.members.some(rereadsRollback) ||
+      state.members.some(runsAgainUnasked) ||
+      state.members.some(hasFailedInRollback) ||
       // The checks of the pending members hide a failure only while they run.
       (stageOf(state, Date.now()) === 'preflight' && membersAt(state, 'failed').length > 0),
     progress: () =>
@@ -47,7 +46,7 @@ export function reportProblems(state: ClusterState): void {
     mayHaveStoppedServer: () =>
       state.controls.paused || state.members.some((one) => stopOf(one) !== undefined),
     look: () => lookAtGroup(state),
-    // A failure keeps the fleet as its subject. Before 0.12.0, the fleet itself sent it.
+    // A failure has the fleet as its subject, because the fleet's resume is its remedy.
     subject: (kind) =>
       (kind === 'failed' && failureOf(state) && !needBehindWait(state) && fleetIdOf(state)) ||
       workflowInfo().workflowId,
@@ -55,7 +54,7 @@ export function reportProblems(state: ClusterState): void {
 }
 
 function problemOf(state: ClusterState): RunProblem | null {
-  if (!rules.notifiesOnce(state) || state.rollout === null || isOver(state)) return null;
+  if (state.rollout === null || isOver(state)) return null;
   const need = needBehindWait(state) ?? needOfWait(state);
   const { key = '', kind = 'waiting' } = need?.notice ?? {};
   const failure = key === 'departed' ? null : failureOf(state);
@@ -70,8 +69,7 @@ function problemOf(state: ClusterState): RunProblem | null {
     ...adviceFor(withNames(need.remedy, { cluster }), need.next),
     // The remedy omits the time at which a replaced server is given up, so that a change of that
     // time causes no new notification.
-    ...(key === 'departed' &&
-      rules.advisesOnSuccessor(state) && { remedy: `${need.kind} ${need.next}` }),
+    ...(key === 'departed' && { remedy: `${need.kind} ${need.next}` }),
     isRoutine: ['approval', 'wave-approval', 'finalize', 'paused'].includes(key),
     isAbsence: key === 'departed',
     ...(key === 'paused' && mayBeLifted(state) && { isSettling: true }),
@@ -81,7 +79,7 @@ function problemOf(state: ClusterState): RunProblem | null {
 /** A pause that was notified and lifted stays on display until the members have moved on. */
 function mayBeLifted({ controls, members, notices }: ClusterState): boolean {
   const stands = controls.paused || members.some(hasOwnHold);
-  return !stands && notices.problem.remedy !== '' && rules.notifiesNoLiftedPause();
+  return !stands && notices.problem.remedy !== '';
 }
 
 /** Whether the cluster is skipped soon. The notification of the skip then gives the same reason. */
@@ -127,7 +125,7 @@ function failureOf(state: ClusterState): RunProblem | null {
     ...(own && own.code !== 'hook.failed'
       ? adviceFor(withNames(own.remedy, replica), `quorumshift status ${name}`)
       : resumeAdvice(resume)),
-    account: isOpen(member) && rules.reportsSituation(state) ? member.details.account : undefined,
+    account: isOpen(member) ? member.details.account : undefined,
     isSettling: failed.some(isSettling),
   };
 }

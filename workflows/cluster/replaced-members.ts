@@ -8,7 +8,6 @@ import { giveUpAsGone, isGone } from './member/removal.ts';
 import type { Member } from './members.ts';
 import { noteReplaced } from './parts/departed.ts';
 import { isOver } from './parts/stages.ts';
-import { rules } from './rules.ts';
 import { membersAt, rolloutOf, type ClusterState } from './state.ts';
 
 export interface LineLog {
@@ -19,7 +18,7 @@ export interface LineLog {
 const checks = 4;
 
 function patienceMsOf(state: ClusterState): number {
-  const seconds = rules.givesUpReplaced(state) && state.rollout?.policy.skipReplacedAfterSeconds;
+  const seconds = state.rollout?.policy.skipReplacedAfterSeconds;
   return seconds ? seconds * 1000 : Infinity;
 }
 

@@ -1,7 +1,7 @@
 /** Reports a rollout's state to its fleet, whenever that matters to the fleet. */
 import type { Account } from '../../core/situation/answers.ts';
 import { clusterReportSignal, type RolloutWaiting, type SentClusterReport } from '../messages.ts';
-import { isEventful, noteworthy } from '../shared/holds.ts';
+import { noteworthy } from '../shared/holds.ts';
 import type { Outbox } from '../shared/outbox.ts';
 import { keepSent } from '../shared/send-latest-value.ts';
 import { clusterAccounts, shownAccounts } from './accounts.ts';
@@ -10,7 +10,6 @@ import { isBlocked } from './blocked.ts';
 import { departedOf, isGroupDeleted } from './departure-advice.ts';
 import { noteReported, noteUnfollowed } from './parts/fleet-link.ts';
 import { endReasonOf, isOver, outcomeOf } from './parts/stages.ts';
-import { rules } from './rules.ts';
 import {
   membersAt,
   movedCount,
@@ -64,7 +63,7 @@ export function reportToFleet(state: ClusterState, outbox: Outbox): () => boolea
  */
 function isAboutToRetry(state: ClusterState): boolean {
   const isResumed = state.log.lines.some(({ request }) => request?.name === 'resume');
-  if (!isResumed || !rules.movesWhileRetrying(state)) return false;
+  if (!isResumed) return false;
   return stageOf(state, Date.now()) === 'failed' || state.waiting?.kind === 'failed';
 }
 
@@ -80,26 +79,8 @@ function waitKey(waiting: RolloutWaiting | null): readonly string[] | null {
 }
 
 function needsOf(state: ClusterState): unknown[] {
-  if (!rules.showsWaits(state)) return [];
   const { attention = null } = attentionOf(state);
-  return [
-    hasPause(state),
-    waitKey(attention),
-    attention?.next,
-    rules.reportsSituation(state) ? watchedAccounts(state) : [],
-  ];
-}
-
-/** A node that the rollout's pause has shown as down may start before that pause reaches it. */
-function watchedAccounts(state: ClusterState): Account[] {
-  const watched = (isHeld?: boolean): Account[] => {
-    const accounts = forFleet(clusterAccounts(state, isHeld));
-    const isCertain = accounts.every(isEventful);
-    return isCertain || rules.reportsNodeInDoubt() ? accounts : accounts.filter(isEventful);
-  };
-  const [reported, earlier] = [watched(), watched(false)];
-  const isSame = JSON.stringify(reported) === JSON.stringify(earlier);
-  return isSame || rules.reportsHeldNode() ? reported : earlier;
+  return [hasPause(state), waitKey(attention), attention?.next, forFleet(clusterAccounts(state))];
 }
 
 function forFleet(accounts: readonly Account[]): Account[] {
@@ -132,7 +113,6 @@ function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClu
     accounts: forFleet(isBriefSearch ? clusterAccounts(state) : shownAccounts(state)),
     ...attentionOf(state),
     ...clusterEffect(state),
-    ...(rules.notifiesOnce(state) && { notifiesItself: true }),
     ...(isBlocked(state) && { isBlocked: true }),
     ...(state.earlyEnd.reason !== undefined && { hasGivenUp: true }),
     ...(isGroupDeleted(state) && { isDeleted: true }),

@@ -66,7 +66,6 @@ import {
 import { isOver, queueUntilRead, repeatPreflight, requirePreflight } from './parts/stages.ts';
 import { receiveSent } from './results.ts';
 import { rollBack } from './rollbacks.ts';
-import { chooseRules, rules } from './rules.ts';
 import {
   clusterNameOf,
   goingBack,
@@ -112,8 +111,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       if (takesSlot) grantSlot(state);
       endHold(state);
       repeatPreflight(state);
-      if (state.waiting?.kind === 'failed' && rules.movesWhileRetrying(state))
-        showWait(state, null);
+      if (state.waiting?.kind === 'failed') showWait(state, null);
       const needsResume = (one: Member) =>
         isUnderWay(one) ||
         one.stage === 'failed' ||
@@ -138,7 +136,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       const member = memberNamed(state, part);
       if (member?.stage !== 'failed' || isSpent(member.report)) return;
       if (!isOpen(member)) continueMember(member);
-      else if (rules.continuesLostMember(state)) restartIfLost(member);
+      else restartIfLost(member);
     },
   },
   approve: {
@@ -146,14 +144,14 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       // A fleet's approval may have been queued before the run learned that its members had
       // changed.
       const isForOthers = state.fleet.isAmended && by === state.fleet.coordinator;
-      if (!isForOthers || state.storing === undefined) addApproval(state, by);
+      if (!isForOthers) addApproval(state, by);
     },
   },
   allow: {
     apply: (state, { allow, by }) => {
       const once = allow.filter((name) => !isStanding(name));
       if (once.includes('unhealthy-node')) allowUnhealthy(state);
-      if (once.length > 0 && rules.checksBeforeFinalize()) {
+      if (once.length > 0) {
         const isAsking = ({ stage, ordered, record }: Member) =>
           stage === 'failed' || ordered.final !== null || record.wasReverted;
         sendToAll(state, isAsking, { order: 'allow', by, allow: once });
@@ -185,7 +183,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
     },
     apply: (state, { member: name, departed, by }) => {
       const member = memberNamed(state, name);
-      if (member && departed === true && rules.knowsDepartures()) {
+      if (member && departed === true) {
         const fate = member.removal.isRebuilt ? 'was rebuilt' : 'has left the group';
         const reason = `${name} ${fate} and was given up; its copies were not deleted`;
         if (deletedOf(state).includes(name)) requestDrop(state, by);
@@ -195,7 +193,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       if (member === undefined || !canBeSkipped(member)) return;
       skipForOperator(member);
       repeatPreflight(state);
-      if (rules.forgetsRefusalAtSkip(state)) forgetRefusal(state, member);
+      forgetRefusal(state, member);
     },
   },
   rollback: {
@@ -217,7 +215,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       rollBack(state, member, { by, reason }, isHeld ? beforeAnyPause : undefined);
       repeatPreflight(state);
       // Clear the earlier failure, or a fleet would count the rollback as failed and free the slot.
-      if (state.waiting?.kind === 'failed' && rules.endsFailureAtRollback()) showWait(state, null);
+      if (state.waiting?.kind === 'failed') showWait(state, null);
     },
   },
   amend: {
@@ -258,7 +256,6 @@ export function serveCluster(state: ClusterState, log: ClusterLog, isStored = ()
   });
   setHandler(signedOrdersSignal, (given) => takeSigned(state, given));
   setHandler(clusterOrderSignal, (order) => {
-    chooseRules(state);
     takeOrder(state, log, order);
   });
   serveUpdates(state, clusterRequests, {
@@ -269,9 +266,7 @@ export function serveCluster(state: ClusterState, log: ClusterLog, isStored = ()
       refuseIn(state, name, 'it must not have ended', 'it is recording its outcome');
     },
     verify: ({ name, given }) =>
-      name === 'skip' && given.departed === true && rules.knowsDepartures()
-        ? requireDeparted(state, given.member)
-        : null,
+      name === 'skip' && given.departed === true ? requireDeparted(state, given.member) : null,
     accept: (request) => {
       const { name, given } = request;
       // A resume that only ends a pause takes no slot, so the fleet still schedules the second
@@ -291,7 +286,7 @@ async function requireDeparted(state: ClusterState, name: string): Promise<void>
   const member = knownMember(state, name);
   noteRebuilt(member, false);
   if (kept === null) return;
-  const doubt = rules.knowsRebuilt() ? await whyNotRebuilt(state, member) : 'it was not asked';
+  const doubt = await whyNotRebuilt(state, member);
   noteRebuilt(member, doubt === null);
   const required = 'it must have left the Raft configuration, or serve again after it was rebuilt';
   if (doubt !== null) refuseIn(state, `give up ${name} in`, required, `${kept}, and ${doubt}`);
@@ -311,7 +306,7 @@ export function cancelCluster(state: ClusterState, log: ClusterLog): void {
 export function takeOrder(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   if (state.rollout !== null) {
     if (order.order !== 'abandon' || order.ifUnread !== true) obey(state, log, order);
-  } else if (order.order === 'abandon' && rules.abandonsUnread()) obey(state, log, order);
+  } else if (order.order === 'abandon') obey(state, log, order);
   else queueUntilRead(state, order);
 }
 
@@ -337,7 +332,7 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   takeSigned(state, order);
   allowOverrides(state, order.site?.allow);
   const isNewSlot = (order.slotMs ?? 0) > state.fleet.slotMs;
-  if (isNewSlot && rules.runsWithoutSlot(state)) takeSlot(state);
+  if (isNewSlot) takeSlot(state);
   oweReport(state, order.slotMs);
   state.news += 1;
   if (isOver(state) || !isNew(state, order)) return;
@@ -346,7 +341,7 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   // A resume for a lost slot was sent to end a pause, before the fleet learned of the failure. A
   // resume that is meant as a retry carries a new slot.
   const lacksSlot = state.fleet.lostSlotMs === state.fleet.slotMs;
-  if (order.order === 'resume' && lacksSlot && rules.retriesOnlyInSlot()) return;
+  if (order.order === 'resume' && lacksSlot) return;
   if (order.order === 'resume' && order.needsSlot === true) requireSlot(state);
   if (order.order === 'next-step') {
     log.add(requestLine(state, { name: 'next-step', given: order }));
@@ -369,8 +364,7 @@ function wasPausedSince(
   accounts = clusterAccounts(state),
 ): boolean {
   const holds = accounts.flatMap((one) => one.holds ?? []);
-  const isLater = holds.some((hold) => !isInherited(hold) && (hold.atMs ?? 0) > sinceMs);
-  return isLater && rules.keepsLaterPause(state);
+  return holds.some((hold) => !isInherited(hold) && (hold.atMs ?? 0) > sinceMs);
 }
 
 function takeSlot(state: ClusterState): void {
@@ -384,8 +378,7 @@ function takeSlot(state: ClusterState): void {
  * begin to stop members unasked, and without a slot in its fleet.
  */
 function checkAgain(state: ClusterState): void {
-  if (state.stages.preflight.is !== 'failed' || !rules.keepsFailedPreflight())
-    repeatPreflight(state);
+  if (state.stages.preflight.is !== 'failed') repeatPreflight(state);
 }
 
 /** Whether it has begun or is about to, unless another migration owns it. */

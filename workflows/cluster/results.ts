@@ -24,7 +24,6 @@ import { asReported } from './own-migrations.ts';
 import { spendRetry } from './parts/rescues.ts';
 import { areFound, becomeMigrating } from './parts/stages.ts';
 import { rollBack, stopRollback } from './rollbacks.ts';
-import { chooseReportRules, rules } from './rules.ts';
 import {
   lastCutover,
   lastReporter,
@@ -51,8 +50,7 @@ export function allFound(state: ClusterState): void {
   continueDecisions(state);
   if (direction.is !== 'back-once-found') return;
   // A pause or an emergency stop that came after the request delays the rollback.
-  const isDelayed =
-    state.controls.paused && direction.pauses < pauses && rules.pausesEarlyRollback();
+  const isDelayed = state.controls.paused && direction.pauses < pauses;
   // A resumed fleet repeats its rollback order. The stored pause must still delay that rollback.
   const isRepeated =
     state.controls.heldBy !== undefined && direction.decision.by === state.fleet.coordinator;
@@ -64,7 +62,6 @@ export function allFound(state: ClusterState): void {
 export function receiveSent(state: ClusterState, sent: SentMemberReport): void {
   // No member is known before the pinned configuration is read. Each is asked later.
   if (state.rollout === null) return;
-  chooseReportRules(state);
   const { cancelledMs, isRescued, isRestarted, inputDigest, lastSeen: _seen, ...rest } = sent;
   const {
     isPausedInStep: _step,
@@ -74,14 +71,11 @@ export function receiveSent(state: ClusterState, sent: SentMemberReport): void {
     ...plain
   } = rest;
   const report = asReported(state, plain, inputDigest);
-  if (report.lowSpace !== undefined && !rules.waitsForRoom()) delete report.lowSpace;
-  if (cancelledMs !== undefined && rules.receivesCancel(state))
-    receiveCancel(state, report, cancelledMs);
+  if (cancelledMs !== undefined) receiveCancel(state, report, cancelledMs);
   if (isRescued === true) receiveRescue(state, report);
   if (isRestarted === true) receiveRestart(state, report);
   receiveOvertakenResume(state, sent);
-  // The rule is passed uncalled, so that its marker is written only if a member's record has ended.
-  receiveReport(state, report, Date.now(), rules.awaitsEndedMember);
+  receiveReport(state, report, Date.now());
   receiveDetails(state, { ...sent, ...report });
 }
 
@@ -91,15 +85,14 @@ function receiveOvertakenResume(state: ClusterState, sent: SentMemberReport): vo
   if (member?.failure.yieldsToHold !== true || member.failure.resumedMs !== sent.waiting?.sinceMs)
     return;
   const isHeld = sent.accounts?.[0]?.holds?.some((hold) => !isInherited(hold)) === true;
-  if (isHeld && sent.seq > (member.report?.seq ?? 0) && rules.showsHeldFailure())
-    forgetResume(member);
+  if (isHeld && sent.seq > (member.report?.seq ?? 0)) forgetResume(member);
 }
 
 /** Runs after the report itself, and changes nothing if that was outdated. */
 export function receiveDetails(state: ClusterState, report: SentMemberReport): void {
   const member = memberNamed(state, report.member);
   if (member?.report?.seq !== report.seq) return;
-  if (report.isPausedInStep === true && rules.showsWaits(state)) receivePause(state, report);
+  if (report.isPausedInStep === true) receivePause(state, report);
   if (member.migrationId !== report.migrationId) return;
   receiveMark(state, report, report);
   noteDetails(member, { alarms: report.alarms, account: report.accounts?.[0] });
@@ -137,20 +130,10 @@ export function receiveOutage(
 /** Notes that a failed member has repeated its start. Runs before the report itself. */
 export function receiveRestart(state: ClusterState, report: MemberReport): void {
   const member = memberNamed(state, report.member);
-  if (member?.stage === 'failed' && rules.knowsRepeatedStarts(state))
-    noteRestarted(member, report.seq);
+  if (member?.stage === 'failed') noteRestarted(member, report.seq);
 }
 
-/**
- * Applies a member's report.
- * @param awaitsEnd whether a member whose record has ended is waited for
- */
-export function receiveReport(
-  state: ClusterState,
-  report: MemberReport,
-  nowMs: number,
-  awaitsEnd: () => boolean = () => true,
-): void {
+export function receiveReport(state: ClusterState, report: MemberReport, nowMs: number): void {
   const member = memberNamed(state, report.member);
   if (member === undefined || isGone(member)) return;
   const { contact } = member;
@@ -160,12 +143,11 @@ export function receiveReport(
   const isUnknown = member.migrationId === null || (!areFound(state) && !member.report);
   const runs = report.outcome === null && !report.failed;
   // A migration that the binding record shows as ended runs again only to report its outcome.
-  const isEnding = () => contact.awaitsOutcome && report.migrationId === member.migrationId;
+  const isEnding = contact.awaitsOutcome && report.migrationId === member.migrationId;
   // A start that was sent before the last report arrived reruns an ended migration, which only
   // repeats its outcome.
-  const isSpent = state.storing !== undefined && earlier !== null && isBefore(earlier, member);
-  const isAdopted =
-    isUnknown && runs && earlier !== null && !isSpent && !(isEnding() && awaitsEnd());
+  const isSpent = earlier !== null && isBefore(earlier, member);
+  const isAdopted = isUnknown && runs && earlier !== null && !isSpent && !isEnding;
   if (isAdopted) {
     adoptMigration(member, { ...earlier, migrationId: report.migrationId });
     // Its record names the previous migration, which has ended.
@@ -174,12 +156,10 @@ export function receiveReport(
   // It was started again and has not read its record yet, so a permission that it got meanwhile is
   // lost.
   const isStartedAgain = report.phase === null && member.report?.phase != null;
-  if (isStartedAgain && rules.permitsRestartedMemberAgain(state)) forgetPermission(member);
+  if (isStartedAgain) forgetPermission(member);
   const moved = lastCutover(state);
-  if (rules.tracksRecords(state)) {
-    notePhase(state, member, report);
-    takeReport(member, withoutResumedFailure(member, report), moved);
-  } else takeReport(member, report, moved);
+  notePhase(state, member, report);
+  takeReport(member, withoutResumedFailure(member, report), moved);
   // An adopted migration is asked at once to send its reports to this rollout.
   if (isAdopted) askAtOnce(member.contact);
   state.news += 1;
@@ -209,7 +189,7 @@ export function receiveCancel(
 export function receiveRescue(state: ClusterState, report: MemberReport): void {
   const member = memberNamed(state, report.member);
   if (member?.back !== null) return;
-  const isRunning = report.outcome === null && !report.failed && rules.rescuesByDefault(state);
+  const isRunning = report.outcome === null && !report.failed;
   // The report may be the first that a new workflow hears of the migration.
   const isOurs =
     member.stage === 'pending' && member.attempt === 1 && isRunning && !areFound(state)

@@ -13,7 +13,6 @@ import {
   type Member,
   type Rollback,
 } from './members.ts';
-import { rules } from './rules.ts';
 import { goingBack, membersAt, type ClusterState } from './state.ts';
 
 /**
@@ -21,7 +20,6 @@ import { goingBack, membersAt, type ClusterState } from './state.ts';
  */
 export function toRollBack(state: ClusterState, nowMs: number): ClusterAction | null {
   const queue = goingBack(state);
-  if (!rules.rollsBackUnhealthyGroup(state)) return inTurn(state, queue[0], nowMs);
   const begun = queue.filter(({ back }) => back?.sentMs !== null);
   const first = queue.find((one) => one.stage !== 'soaking' || begun.includes(one)) ?? queue[0];
   const action = inTurn(state, first, nowMs);
@@ -69,11 +67,7 @@ function outOfTurn(
 }
 
 function isPaused(state: ClusterState, { back }: Member): boolean {
-  return (
-    state.controls.paused &&
-    state.controls.pauses > (back?.pauses ?? 0) &&
-    rules.pausesRollback(state)
-  );
+  return state.controls.paused && state.controls.pauses > (back?.pauses ?? 0);
 }
 
 function inTurn(
@@ -108,7 +102,7 @@ function untilRepaired(state: ClusterState, { spec }: Member): ClusterAction | n
       isInTransition(phase) && (outcome !== null || needsOperator.includes(waiting?.kind ?? ''))
     );
   });
-  if (failed === undefined || !rules.namesFailedObstacle(state)) return null;
+  if (failed === undefined) return null;
   const reason = `${spec.member} rolls back after ${failed.spec.member}, which has failed: ${failed.reason ?? ''}`;
   return waitFor({ kind: 'failed', reason, remedy: 'fix it, then resume' });
 }
@@ -120,13 +114,12 @@ function untilRepaired(state: ClusterState, { spec }: Member): ClusterAction | n
 function isStuck(state: ClusterState, member: Member, nowMs: number): boolean {
   const { stage, back, report } = member;
   if (stage !== 'failed' || back?.sentMs == null) return false;
-  if (!rules.ignoresEarlierFailure(state)) return !isGoingBack(member);
   if (!isOpen(member)) return true;
   const isOverdue = nowMs >= back.sentMs + sendAgainMs;
   const { kind = '', sinceMs = 0 } = report?.waiting ?? {};
   if (!needsOperator.includes(kind)) return isOverdue && !isGoingBack(member);
   // A step forward may have failed while the order was on its way.
-  const mayLackOrder = report?.rollingBack === false && rules.awaitsCrossedRollback(state);
+  const mayLackOrder = report?.rollingBack === false;
   return isOverdue || (sinceMs >= back.sentMs && !mayLackOrder);
 }
 

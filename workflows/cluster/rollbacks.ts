@@ -10,7 +10,6 @@ import {
 import { canGoBack, isGoingBack, type Member, type Rollback } from './members.ts';
 import { forgetFinalize } from './parts/finalizing.ts';
 import { areFound, turnAllBack, turnForward, turnMemberBack } from './parts/stages.ts';
-import { rules } from './rules.ts';
 import { lastCutover, type ClusterState } from './state.ts';
 
 /** Rolls one member back, or (null) all that can be. Members that have not begun are skipped. */
@@ -28,8 +27,8 @@ export function rollBack(
   for (const member of state.members) {
     const isMeant = name === null ? canGoBack(member) : member.spec.member === name;
     // An earlier resume must not restart it once it has rolled back.
-    if (isMeant && rules.dropsRetryAtRollback(state)) retryAfterEnd(member, false);
-    const position = rules.countsCancelledAsMoved(state) ? lastCutover(state) + 1 : null;
+    if (isMeant) retryAfterEnd(member, false);
+    const position = lastCutover(state) + 1;
     if (isMeant) rollBackMember(member, ownRollback(state, member, back), position);
     else if (name === null) leaveBehind(member, reason);
   }
@@ -41,7 +40,7 @@ export function rollBack(
  */
 function ownRollback(state: ClusterState, member: Member, back: Rollback): Rollback {
   const reason = member.back === null && isGoingBack(member) ? member.report?.reason : null;
-  return reason && rules.keepsOwnRollback(state) ? { ...back, by: 'quorumshift', reason } : back;
+  return reason ? { ...back, by: 'quorumshift', reason } : back;
 }
 
 /**

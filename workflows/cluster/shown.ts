@@ -14,7 +14,6 @@ import { forgetObstacle, noteWait } from './parts/early-end.ts';
 import { standingFreeze } from './parts/freezes.ts';
 import { endReasonOf, outcomeOf } from './parts/stages.ts';
 import { reportProblems } from './problems.ts';
-import { rules } from './rules.ts';
 import { showWait, stageOf, unreadRollout, type ClusterState } from './state.ts';
 import { clusterEffect, departureOf, holdsLeader, waitingOf } from './status.ts';
 import { whileLeaderIsDue } from './step-downs.ts';
@@ -36,13 +35,12 @@ export function show(state: ClusterState, action: ClusterAction, nowMs: number):
     ['paused', 'window', 'frozen'].includes(waiting.kind) ||
     (waiting.kind === 'member' && whileLeaderIsDue(state) !== null);
   const hidesFailure = state.waiting?.kind === 'failed' && isMinor;
-  if (hidesFailure && holdsLeader(state) && rules.keepsShowingHold()) return;
+  if (hidesFailure && holdsLeader(state)) return;
   showWait(state, { ...waiting, sinceMs: waitingSince(state.waiting, waiting, nowMs) });
 }
 
 /** @returns whether the present event has been notified */
 export function notifyAbout(state: ClusterState): () => boolean {
-  if (!rules.notifies()) return () => true;
   const event = (): NoticeEvent | null => {
     const [outcome, reason] = [outcomeOf(state), endReasonOf(state)];
     const down = state.members.filter(isDown).map(({ spec }) => spec.member);
@@ -54,11 +52,9 @@ export function notifyAbout(state: ClusterState): () => boolean {
       return { ...need.notice, text: `${said.reason} (${said.remedy})` };
     }
     if (isFollowed(state)) {
-      const isOwn = ownWaits.includes(waiting?.kind ?? '') && rules.notifiesInFleet();
+      const isOwn = ownWaits.includes(waiting?.kind ?? '');
       return isOwn ? waitEvent(waiting) : null;
     }
-    if (!rules.showsWaits(state) && ['paused', 'wave-approval'].includes(waiting?.kind ?? ''))
-      return null;
     if (outcome === null) return waitEvent(waiting);
     const { rolloutId } = state.rollout ?? unreadRollout(state);
     const why = reason === null ? '' : ` (${withoutOutput(reason)})`;
@@ -69,7 +65,7 @@ export function notifyAbout(state: ClusterState): () => boolean {
     return { key: 'ended', kind: 'ended', text };
   };
   const subject = workflowInfo().workflowId;
-  const defers = (): boolean => rules.notifiesOnce(state) && state.rollout !== null;
+  const defers = (): boolean => state.rollout !== null;
   reportProblems(state);
   return keepNotifying(state.notices.events, { topic: 'run', subject, event, defers });
 }
@@ -87,9 +83,8 @@ export function showCluster(state: ClusterState): () => boolean {
     if (departureOf(state) !== null) return { QuorumshiftState: 'waiting-failed' };
     const waiting = waitingOf(state);
     const stage = stageOf(state, Date.now());
-    const isPaused = state.controls.paused && waiting?.kind === 'member' && rules.listsPause();
-    const { attention } =
-      rules.showsWaits(state) && state.log.problem === null ? attentionOf(state) : {};
+    const isPaused = state.controls.paused && waiting?.kind === 'member';
+    const { attention } = state.log.problem === null ? attentionOf(state) : {};
     const kind = isPaused ? 'paused' : (attention ?? waiting)?.kind;
     return { QuorumshiftState: kind === undefined ? stage : `waiting-${kind}` };
   };

@@ -30,12 +30,11 @@ import { Departed } from './parts/departed.ts';
 import { EarlyEnd } from './parts/early-end.ts';
 import { Finalizing } from './parts/finalizing.ts';
 import { FleetLink } from './parts/fleet-link.ts';
-import type { Freezes } from './parts/freezes.ts';
+import { Freezes } from './parts/freezes.ts';
 import { Rescues } from './parts/rescues.ts';
 import { areFound, becomeFinding, isOver, rollsBackAll, Stages } from './parts/stages.ts';
 import { Takeover } from './parts/takeover.ts';
 import type { LastTransfer } from './parts/transfer.ts';
-import { ReplayedRules, rules } from './rules.ts';
 
 export type Order = Unsigned<MemberOrder, 'operationId' | 'migrationId'>;
 
@@ -75,9 +74,7 @@ export interface ClusterRequests {
   abandon: { readonly reason: string };
 }
 
-export class ClusterState extends ReplayedRules {
-  /** Raised by any change that needs a conversion (earlier-state.ts). */
-  readonly version = 3;
+export class ClusterState {
   /** Where the rollout is read from, and how it was started. */
   readonly request: MigrateClusterRequest;
   readonly startedMs: number;
@@ -91,7 +88,7 @@ export class ClusterState extends ReplayedRules {
   readonly waiting: RolloutWaiting | null = null;
   readonly window: WindowState | null = null;
 
-  // Changed in parts/ and rules.ts.
+  // Changed in parts/.
   readonly stages: Readonly<Stages> = new Stages();
   readonly controls: Readonly<Controls>;
   readonly checks: Readonly<Checks> = new Checks();
@@ -102,10 +99,10 @@ export class ClusterState extends ReplayedRules {
   readonly takeover: Readonly<Takeover> = new Takeover();
   readonly rescues: Readonly<Rescues> = new Rescues();
   readonly fleet: Readonly<FleetLink>;
-  declare readonly freezes?: Readonly<Freezes>;
+  readonly freezes: Readonly<Freezes> = new Freezes();
 
   // Changed in shared/, as in a fleet.
-  readonly storing?: Readonly<Storing>;
+  readonly storing: Readonly<Storing> = { stage: 'reading', version: 0 };
   readonly log: Readonly<LogState<PendingRequest<ClusterRequests>>> = { lines: [], problem: null };
   /** What has been notified. */
   readonly notices: { readonly events: Readonly<Notified>; readonly problem: Readonly<Told> } = {
@@ -120,7 +117,6 @@ export class ClusterState extends ReplayedRules {
   readonly signed?: SignedOrders;
 
   constructor(request: MigrateClusterRequest, nowMs: number) {
-    super();
     const { rollout, coordinator, resume } = request;
     this.request = request;
     this.startedMs = nowMs;
@@ -215,7 +211,7 @@ export function lacksSlot(state: ClusterState, nowMs: number): boolean {
 /** Whether it lacks a slot, and has no migration to attend to meanwhile. */
 export function waitsForSlot(state: ClusterState, nowMs: number): boolean {
   const isBusy = (one: Member): boolean => isOpen(one) || one.stage === 'failed';
-  return lacksSlot(state, nowMs) && !(rules.runsWithoutSlot(state) && state.members.some(isBusy));
+  return lacksSlot(state, nowMs) && !state.members.some(isBusy);
 }
 
 /** The position of the newest cutover; 0 before the first. */
@@ -245,23 +241,23 @@ export function stageOf(state: ClusterState, nowMs: number): ClusterStage {
   if (state.earlyEnd.reason !== undefined || state.takeover.conflict !== undefined)
     return 'preflight';
   const isForward = state.stages.direction.is === 'forward';
-  const isBack = !isForward && haveAllEnded(state) && rules.endsAsRollingBack(state);
+  const isBack = !isForward && haveAllEnded(state);
   if (isOver(state) || isBack) return isForward ? 'finalizing' : 'rolling-back';
   if (goingBack(state).length > 0) return 'rolling-back';
   const final = membersAt(state, 'soaking').filter((one) => one.ordered.final !== null);
   // A fleet treats this stage as the end of the soak, and gives the cluster's slot away.
   const areAll =
     final.length + membersAt(state, 'finalized', 'skipped').length === state.members.length;
-  if (final.length > 0 && (areAll || !rules.keepsSlotWhileMoving(state))) return 'finalizing';
+  if (final.length > 0 && areAll) return 'finalizing';
   const isMoving = membersAt(state, 'moving').length > 0;
   if (waitsForSlot(state, nowMs) || (!isChecked(state) && !isMoving)) return 'preflight';
   const undecided = membersAt(state, 'failed', 'rolled-back');
   // Members that an earlier run rolled back are retried as soon as all members are found.
-  const isFinding = !areFound(state) && rules.movesWhileFinding(state);
-  const goesOn = isFinding || (undecided.every(isRetrying) && rules.movesWhileRetrying(state));
+  const isFinding = !areFound(state);
+  const goesOn = isFinding || undecided.every(isRetrying);
   if (undecided.length > 0) return goesOn ? 'moving' : 'failed';
   if (isMoving || membersAt(state, 'pending').length > 0) return 'moving';
-  return haveAllEnded(state) && rules.endsAsFinalizing(state) ? 'finalizing' : 'soaking';
+  return haveAllEnded(state) ? 'finalizing' : 'soaking';
 }
 
 /** A text that changes whenever a member has reported. */
@@ -282,7 +278,7 @@ export function givenUpOf({ members }: ClusterState): { givenUp?: string[] } {
 /** The members that a resume retries. During a rollback, those that have rolled back are not. */
 export function retriedByResume(state: ClusterState): Member[] {
   const back = goingBack(state);
-  const isAboutToEnd = rollsBackAll(state) && rules.keepsRolledBack(state);
+  const isAboutToEnd = rollsBackAll(state);
   return membersAt(state, 'failed', 'rolled-back').filter((member) => {
     if (isAboutToEnd && member.stage === 'rolled-back') return false;
     const isLeftOpen = member.record.namesMigration === 'yes' && !isSpent(member.report);

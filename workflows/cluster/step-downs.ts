@@ -7,7 +7,6 @@ import { hasTrait } from '../../core/raft/programs.ts';
 import { waitFor } from '../shared/actions.ts';
 import type { ClusterAction } from './action.ts';
 import { releaseLeader, type TransferRound } from './parts/transfer.ts';
-import { rules } from './rules.ts';
 import { memberNamed, siteTermsOf, type ClusterState } from './state.ts';
 
 export const mostStepDowns = 2;
@@ -80,7 +79,5 @@ export function whileLeaderIsDue(state: ClusterState): ClusterAction | null {
   const { from = '' } = state.transfer;
   const { stage, back } = memberNamed(state, from) ?? {};
   const isDue = stage === 'pending' || (stage === 'moving' && (back?.next ?? 'again') === 'again');
-  return isDue && rules.holdsAllMembers(state)
-    ? whileHeld(state, { from, isRollback: false })
-    : null;
+  return isDue ? whileHeld(state, { from, isRollback: false }) : null;
 }

@@ -12,7 +12,6 @@ import type { KeptCluster } from '../../schemas/kept-run.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { untilStored } from '../shared/audit-log.ts';
 import { readRecord } from '../shared/read-record.ts';
-import { rules as sharedRules } from '../shared/rules.ts';
 import { restoreSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import { noteRead, wasRequested } from '../shared/stored-run.ts';
@@ -36,7 +35,6 @@ import { noteAmended } from './parts/fleet-link.ts';
 import { areFound, rollbackOf, rollsBackAll } from './parts/stages.ts';
 import { dropAnswer, noteAnswer, noteConflict, noteDecisions } from './parts/takeover.ts';
 import { rollBack } from './rollbacks.ts';
-import { rules } from './rules.ts';
 import { deadlineMsOf, memberNamed, rolloutOf, stageOf, type ClusterState } from './state.ts';
 
 /** A pause count below every real one, so that any pause delays the rollback. */
@@ -72,8 +70,9 @@ export function storedCluster(
     isThrottledAlone: state.controls.isThrottledAlone,
     isMoving:
       ['preflight', 'moving', 'rolling-back'].includes(stageOf(state, Date.now())) ||
-      (rules.runsWithoutSlot(state) && members.some(mayBeOutOfService)),
-    ...(rules.reportsSituation(state) && { accounts, downtimes: Object.fromEntries(downtimes) }),
+      members.some(mayBeOutOfService),
+    accounts,
+    downtimes: Object.fromEntries(downtimes),
     hasAbandon: accounts.some(({ abandon }) => abandon),
     approvedBy: (isUsed ? state.controls.approvedBy : null) ?? decisions.approvedBy,
     skipped: members.flatMap(({ spec: { member }, removal }) => {
@@ -100,7 +99,7 @@ function ownRollbackOf(member: Member): KeptCluster['rollbacks'] {
 
 /** Runs outside the loop, because restarting a stopped member must not wait for the store. */
 export async function readStored(state: ClusterState): Promise<void> {
-  if (state.storing?.stage !== 'reading' || state.takeover.answer !== undefined) return;
+  if (state.storing.stage !== 'reading' || state.takeover.answer !== undefined) return;
   await condition(() => state.rollout !== null);
   const input = rolloutOf(state);
   const { coordinator: fleet } = state.fleet;
@@ -122,7 +121,7 @@ export function takeOver(state: ClusterState, recalled: Recalled): string | null
   dropAnswer(state);
   noteRead(state, {
     version,
-    wasHeld: hold !== null || (fleet?.wasHeld === true && sharedRules.takesKeptHolds()),
+    wasHeld: hold !== null || fleet?.wasHeld === true,
     firstStartedMs: isOpenRun ? past.firstStartedMs : undefined,
   });
   // A fleet's pinned configuration replaces an input that somebody has stored under its id.
@@ -174,7 +173,7 @@ function takeDecisions(state: ClusterState, stored: KeptCluster, isByFleet: bool
 
 /**
  * Compares the member's open migration with the input that this rollout gives it, if the store had
- * no input to compare. An agent before 0.12.0 refuses a different one only when it is taken over.
+ * no input to compare.
  */
 export async function verifyRecord(state: ClusterState, { spec }: Member): Promise<void> {
   const rollout = rolloutOf(state);
@@ -206,12 +205,11 @@ export function continueDecisions(state: ClusterState): void {
     if (back?.next === 'out' && canGoBack(member) && !rollsBackAll(state))
       rollBack(state, member.spec.member, back, beforeAnyPause);
     // The member's machine keeps the interrupted workflow's pause, which the first report may omit.
-    if (state.storing?.wasHeld !== true) continue;
+    if (state.storing.wasHeld !== true) continue;
     const by = rolloutOf(state).requestedBy;
     if (state.controls.paused) {
       suspectPause(member);
-      if (lacksPause(member) && rules.repeatsStoredPause(state))
-        sendOrder(state, member, { order: 'pause', by });
+      if (lacksPause(member)) sendOrder(state, member, { order: 'pause', by });
     } else if (member.stage !== 'failed')
       sendOrder(state, member, { order: 'resume', by, liftsOnlyOwn: true });
   }

@@ -5,6 +5,7 @@
  * a terminated one finds its members again, and continues.
  */
 import {
+  allHandlersFinished,
   CancellationScope,
   condition,
   continueAsNew,
@@ -20,7 +21,6 @@ import {
 import { carryOut } from '../shared/actions.ts';
 import { Outbox } from '../shared/outbox.ts';
 import { refuse } from '../shared/requests.ts';
-import { areAnswered, beginStoring } from '../shared/stored-run.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
 import { clusterActions } from './actions.ts';
 import { clusterLine } from './audit-lines.ts';
@@ -36,7 +36,6 @@ import { alarmMs, nextAction } from './next-action.ts';
 import { becomeEnded, becomeRecording, rollbackOf } from './parts/stages.ts';
 import { reportToFleet } from './reports.ts';
 import type { ClusterLog } from './requests.ts';
-import { chooseRules } from './rules.ts';
 import { notifyAbout, show, showCluster } from './shown.ts';
 import { rolloutOf, showWait, unreadRollout, type ClusterState } from './state.ts';
 import { clusterStanding } from './status.ts';
@@ -75,14 +74,12 @@ async function migrate(
   );
   let outcome: RolloutOutcome | null = null;
   while (outcome === null) {
-    chooseRules(state);
-    beginStoring(state);
     const action = nextAction(state, Date.now());
     show(state, action, Date.now());
     isWaiting = 'waiting' in action;
     if (action.do === 'end') ({ outcome } = action);
     else if (workflowInfo().continueAsNewSuggested) {
-      await condition(() => migrations.areDelivered && areAnswered(state));
+      await condition(() => migrations.areDelivered && allHandlersFinished());
       return continueAsNew<typeof migrateCluster>({ state });
     } else if (holdCheck.delays(action)) await untilNews(state, alarmMs(state, Date.now()));
     else await carryOut(clusterActions, run, action);
@@ -109,7 +106,7 @@ async function migrate(
   await condition(() => log.isWritten && isStored());
   becomeEnded(state, outcome);
   await condition(() => migrations.areDelivered && isReported() && isShown() && isNotified());
-  if (!areAnswered(state)) await condition(() => areAnswered(state));
+  await condition(allHandlersFinished);
   const members = state.members.map(({ spec, stage }) => [spec.member, stage] as const);
   return { outcome, reason, members: Object.fromEntries(members) };
 }

@@ -2,10 +2,8 @@
 import { clusterWorkflowId, fleetWorkflowId } from '../../core/ids.ts';
 import { unknownAuthor } from '../../core/migration/holds.ts';
 import type { Account } from '../../core/situation/answers.ts';
-import { resumeCommand } from '../../core/situation/commands.ts';
 import { holdsOf, noteworthy, pauseAdvice } from '../shared/holds.ts';
 import type { FleetCluster } from './clusters.ts';
-import { rules } from './rules.ts';
 import { clustersAt, isHeld, isResumed, type FleetState } from './state.ts';
 
 /** Limits the accounts, so that a status stays below a few tens of kB. */
@@ -40,10 +38,10 @@ export function ownAccount(state: FleetState): Account {
   const { request, storing, abandon, startedMs } = state;
   return {
     subject: fleetWorkflowId(request.fleet),
-    ...(storing?.stage !== 'reading' && { holds: holdsOf(state) }),
+    ...(storing.stage !== 'reading' && { holds: holdsOf(state) }),
     ...(abandon && { abandon }),
     // A scheduled run counts from when it was due, which may be long before its start.
-    ...(request.dueMs === undefined && { startedMs: storing?.firstStartedMs ?? startedMs }),
+    ...(request.dueMs === undefined && { startedMs: storing.firstStartedMs ?? startedMs }),
   };
 }
 
@@ -58,7 +56,6 @@ function clusterAccounts(member: FleetCluster, retry = member.retry): Account[] 
   const { holds = [], abandon = unknownAuthor } =
     accounts.find((one) => one.subject === subject) ?? {};
   const isAbandoned = absent && report?.outcome === 'abandoned';
-  // A cluster of an earlier release reports no accounts.
   const isKnown = absent
     ? report?.outcome === 'rolled-back'
     : standing !== 'failed' || member.accounts;
@@ -81,10 +78,5 @@ export function holdAdvice(
   state: FleetState,
   clusters: readonly FleetCluster[] = [],
 ): { reason: string; next: string } {
-  if (rules.reportsSituation(state))
-    return pauseAdvice([ownAccount(state), ...clusters.flatMap((one) => clusterAccounts(one))]);
-  return {
-    reason: 'an operator paused it',
-    next: resumeCommand(fleetWorkflowId(state.request.fleet)),
-  };
+  return pauseAdvice([ownAccount(state), ...clusters.flatMap((one) => clusterAccounts(one))]);
 }

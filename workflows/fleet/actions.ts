@@ -15,7 +15,6 @@ import type { FleetActions } from './next-action.ts';
 import { takeKeptHold, type FleetLog } from './requests.ts';
 import { countEnded, endCluster, skipBlocked, startAgain } from './results.ts';
 import type { ClusterRollouts } from './rollouts.ts';
-import { rules } from './rules.ts';
 import {
   clusterNamed,
   clustersAt,
@@ -53,10 +52,9 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
     const { fresh, startedMs } = await untilStored(state, () =>
       storeCalls().openRollout({ fleet, rolloutId, snapshot, dueMs }),
     );
-    if (state.storing !== undefined)
-      await readStored(state, (hold) => takeKeptHold(state, log, hold));
+    await readStored(state, (hold) => takeKeptHold(state, log, hold));
     // A start line after the end would say that the abandon was undone.
-    if (state.storing !== undefined && state.abandon !== undefined) return;
+    if (state.abandon !== undefined) return;
     state.opening = fresh ? { is: 'fresh' } : { is: 'adopting', from: 0 };
     state.startedMs = startedMs;
     log.add(fleetLine(state, { by: resume?.by ?? requestedBy, action: 'start', reason: '' }));
@@ -88,12 +86,11 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
       if (state.skip.includes(one.cluster)) continue;
       const member = add(state, one);
       startAgain(state, member);
-      if (state.storing === undefined) continue;
       member.reason = 'its workflow is gone, and starts again when the fleet continues';
       if (!moving.includes(clusterWorkflowId(one.cluster))) continue;
       // An operator has already resumed after this loss, so the next loss is restarted
       // automatically.
-      Object.assign(member, { lost: rules.putsDownNodesFirst(state) ? 0 : 1, mayBeDown: true });
+      Object.assign(member, { lost: 0, mayBeDown: true });
     }
     if (state.opening.is === 'adopted') state.opening = { ...state.opening, lostFrom: next };
   },
@@ -191,7 +188,6 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
       Object.assign(member, {
         retry: false,
         rollingBack: false,
-        slotMs: null,
         standing: 'under-way',
       });
       if (member.absent) return rollouts.start(member, { needsSlot: true });
@@ -205,7 +201,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
 
   async 'begin-second-step'({ state }, { clusters }) {
     for (const member of clustersNamed(state, clusters)) {
-      Object.assign(member, { standing: 'under-way', slotMs: Date.now() });
+      member.standing = 'under-way';
       nameSlot(member);
       sendOrder(state, member, { order: 'next-step' });
       if (member.isUnapproved) sendOrder(state, member, { order: 'approve' });
@@ -241,8 +237,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
         const needsResume = isAgain || standing === 'under-way';
         if (!needsResume) nameSlot(member);
         // A run that is newly started knows of no rollback, and an operator may have cancelled it.
-        const isKnown = isAgain && !absent && !rules.repeatsRollback(state);
-        if (!isKnown) sendOrder(state, member, { order: 'rollback', reason });
+        sendOrder(state, member, { order: 'rollback', reason });
         if (needsResume) resumeInSlot(state, member);
       }),
     );
@@ -254,7 +249,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
  * cannot take the slot away.
  */
 function nameSlot(member: FleetCluster): void {
-  if (rules.namesSlot()) member.namedSlotMs = Date.now();
+  member.namedSlotMs = Date.now();
 }
 
 function resumeInSlot(state: FleetState, member: FleetCluster): void {
@@ -308,7 +303,7 @@ function begunAmong(
   const end = wavesOf(state).at(-1)?.to ?? 0;
   return clusters
     .filter(({ cluster }) => ids.has(clusterWorkflowId(cluster)))
-    .filter(({ position }) => position < end || !rules.approvesOnlyByWave());
+    .filter(({ position }) => position < end);
 }
 
 function add(state: FleetState, { cluster, hosts, position }: Candidate): FleetCluster {

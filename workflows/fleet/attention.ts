@@ -11,7 +11,6 @@ import type { Attention, RolloutWaiting } from '../messages.ts';
 import { adviceFor } from '../shared/problems.ts';
 import { holdAdvice } from './accounts.ts';
 import { isPaused, isUnread, type FleetCluster, type Stall } from './clusters.ts';
-import { rules } from './rules.ts';
 import { clustersAt, deadlineMsOf, isHeld, isResumed, notify, type FleetState } from './state.ts';
 
 export function attentionOf(state: FleetState, member: FleetCluster): Attention | undefined {
@@ -61,7 +60,7 @@ export function notifyOfWait(state: FleetState, { kind, reason, remedy }: Rollou
   const isOfStore = log.problem !== null || log.missing !== undefined || clusters.some(isUnread);
   const isKnown =
     kind === 'budget' ? allowsNoFailure(request.policy) : kind === 'failed' && !isOfStore;
-  if (isKnown && rules.notifiesOnce(state)) return;
+  if (isKnown) return;
   const { answer = 'status' } = waitRuleOf(kind);
   const next = answerCommand(fleetWorkflowId(request.fleet), commandName(answer));
   const { advice } = adviceFor(remedy, kind === 'stopped' ? holdAdvice(state).next : next);
@@ -71,7 +70,6 @@ export function notifyOfWait(state: FleetState, { kind, reason, remedy }: Rollou
 
 /** Notifies once of each pause, and each wait for another rollout, that has lasted. */
 export function noteStalls(state: FleetState, nowMs: number): void {
-  if (!rules.showsWaits(state)) return;
   const note = (subject: { stall?: Stall | undefined }, text: string | null): void => {
     subject.stall = text === null ? undefined : (subject.stall ?? { sinceMs: nowMs });
     if (text === null || subject.stall === undefined || nowMs < noticeMs(subject)) return;

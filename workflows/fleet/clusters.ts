@@ -23,7 +23,7 @@ export type Standing =
 
 export type Order =
   | Unsigned<ClusterOrder, 'operationId' | 'by'>
-  /** Sent as a signal of its own, which workers of earlier releases ignore. */
+  /** Sent as a signal of its own, because the fleet does not follow that cluster. */
   | { readonly order: 'unfollowed'; readonly rolloutId: string };
 
 /** A pause, or a wait for another rollout (attention.ts). */
@@ -55,8 +55,6 @@ export class FleetCluster {
   finalizes = false;
   /** Its members have refused that order (CUT-19). */
   hasRefused?: true | undefined;
-  /** When it was given a slot for its second step; null if this run gave none. */
-  slotMs: number | null = null;
   /** The id (a time) of its slot. Orders carry it, and later reports echo it. Absent if none. */
   namedSlotMs: number | undefined;
   /** It has reported that it cannot begin, and has touched no member. */
@@ -134,16 +132,10 @@ function shortened({ waiting, reason, ...rest }: ClusterReport, letters: number)
   return { ...rest, waiting: waits, reason: reason && cut(reason, letters) };
 }
 
-/**
- * Restores a packed cluster.
- * @param takesReports if false, behaves like a release that kept no reports, and asked for them
- *   again
- */
-export function unpack(packed: PackedCluster, nowMs: number, takesReports: boolean): FleetCluster {
+export function unpack(packed: PackedCluster, nowMs: number): FleetCluster {
   if (!('length' in packed)) {
     const { report = null } = packed;
-    if (report !== null && takesReports) return { ...packed, report };
-    return { ...packed, report: null, heardMs: nowMs };
+    return { ...packed, report, ...(report === null && { heardMs: nowMs }) };
   }
   const [position, cluster, begun, standing] = packed;
   return Object.assign(new FleetCluster({ position, cluster, begun, hosts: [] }, nowMs), {
@@ -164,22 +156,17 @@ const standings: Readonly<Record<ClusterStage, Standing>> = {
 /** Silent clusters in progress are queried after this time. */
 export const silenceMs = 10 * 60_000;
 
-/** A report that was on its way when a slot was given is assumed to arrive within this. */
-const inTransitMs = 15_000;
-
 /**
  * Whether the report is stale: it shows the cluster as failed or waiting for a slot, but was sent
  * before the cluster learned of its new slot.
  */
 function isStale(member: FleetCluster, report: SentClusterReport, nowMs: number): boolean {
-  const { standing, slotMs, namedSlotMs } = member;
+  const { standing, namedSlotMs } = member;
+  if (namedSlotMs === undefined) return false;
   const reportedStanding = standingOf(member, report);
-  if (report.slotMs === undefined || namedSlotMs === undefined) {
-    return reportedStanding === 'between-steps' && nowMs - (slotMs ?? -Infinity) < inTransitMs;
-  }
   // A run that somebody else has started since never learns of the slot, so its response to a query
   // is trusted.
-  const isOlder = report.slotMs < namedSlotMs && nowMs < namedSlotMs + silenceMs;
+  const isOlder = (report.slotMs ?? 0) < namedSlotMs && nowMs < namedSlotMs + silenceMs;
   return (
     isOlder &&
     standing === 'under-way' &&
@@ -210,7 +197,6 @@ export function takeReport(member: FleetCluster, sent: SentClusterReport, nowMs:
     isDeleted,
     accounts,
     hasGivenUp: _given,
-    notifiesItself: _notifies,
     ...report
   } = sent;
   const { seq } = report;

@@ -7,7 +7,6 @@ import { untilStored } from '../shared/audit-log.ts';
 import { pollForLift, readFreezes } from '../shared/freezes.ts';
 import { waitsForLift } from './frozen.ts';
 import type { FleetAction } from './next-action.ts';
-import { rules } from './rules.ts';
 import type { FleetState } from './state.ts';
 
 /** One question serves all clusters that have not begun, so a fleet can afford to ask often. */
@@ -26,7 +25,7 @@ export class FreezeCheck {
 
   /** Whether the action has to wait for the store's answer, which raises `news`. */
   delays(action: FleetAction): boolean {
-    if (!dependent.includes(action.do) || !rules.obeysFreezes(this.#state)) return false;
+    if (!dependent.includes(action.do)) return false;
     if (Date.now() < this.#askedMs + freezesFreshMs) return false;
     // Outside the loop, so that a cluster with a node down does not wait for the store.
     void this.#ask();

@@ -33,7 +33,6 @@ import type { ActionOf } from '../shared/actions.ts';
 import { skipMs, stallTimes } from './attention.ts';
 import { silenceMs, type FleetCluster } from './clusters.ts';
 import { freezeFinder, freezeTimes, passedOver, skipFrozenMs, type PassedOver } from './frozen.ts';
-import { rules } from './rules.ts';
 import {
   clustersAt,
   countsOf,
@@ -101,7 +100,7 @@ export function nextAction(state: FleetState, nowMs: number): FleetAction {
   if (state.abandon !== undefined) return { do: 'end', outcome: 'abandoned' };
   return (
     toBegin(state, nowMs) ??
-    toAdoptLost(state, nowMs) ??
+    toAdoptLost(state) ??
     toEnd(state, nowMs) ??
     toAsk(state, nowMs) ??
     (isHeld(state) ? null : toGoOn(state, nowMs)) ?? { do: 'wait', untilMs: alarmMs(state, nowMs) }
@@ -120,16 +119,10 @@ function toBegin(state: FleetState, nowMs: number): FleetAction | null {
   return isUnheard && nowMs < opening.settledMs ? { do: 'wait', untilMs: opening.settledMs } : null;
 }
 
-/**
- * Finds the clusters whose workflows were lost with the fleet's, because one may have a node down.
- * Before 0.12.0, such a cluster began again in its turn, unless a rollback or the deadline came.
- */
-function toAdoptLost(state: FleetState, nowMs: number): FleetAction | null {
-  const { opening, rollback } = state;
+/** Finds the clusters whose workflows were lost with the fleet's. One may have a node down. */
+function toAdoptLost({ opening }: FleetState): FleetAction | null {
   const from = opening.is === 'adopted' ? opening.lostFrom : null;
-  if (from === null || !rules.adoptsLostClusters(state)) return null;
-  const isDue = state.storing !== undefined || rollback !== null || nowMs >= deadlineMsOf(state);
-  return isDue ? { do: 'adopt-lost', from } : null;
+  return from === null ? null : { do: 'adopt-lost', from };
 }
 
 function toEnd(state: FleetState, nowMs: number): FleetAction | null {
@@ -166,13 +159,12 @@ function toGoOn(state: FleetState, nowMs: number): FleetAction | null {
   const finalize = toFinalize(state, nowMs);
   if (finalize !== null) return finalize;
   // A failed cluster may have a member out of service, which rolls back when it is resumed.
-  if (nowMs >= deadlineMsOf(state))
-    return rules.retriesAfterDeadline(state) ? toRetry(state) : null;
+  if (nowMs >= deadlineMsOf(state)) return toRetry(state);
   const { window, request } = state;
   if (request.policy.windows.length > 0) {
     if (window === null || nowMs >= window.untilMs) return { do: 'read-window' };
     // A cluster checks the window itself before it stops a member.
-    if (!window.isOpen) return rules.putsDownNodesFirst(state) ? toRetry(state) : null;
+    if (!window.isOpen) return toRetry(state);
   }
   const retry = toRetry(state);
   if (retry !== null || hasSpentBudget(state)) return retry;
@@ -195,7 +187,7 @@ function toSkipFrozen(state: FleetState, nowMs: number): FleetAction | null {
  */
 function toRestart(state: FleetState): FleetAction | null {
   const lost = clustersAt(state, 'failed').filter(({ retry, mayBeDown }) => retry && mayBeDown);
-  if (lost.length === 0 || !rules.putsDownNodesFirst(state)) return null;
+  if (lost.length === 0) return null;
   return toReadMachines(state, lost) ?? { do: 'restart', clusters: namesOf(lost) };
 }
 
@@ -204,7 +196,7 @@ function toResumeDown(state: FleetState): FleetAction | null {
   const down = clustersAt(state, 'failed').filter(
     ({ retry, absent, accounts = [] }) => retry && !absent && accounts.some(({ isDown }) => isDown),
   );
-  if (down.length === 0 || !rules.putsDownNodesFirst(state)) return null;
+  if (down.length === 0) return null;
   return { do: 'restart', clusters: namesOf(down) };
 }
 
@@ -212,7 +204,7 @@ function toRetry(state: FleetState): FleetAction | null {
   const failed = clustersAt(state, 'failed').filter(({ retry }) => retry);
   // The member of a cluster whose workflow is gone still moves, so that cluster keeps its slots.
   const lostFirst = failed.toSorted((a, b) => b.lost - a.lost);
-  const again = whoBegins(rules.retriesLostFirst(state) ? lostFirst : failed, slotsOf(state));
+  const again = whoBegins(lostFirst, slotsOf(state));
   if (again.length === 0) return toResumeDown(state);
   return toReadMachines(state, again) ?? { do: 'retry', clusters: namesOf(again) };
 }
@@ -223,7 +215,7 @@ function toRetry(state: FleetState): FleetAction | null {
  */
 function toReadMachines(state: FleetState, chosen: readonly FleetCluster[]): FleetAction | null {
   const unknown = chosen.find(({ hosts }) => hosts.length === 0);
-  if (unknown === undefined || !rules.readsMachinesWhenChosen(state)) return null;
+  if (unknown === undefined) return null;
   return { do: 'read-machines', position: unknown.position };
 }
 
@@ -235,9 +227,9 @@ function toRollBack(state: FleetState): FleetAction | null {
   const limits = { ...state.request.policy.concurrency, soaking: null };
   // A member continues its rollback without its cluster's workflow, and needs the slots for it.
   const keepsSlots = ({ rollingBack, absent }: FleetCluster): number =>
-    Number(rollingBack && absent && rules.continuesLostRollback(state));
+    Number(rollingBack && absent);
   const isUrgent = ({ standing, mayBeDown }: FleetCluster): number =>
-    Number(rules.putsDownNodesFirst(state) && (standing === 'under-way' || mayBeDown === true));
+    Number(standing === 'under-way' || mayBeDown === true);
   const next = open
     .filter(({ rollingBack, retry }) => !rollingBack || retry)
     .toSorted(
@@ -246,7 +238,7 @@ function toRollBack(state: FleetState): FleetAction | null {
   // Without a bound, every run would read the machines of all clusters while the slots are taken.
   const near = next.filter(({ hosts }, n) => n < lookahead || hosts.length > 0);
   const slots = new Slots(limits, { underWay: going, soaking: 0 });
-  const chosen = whoBegins(rules.readsMachinesWhenChosen(state) ? near : next, slots);
+  const chosen = whoBegins(near, slots);
   const clusters = namesOf([...foreign, ...chosen]);
   if (clusters.length === 0) return null;
   return toReadMachines(state, chosen) ?? { do: 'roll-back', clusters };
@@ -257,13 +249,12 @@ function toFinalize(state: FleetState, nowMs: number): FleetAction | null {
   if (state.request.policy.finalize !== 'per-wave') return null;
   // The target may have caused the failures, and then the clusters that have soaked need their
   // sources.
-  if (hasSpentBudget(state) && rules.holdsWaveOverBudget(state)) return null;
+  if (hasSpentBudget(state)) return null;
   const number = waveNumber(state);
   // After the deadline a wave consists of the clusters that have begun.
   const isCutShort =
     nowMs >= deadlineMsOf(state) &&
-    clustersAt(state, 'under-way', 'between-steps', 'soaking').length === 0 &&
-    rules.endsWaveAtDeadline(state);
+    clustersAt(state, 'under-way', 'between-steps', 'soaking').length === 0;
   const waves = wavesOf(state);
   const passed = (isCutShort ? waves[number] : undefined) ?? waves[number - 1];
   if (passed === undefined) return null;

@@ -21,7 +21,6 @@ import { fleetAccounts, ownAccount } from './accounts.ts';
 import { fleetLine } from './audit-lines.ts';
 import { isPaused, isUnread, type FleetCluster } from './clusters.ts';
 import { endCluster, isUnfollowed, receiveReport } from './results.ts';
-import { rules } from './rules.ts';
 import {
   clusterNamed,
   clustersAt,
@@ -47,11 +46,11 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
   resume: {
     check: (state, given) => requireNamed(ownAccount(state), given),
     apply: (state, given) => {
-      const { pauses = state.pauses, isThorough = false } = given;
+      const { pauses = state.pauses } = given;
       if (state.pauses !== pauses || !liftHolds(state, given)) return;
       state.liftsAll = !isSelective(given);
       state.resumedMs = Date.now();
-      resume(state, isThorough);
+      resume(state);
     },
   },
   continuePart: {
@@ -120,7 +119,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
         member.isBlocked === true ||
         member.isDeleted === true ||
         member.report?.stage === 'preflight';
-      if (mayEnd && !member.absent && !isUnread(member) && rules.endsSkippedCluster()) {
+      if (mayEnd && !member.absent && !isUnread(member)) {
         sendOrder(state, member, { order: 'give-up' });
       }
       if (isIdle(member) || isUnread(member)) {
@@ -137,7 +136,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
     },
     apply: (state, { by, reason }) => {
       // Two requests pass the check if the first one still waits for the audit log.
-      if (state.rollback !== null && (state.signed !== undefined || rules.rollsBackOnce())) return;
+      if (state.rollback !== null) return;
       state.rollback = { by, reason };
       state.rollbackMs = Date.now();
       state.liftsAll = true;
@@ -176,7 +175,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
 export function serveFleet(state: FleetState, log: FleetLog, isStored = () => true): void {
   setHandler(fleetStatusQuery, () => fleetStatus(state, Date.now()));
   setHandler(clusterReportSignal, (report) => {
-    if (isUnfollowed(state, report) && rules.answersUnfollowed()) {
+    if (isUnfollowed(state, report)) {
       const { cluster: to, rolloutId } = report;
       state.orders = [...state.orders, { to, order: { order: 'unfollowed', rolloutId } }];
     }
@@ -193,7 +192,7 @@ export function serveFleet(state: FleetState, log: FleetLog, isStored = () => tr
     verify: ({ name, given }) => {
       if (name !== 'skip' || clusterNamed(state, given.cluster) !== undefined) return null;
       if (state.candidates.some(({ cluster }) => cluster === given.cluster)) return null;
-      return rules.verifiesSkippedName() ? requireListed(state, given.cluster) : null;
+      return requireListed(state, given.cluster);
     },
     accept: (request) => accept(state, log, request),
     isPaused: () => state.paused,
@@ -238,13 +237,11 @@ function withArrivalState(
   const { name, given } = request;
   if (name === 'approve') return { name, given: { ...given, ...approvalOf(state) } };
   if (name !== 'resume') return request;
-  const isThorough = rules.resumesPausedMembers();
-  return { name, given: { ...given, pauses: state.pauses, isThorough } };
+  return { name, given: { ...given, pauses: state.pauses } };
 }
 
 /** The wave that an approval arriving now applies to, and whether that was approved already. */
 function approvalOf(state: FleetState): FleetRequests['approve'] {
-  if (!rules.approvesAskedWave()) return { isRepeated: !lacksApproval(state, waveNumber(state)) };
   const wave = waveToApprove(state);
   return { wave, isRepeated: !lacksApproval(state, wave) };
 }
@@ -257,7 +254,7 @@ function lacksApproval(state: FleetState, wave: number): boolean {
 export function cancelFleet(state: FleetState, log?: FleetLog): void {
   const stopped = { by: 'cancel', reason: 'the workflow was cancelled' };
   hold(state, { kind: 'stopped', ...stopped });
-  if (state.storing !== undefined) log?.add(fleetLine(state, { ...stopped, action: 'stop' }));
+  log?.add(fleetLine(state, { ...stopped, action: 'stop' }));
   state.news += 1;
 }
 
@@ -284,15 +281,14 @@ function hold(state: FleetState, given: Hold): void {
 }
 
 /** Retries each failed cluster once its slots are free. */
-function resume(state: FleetState, isThorough: boolean): void {
+function resume(state: FleetState): void {
   const wasHeld = isHeld(state);
   Object.assign(state, { paused: false, stopped: null });
   delete state.heldBy;
   for (const member of state.clusters) {
     // Clusters in progress stay paused until it is their turn to roll back.
     const mayContinue = state.rollback === null || member.rollingBack;
-    const isLeft = isThorough ? isPaused(member) : member.report?.waiting?.kind === 'paused';
-    const needsResume = wasHeld || isLeft;
+    const needsResume = wasHeld || isPaused(member);
     member.lost = 0;
     if (member.standing === 'failed') member.retry ||= mayContinue;
     else if (needsResume && mayContinue) sendOrder(state, member, { order: 'resume' });

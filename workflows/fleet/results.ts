@@ -7,7 +7,6 @@ import { allowsNoFailure } from '../../core/migration/fleet-plan.ts';
 import { withoutOutput } from '../../core/text/without-output.ts';
 import type { SentClusterReport } from '../messages.ts';
 import { takeReport, type FleetCluster } from './clusters.ts';
-import { rules } from './rules.ts';
 import { clusterNamed, deadlineMsOf, noteEnded, notify, type FleetState } from './state.ts';
 
 /** Ends the cluster for this rollout, and queues its result for the store. */
@@ -68,8 +67,7 @@ export function startAgain(state: FleetState, member: FleetCluster): void {
  */
 export function loseCluster(state: FleetState, member: FleetCluster, reason: string): void {
   if (member.standing === 'ended' || member.absent) return;
-  const mayContinue = !member.rollingBack || rules.continuesLostRollback(state);
-  const isFirst = member.lost === 0 && member.standing !== 'failed' && mayContinue;
+  const isFirst = member.lost === 0 && member.standing !== 'failed';
   if (member.standing === 'under-way' || member.standing === 'failed') member.mayBeDown = true;
   Object.assign(member, { lost: member.lost + 1, absent: true });
   if (isFirst) startAgain(state, member);
@@ -84,7 +82,7 @@ export function receiveReport(state: FleetState, report: SentClusterReport, nowM
   state.news += 1;
   // An operator has cancelled the rollback, and resumed the cluster. Only an order reverses that.
   const goesForward = report.stage === 'moving' || report.stage === 'soaking';
-  if (hadFailed && member.rollingBack && goesForward && rules.showsCancelledRollback(state))
+  if (hadFailed && member.rollingBack && goesForward)
     Object.assign(member, { standing: 'failed', reason: 'it migrates instead of rolling back' });
   // Freed space is counted when a cluster ends. Downtime is counted now, whatever the outcome.
   const { downtimeMs } = report.effect ?? {};
@@ -94,10 +92,6 @@ export function receiveReport(state: FleetState, report: SentClusterReport, nowM
   if (member.isDeleted) state.hasSeenDeletion = true;
   else if (hasSoaked && report.moved > 0) state.hasSoaked = true;
   if (report.outcome !== null) receiveEnd(state, member, report, nowMs);
-  else if (member.standing === 'failed' && !hadFailed) {
-    if (report.notifiesItself === true && rules.notifiesOnce(state)) return;
-    notifyOfFailure(state, member, report.reason ?? report.waiting?.reason ?? 'a member failed');
-  }
 }
 
 /** Whether the report is of a running cluster whose failures this rollout will never notify. */
@@ -124,11 +118,9 @@ function receiveEnd(
     else skipBlocked(state, member, reason);
     return;
   }
-  const isBack =
-    member.rollingBack && (outcome !== 'abandoned' || !rules.failsAbandonedRollback(state));
+  const isBack = member.rollingBack && outcome !== 'abandoned';
   // A cluster that was restarted without a slot may finish its rollback before its turn.
-  const isEarly =
-    state.rollback !== null && outcome === 'rolled-back' && rules.putsDownNodesFirst(state);
+  const isEarly = state.rollback !== null && outcome === 'rolled-back';
   const isDone = isBack || isEarly || outcome === 'finalized' || outcome === 'partly';
   // At the deadline a cluster that has not been cut over rolls back.
   const isLate = outcome === 'rolled-back' && nowMs >= deadlineMsOf(state);

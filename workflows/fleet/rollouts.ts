@@ -20,7 +20,6 @@ import { signedFor, signedOf, takeSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import type { FleetCluster, Order } from './clusters.ts';
 import { loseCluster, startAgain } from './results.ts';
-import { rules } from './rules.ts';
 import {
   clusterNamed,
   deadlineMsOf,
@@ -62,7 +61,6 @@ export class ClusterRollouts extends Children<Order, FleetState> {
             bytesPerSecond,
             deadlineAtMs: deadlineMs === Infinity ? null : deadlineMs,
             needsSlot,
-            rescues: state.rescues === true,
             searchAttributes,
             site: addOverrides(state),
             ...signedOf(state),
@@ -95,7 +93,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     const { state } = this;
     const [run] = await this.describe([member]);
     // The cluster's final report arrived during the call. Keep its result, as no other will follow.
-    if ((member.absent || member.standing === 'ended') && rules.keepsEndWhileFinding()) {
+    if (member.absent || member.standing === 'ended') {
       if (member.standing === 'foreign') member.standing = 'failed';
       return;
     }
@@ -115,7 +113,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
    */
   adopt(members: readonly FleetCluster[]): Promise<void> {
     const { state } = this;
-    const isLifted = state.storing?.wasHeld === true && !isHeld(state) && state.rollback === null;
+    const isLifted = state.storing.wasHeld === true && !isHeld(state) && state.rollback === null;
     return this.coordinate(members, isLifted);
   }
 
@@ -215,7 +213,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
    *   loss
    */
   #notReached(member: FleetCluster, starts: number | undefined): void {
-    if (starts !== this.#starts.get(member) && rules.countsLossOnce()) return;
+    if (starts !== this.#starts.get(member)) return;
     loseCluster(this.state, member, 'its workflow is gone');
   }
 
@@ -225,11 +223,11 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     const { bytesPerSecond, request } = state;
     const paused = isHeld(state);
     if (request.policy.approval === 'per-wave') {
-      if (!isWaveApproved(state, member) && rules.approvesOnlyByWave()) member.isUnapproved = true;
+      if (!isWaveApproved(state, member)) member.isUnapproved = true;
       if (!member.isUnapproved) sendOrder(state, member, { order: 'approve' });
     }
     if (sent.paused !== paused) sendOrder(state, member, { order: paused ? 'pause' : 'resume' });
-    const isRemoved = state.isLimitRemoved === true && rules.removesThrottle();
+    const isRemoved = state.isLimitRemoved === true;
     if (sent.bytesPerSecond !== bytesPerSecond || isRemoved) {
       sendOrder(state, member, { order: 'throttle', bytesPerSecond });
     }

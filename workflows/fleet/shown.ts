@@ -10,7 +10,6 @@ import { storeCalls } from '../shared/store-calls.ts';
 import { notifyOfWait } from './attention.ts';
 import { fleetLine } from './audit-lines.ts';
 import type { FleetLog } from './requests.ts';
-import { rules } from './rules.ts';
 import { clustersAt, shownWave, waveNumber, wavesOf, type FleetState } from './state.ts';
 import { stageOf, waitingOf } from './status.ts';
 
@@ -43,7 +42,7 @@ export function show(state: FleetState, log: FleetLog, nowMs: number): void {
   const waiting = waitingOf(state, nowMs);
   const isNew = waiting !== null && waiting.kind !== state.waiting?.kind;
   state.waiting = waiting;
-  const asksAgain = isRefusalOver(state) && rules.asksAgainAfterRefusal();
+  const asksAgain = isRefusalOver(state);
   if (asksAgain || clustersAt(state, 'under-way', 'between-steps', 'failed').length > 0) {
     delete state.hasAskedToFinalize;
     delete state.wasFinalizeRefused;
@@ -53,16 +52,12 @@ export function show(state: FleetState, log: FleetLog, nowMs: number): void {
   const { kind, reason } = waiting;
   if (kind === 'wave-approval') {
     // Another wait, such as that for the store, may have interrupted a wait that was notified.
-    if (state.askedWave === waveNumber(state) && rules.asksOncePerWave()) return;
+    if (state.askedWave === waveNumber(state)) return;
     state.askedWave = waveNumber(state);
   }
   if (kind === 'finalize') {
     // A pause or a refused finalize interrupts this wait. A cluster notifies of its own refusal.
-    if (
-      (state.hasAskedToFinalize === true || isFinalizeOrdered(state)) &&
-      rules.asksOnceToFinalize()
-    )
-      return;
+    if (state.hasAskedToFinalize === true || isFinalizeOrdered(state)) return;
     state.hasAskedToFinalize = true;
   }
   if (waitRuleOf(kind).person === 'at-once') notifyOfWait(state, waiting);
@@ -72,11 +67,9 @@ export function show(state: FleetState, log: FleetLog, nowMs: number): void {
 export function showFleet(state: FleetState): () => boolean {
   const values = () => {
     const { waiting } = state;
-    const [shown, present] = [shownWave(state), waveNumber(state)];
-    const wave = shown !== present && rules.keepsShownWave() ? shown : present;
     return {
       QuorumshiftState: waiting === null ? stageOf(state) : `waiting-${waiting.kind}`,
-      QuorumshiftWave: wavesOf(state)[wave]?.name ?? 'done',
+      QuorumshiftWave: wavesOf(state)[shownWave(state)]?.name ?? 'done',
     };
   };
   const { searchAttributes = [] } = state.request;

@@ -9,8 +9,7 @@
 import { condition, proxyActivities, uuid4 } from '@temporalio/workflow';
 
 import type { SignalActivities, SignalToSend } from '../../activities/control/send-signals.ts';
-import { signalTo, type Deliver } from '../shared/outbox.ts';
-import { rules } from './rules.ts';
+import type { Deliver } from '../shared/outbox.ts';
 
 /** How many are sent at once. The first signals of a stop go to the clusters in progress. */
 const batchSignals = 25;
@@ -37,9 +36,7 @@ export function signalInBatches(): Deliver {
     }
   };
   void run();
-  // Not async: a further turn of promises could change the order in which older runs replay.
   return (workflowId, signal, ...args) => {
-    if (!rules.batchesSignals()) return signalTo(workflowId, signal, ...args);
     return new Promise((answer) => {
       waiting.push({ signal: { workflowId, name: signal.name, args, requestId: uuid4() }, answer });
     });

@@ -34,7 +34,6 @@ import {
   type Stall,
   type Standing,
 } from './clusters.ts';
-import { ReplayedRules, rules } from './rules.ts';
 
 /** The payload of each update apart from its requester, by update name. */
 export interface FleetRequests {
@@ -43,8 +42,6 @@ export interface FleetRequests {
   resume: Lifting & {
     /** The pause count at the time of the request. A later pause takes precedence. */
     readonly pauses?: number;
-    /** Absent in requests of earlier releases: clusters with a paused member stay as they are. */
-    readonly isThorough?: boolean;
   };
   /** Starts the workflow of this cluster again, if it has none. It lifts no pause. */
   continuePart: { readonly part: string };
@@ -52,7 +49,7 @@ export interface FleetRequests {
   approve: {
     /** No wave was waiting when it was requested. */
     readonly isRepeated?: boolean;
-    /** The wave that was waiting. Absent in requests of earlier releases. */
+    /** The wave that was waiting. */
     readonly wave?: number;
   };
   allow: Allowance;
@@ -89,15 +86,11 @@ export type Opening =
       readonly lostFrom: number | null;
     };
 
-export class FleetState extends ReplayedRules {
-  /** Raised by any change that needs a conversion (earlier-state.ts). */
-  readonly version = 3;
+export class FleetState {
   readonly request: MigrateFleetRequest;
   startedMs: number;
-  /** Its members are rescued by default. Absent in a run that an earlier release began. */
-  rescues?: true;
   /** Its exchange with the control store, and what it has taken from there (stored-run.ts). */
-  storing?: Storing;
+  readonly storing: Storing = { stage: 'reading', version: 0 };
   stored?: Pick<KeptFleet, 'begunWaves' | 'rollingBack'>;
   opening: Opening = { is: 'unopened' };
   /** The number of clusters in the pinned configuration; 0 until it is read. */
@@ -187,7 +180,6 @@ export class FleetState extends ReplayedRules {
   readonly log: LogState<PendingRequest<FleetRequests>> = { lines: [], problem: null };
 
   constructor(request: MigrateFleetRequest, nowMs: number) {
-    super();
     this.site = addOverrides(request);
     const { approval, waves } = request.policy;
     this.request = request;
@@ -224,8 +216,8 @@ export function packFleet(state: FleetState): PackedFleet {
   };
 }
 
-export function unpackFleet(packed: PackedFleet, nowMs: number, takesReports = true): FleetState {
-  const clusters = packed.clusters.map((one) => unpack(one, nowMs, takesReports));
+export function unpackFleet(packed: PackedFleet, nowMs: number): FleetState {
+  const clusters = packed.clusters.map((one) => unpack(one, nowMs));
   return { ...packed, clusters, candidates: [] };
 }
 
@@ -331,7 +323,6 @@ export function deadlineMsOf({ request, startedMs }: FleetState): number {
  */
 export function failuresOf(state: FleetState): number {
   const failed = state.clusters.filter(({ counts }) => counts);
-  if (!rules.forgivesRecovered(state)) return failed.length;
   return failed.filter(({ standing }) => standing !== 'between-steps').length;
 }
 
@@ -378,7 +369,7 @@ export function sendOrder(state: FleetState, member: FleetCluster, order: Order)
   if (standing === 'foreign') return;
   const { resumedMs, rollbackMs } = state;
   const liftsAll = state.liftsAll === true && !wasPausedSince(member, resumedMs);
-  const isSelective = order.order === 'resume' && !liftsAll && rules.reportsSituation(state);
+  const isSelective = order.order === 'resume' && !liftsAll;
   const liftsPauses = order.order === 'resume' && liftsAll;
   // The cluster compares the times too, because its report of a later pause may be on its way.
   const requestedMs = (liftsAll ? resumedMs : undefined) ?? rollbackMs;

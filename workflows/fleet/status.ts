@@ -13,7 +13,6 @@ import { fleetAccounts, holdAdvice } from './accounts.ts';
 import { attentionOf } from './attention.ts';
 import { isPaused, isUnread, reportOf, type FleetCluster, type Standing } from './clusters.ts';
 import { freezeFinder, passedOver } from './frozen.ts';
-import { rules } from './rules.ts';
 import {
   clustersAt,
   countsOf,
@@ -163,7 +162,6 @@ function reasonOf(state: FleetState, nowMs: number): Reason | null {
 
 /** Says which clusters a freeze holds back. Null while another one moves, or is about to. */
 function ofFreeze(state: FleetState, nowMs: number): Reason | null {
-  if (!rules.obeysFreezes(state)) return null;
   const freezeOf = freezeFinder(state, nowMs);
   const waitOf = (one: FleetCluster): Reason | null => {
     const freeze = one.standing === 'between-steps' ? freezeOf(one) : undefined;
@@ -195,7 +193,6 @@ function presentCounts(state: FleetState): Partial<Tally> {
 
 /** Says why a rollback waits. Null while any cluster is rolling back, or is about to. */
 function ofRollback(state: FleetState): Reason | null {
-  if (!rules.reportsStuckRollback(state)) return null;
   const { clusters } = state;
   const stuck = clusters.filter(
     (one) => one.standing === 'failed' && one.rollingBack && !one.retry,
@@ -234,7 +231,7 @@ function ofNextWave(state: FleetState, nowMs: number): Reason | null | undefined
       return { kind: 'soak', reason, remedy: resumeRemedy(state) ?? 'wait' };
     }
     // The next ones begin in a moment.
-    if ((rules.ignoresLaterSkips(state) ? state.cursor : begun) < wave.to) return null;
+    if (state.cursor < wave.to) return null;
   }
   const between = clustersAt(state, 'between-steps').length;
   return between > 0 && between === moving ? closed : undefined;
@@ -247,7 +244,7 @@ function awaitsFinalize(state: FleetState, { from }: PlannedWave): boolean {
     standing === 'soaked' &&
     report?.stage !== 'finalizing' &&
     (finalize === 'manual' || (finalize === 'per-wave' && position >= from));
-  return rules.showsWaits(state) && clustersAt(state, 'soaking', 'soaked').every(isKept);
+  return clustersAt(state, 'soaking', 'soaked').every(isKept);
 }
 
 function ofSoak(state: FleetState): Reason | null {

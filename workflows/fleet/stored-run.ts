@@ -9,7 +9,6 @@ import { addOverrides, isStanding } from '../../core/migration/overrides.ts';
 import type { KeptFleet } from '../../schemas/kept-run.ts';
 import { untilStored } from '../shared/audit-log.ts';
 import { restoreHolds } from '../shared/holds.ts';
-import { rules } from '../shared/rules.ts';
 import { noteRead, wasRequested } from '../shared/stored-run.ts';
 import { restoreSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
@@ -39,7 +38,7 @@ export async function readStored(
   takeKept: (hold: KeptHold) => void = () => {},
 ): Promise<void> {
   const { storing, request } = state;
-  if (storing?.stage !== 'reading') return;
+  if (storing.stage !== 'reading') return;
   const name = { subject: workflowInfo().workflowId, id: request.rolloutId };
   const {
     past,
@@ -53,7 +52,7 @@ export async function readStored(
   if (hold !== null) restoreHolds(state, past?.holds ?? [hold]);
   if (hold?.kind === 'stopped') state.stopped ??= { by: hold.by, reason: hold.reason };
   else if (hold !== null) Object.assign(state, { paused: true, heldBy: hold });
-  if (keptHolds.length > 0 && rules.takesKeptHolds()) for (const kept of keptHolds) takeKept(kept);
+  for (const kept of keptHolds) takeKept(kept);
 }
 
 function takeDecisions(state: FleetState, stored: KeptFleet): void {

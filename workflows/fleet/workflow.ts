@@ -6,6 +6,7 @@
  * id continues the rollout. The loop is `untilEnd`, and next-action.ts has its decisions.
  */
 import {
+  allHandlersFinished,
   CancellationScope,
   condition,
   continueAsNew,
@@ -18,7 +19,6 @@ import { signedOrdersSignal, type MigrateFleetResult, type RolloutOutcome } from
 import { carryOut } from '../shared/actions.ts';
 import { unlessAbandoned } from '../shared/audit-log.ts';
 import { Outbox } from '../shared/outbox.ts';
-import { areAnswered, beginStoring } from '../shared/stored-run.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
 import { fleetActions, type FleetRun } from './actions.ts';
 import { noteStalls } from './attention.ts';
@@ -29,7 +29,6 @@ import { noteFrozenWave } from './frozen.ts';
 import { alarmMs, nextAction } from './next-action.ts';
 import type { FleetLog } from './requests.ts';
 import { ClusterRollouts } from './rollouts.ts';
-import { chooseRules } from './rules.ts';
 import { sendNotices, show, showFleet, showMissing } from './shown.ts';
 import { signalInBatches } from './signal-batches.ts';
 import { clustersAt, countsOf, notify, packFleet, type FleetState } from './state.ts';
@@ -47,8 +46,6 @@ async function untilEnd(run: FleetRun): Promise<RolloutOutcome> {
   const freezeCheck = new FreezeCheck(state);
   void freezeCheck.watchForLift();
   for (;;) {
-    chooseRules(state);
-    beginStoring(state);
     noteStalls(state, Date.now());
     noteFrozenWave(state, Date.now());
     const action = nextAction(state, Date.now());
@@ -56,7 +53,7 @@ async function untilEnd(run: FleetRun): Promise<RolloutOutcome> {
     if (action.do === 'end') return action.outcome;
     if (isLong()) {
       await condition(
-        () => rollouts.areDelivered && (areAnswered(state) || state.abandon !== undefined),
+        () => rollouts.areDelivered && (allHandlersFinished() || state.abandon !== undefined),
       );
       if (state.abandon !== undefined) return 'abandoned';
       return continueAsNew<typeof migrateFleet>({ state: packFleet(state) });
@@ -96,7 +93,7 @@ async function migrate(
   ];
   notify(state, 'ended', end.filter(Boolean).join('; '));
   const isQuiet = () => log.isWritten && state.notices.length === 0 && isShown();
-  await condition(() => isQuiet() && rollouts.areDelivered && isStored() && areAnswered(state));
+  await condition(() => isQuiet() && rollouts.areDelivered && isStored() && allHandlersFinished());
   const reason = (state.abandon ?? state.rollback)?.reason ?? null;
   return { outcome, counts: countsOf(state), reason };
 }

@@ -40,7 +40,6 @@ import {
   takeView,
 } from './results.ts';
 import { afterOlderRecord, afterReversion, isOlder, isReverted, showFound } from './reversion.ts';
-import { rules } from './rules.ts';
 import { noteProbed } from './soak-time.ts';
 import { afterOtherComputer, afterRollCall, askAgents } from './second-agent.ts';
 import { noteFreeSpace, noteFreeSpaceOfStep, watchSpace } from './space-watch.ts';
@@ -107,7 +106,7 @@ export async function attempt(
 }
 
 function isOfReversion({ reversion }: ReplicaState, { code }: Failure): boolean {
-  return reversion !== undefined || (code === 'record.reverted' && rules.waitsIfReverted());
+  return reversion !== undefined || code === 'record.reverted';
 }
 
 /**
@@ -116,13 +115,11 @@ function isOfReversion({ reversion }: ReplicaState, { code }: Failure): boolean 
  */
 function isComparison(state: ReplicaState, action: ReplicaAction): boolean {
   if (phaseOf(state) !== 'soak-validate') return false;
-  return (
-    (action.do === 'step' && action.phase === 'soak-validate') || !rules.waitsAfterComparison()
-  );
+  return action.do === 'step' && action.phase === 'soak-validate';
 }
 
 function isRefusedOrder(error: unknown): boolean {
-  return hasFailedWith(error, ['order.refused']) && rules.dropsRefusedOrder();
+  return hasFailedWith(error, ['order.refused']);
 }
 
 /**
@@ -140,7 +137,7 @@ function dropRequest(state: ReplicaState, action: ReplicaAction, failure: Failur
 function isTurning(state: ReplicaState, action: ReplicaAction): boolean {
   const isRequested = action.do === 'step' && requestedDirection(state) !== null;
   const isSuspended = state.hasTurned === true && isSoaking(state);
-  return isRequested && !isSuspended && rules.turnsAfterFailure();
+  return isRequested && !isSuspended;
 }
 
 const actions: ActionTable<ReplicaRun, ReplicaActions> = {
@@ -172,7 +169,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     machine.agentId ??= agentId;
     if (computer !== undefined) machine.computer ??= computer;
     const found = await calls.ask.readBinding(addresseeOf(state));
-    if (isOlder(state, found) && rules.waitsIfReverted()) afterOlderRecord(state);
+    if (isOlder(state, found)) afterOlderRecord(state);
     if (isReverted(state)) showFound(state, found);
     machine.ownership = { is: 'read', isContested: isContested(machine), found };
     if (found?.migrationId === input.migrationId) machine.mode = found.mode ?? 'stopped';
@@ -268,8 +265,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     noteLocalPause(state, answer);
     // Only a workflow that owned the replica before notifies of a rescue. After an interruption,
     // the operator's resume shows the state of the nodes.
-    if (answer.rescue && state.view !== null && rules.followsRescue(state))
-      state.rescue = answer.rescue;
+    if (answer.rescue && state.view !== null) state.rescue = answer.rescue;
     if (answer.kind === 'owned') {
       if (isNew) machine.isUntouched = true;
       if (answer.declinesRescue) delete state.rescues;
@@ -370,8 +366,8 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       state.lastSeen ??= lastSeen;
       noteFreeSpace(state, disk);
       noteAlarms(state, alarms);
-      soak.setting = setting && rules.reportsSetting() ? setting : undefined;
-      if (isRepair && rules.yieldsToRepair(state)) afterRepairFound(state, failure ?? '');
+      soak.setting = setting ? setting : undefined;
+      if (isRepair) afterRepairFound(state, failure ?? '');
       else afterProbe(state, failure);
     } catch (error) {
       if (isCancellation(error)) throw error;
@@ -383,10 +379,10 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       if (isOfReversion(state, failureOf(error))) throw error;
       if (kind === 'superseded' && phaseOf(state) === 'soak') throw error;
       // After a failed comparison the machine refuses probes. Keep the comparison's reason.
-      if (kind === 'superseded' && rules.keepsSoakReports(state)) return;
+      if (kind === 'superseded') return;
       // The machine does not respond, which says nothing about how the replica serves.
       soak.problem = reason;
-      if (kind === 'agent-away' && rules.reportsUnansweredProbe()) soak.isUnanswered = true;
+      if (kind === 'agent-away') soak.isUnanswered = true;
       // A probe cannot even begin if the state directory is on the disk that has filled.
       if (hasRunOutOfSpace(error) && !state.space) noteFreeSpace(state, { space: { low: null } });
     }
@@ -397,7 +393,7 @@ function cancelRollback(state: ReplicaState): void {
   afterRollbackCancelled(state);
   delete state.isRescued;
   const isMember = state.rollout.coordinator !== null;
-  if (isMember && rules.reportsCancel()) state.rollout.cancelledMs = Date.now();
+  if (isMember) state.rollout.cancelledMs = Date.now();
 }
 
 /** The operator who allowed the step, if it needs one. The machine's journal records this. */
@@ -419,8 +415,7 @@ async function readAgain(
   if (found !== null) noteLocalPause(state, found);
   const view = found && withoutNotes(found);
   // A refused finalize has not begun, so a rollback is offered. The machine may refuse it.
-  if (view === null && before?.phase !== state.view?.phase && rules.offersRollbackUnread())
-    state.view = before;
+  if (view === null && before?.phase !== state.view?.phase) state.view = before;
   const isSame = view?.lease === state.view?.lease;
   if (view?.migrationId === state.input.migrationId && isSame) takeView(state, view, Date.now());
 }

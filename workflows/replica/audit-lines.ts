@@ -12,7 +12,6 @@ import type { Operation } from '../messages.ts';
 import { AuditLog } from '../shared/audit-log.ts';
 import { sha256Text } from '../shared/sha256-text.ts';
 import type { ReplicaAction } from './next-action.ts';
-import { rules } from './rules.ts';
 import type { ReplicaState } from './state.ts';
 
 /** How long an ended run waits for the store. The replica's next run cannot start meanwhile. */
@@ -78,10 +77,6 @@ export class MigrationLog {
     const line = lineOf(state, action);
     const isDecision = line !== null || action.do === 'change-direction' || action.do === 'accept';
     if (!isDecision || this.#log === null) return () => {};
-    if (!rules.auditsOutcome(state)) {
-      if (line !== null) this.#add(line);
-      return () => {};
-    }
     const before = state.results.at(-1);
     return () => {
       const result = state.results.at(-1);

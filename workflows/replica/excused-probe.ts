@@ -11,9 +11,6 @@ export function probeUnlessSkipped<Answer>(
   const scope = new CancellationScope();
   let isOver = false;
   const end = () => (isOver = true);
-  // Return the call's own promise, because an extra microtask could reorder a replay's commands.
-  let answer!: Promise<Answer>;
-  void scope.run(() => (answer = probe())).then(end, end);
   void condition(() => isOver || skipsHealthCheck(state)).then(() => isOver || scope.cancel(), end);
-  return answer;
+  return scope.run(probe).finally(end);
 }

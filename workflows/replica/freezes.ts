@@ -15,7 +15,6 @@ import type { StepPhase } from '../../core/phases.ts';
 import { waitFor, waitingSince } from '../shared/actions.ts';
 import { pollAfterMs, readFreezes } from '../shared/freezes.ts';
 import type { ReplicaAction } from './action.ts';
-import { rules } from './rules.ts';
 import { modeOf, type ReplicaState } from './state.ts';
 
 /** How long the migration waits for the store. */
@@ -28,7 +27,7 @@ const downMs = 60_000;
 function asksItself(state: ReplicaState): boolean {
   const { coordinator, isGone } = state.rollout;
   const isAlone = coordinator === null || isGone;
-  return isAlone && state.notified !== undefined && rules.obeysFreezes(state);
+  return isAlone && state.notified !== undefined;
 }
 
 export function standingFreeze(state: ReplicaState, nowMs: number): Freeze | undefined {

@@ -12,7 +12,6 @@ import { commonFactsOf } from '../../core/migration/step-facts.ts';
 import type { StepResult } from '../../schemas/binding-record.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import type { NoticeEvent } from '../shared/notices.ts';
-import { rules } from './rules.ts';
 import { modeOf, phaseOf, type ReplicaState } from './state.ts';
 import { addresseeOf } from './step-request.ts';
 
@@ -21,7 +20,7 @@ const readEverySeconds = 60;
 
 /** @param alarms undefined if the storage host has not answered, so the last ones still count */
 export function noteAlarms(state: ReplicaState, alarms: readonly string[] | undefined): void {
-  if (alarms !== undefined && rules.reportsAlarms()) state.alarms = alarms;
+  if (alarms !== undefined) state.alarms = alarms;
 }
 
 export function noteAlarmsOfStep(state: ReplicaState, result: StepResult): void {

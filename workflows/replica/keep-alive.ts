@@ -10,7 +10,6 @@ import { isInTransition } from '../../core/phases.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
 import { noteLocalPause } from './local-pause.ts';
-import { rules } from './rules.ts';
 import { modeOf, phaseOf, type ReplicaState } from './state.ts';
 import { addresseeOf } from './step-request.ts';
 
@@ -31,12 +30,11 @@ export async function keepAlive(state: ReplicaState): Promise<void> {
     const { step } = state.machine;
     lost = (await tellAgent(state)) ? 0 : lost + 1;
     if (lost > 0) await untilOneIsBack([host]);
-    const follows = rules.followsRescue(state);
-    const againMs = follows && lost > 0 ? firstAgainMs * 2 ** (lost - 1) : Infinity;
+    const againMs = lost > 0 ? firstAgainMs * 2 ** (lost - 1) : Infinity;
     // Each step clears the machine's note that the node is meant to stay down. The note is sent
     // again if the wait outlasts the step, as with a repeated start or a decision.
     const isOutdated = (): boolean =>
-      isMeantToWait(state) !== holds || (follows && holds && state.machine.step !== step);
+      isMeantToWait(state) !== holds || (holds && state.machine.step !== step);
     // The call is repeated even while the node is meant to stay down, because a reverted machine
     // forgets that.
     await condition(isOutdated, Math.min(everyMs, againMs));
@@ -72,7 +70,7 @@ export async function tellAgent(state: ReplicaState): Promise<boolean> {
     .ask.keepAlive(request)
     .then(
       (answer) => {
-        if (answer && token && rules.followsRescue(state)) takeAnswer(state, answer, token.lease);
+        if (answer && token) takeAnswer(state, answer, token.lease);
         return true;
       },
       () => false,
@@ -91,6 +89,6 @@ function takeAnswer(state: ReplicaState, answer: KeepAliveAnswer, lease: number)
  * Sends the last keep-alive after an abandon. It is retried unless the agent is known to be down.
  */
 export async function tellOfAbandon(state: ReplicaState): Promise<void> {
-  const calls = rules.followsRescue(state) && state.machine.away === null ? lastCalls : 1;
+  const calls = state.machine.away === null ? lastCalls : 1;
   for (let call = 0; call < calls; call += 1) if (await tellAgent(state)) return;
 }

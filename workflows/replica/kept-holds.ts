@@ -17,11 +17,9 @@ import { AuditLog } from '../shared/audit-log.ts';
 import { holdsOf } from '../shared/holds.ts';
 import { serveKeptHolds } from '../shared/kept-holds.ts';
 import { applyRequest, isNew } from '../shared/requests.ts';
-import { rules } from '../shared/rules.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import type { MigrationLog } from './audit-lines.ts';
 import { replicaRequests } from './requests.ts';
-import { rules as replicaRules } from './rules.ts';
 import type { KeptPauses, ReplicaState } from './state.ts';
 
 /** A new workflow waits this long for the store, and then continues while it keeps asking. */
@@ -43,7 +41,7 @@ export class KeptHolds {
 
   /** @param mustRead the workflow has just started, and there is a store */
   constructor(state: ReplicaState, log: MigrationLog, mustRead: boolean) {
-    const liftedUnread = mustRead && rules.takesKeptHolds() ? [] : null;
+    const liftedUnread = mustRead ? [] : null;
     state.kept ??= { liftedUnread, standing: null, log: { lines: [], problem: null } };
     this.#state = state;
     this.#kept = state.kept;
@@ -88,7 +86,7 @@ export class KeptHolds {
     // An operator may already have lifted a kept pause, because the machine showed it too.
     for (const hold of keptHolds) this.#take(hold, lifted.includes(holdId(hold)));
     this.#kept.liftedUnread = null;
-    if (replicaRules.passesPauseToRetry(this.#state)) this.#state.news += 1;
+    this.#state.news += 1;
   }
 
   #take(hold: KeptHold, isLifted = false): void {
@@ -116,9 +114,7 @@ export class KeptHolds {
       kept.recorded?.includes(timelessId(hold)) !== true;
     const { subject } = this.#run;
     for (;;) {
-      await condition(
-        () => replicaRules.passesPauseToRetry(state) && ownHolds().some(isUnrecorded),
-      );
+      await condition(() => ownHolds().some(isUnrecorded));
       for (const { by, reason, kind } of ownHolds().filter(isUnrecorded)) {
         const operationId = uuid4();
         const id = `${subject}/${runIdOf(this.#run)}/kept/${operationId}`;

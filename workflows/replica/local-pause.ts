@@ -13,13 +13,11 @@ import {
 } from '../../core/migration/machine-notes.ts';
 import { waitFor } from '../shared/actions.ts';
 import type { ReplicaAction } from './action.ts';
-import { rules } from './rules.ts';
 import type { ReplicaState } from './state.ts';
 import { askAgainMs } from './stop-rules.ts';
 
 /** Takes the pause, or its end, from an answer of the machine. */
 export function noteLocalPause(state: ReplicaState, { localPause }: MachineNotes): void {
-  if (!rules.obeysLocalPause(state)) return;
   const { sinceMs = Date.now() } = state.localPause ?? {};
   if (localPause === undefined) delete state.localPause;
   else state.localPause = { pause: localPause, sinceMs, readMs: Date.now() };
@@ -29,7 +27,7 @@ export function noteLocalPause(state: ReplicaState, { localPause }: MachineNotes
 export function noteRefusedStep(state: ReplicaState, error: unknown): boolean {
   const cause = error instanceof ActivityFailure ? error.cause : error;
   const isRefusal = cause instanceof ApplicationFailure && cause.type === pausedLocally;
-  if (!isRefusal || !rules.obeysLocalPause(state)) return false;
+  if (!isRefusal) return false;
   const [{ by, reason, command }] = cause.details as [LocalPause];
   noteLocalPause(state, { localPause: { by, reason, command } });
   return true;

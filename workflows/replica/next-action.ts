@@ -47,7 +47,6 @@ import {
 import { whilePausedLocally } from './local-pause.ts';
 import type { ReadRecord } from './ownership.ts';
 import { whileReverted } from './reversion.ts';
-import { rules } from './rules.ts';
 import { soakEndsMs } from './soak-time.ts';
 import {
   isApproved,
@@ -89,7 +88,6 @@ export function nextAction(state: ReplicaState, nowMs: number): ReplicaAction {
 }
 
 function untilRepaired(state: ReplicaState, problem: Problem, nowMs: number): ReplicaAction {
-  if (!rules.yieldsToRepair(state)) return waitFor(problem);
   const { locks, waiting, recordReadMs = 0 } = state;
   // A refused rollback has not touched the node, so other members need not wait for an operator.
   const isUntouched = isSoaking(state) || phaseOf(state) === 'rollback-stop';
@@ -142,9 +140,7 @@ function toOwn(
   const isOurs = found?.migrationId === input.migrationId;
   if (isOurs) {
     // Lock first only if the node is down. If it may serve, it is checked after `own`.
-    const locksFirst = rules.checksBeforeStop(state)
-      ? isNodeDown(machine.mode, found.phase)
-      : isInTransition(found.phase);
+    const locksFirst = isNodeDown(machine.mode, found.phase);
     return (locksFirst && untilLocked(state, nowMs)) || { do: 'own' };
   }
   if (state.rollback !== null) return { do: 'end', outcome: 'rolled-back' };
@@ -170,7 +166,7 @@ function toOwn(
  */
 function isPreflightOld(state: ReplicaState, nowMs: number): boolean {
   const { mode, checkedMs = nowMs } = state.machine;
-  return mode !== 'live' && nowMs >= checkedMs + preflightMs && rules.repeatsPreflight(state);
+  return mode !== 'live' && nowMs >= checkedMs + preflightMs;
 }
 
 /**
@@ -202,10 +198,7 @@ function untilAllowed(
   const isAlone = coordinator === null && !isMember;
   // The store may have the pause of an earlier attempt.
   const isUnread =
-    state.kept?.liftedUnread != null &&
-    coordinator !== null &&
-    phaseOf(state) === null &&
-    rules.passesPauseToRetry(state);
+    state.kept?.liftedUnread != null && coordinator !== null && phaseOf(state) === null;
   if (mode === 'live' || isAlone || (nowMs < mayStopUntilMs && !isUnread)) return null;
   if (coordinator === null) {
     const reason = 'its rollout was abandoned before this migration started';
@@ -247,7 +240,7 @@ function toMove(state: ReplicaState, view: BindingView, nowMs: number): ReplicaA
 }
 
 function toTurn(state: ReplicaState, to: 'forward' | 'rollback', nowMs: number): ReplicaAction {
-  const isWithdrawn = to === 'rollback' && state.forward !== null && rules.withdrawsRollback(state);
+  const isWithdrawn = to === 'rollback' && state.forward !== null;
   if (isWithdrawn) return { do: 'withdraw-rollback' };
   const stops = to === 'rollback' && rollbackMayStop(state, phaseOf(state));
   const locking = stops

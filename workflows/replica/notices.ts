@@ -14,7 +14,7 @@ import { automaticText, minuteText, withoutRolloutText } from '../../core/situat
 import { withNames } from '../../core/text/advice.ts';
 import { withoutOutput } from '../../core/text/without-output.ts';
 import { outageIn, type Outage } from '../../core/view/outage-view.ts';
-import { commandName, waitOf, whileDown } from '../../core/view/run-view.ts';
+import { commandName, waitOf } from '../../core/view/run-view.ts';
 import { waitRuleOf } from '../../core/view/waits.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { pauseAdvice } from '../shared/holds.ts';
@@ -26,7 +26,6 @@ import { alarmEvent } from './host-alarms.ts';
 import { patienceMs } from './next-action.ts';
 import { isOverdue, outageOf } from './outage.ts';
 import { isPausedInStep } from './reports.ts';
-import { rules } from './rules.ts';
 import { spaceEvent } from './space-watch.ts';
 import { isSoaking, modeOf, phaseOf, type ReplicaState } from './state.ts';
 import { addresseeOf } from './step-request.ts';
@@ -39,7 +38,7 @@ export function notifyAbout(state: ReplicaState): () => Promise<unknown> {
   const { notified } = state;
   if (notified === undefined) return async () => {};
   const subject = replicaWorkflowId(state.input.replica);
-  const common = { subject, defers: () => rules.notifiesOnce(state) };
+  const common = { subject, defers: () => true };
   keepNotifying(notified, { ...common, topic: 'downtime', event: () => downtimeEvent(state) });
   keepNotifying(notified, { topic: 'space', subject, event: () => spaceEvent(state) });
   const isRunNotified = keepNotifying(notified, {
@@ -71,7 +70,7 @@ export function notifyAbout(state: ReplicaState): () => Promise<unknown> {
 
 function runEvent(state: ReplicaState): NoticeEvent | null {
   const { stage, outcome, reason, input, rollout } = state;
-  if (rollout.coordinator !== null && !(rollout.isGone && rules.notifiesAsOrphan())) return null;
+  if (rollout.coordinator !== null && !rollout.isGone) return null;
   if (stage !== 'ended') return waitEvent(notifiedWait(state));
   const how = outcome === null ? 'was refused' : `has ended: ${outcome}`;
   const end = `the migration ${input.migrationId} ${how}${reason === null ? '' : ` (${withoutOutput(reason)})`}`;
@@ -97,7 +96,7 @@ function rescueEvent(state: ReplicaState): NoticeEvent | null {
 function problemOf(state: ReplicaState): RunProblem | null {
   const { stage, rollout, input, notified } = state;
   const isFollowed = rollout.coordinator !== null && !rollout.isGone;
-  if (!rules.notifiesOnce(state) || isFollowed || stage === 'ended') return null;
+  if (isFollowed || stage === 'ended') return null;
   const name = replicaText(input.replica);
   const waiting = notifiedWait(state);
   const event = waitEvent(waiting);
@@ -107,10 +106,9 @@ function problemOf(state: ReplicaState): RunProblem | null {
     // Point to the status for an approval or a failure, because it shows the proof or the choices.
     const command = isFailure || answer === 'approve' ? 'status' : commandName(answer);
     const subject = replicaWorkflowId(input.replica);
-    const account = rules.reportsSituation(state) ? replicaAccount(state) : undefined;
+    const account = replicaAccount(state);
     const isLocal = state.waiting?.code === pausedLocally;
-    const pause =
-      account && waiting.kind === 'paused' && !isLocal ? pauseAdvice([account]) : undefined;
+    const pause = waiting.kind === 'paused' && !isLocal ? pauseAdvice([account]) : undefined;
     return {
       account,
       kind: event.kind,
@@ -168,14 +166,10 @@ async function lookAtNode(state: ReplicaState): Promise<Outage> {
 
 function notifiedWait(state: ReplicaState): Parameters<typeof waitEvent>[0] {
   const { waiting } = state;
-  if (waiting?.kind === 'paused' && !rules.showsPause()) return null;
   if (isPausedInStep(state)) return waitOf({ waiting, paused: true });
   if (waiting === null) return isComparingAfterSoak(state) ? endedSoak : null;
   const isForHealth = waiting.kind === 'lease' || (waiting.kind === 'soak' && state.node.seal);
-  if (isForHealth && rules.notifiesOfGroupWait(state)) return { ...waiting, kind: 'health' };
-  if (waiting.kind === 'lease') return null;
-  const isUnsaid = isNodeDown(modeOf(state), phaseOf(state)) && !rules.notifiesOnce(state);
-  return isUnsaid ? whileDown(waiting) : waiting;
+  return isForHealth ? { ...waiting, kind: 'health' } : waiting;
 }
 
 const endedSoak = {
@@ -187,7 +181,7 @@ const endedSoak = {
 /** Whether the wait for finalize was notified, and only a periodic comparison interrupts it. */
 function isComparingAfterSoak(state: ReplicaState): boolean {
   const isUndecided = isSoaking(state) && state.rollback === null && state.complete === null;
-  return isUndecided && state.notified?.['run'] === 'finalize' && rules.keepsSoakReports(state);
+  return isUndecided && state.notified?.['run'] === 'finalize';
 }
 
 function downtimeEvent(state: ReplicaState): NoticeEvent | null {

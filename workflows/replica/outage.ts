@@ -3,11 +3,10 @@ import { isNodeStopped } from '../../core/phases.ts';
 import type { SentMemberReport } from '../messages.ts';
 import { isDue } from '../shared/notices.ts';
 import { wholeDowntime } from './effect.ts';
-import { rules } from './rules.ts';
 import { modeOf, phaseOf, type ReplicaState } from './state.ts';
 
 export function isOverdue(state: ReplicaState): boolean {
-  return rules.notifiesOnce(state) && isDue(state.notified, 'downtime', 'stopped');
+  return isDue(state.notified, 'downtime', 'stopped');
 }
 
 export function outageOf(state: ReplicaState): Pick<SentMemberReport, 'outage'> {

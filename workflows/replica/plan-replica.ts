@@ -9,7 +9,6 @@ import { stopVerdict } from '../../core/raft/stop-verdict.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { groupFinding, sightOf } from './node-checks.ts';
-import { rules } from './rules.ts';
 
 export interface PlanAnswer extends WithFreezes {
   readonly agentId: string;
@@ -52,7 +51,7 @@ export async function planReplica(
   const findings = [...found];
   if (mode === 'stopped' && input.policy.approval === 'manual') findings.push(downForApproval);
   if (mode === 'binary' && input.policy.approval === 'manual') findings.push(startApproves);
-  if (input.standalone === null && rules.plansGroup()) {
+  if (input.standalone === null) {
     const { replica, source: storage } = input;
     const asked = { contractVersion, agentId, replica, storage, withPeers: true } as const;
     // Ignore an error if the preflight has failed, because its findings name an unreadable record.

@@ -13,7 +13,6 @@ import type { LockRun } from './group-locks.ts';
 import { noteRefusedStep } from './local-pause.ts';
 import { readNode } from './node-checks.ts';
 import { afterStep } from './results.ts';
-import { rules } from './rules.ts';
 import { phaseOf, type ReplicaState, type Restart } from './state.ts';
 import { nextStepRequest } from './step-request.ts';
 import { noteBeginning, noteEnd } from './timeline.ts';
@@ -21,7 +20,7 @@ import { noteBeginning, noteEnd } from './timeline.ts';
 /** Plans the first repetition, if this error has stopped the migration and allows one. */
 export function noteFailedStart(state: ReplicaState, error: unknown): void {
   const files = filesAfterStart(error);
-  if (files === null || state.problem === null || !rules.repeatsStart(state)) return;
+  if (files === null || state.problem === null) return;
   state.restart = { files, pauseMs: firstRepeatMs, atMs: Date.now() + firstRepeatMs };
 }
 
@@ -32,7 +31,7 @@ export async function repeatStart(run: LockRun): Promise<void> {
   let isUp = false;
   try {
     const { absence, raft } = await readNode(run, { withPeers: true });
-    isUp = (raft !== null || absence === 'sealed') && rules.probesStartedNode(state);
+    isUp = raft !== null || absence === 'sealed';
     noteDoubt(state, restart, !isUp && absence !== 'no-process');
     const isDue = isUp || (absence === 'no-process' && !restart.isGivenUp);
     if (isDue && !state.paused && state.localPause === undefined)
@@ -43,7 +42,7 @@ export async function repeatStart(run: LockRun): Promise<void> {
     const isTouched = hasFailedWith(error, ['start.not-repeated']);
     if (noteRefusedStep(state, error)) return;
     if (files !== null) restart.files = isUp ? restart.files : files;
-    else if (isTouched && rules.probesStartedNode(state)) restart.isGivenUp = true;
+    else if (isTouched) restart.isGivenUp = true;
     else if (failureOf(error).kind !== 'agent-away') {
       delete state.restart;
       if (!isTouched) throw error;
@@ -56,7 +55,7 @@ export async function repeatStart(run: LockRun): Promise<void> {
 
 /** Gives up the automatic start if the agent cannot rule out a running process for too long. */
 function noteDoubt(state: ReplicaState, restart: Restart, mayHaveProcess: boolean): void {
-  if (!mayHaveProcess || !rules.givesUpStartInDoubt(state)) delete restart.inDoubtSinceMs;
+  if (!mayHaveProcess) delete restart.inDoubtSinceMs;
   else if (Date.now() >= (restart.inDoubtSinceMs ??= Date.now()) + lastingMs)
     restart.isGivenUp = true;
 }

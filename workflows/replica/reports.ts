@@ -7,7 +7,6 @@ import { replicaAccount } from './account.ts';
 import { effectOf } from './effect.ts';
 import { isOverdue, outageOf } from './outage.ts';
 import { hasEndedErased } from './reversion.ts';
-import { rules } from './rules.ts';
 import { lowSpaceOf } from './space-watch.ts';
 import { isSoaking, phaseOf, rollbackReasonOf, soakProblemOf, type ReplicaState } from './state.ts';
 import { endedByResume } from './status.ts';
@@ -65,13 +64,13 @@ function fingerprint(state: ReplicaState): readonly unknown[] {
     isPausedInStep(state),
     state.alarms?.map(alarmName) ?? [],
     [state.restart !== undefined, isOverdue(state)],
-    rules.reportsSituation(state) && [state.holds ?? [], state.restart?.isGivenUp],
+    [state.holds ?? [], state.restart?.isGivenUp],
   ];
 }
 
 /** A paused copy is still a running step, so the workflow has no wait to show for it. */
 export function isPausedInStep({ paused, waiting, stage }: ReplicaState): boolean {
-  return paused && waiting === null && stage === 'running' && rules.showsPause();
+  return paused && waiting === null && stage === 'running';
 }
 
 /** Whether the only change is that a wait is over. */

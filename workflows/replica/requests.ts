@@ -28,12 +28,10 @@ import {
   serveUpdates,
   type RequestTable,
 } from '../shared/requests.ts';
-import { rules as sharedRules } from '../shared/rules.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
 import { replicaAccount } from './account.ts';
 import type { MigrationLog } from './audit-lines.ts';
 import { continueReverted, isReverted } from './reversion.ts';
-import { rules } from './rules.ts';
 import { askAgentsAgain } from './second-agent.ts';
 import {
   canGoForward,
@@ -148,7 +146,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
     },
     apply: (state, given) => {
       state.forward = decisionOf(given);
-      if (state.hasTurned === true && rules.restartsAfterCancel()) delete state.hasTurned;
+      if (state.hasTurned === true) delete state.hasTurned;
       endOperatorWait(state);
     },
   },
@@ -172,7 +170,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
     check: (state) =>
       require(state, isSoaking(state) && !isReverted(state), 'finalize', 'it must be soaking'),
     apply: (state, { by }) => {
-      if (isRollbackHeld(state) && rules.withdrawsRollback(state)) state.rollback = null;
+      if (isRollbackHeld(state)) state.rollback = null;
       state.complete = { by, reason: '' };
       endOperatorWait(state);
       state.cancelled = false;
@@ -236,7 +234,6 @@ function link(state: ReplicaState, request: CoordinateRequest): void {
   }
   rollout.coordinator = coordinator;
   // The sender may have been terminated since. The report that follows shows whether it runs.
-  if (rollout.isGone && !rules.trustsOnlyDelivery()) rollout.isGone = false;
   rollout.asked += 1;
 }
 
@@ -248,7 +245,7 @@ function isMeant(
   named: Pick<MemberOrder, 'migrationId' | 'inputDigest'>,
 ): boolean {
   if ((named.migrationId ?? input.migrationId) !== input.migrationId) return false;
-  return (named.inputDigest ?? inputDigest) === inputDigest || !sharedRules.remembersRuns();
+  return (named.inputDigest ?? inputDigest) === inputDigest;
 }
 
 /**
@@ -266,9 +263,7 @@ function obey(state: ReplicaState, order: MemberOrder): void {
   const isOpen = state.view === null;
   if (order.order === 'begin') state.rollout.mayStopUntilMs = order.notAfterMs ?? never;
   else if (order.order === 'approveCutover') {
-    const { proof, by, notAfterMs: untilMs = never, checkedUntilMs: given } = order;
-    // A control worker of an earlier release may have taken the order, and ignored this part.
-    const checkedUntilMs = given !== undefined && rules.expiresPermission() ? given : never;
+    const { proof, by, notAfterMs: untilMs = never, checkedUntilMs = never } = order;
     if (isPresentProof(state, proof)) approve(state, proof, { by, untilMs, checkedUntilMs });
   } else if (order.order === 'throttle') replicaRequests.throttle.apply(state, order);
   else if (order.order === 'allow') replicaRequests.allow.apply(state, order);
@@ -280,7 +275,7 @@ function obey(state: ReplicaState, order: MemberOrder): void {
       replicaRequests.rollback.apply(state, order);
   } else if (order.order === 'complete') {
     // Only an operator's finalize, and not the rollout's, replaces a pending rollback.
-    const isOutdated = isRollbackHeld(state) && rules.withdrawsRollback(state);
+    const isOutdated = isRollbackHeld(state);
     if ((isOpen || isSoaking(state)) && !isOutdated) replicaRequests.complete.apply(state, order);
   } else if (order.order === 'resume' && keepsFailure(state, order.keepsFailuresFromMs)) {
     lift(state, order);
@@ -308,7 +303,7 @@ function lift(state: ReplicaState, given: Lifting): boolean {
  */
 function keepsFailure({ problem, waiting }: ReplicaState, fromMs = never): boolean {
   const hasFailed = problem !== null && waiting?.kind === problem.kind;
-  return hasFailed && waiting.sinceMs >= fromMs && rules.keepsLaterFailure();
+  return hasFailed && waiting.sinceMs >= fromMs;
 }
 
 /**
@@ -319,7 +314,7 @@ function keepsFailure({ problem, waiting }: ReplicaState, fromMs = never): boole
 function staysFailed(state: ReplicaState, given: Pick<Operation, 'by'>): boolean {
   if (state.problem === null) return false;
   const wouldRetry = requestedDirection(state) !== null || state.acceptance !== undefined;
-  return (wouldRetry || isInherited(given)) && rules.keepsFailureAtPause();
+  return wouldRetry || isInherited(given);
 }
 
 /**

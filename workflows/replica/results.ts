@@ -14,7 +14,6 @@ import type { MigrationOutcome } from '../messages.ts';
 import type { Failure } from '../shared/failures.ts';
 import { restoreHolds } from '../shared/holds.ts';
 import { foundRecord } from './ownership.ts';
-import { rules } from './rules.ts';
 import { noteWatched } from './soak-time.ts';
 import {
   canGoForward,
@@ -92,7 +91,7 @@ export function afterOwn(
   if (control === null) return;
   // A rollout's orders replace its own pause, but not an operator's.
   const holds = (control.holds ?? []).filter((one) => !isRequested.pause || !isInherited(one));
-  if (isFirst && holds.length > 0 && !state.hasLifted && rules.reportsSituation(state)) {
+  if (isFirst && holds.length > 0 && !state.hasLifted) {
     restoreHolds(state, holds, state.rollout.coordinator);
     state.paused = true;
   } else if (!isRequested.pause) state.paused = control.paused;
@@ -105,7 +104,7 @@ export function afterEnd(state: ReplicaState, outcome: MigrationOutcome): void {
   const { view, machine } = state;
   state.outcome = outcome;
   const found = foundRecord(machine);
-  if (outcome !== 'abandoned' || found === null || !rules.yieldsToRepair(state)) return;
+  if (outcome !== 'abandoned' || found === null) return;
   state.view = { ...found, phase: 'ended', mode: view?.mode ?? machine.mode };
   state.reason = 'an operator adopted the storage on its machine; the journal says who and why';
 }
@@ -243,7 +242,7 @@ export function afterFailure(
   else if (isFailedProbe(state, failure)) afterProbe(state, reason);
   else if (!turnToRestart(state, failure)) {
     const isUnrecorded = isSoaking(state) || (state.hasTurned === true && canRollBack(state));
-    const isYielding = failure.forbidsStart && isUnrecorded && rules.yieldsToRepair(state);
+    const isYielding = failure.forbidsStart && isUnrecorded;
     // A manual repair triggered this automatic rollback. Drop it, so that a resume does not roll
     // back. An operator can still request a rollback.
     if (isYielding && state.rollback?.by === 'quorumshift') {
@@ -264,7 +263,7 @@ export function afterFailure(
 
 /** The policy's finalize has found the node unhealthy, so the soak continues with its probes. */
 function isFailedProbe({ complete }: ReplicaState, { code }: Failure): boolean {
-  return code === 'finalize.node-unhealthy' && complete === null && rules.soaksOnIfUnhealthy();
+  return code === 'finalize.node-unhealthy' && complete === null;
 }
 
 /**
@@ -278,7 +277,7 @@ function turnToRestart(state: ReplicaState, failure: Failure): boolean {
   // After a failed start, the failure policy or an operator decides.
   const isDown = !mayServe(modeOf(state), phase);
   const mayTurn = isDown && forbidsStart !== true && state.hasTurned !== true;
-  if (!(rules.restartsAfterRefusal(state) ? mayTurn : phase === 'fence')) return false;
+  if (!mayTurn) return false;
   const decision = { by: 'quorumshift', reason };
   if (state.rollback === null && canRollBack(state)) state.rollback = decision;
   else if (state.forward === null && canGoForward(state)) {

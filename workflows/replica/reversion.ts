@@ -13,7 +13,6 @@ import { waitFor } from '../shared/actions.ts';
 import type { Failure } from '../shared/failures.ts';
 import type { ReplicaAction } from './action.ts';
 import { forgetRecord, foundRecord, isContested } from './ownership.ts';
-import { rules } from './rules.ts';
 import { modeOf, phaseOf, SoakState, type ReplicaState } from './state.ts';
 
 const code = 'record.reverted';
@@ -30,7 +29,7 @@ export function afterReversion(state: ReplicaState, { reason }: Pick<Failure, 'r
     view?.rollingBack === true ? { by: 'quorumshift', reason: recordedReason } : null;
   // The record is read first, and what the earlier wait advises is refused meanwhile.
   const isOutdated = state.waiting !== null && machine.away === null && !isReverted(state);
-  if (isOutdated && rules.endsWaitAtRevert()) state.waiting = null;
+  if (isOutdated) state.waiting = null;
   state.reversion = {
     reason: reversion?.reason ?? reason,
     obstacle: reversion === undefined ? null : reason,

@@ -3,7 +3,6 @@ import { commonFactsOf, factsOf } from '../../core/migration/step-facts.ts';
 import { waitingSince } from '../shared/actions.ts';
 import { keepShown } from '../shared/attributes.ts';
 import type { ReplicaAction } from './next-action.ts';
-import { rules } from './rules.ts';
 import { phaseOf, rollbackReasonOf, type ReplicaState } from './state.ts';
 import { warningOf } from './status.ts';
 
@@ -28,7 +27,7 @@ export function show(state: ReplicaState, action: ReplicaAction, nowMs: number):
     // ends as soon as a rollback or a finalize is decided, even if checks still follow.
     const isDecided = state.rollback !== null || (state.complete !== null && !state.node.seal);
     const isOver = isDecided && ['soak', 'finalize'].includes(state.waiting?.kind ?? '');
-    const isPart = queries.includes(action.do) && !(isOver && rules.checksBeforeStop(state));
+    const isPart = queries.includes(action.do) && !isOver;
     if (!isPart && state.machine.away === null) state.waiting = null;
     return;
   }
@@ -47,7 +46,7 @@ export function showReplica(state: ReplicaState): () => boolean {
 /** A copy that is paused is still a running step, so the workflow has no wait. */
 function listedState({ waiting, paused, stage }: ReplicaState): string {
   if (waiting !== null) return `waiting-${waiting.kind}`;
-  return paused && stage === 'running' && rules.listsPause() ? 'waiting-paused' : stage;
+  return paused && stage === 'running' ? 'waiting-paused' : stage;
 }
 
 /** Explains the outcome by a warning of finalize, a request, or the difference that was found. */

@@ -5,7 +5,6 @@
  * Time is counted in stretches, each from one answered probe to the next. A stretch is lost as a
  * whole if its next probe, or the soak's end, is noticed too late. Pure.
  */
-import { rules } from './rules.ts';
 import { isSoaking, type ReplicaState } from './state.ts';
 
 /** A busy control plane may be this late, and a probe may take this long. */
@@ -23,12 +22,11 @@ export function countSoak(state: ReplicaState, nowMs: number): void {
   const { probeEverySeconds, soakSeconds } = state.input.policy;
   if (!isSoaking(state) || soak.startedMs === null || soak.isOver === true) return;
   if (probeEverySeconds === null || soakSeconds === 0) return;
-  // The state of an earlier release has only the time of its last probe.
-  const sinceMs = (soak.watchedMs ??= soak.probedMs ?? soak.startedMs);
+  const sinceMs = (soak.watchedMs ??= soak.startedMs);
   const endsMs = soakEndsMs(state, nowMs);
   const isOver = sinceMs >= endsMs || state.waiting?.kind === 'finalize';
   const isLate = nowMs > Math.min(sinceMs + probeEverySeconds * 1000, endsMs) + toleratedMs;
-  if (soak.isUnwatched === true || (isLate && !isOver && rules.countsOnlyProbedSoak())) {
+  if (soak.isUnwatched === true || (isLate && !isOver)) {
     soak.unwatchedMs = (soak.unwatchedMs ?? 0) + nowMs - sinceMs;
     Object.assign(soak, { watchedMs: nowMs, isUnwatched: true });
   } else if (nowMs >= endsMs) soak.isOver = true;
@@ -41,8 +39,7 @@ export function noteProbed(state: ReplicaState, askedMs: number, nowMs: number):
   const countedMs = soak.isUnwatched === true ? 0 : toleratedMs;
   const lostMs = nowMs - askedMs - countedMs;
   const isCounting = soak.watchedMs !== undefined && soak.isOver !== true;
-  if (lostMs > 0 && isCounting && rules.countsOnlyProbedSoak())
-    soak.unwatchedMs = (soak.unwatchedMs ?? 0) + lostMs;
+  if (lostMs > 0 && isCounting) soak.unwatchedMs = (soak.unwatchedMs ?? 0) + lostMs;
   noteWatched(state, nowMs);
 }
 

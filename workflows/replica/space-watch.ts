@@ -16,7 +16,6 @@ import { signedOf } from '../shared/signed-orders.ts';
 import type { ReplicaAction } from './action.ts';
 import { isOwned } from './ownership.ts';
 import { isReverted } from './reversion.ts';
-import { rules } from './rules.ts';
 import { isSoaking, phaseOf, type ReplicaState } from './state.ts';
 import { addresseeOf } from './step-request.ts';
 
@@ -72,7 +71,7 @@ export async function watchSpace({
 
 export function noteFreeSpace(state: ReplicaState, { space, writes }: SpaceAnswer): void {
   state.soak.writes = writes;
-  if (space === undefined || !rules.watchesSpace()) delete state.space;
+  if (space === undefined) delete state.space;
   else state.space = { ...state.space, ...space, checkedMs: Date.now() };
 }
 

@@ -42,14 +42,11 @@ import type { LogState } from '../shared/audit-log.ts';
 import type { Notified } from '../shared/notices.ts';
 import type { Told } from '../shared/problems.ts';
 import { foundRecord, type Ownership } from './ownership.ts';
-import { ReplayedRules } from './rules.ts';
 
 /** A time that never comes. Unlike Infinity, it survives JSON. */
 export const never = Number.MAX_SAFE_INTEGER;
 
-export class ReplicaState extends ReplayedRules {
-  /** Raised by any change that needs a conversion (earlier-state.ts). */
-  readonly version = 2;
+export class ReplicaState {
   readonly input: MigrationInput;
   readonly inputDigest: string;
   /** Search attributes that the namespace has; others must not be set. */
@@ -171,7 +168,6 @@ export class ReplicaState extends ReplayedRules {
    * @param nowMs the start of the run. Report numbers begin there, above those of any earlier run
    */
   constructor(request: MigrateReplicaRequest, nowMs: number) {
-    super();
     this.site = addOverrides(request);
     const { input, inputDigest, coordinator = null, rollback = null } = request;
     this.input = input;

@@ -10,7 +10,6 @@ import { refusalsText } from '../../core/raft/stop-verdict.ts';
 import { waitFor } from '../shared/actions.ts';
 import type { ReplicaAction } from './action.ts';
 import { foundRecord } from './ownership.ts';
-import { rules } from './rules.ts';
 import { isSoaking, modeOf, phaseOf, type ReplicaState } from './state.ts';
 
 /** A request is repeated after this time, because a terminated lock workflow forgets its queue. */
@@ -60,8 +59,7 @@ export function untilSpared(
 /** A rollout checks the group itself before its members go forward. */
 function needsVerdict(state: ReplicaState, isRollback: boolean): boolean {
   const { input, node, rollout } = state;
-  if (!rules.checksBeforeStop(state) || input.standalone !== null || node.isVouchedFor)
-    return false;
+  if (input.standalone !== null || node.isVouchedFor) return false;
   if (isRollback) return true;
   return !rollout.isMember && rollout.coordinator === null && node.hasAdapter !== false;
 }
@@ -69,7 +67,7 @@ function needsVerdict(state: ReplicaState, isRollback: boolean): boolean {
 /** Null once the groups are locked. A node that the migration has stopped waits for nobody. */
 export function untilLocked(state: ReplicaState, nowMs: number): ReplicaAction | null {
   const phase = foundRecord(state.machine)?.phase ?? phaseOf(state);
-  const isForAbsent = rules.checksBeforeStop(state) && isNodeDown(modeOf(state), phase);
+  const isForAbsent = isNodeDown(modeOf(state), phase);
   return nextLockAction(state, { nowMs, isForAbsent });
 }
 
@@ -118,9 +116,7 @@ export function untilUnsealed(state: ReplicaState, nowMs: number): ReplicaAction
 
 /** Whether the node is one that the migration restarts, and that can say if it serves again. */
 export function mayBeAsked(state: ReplicaState): boolean {
-  return (
-    rules.awaitsRejoining(state) && modeOf(state) !== 'live' && state.node.hasAdapter !== false
-  );
+  return modeOf(state) !== 'live' && state.node.hasAdapter !== false;
 }
 
 /** When a question is repeated: after a tenth of the wait so far, within 2 and 60 seconds. */

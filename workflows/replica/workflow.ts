@@ -24,7 +24,6 @@ import { nextAction } from './next-action.ts';
 import { notifyAbout } from './notices.ts';
 import { reportToRollout } from './reports.ts';
 import { endReverted } from './reversion.ts';
-import { chooseRules } from './rules.ts';
 import { reasonOf, show, showReplica } from './shown.ts';
 import { countSoak } from './soak-time.ts';
 import { watchingSpace } from './space-watch.ts';
@@ -57,7 +56,6 @@ async function migrate(
 
   let refusal: unknown = null;
   while (state.outcome === null && refusal === null) {
-    chooseRules(state);
     countSoak(state, Date.now());
     const action = watchingSpace(state, nextAction(state, Date.now()), Date.now());
     show(state, action, Date.now());

@@ -7,7 +7,6 @@ import { CancellationScope, condition, sleep } from '@temporalio/workflow';
 import type { AuditEntry } from '../../activities/contract.ts';
 import type { Decision, RolloutWaiting } from '../messages.ts';
 import { failureOf, hasFailedWith } from './failures.ts';
-import { rules } from './rules.ts';
 import { storeCalls } from './store-calls.ts';
 import { untilNews } from './wait-for-event.ts';
 
@@ -143,7 +142,7 @@ export async function untilStored<Answer>(
       return given;
     } catch (error) {
       const { reason, remedy } = failureOf(error);
-      if (hasFailedWith(error, ['snapshot.unknown']) && rules.reportsMissingConfiguration()) {
+      if (hasFailedWith(error, ['snapshot.unknown'])) {
         wasMissing = true;
         Object.assign(state.log, { problem: null, missing: { reason, remedy, sinceMs } });
         await sleep(Math.min(missingMs, Math.max(refusedMs, (Date.now() - sinceMs) / 10)));

@@ -11,7 +11,6 @@ import { errorRegistry } from '../../core/error-registry.ts';
 import { isErrorCode, messageOf, type ErrorCode } from '../../core/errors.ts';
 import { consequencesOf } from '../../core/migration/failure-consequences.ts';
 import type { Loss } from '../../core/migration/losses.ts';
-import { rules } from './rules.ts';
 
 export interface Failure {
   readonly kind:
@@ -66,7 +65,7 @@ export function failureOf(error: unknown): Failure {
 /** As {@link failureOf}, for a call to an agent whose reason an operator reads. */
 export function failureOn(host: string, error: unknown): Failure {
   const failure = failureOf(error);
-  if (failure.kind !== 'agent-away' || !rules.namesSilentAgent()) return failure;
+  if (failure.kind !== 'agent-away') return failure;
   return { ...failure, reason: `the agent of machine ${host} does not answer` };
 }
 

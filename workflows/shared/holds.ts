@@ -15,7 +15,6 @@ import { standingText } from '../../core/situation/sentences.ts';
 import { ownSituation } from '../../core/situation/situation.ts';
 import type { Lifting } from '../messages.ts';
 import { refuse } from './requests.ts';
-import { rules } from './rules.ts';
 
 /** The part of a workflow's state that says why it is held. */
 export interface Held {
@@ -51,7 +50,7 @@ export function addHold(
 
 /** Whether the resume lifts only certain holds, and leaves the others on the run and its parts. */
 export function isSelective({ lift, liftsOnlyOwn }: Lifting): boolean {
-  return (lift !== undefined || liftsOnlyOwn === true) && rules.liftsSelectively();
+  return lift !== undefined || liftsOnlyOwn === true;
 }
 
 /** Removes the holds that the resume applies to. @returns whether none is left */

@@ -3,7 +3,6 @@ import { setHandler } from '@temporalio/workflow';
 
 import type { KeptHold } from '../../core/migration/holds.ts';
 import { keptHoldSignal } from '../messages.ts';
-import { rules } from './rules.ts';
 
 /**
  * A client sends the signal after it has stored the hold, and so does the store worker.
@@ -11,6 +10,6 @@ import { rules } from './rules.ts';
  */
 export function serveKeptHolds(runId: () => string, take: (hold: KeptHold) => void): void {
   setHandler(keptHoldSignal, ({ id, hold }) => {
-    if (id === runId() && rules.takesKeptHolds()) take(hold);
+    if (id === runId()) take(hold);
   });
 }

@@ -75,20 +75,12 @@ const longestPauseMs = 60 * 60_000;
 /** The advice for a wait, with one command. */
 export function adviceFor(remedy: string, next: string): Pick<RunProblem, 'advice' | 'remedy'> {
   const run = remedy.includes('"quorumshift ') ? '' : `. Run "${next}".`;
-  return { advice: ` (${remedy})${run}`, remedy: comparable(`${next} ${remedy}`) };
+  return { advice: ` (${remedy})${run}`, remedy: `${next} ${remedy}` };
 }
 
 /** The advice for a failure. */
 export function resumeAdvice(resume: string): Pick<RunProblem, 'advice' | 'remedy'> {
-  return { advice: `. Fix the cause, then run "${resume}".`, remedy: comparable(resume) };
-}
-
-/**
- * Removes `--lift none`. A remedy handed over by a run of 0.13.0 lacks that option, and would
- * otherwise count as changed and be notified again.
- */
-function comparable(remedy: string): string {
-  return remedy.replaceAll(' --lift none', '');
+  return { advice: `. Fix the cause, then run "${resume}".`, remedy: resume };
 }
 
 /** Runs alongside a workflow until it ends. */
@@ -100,7 +92,6 @@ export async function keepReporting(lastNotice: Told, source: ProblemSource): Pr
       ? ''
       : JSON.stringify([remedy, isSettling, progress(), account?.start === 'given-up']);
   };
-  lastNotice.remedy = comparable(lastNotice.remedy);
   void forgetEnded(lastNotice, source);
   if (lastNotice.unconfirmed !== undefined) await send(lastNotice, lastNotice.unconfirmed);
   const nextId = noticeIds('told');

@@ -1,6 +1,5 @@
 /** How a workflow keeps the signed orders that it receives, and passes them on. It reads none. */
 import type { Signed, SignedOrders } from '../../core/signed-orders.ts';
-import { rules } from './rules.ts';
 
 /** The part of a workflow's state that holds them; absent while it has received none. */
 export interface Carrying {
@@ -8,8 +7,7 @@ export interface Carrying {
 }
 
 export function takeSigned(state: Carrying, { signed }: Signed): void {
-  // A worker of an earlier release may have received them, and ignored them.
-  if (signed !== undefined && rules.carriesSignedOrders()) addSigned(state, signed);
+  if (signed !== undefined) addSigned(state, signed);
 }
 
 export function addSigned(state: Carrying, signed: SignedOrders): void {

@@ -232,12 +232,6 @@ describe('a rollback', () => {
   test.each<[string, Described, string[], string]>([
     ['skips another rollout’s cluster', { clusters: [{ standing: 'foreign' }] }, [], 'ended'],
     ['is ordered again at a retry', { clusters: [again] }, ['rollback', 'resume'], 'under-way'],
-    [
-      'was only resumed before 0.3.0',
-      { clusters: [again], without: '0.3.0' },
-      ['resume'],
-      'under-way',
-    ],
   ])('%s', async (_name, given, orders, standing) => {
     const { state, sent } = await act(
       await withCluster(),

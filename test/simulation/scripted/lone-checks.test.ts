@@ -12,8 +12,7 @@ const { preflight } = await import('../../../workflows/cluster/preflight.ts');
 const { reportProblems } = await import('../../../workflows/cluster/problems.ts');
 const { rolloutOf } = await import('../../../workflows/cluster/state.ts');
 const { reports, soaks, waiting } = await import('../../workflows/cluster-rows.ts');
-const { finding, memberOf, shows, stagesOf, withoutRules } =
-  await import('../../workflows/cluster-states.ts');
+const { finding, memberOf, shows, stagesOf } = await import('../../workflows/cluster-states.ts');
 const { cluster, edit, names, nowMs, raft, view } = await import('../../workflows/situations.ts');
 
 const compaction = { target: null, compact: true, minReclaimable: '50%' };
@@ -106,7 +105,7 @@ describe('a preflight [ROLL-2]', () => {
       rollout,
       (host) => host === 'n2' && { findings: [{ ...refused, code: 'host.unreachable' }] },
     );
-    await rollout.inside(() => preflight(state));
+    await rollout.inside(() => preflight(state, async () => true));
     expect(state.stages.preflight).toEqual({
       is: 'waiting',
       waiting: {
@@ -127,7 +126,7 @@ describe('a preflight [ROLL-2]', () => {
     const state = cluster({ skipBlockedAfterSeconds: 60 });
     edit(state.earlyEnd).isTouched = isTouched;
     measures(rollout, () => ({ findings: [refused] }));
-    await rollout.inside(() => preflight(state));
+    await rollout.inside(() => preflight(state, async () => true));
     expect(state.stages.preflight.is).toBe(is);
   });
 
@@ -135,7 +134,7 @@ describe('a preflight [ROLL-2]', () => {
     const rollout = openRollout();
     const state = cluster(compaction, (one) => (edit(memberOf(one, 'n3')).migrationId = 'r-s1'));
     reclaims(rollout, ['n1']);
-    await rollout.inside(() => preflight(state));
+    await rollout.inside(() => preflight(state, async () => true));
     expect(stagesOf(state)).toBe('pending finalized pending');
     expect(memberOf(state, 'n2').reason).toContain('below the threshold of 50%');
   });
@@ -163,19 +162,6 @@ describe('a blocked rollout [ROLL-7]', () => {
     await rollout.does(state, async (run) => clusterActions['give-up'](run, { reason: 'why' }));
     expect([state.earlyEnd.reason, state.earlyEnd.isTouched]).toEqual([reason, !reason]);
     expect(stagesOf(state)).toBe(names.map(() => (reason ? 'skipped' : 'pending')).join(' '));
-  });
-
-  test('waited for another migration without an end before 0.10.0', async () => {
-    const rollout = openRollout();
-    const state = cluster({}, (one) => withoutRules(one, '0.10.0'));
-    rollout.seen['n2'] = owned;
-    await rollout.does(state, async (run) => {
-      await preflight(state);
-      await clusterActions['give-up'](run, { reason: 'why' });
-    });
-    const reason = 'migration m1 owns n2, in phase copy';
-    expect(state.stages.preflight).toMatchObject({ waiting: { kind: 'member', reason } });
-    expect(stagesOf(state)).toBe('pending pending pending');
   });
 
   test.each([
@@ -223,21 +209,19 @@ describe('the search for earlier migrations', () => {
 
   const reported: Setup = (state) => reports(state, 'n2', { phase: null });
 
-  test.each<[string, Setup, '0.3.0' | '0.13.0']>([
-    ['has not reported', () => {}, '0.3.0'],
-    ['has reported early', reported, '0.13.0'],
-  ])('notes the record of a member that %s, since its release', async (_how, setup, release) => {
+  test.each<[string, Setup]>([
+    ['has not reported', () => {}],
+    ['has reported early', reported],
+  ])('notes the record of a member that %s', async (_how, setup) => {
     const rollout = openRollout();
     rollout.seen['n2'] = { binding: view('copy', { migrationId: 'r-s1' }) };
-    const before = await find(rollout, (state) => [setup(state), withoutRules(state, release)]);
-    const since = await find(rollout, setup);
-    expect([before.record.namesMigration, since.record.namesMigration]).toEqual([undefined, 'yes']);
+    expect((await find(rollout, setup)).record.namesMigration).toBe('yes');
   });
 });
 
-test.each([true, false])('members are rescued by default if the fleet says %s', async (rescues) => {
+test.each([true, false])('members are rescued if the policy’s rescue is %s', async (rescues) => {
   const rollout = openRollout();
-  await rollout.start({ ...cluster().request, rescues });
+  await rollout.start(cluster({ rescue: rescues }).request);
   await rollout.pass(5_000);
   expect(rollout.starts.map(({ args }) => args[0])).toEqual([expect.objectContaining({ rescues })]);
 });

@@ -12,7 +12,7 @@ const { asReported, expectedDigest } = await import('../../../workflows/cluster/
 const { rollBack } = await import('../../../workflows/cluster/rollbacks.ts');
 const { replaceMembers } = await import('../../../workflows/cluster/state.ts');
 const { asked, reports, soaks, waiting } = await import('../../workflows/cluster-rows.ts');
-const { allSoak, finalized, fleetId, inFleet, memberOf, stagesOf, withoutRules } =
+const { allSoak, finalized, fleetId, inFleet, memberOf, stagesOf } =
   await import('../../workflows/cluster-states.ts');
 const { cluster, edit, report } = await import('../../workflows/situations.ts');
 
@@ -69,14 +69,6 @@ describe('a finalize [CUT-19]', () => {
     expect(result).toEqual({ orders: all.slice(1), decided: 2 });
   });
 
-  test('passes an earlier agent, which lacks the check', async () => {
-    const result = await finalize(
-      () => {},
-      (_, fail) => fail('NotFoundError'),
-    );
-    expect(result).toEqual({ orders: all, decided: 3 });
-  });
-
   test('does not reach a member that is given up meanwhile [ROLL-9]', async () => {
     const { orders } = await finalize(
       () => {},
@@ -101,11 +93,6 @@ describe('a finalize [CUT-19]', () => {
 
 test.each<[string, Setup, string[]]>([
   ['no rollback before its turn [I14]', (state) => rollBack(state, null, asked), []],
-  [
-    'its rollback at once before 0.2.0',
-    (state) => [rollBack(state, null, asked), withoutRules(state, '0.2.0')],
-    ['n2 rollback'],
-  ],
   [
     'no finalize that is not checked yet [CUT-19]',
     (state) => decideFinalize(memberOf(state, 'n2'), { by: 'ada' }),
@@ -168,35 +155,31 @@ test('a migration with the rollout’s id and another input is foreign [OPS-17]'
   ]);
 });
 
-describe.each([true, false])('with the rules of later releases (%s)', (has) => {
+describe('the order of a rollout’s actions', () => {
   test('a member is ordered back before it is resumed', async () => {
     const rollout = openRollout();
     const state = cluster({}, (one) => reports(one, 'n2'));
-    if (!has) withoutRules(state, '0.2.0');
     const action = { member: 'n2', back: { ...asked, next: 'out' } } as const;
     await rollout.does(state, async (run) => clusterActions['roll-back'](run, action));
-    const orders = ['n2 rollback', 'n2 resume'];
-    expect(rollout.orders).toEqual(has ? orders : orders.toReversed());
+    expect(rollout.orders).toEqual(['n2 rollback', 'n2 resume']);
   });
 
   test('a permission to stop counts as a possible record', async () => {
     const rollout = openRollout();
     const state = cluster({}, (one) => reports(one, 'n2', { phase: null }));
-    if (!has) withoutRules(state, '0.3.0');
     await rollout.does(state, async (run) => {
       // The first call only writes the audit line.
       await clusterActions.permit(run, { member: 'n2', proof: null });
       await clusterActions.permit(run, { member: 'n2', proof: null });
     });
     expect(rollout.orders).toEqual(['n2 begin']);
-    expect(memberOf(state, 'n2').record.namesMigration).toBe(has ? 'maybe' : undefined);
+    expect(memberOf(state, 'n2').record.namesMigration).toBe('maybe');
   });
 
   test('no second step begins after a rollback', async () => {
     const state = cluster({ shape: 'staged' }, (one) => reports(one, 'n2', finalized));
     rollBack(state, null, asked);
-    if (!has) withoutRules(state, '0.4.0');
     await openRollout().does(state, async (run) => clusterActions['begin-second-step'](run, {}));
-    expect(stagesOf(state)).toBe(`skipped ${has ? 'skipped' : 'pending'} skipped`);
+    expect(stagesOf(state)).toBe('skipped skipped skipped');
   });
 });

@@ -24,7 +24,6 @@ const {
   shows,
   specOf,
   stagesOf,
-  withoutRules,
 } = await import('../../workflows/cluster-states.ts');
 const { cluster, edit, nowMs } = await import('../../workflows/situations.ts');
 
@@ -94,11 +93,10 @@ describe('a skip', () => {
     expect([stagesOf(state), state.orders]).toEqual(['pending skipped pending', []]);
   });
 
-  test.each([true, false])('ends a refused finalize since 0.10.0 (%s)', (has) => {
+  test('ends a refused finalize', () => {
     const state = cluster({}, (one) => (edit(one.finalizing).refusal = refusal));
-    if (!has) withoutRules(state, '0.10.0');
     clusterRequests.skip.apply(state, { ...operation, member: 'n2' });
-    expect(state.finalizing.refusal).toEqual(has ? undefined : refusal);
+    expect(state.finalizing.refusal).toBeUndefined();
   });
 });
 
@@ -124,11 +122,10 @@ describe('a resume', () => {
     expect(memberOf(state, 'n2').ordered.final).toEqual(final);
   });
 
-  test.each([true, false])('ends the shown failure since 0.2.0 (%s)', (has) => {
+  test('ends the shown failure', () => {
     const state = cluster({}, (one) => shows(one, 'failed'));
-    if (!has) withoutRules(state, '0.2.0');
     clusterRequests.resume.apply(state, operation);
-    expect(state.waiting?.kind).toBe(has ? undefined : 'failed');
+    expect(state.waiting).toBeNull();
   });
 
   test.each([
@@ -150,12 +147,10 @@ describe('a cluster of a fleet', () => {
   };
 
   test.each([
-    ['ada', true, 'ada'],
-    [fleetId, true, null],
-    [fleetId, false, fleetId],
-  ])('that was amended takes a queued approval by %s (since 0.12.0: %s)', (by, has, approved) => {
+    ['ada', 'ada'],
+    [fleetId, null],
+  ])('that was amended counts a queued approval by %s as that of %s', (by, approved) => {
     const state = cluster({ approval: 'per-wave' }, amended);
-    if (has) edit(state).storing = { stage: 'stored', version: 1 };
     clusterRequests.approve.apply(state, { ...operation, by });
     expect(state.controls.approvedBy).toBe(approved);
   });

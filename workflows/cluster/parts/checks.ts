@@ -1,12 +1,11 @@
 /** What the checks of the Raft group have found (check-members.ts). */
 import { hasTrait } from '../../../core/raft/programs.ts';
 import type { GroupHealth, Refusal } from '../../../core/raft/quorum.ts';
-import { withRules } from '../rules.ts';
 
 export interface LastCheck extends GroupHealth {
   readonly atMs: number;
-  /** {@link progressOf} when the members were queried; absent in state from earlier releases. */
-  readonly progress?: string;
+  /** {@link progressOf} when the members were queried. */
+  readonly progress: string;
 }
 
 export class Checks {
@@ -56,9 +55,4 @@ export function noteRefusals({ checks }: Whole, refusals: readonly Refusal[]): v
 export function forgetCheck({ checks }: Whole): void {
   checks.group = null;
   checks.refusals = [];
-}
-
-/** A check that was handed over is judged by the rules of this run. */
-export function takeOverCheck({ checks }: Whole): void {
-  checks.group &&= withRules(checks.group);
 }

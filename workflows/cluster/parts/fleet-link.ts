@@ -1,6 +1,5 @@
 /** The rollout's place in its fleet: to whom it reports, and whether it has a slot. */
 import type { SentClusterReport } from '../../messages.ts';
-import { rules } from '../rules.ts';
 
 export class FleetLink {
   /** The fleet's workflow id; null if there is none. */
@@ -40,7 +39,7 @@ export function joinFleet({ fleet }: Whole, coordinator: string | null): void {
  * operator must now give it the slots and approvals that the fleet gave.
  */
 export function noteUnfollowed({ fleet }: Whole): void {
-  if (rules.notesUnfollowed()) fleet.isUnfollowed = true;
+  fleet.isUnfollowed = true;
 }
 
 /** @param slotMs the slot of the order that the report answers */

@@ -4,17 +4,11 @@
 const mostRetries = 2;
 
 export class Rescues {
-  /** False in a run that a release before 0.13.0 began. */
-  areDefault = false;
   /** How many migrations were begun again after a rescue. */
   retries = 0;
 }
 
 type Whole = { readonly rescues: Rescues };
-
-export function rescueByDefault({ rescues }: Whole): void {
-  rescues.areDefault = true;
-}
 
 /** @returns false if no retry is left */
 export function spendRetry({ rescues }: Whole): boolean {

@@ -3,13 +3,13 @@
 /** The last leadership transfer that was requested. */
 export interface LastTransfer {
   readonly atMs: number;
-  /** The leader at that time; absent in state from earlier releases. */
+  /** The leader at that time; absent before the first request. */
   readonly from?: string;
   /** Why the request failed. */
   readonly problem: string | null;
   /** That leader has no way to transfer its leadership. */
   readonly isImpossible?: boolean;
-  /** Absent after a resume has reset the count, and in state from earlier releases. */
+  /** Absent after a resume has reset the count. */
   readonly round?: TransferRound | undefined;
 }
 
