@@ -15,6 +15,8 @@ import {
 import { Logins } from './logins.ts';
 import { fitsOnlyInMemory, obstaclesIn, valuesOf, warningsIn } from './machine-obstacles.ts';
 import {
+  brokenNode,
+  discardScript,
   inspectScript,
   memoryScript,
   sessionScript,
@@ -24,6 +26,7 @@ import {
 } from './machine-scripts.ts';
 import { Disconnected, Peer } from './peer.ts';
 import { send, toEnd, type Destination, type RootShell, type SudoPassword } from './root-shell.ts';
+import { rejectNode } from './runtime/official-node.ts';
 import type { UploadChoice } from './upload-choice.ts';
 import type { Upload } from './upload.ts';
 import { callSteps, shellSteps, Wait } from './waits.ts';
@@ -105,7 +108,7 @@ export class Link {
 
   async open(): Promise<void> {
     const { say } = this.#options;
-    const { bytes } = this.#chosen;
+    const { bytes, contents } = this.#chosen;
     if (!this.#has.includes('runtime')) {
       await this.#options.beforeUpload?.();
       const hasBuild = this.#has.includes('build');
@@ -120,13 +123,22 @@ export class Link {
           isLost: shell.wait.isExpired,
         }),
       );
+      if (reason?.includes(brokenNode) === true && contents !== undefined && !hasBuild) {
+        const remedy = await rejectNode(contents.runtime);
+        throw fail('migrate.refused', { machine: this.name, reason: `${reason}; ${remedy}` });
+      }
       if (reason !== null)
         throw fail(isLost ? 'migrate.unreachable' : 'migrate.refused', {
           machine: this.name,
           reason,
         });
     }
-    await this.#connect();
+    await this.#connect().catch(async (error: unknown) => {
+      // A session removes the installation itself, but this one has never begun.
+      if (this.#session?.shell.hasExited() === true)
+        await this.#logins.run(discardScript(this.#placement), shellSteps.unpack);
+      throw error;
+    });
   }
 
   /** Connects without writing to a disk. Only the calls of full-disk.ts work then. */
@@ -169,7 +181,10 @@ export class Link {
       const known = cause instanceof QuorumshiftError && { machineCode: cause.code };
       if (!(cause instanceof Disconnected))
         throw fail('migrate.refused', { machine, reason, ...known });
-      throw fail('migrate.unreachable', { machine, reason: (await session.ended) ?? reason });
+      throw fail('migrate.unreachable', {
+        machine,
+        reason: (await session.ended) ?? session.shell.ending(),
+      });
     }
   }
 
@@ -254,7 +269,7 @@ export class Link {
     this.#session = { shell, peer, ended };
     return Promise.race([
       peer.greeted.then(() => null),
-      ended.then((reason) => reason ?? 'the connection was lost'),
+      ended.then((reason) => reason ?? shell.ending()),
     ]).finally(() => shell.wait.end());
   }
 }

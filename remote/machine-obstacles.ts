@@ -46,6 +46,9 @@ export function obstaclesIn(
         `${path} can be changed by other users, and root would run what is in it; remove it, or give it to root alone`,
     ),
     ...(isInUse(facts) ? [] : ofParents(facts)),
+    ...(isInUse(facts) ? [] : valuesOf(facts, 'readonly')).map(
+      (path) => `${path} is read-only, and the agent needs a unit there; mount it read-write`,
+    ),
     ...(has.includes('runtime') || has.includes('build')
       ? []
       : [...libraryObstacles(facts, needs), ofDirectory(facts, needs)]),

@@ -18,6 +18,10 @@ export interface Placement {
 /** The directories that are offered if the directory is not usable. */
 const otherDirectories = '/usr/local/lib /usr/local/share /var/lib /srv /root';
 
+const unitDirectory = '/etc/systemd/system';
+
+export const brokenNode = 'the uploaded node does not work there';
+
 const runtime = (digest: string, within = home): string => `${within}/${digest.slice(0, 16)}`;
 
 /** The line on standard error with which a script begins its next step (waits.ts). */
@@ -50,11 +54,13 @@ export function inspectScript(
   tools: readonly string[],
 ): string {
   return [
+    // It ends here if it may run no program, as under sudo's `noexec`.
+    'platform=$(uname -sm)',
     'set +e',
     'PATH=$PATH:/usr/sbin:/sbin',
     'echo',
     `echo "boot=${bootId}"`,
-    'echo "platform=$(uname -sm)"',
+    'echo "platform=$platform"',
     'echo "libc=$(getconf GNU_LIBC_VERSION 2>/dev/null)"',
     '[ -d /run/systemd/system ] && echo has=systemd',
     'for is in is-enabled is-active; do systemctl -q $is quorumshift-agent 2>/dev/null && echo has=agent; done',
@@ -70,6 +76,7 @@ export function inspectScript(
     `for tool in ${tools.join(' ')}; do command -v $tool >/dev/null || echo lacks=$tool; done`,
     'ldconfig -p | while read -r name rest; do echo "library=$name"; done',
     'flaws() { findmnt -rno FSTYPE,OPTIONS -T "$1" | tail -n 1 | tr ", " "\\n\\n" | grep -xE "noexec|ro|tmpfs"; }',
+    `flaws ${unitDirectory} | grep -qx ro && echo readonly=${unitDirectory}`,
     `dir=${quoted(directory)}`,
     `for used in ${programDirectory} ${home}; do [ -d $used ] && dir=$(dirname "$(realpath $used)"); done`,
     'echo "directory=$dir"',
@@ -113,9 +120,21 @@ export function unpackScript(
     `trap 'rm -rf "$new"; if rmdir "$real" 2>/dev/null; then rm -f ${home}; fi' EXIT`,
     'cd "$new"',
     ...(hasBuild ? [`cp -alT ${build} . 2>/dev/null || cp -aT ${build} .`] : unpack),
-    'bin/node --version',
+    'answer=$(bin/node -p "6 * 7") && status=0 || status=$?',
+    `[ "$answer" = 42 ] || { echo "${brokenNode}: it printed '$answer', and ended with status $status" >&2; exit 1; }`,
     'sync -f .',
     `mv -T "$new" ${runtime(digest)}`,
+  ].join('; ');
+}
+
+/** Removes what {@link unpackScript} has made, unless a session has used the directory. */
+export function discardScript({ digest }: Placement): string {
+  return [
+    `[ "$(ls -A ${home}/)" = ${basename(runtime(digest))} ] || exit 0`,
+    `real=$(realpath -e ${home})`,
+    `rm -rf ${runtime(digest)}`,
+    'rmdir "$real"',
+    `rm -f ${home}`,
   ].join('; ');
 }
 

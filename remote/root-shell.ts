@@ -4,6 +4,7 @@
  * sudo reads its password from the same input as the script. Marks on standard error therefore
  * tell which of the two is reading: the password is sent only in answer to sudo's prompt, and the
  * script's input only once the script runs. The marks are random, so that no banner contains one.
+ * A session recorder moves them to standard output, which then counts as both streams.
  */
 import { spawn } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -11,6 +12,7 @@ import type { Socket } from 'node:net';
 import { PassThrough, type Readable, type Writable } from 'node:stream';
 import { text as readText } from 'node:stream/consumers';
 
+import { StringDecoder } from 'node:string_decoder';
 import { fail, messageOf } from '../core/errors.ts';
 import type { Log } from '../core/log.ts';
 import { oneLine } from '../core/text/one-line.ts';
@@ -31,6 +33,10 @@ export interface RootShell {
   readonly output: Readable;
   /** Resolves at the end: null after a success, or else the last words. */
   readonly problem: Promise<string | null>;
+  /** How it has ended: its last output and its exit status. */
+  ending(): string;
+  /** The machine has reported an exit status, so the connection was not lost. */
+  hasExited(): boolean;
   /** Another attempt could lock the account. */
   lacksPassword(): boolean;
   /** Resolves once the machine has run something. */
@@ -66,6 +72,9 @@ const sshOptions = [
   'ClearAllForwardings=yes',
   'LogLevel=ERROR',
 ].flatMap((option) => ['-o', option]);
+
+/** The status of `ssh` itself. */
+const sshFailure = 255;
 
 const keptCharacters = 4_000;
 const pieceBytes = 65_536;
@@ -149,6 +158,9 @@ export function startAsRoot(
   const input = new PassThrough();
   /** Since the last mark. */
   let said = '';
+  /** The end of standard output, unless that has the marks. */
+  let printed = '';
+  let isMerged = false;
   let prompts = 0;
   let isLoggedIn = false;
   let isRoot = false;
@@ -213,8 +225,7 @@ export function startAsRoot(
     ).unref();
   }
 
-  child.stdin.on('error', () => {});
-  child.stderr.setEncoding('utf8').on('data', (text: string) => {
+  function hear(text: string): void {
     said = `${said.slice(-keptCharacters)}${text}`;
     if (isRoot) return followScript();
     clearTimeout(unanswered);
@@ -227,11 +238,34 @@ export function startAsRoot(
       followScript();
     } else if (prompt.test(said)) void answerPrompt();
     else if (isLoggedIn && said.trim() !== '') awaitMore();
-  });
+  }
+
+  function hearOutput(text: string): void {
+    if (isMerged) return hear(text);
+    printed = `${printed.slice(-keptCharacters)}${text}`;
+    isMerged = !isLoggedIn && printed.includes(`${mark}-login\n`);
+    if (!isMerged) return;
+    hear(printed);
+    printed = '';
+  }
+
+  const decoder = new StringDecoder();
+  const hasExited = (): boolean => child.exitCode !== null && child.exitCode !== sshFailure;
+  const ending = (): string =>
+    hasExited()
+      ? exitText(isRoot && said.trim() ? said : printed + said, child.exitCode)
+      : lastWords(said);
+  child.stdin.on('error', () => {});
+  child.stderr.setEncoding('utf8').on('data', hear);
+  child.stdout.on('data', (bytes: Buffer) => hearOutput(decoder.write(bytes)));
   child.on('close', () => clearTimeout(unanswered));
   const problem = new Promise<string | null>((resolve) => {
     child.on('error', ({ message }) => resolve(message));
-    child.on('close', (code) => resolve(code === 0 ? null : (noPassword ?? lastWords(said))));
+    child.on('close', (code) => {
+      // A forced command may succeed without running the script.
+      const hasRun = isMaster ? isLoggedIn : isRoot;
+      resolve(code === 0 && hasRun ? null : (noPassword ?? ending()));
+    });
     void wait.expired.then((reason) => {
       resolve(noPassword ?? reason);
       kill();
@@ -249,7 +283,7 @@ export function startAsRoot(
   const lacksPassword = (): boolean => noPassword !== null;
   const isStuckInLogin = (): boolean => wait.isExpired && !isLoggedIn;
   const login = { loggedIn, isTurnedAway, lacksPassword, isStuckInLogin };
-  return { input, output: child.stdout, problem, ...login, wait, kill };
+  return { input, output: child.stdout, problem, ending, hasExited, ...login, wait, kill };
 }
 
 /** Queues the bytes in pieces, so that each one that the machine takes counts as progress. */
@@ -290,11 +324,22 @@ function isRefusedConnection(said: string): boolean {
   );
 }
 
-function lastWords(said: string): string {
+/** It omits the lines of peer.ts, which mean nothing to a reader. */
+function quote(said: string): string {
+  const words = said.replaceAll(/^(quorumshift-key \w+|[\w+/=]{38,})$/gm, '');
+  return oneLine(words.trim()).slice(-1_000);
+}
+
+const lastWords = (said: string): string => quote(said) || 'the connection was lost';
+
+function exitText(said: string, status: number | null): string {
   if (said.includes('must have a tty'))
     return 'sudo has "requiretty", and a terminal would corrupt the upload; add "Defaults:<user> !requiretty" with visudo, or log in as root';
   // That message would quote the whole script.
   if (/is not allowed to execute|I'm afraid I can't/.test(said))
     return 'sudo does not let this user run sh';
-  return oneLine(said.trim()).slice(-1_000) || 'the connection was lost';
+  const words = quote(said);
+  return words === ''
+    ? `its command ended with status ${status}, and printed nothing`
+    : `${words} (exit status ${status})`;
 }

@@ -4,7 +4,7 @@
  */
 import { createHash } from 'node:crypto';
 import { existsSync } from 'node:fs';
-import { readFile } from 'node:fs/promises';
+import { readFile, rm } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 
 import { fail, messageOf } from '../../core/errors.ts';
@@ -64,7 +64,7 @@ export async function officialNode(
   const { arch, machine } = architecture;
   const node = join(productCache(sources.env), 'node', buildName(arch));
   const note = `${node}.source`;
-  const given = sources.nodeArchives?.find((file) => basename(file) === archiveName(arch));
+  const given = givenArchive(sources, arch);
   if (given !== undefined || !existsSync(node) || !existsSync(note)) {
     try {
       const archive = await (given === undefined ? downloaded(arch, sources) : read(given));
@@ -83,6 +83,18 @@ export async function officialNode(
     }
   }
   return { arch, machine, node, source: await readFile(note, 'utf8') };
+}
+
+/** Drops a Node that has not worked on a server from the cache. @returns the remedy */
+export async function rejectNode({ arch, node, source }: AgentRuntime): Promise<string> {
+  const archive = `give ${archiveName(arch)} from ${officialSite}/${process.version}/ with --node-archive`;
+  if (source === undefined) return `it is this machine's ${node}, so ${archive}`;
+  await rm(node, { force: true });
+  return `it is from ${source}, so name another mirror in NODEJS_ORG_MIRROR, or ${archive}`;
+}
+
+export function givenArchive({ nodeArchives }: NodeSources, arch: string): string | undefined {
+  return nodeArchives?.find((file) => basename(file) === archiveName(arch));
 }
 
 async function downloaded(arch: string, { env, say }: NodeSources): Promise<Archive> {

@@ -9,6 +9,8 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 
 import { destinationOf } from '../../cli/migrate/options.ts';
 import { reconnectMs } from '../../remote/link.ts';
+import { obstaclesIn } from '../../remote/machine-obstacles.ts';
+import { inspectScript } from '../../remote/machine-scripts.ts';
 import { Disconnected, Peer } from '../../remote/peer.ts';
 import { rootCommand, startAsRoot, toEnd } from '../../remote/root-shell.ts';
 import { isOnPath } from '../setup/toolchain.ts';
@@ -42,19 +44,55 @@ test.for([
   ['[sudo: %s] Password: ', null],
   ['[sudo: %s] Verification code: ', 'sudo asks "Verification code:"'],
 ] as const)('the prompt %j of sudo is answered or shown', async ([prompt, problem]) => {
-  const directory = mkdtempSync(join(tmpdir(), 'quorumshift-sudo-'));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  onTestFinished(() => void vi.unstubAllEnvs());
   const sudo = `until [ "$word" = right ]; do printf '${prompt}' "$3" >&2; read word || exit; done; shift 3; exec "$@"`;
-  for (const [name, text] of Object.entries({ id: 'echo 1000', sudo }))
-    writeFileSync(join(directory, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
-  vi.stubEnv('PATH', `${directory}:${process.env['PATH']}`);
+  withPrograms({ id: 'echo 1000', sudo });
   const shell = startAsRoot(null, 'cat', async (_, refusals) => (refusals ? 'right' : 'wrong'));
   expect(await toEnd(shell, Buffer.from('input'))).toEqual(
     problem === null
       ? { output: 'input', reason: null }
       : { output: '', reason: expect.stringContaining(problem) },
   );
+});
+
+/** Puts these shell scripts first on the PATH. */
+function withPrograms(programs: Record<string, string>): void {
+  const directory = mkdtempSync(join(tmpdir(), 'quorumshift-login-'));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  onTestFinished(() => void vi.unstubAllEnvs());
+  for (const [name, text] of Object.entries(programs))
+    writeFileSync(join(directory, name), `#!/bin/sh\n${text}\n`, { mode: 0o755 });
+  vi.stubEnv('PATH', `${directory}:${process.env['PATH']}`);
+}
+
+const login = 'for last; do :; done; exec sh -c "$last"';
+
+test.for([
+  ['echo Please login as admin; exit 142', 'Please login as admin (exit status 142)'],
+  ['echo Please login as admin', 'Please login as admin (exit status 0)'],
+  ['exit 1', 'its command ended with status 1, and printed nothing'],
+  ['echo Permission denied >&2; exit 255', 'Permission denied'],
+  ['exit 255', 'the connection was lost'],
+  [login, 'uname: denied (exit status 126)'],
+  [`${login} 2>&1`, 'uname: denied (exit status 126)'],
+] as const)('a login that does %j is reported as %j', async ([ssh, expected]) => {
+  withPrograms({ ssh, id: 'echo 0', uname: 'echo uname: denied >&2; exit 126' });
+  const { reason } = await toEnd(startAsRoot('m1', inspectScript({}, []), async () => ''));
+  expect(reason).toBe(expected);
+});
+
+test('a session recorder that merges the two streams passes sudo’s prompt and the input', async () => {
+  const sudo = 'printf %s "$3" >&2; read word; [ "$word" = right ] || exit; shift 3; exec "$@"';
+  withPrograms({ ssh: `echo recording; ${login} 2>&1`, id: 'echo 1000', sudo });
+  const shell = startAsRoot('m1', 'cat', async () => 'right');
+  const { output, reason } = await toEnd(shell, Buffer.from('input'));
+  expect([output.split('\n').at(-1), reason]).toEqual(['input', null]);
+});
+
+test('a read-only directory of units is an obstacle, except to an open migration', () => {
+  const needs = { platform: 'Linux', diskBytes: 0, libraries: [], glibc: null, addonGlibc: null };
+  const facts = 'platform=Linux\nhas=systemd\nreadonly=/etc/systemd/system';
+  expect(obstaclesIn(facts, needs)).toEqual([expect.stringContaining('system is read-only')]);
+  expect(obstaclesIn(`${facts}\nhas=job`, needs)).toEqual([]);
 });
 
 test('logins that keep failing become rare', () => {

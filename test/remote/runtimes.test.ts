@@ -15,8 +15,12 @@ import { architectures, ownRuntime } from '../../remote/runtime/agent-runtime.ts
 import { packArchive } from '../../remote/runtime/archives.ts';
 import { elfNeeds } from '../../remote/runtime/elf-needs.ts';
 import { lockedArchive, type LockedPackage } from '../../remote/runtime/locked-packages.ts';
-import { officialNode, requireNodeArchives } from '../../remote/runtime/official-node.ts';
-import { uploadChoice } from '../../remote/upload-choice.ts';
+import {
+  officialNode,
+  rejectNode,
+  requireNodeArchives,
+} from '../../remote/runtime/official-node.ts';
+import { runsNode, uploadChoice } from '../../remote/upload-choice.ts';
 import { officialNeeds } from '../../remote/upload-needs.ts';
 import { mirrorVariables, startMirror, type Mirror } from './mirror.ts';
 
@@ -143,6 +147,43 @@ describe('the official Node', () => {
   test('replaces a local Node whose libraries the server lacks', async () => {
     const facts = `platform=Linux ${machine()}\nlibrary=libstdc++.so.6`;
     expect(await uploadChoice({ env, say })(facts)).toEqual([expect.stringContaining('404')]);
+  });
+
+  test('is preferred to a distribution’s, whose libraries may be too old there', () => {
+    const needs = { machine: 62, glibc: '2.28', hasOwnPaths: false, libraries: ['libc.so.6'] };
+    const shared = { ...needs, libraries: ['libc.so.6', 'libcrypto.so.3'] };
+    const facts = 'library=libc.so.6\nlibrary=libcrypto.so.3';
+    expect(
+      [needs, shared, { ...needs, hasOwnPaths: true }].map((one) => runsNode(facts, one)),
+    ).toEqual(['yes', 'perhaps', 'no']);
+    expect(runsNode('library=libc.so.6', shared)).toBe('no');
+  });
+
+  test('is taken from a given file even if this Node would do', async () => {
+    const nodeArchives = [await put(`node-${process.version}-linux-${process.arch}.tar.gz`, 'x')];
+    const found = await uploadChoice({ env, say, nodeArchives })(`platform=Linux ${machine()}`);
+    expect(found).toEqual([expect.stringContaining('cannot be unpacked')]);
+  });
+
+  test('is downloaded again after it has failed on a server', async () => {
+    await publish();
+    expect(await rejectNode(await officialNode(arm64, { env, say }))).toContain(mirror.url);
+    const good = Buffer.concat([program(arm64.elfMachine), Buffer.from('good')]);
+    await publish(good);
+    expect(await readFile((await officialNode(arm64, { env, say })).node)).toEqual(good);
+    const own = { ...arm64, node: await put('node', 'own') };
+    expect([await rejectNode(own), existsSync(own.node)]).toEqual([
+      expect.stringContaining('--node-archive'),
+      true,
+    ]);
+  });
+
+  test('is refused if the list of hashes names only other files', async () => {
+    const hash = createHash('sha256')
+      .update(await readFile(await publish()))
+      .digest('hex');
+    await put(`dist/${process.version}/SHASUMS256.txt`, `${hash}  ${build}.tar.gz.sig\n`);
+    await expect(officialNode(arm64, { env, say })).rejects.toThrow('has none for it');
   });
 
   test('needs libatomic since Node 25, so another build of that is not advised', () => {

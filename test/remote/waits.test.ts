@@ -90,7 +90,9 @@ test('a slow upload is shown, but not given up', async () => {
 });
 
 test('a person may take an hour for the password of sudo', async () => {
-  sshDoes('echo $mark-login >&2; printf $mark-prompt >&2; read word; echo $word');
+  sshDoes(
+    'echo $mark-login >&2; printf $mark-prompt >&2; read word; echo $word; echo $mark-root >&2',
+  );
   holdClock();
   const shell = startAsRoot(
     'm1',
@@ -121,7 +123,7 @@ test('a prompt of ssh itself, or of its children, stops the clock', async () => 
 });
 
 test('a login that hangs in a ControlMaster is repeated without it', async () => {
-  sshDoes(`case "$1 $2" in '-O check') ;; '-S none') echo alone ;; *) ${hang} ;; esac`);
+  sshDoes(`case "$1 $2" in '-O check') ;; '-S none') ${asRoot}; echo alone ;; *) ${hang} ;; esac`);
   holdClock();
   const ended = new Logins('m1', options).run('true', shellSteps.inspect);
   pass(shellSteps.login.limitSeconds);
