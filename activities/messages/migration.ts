@@ -63,6 +63,8 @@ export interface Finding extends CheckCodes {
 export interface PreflightScope extends Signed, WithSiteTerms {
   /** The member is part of a rollout, which transfers the leadership. */
   readonly rollout?: { readonly stopLeader: boolean };
+  /** Nothing has begun, and no rollout checks the group. */
+  readonly isSingleStart?: true;
   /** For a plan: the public key with which its client would sign the start; null without one. */
   readonly orderKey?: string | null;
   /** For the daily check, which reads no data. `usage` leaves out the checks of a migration. */

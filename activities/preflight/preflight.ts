@@ -51,6 +51,7 @@ import { checkInPlace, usedBytes } from './in-place-checks.ts';
 import { survey } from './survey.ts';
 import { checkTimeFormat } from './time-format-check.ts';
 import { checkTrailingLog, logEnd } from './trailing-log-check.ts';
+import { checkUncheckedGroup } from './unchecked-group.ts';
 
 export async function preflight(
   agent: AgentContext,
@@ -83,6 +84,7 @@ async function checkMigration(
     await runHookChecks(context, { ...input, direction: 'forward', hooks }, check);
     const site = mode === 'live' ? null : await checkSite(context, request, check);
     await checkServer(context, { ...request, manner: site?.stopManner }, check);
+    if (mode !== 'live') await checkUncheckedGroup(context, request, check);
   };
   if (mode === 'binary') {
     const size = await checkReplacement(context, request, check);

@@ -118,7 +118,7 @@ export function groupChecks(
     own.push({
       name: 'other work',
       claim: 'the stop ends no other work of the server’s process',
-      override: 'drains-client',
+      override: access.kind === 'consul' ? 'stops-dns' : 'drains-client',
       measure: () => otherWork(new ServerApi(access), manner),
     });
   }

@@ -4,11 +4,17 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 
-import { hasVaultApi, type ProgramName } from '../../core/raft/programs.ts';
+import {
+  hasVaultApi,
+  isAtLeast,
+  type ProgramName,
+  type Version,
+} from '../../core/raft/programs.ts';
 import { durationText } from '../../core/text/amount-text.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type { AgentContext } from '../agent-context.ts';
-import { serverAccessOf } from '../members/adapters/registry.ts';
+import { serverAccessOf, serverPrograms } from '../members/adapters/registry.ts';
+import { ServerApi } from '../members/adapters/server-api.ts';
 import { findServer } from '../server/find-server.ts';
 import { configOf, type ConfigFile } from '../server/server-config.ts';
 import { blocksOf } from '../server/server-settings.ts';
@@ -54,14 +60,28 @@ export async function checkTrailingLog(
   if (now === null) return;
   const perSecond = (1000 * Number(now.index - since.index)) / (now.atMs - since.atMs);
   const { files } = await configOf(program, running);
-  const warning = trailingLogWarning({ program, files }, { perSecond, downtimeMs });
+  const access = serverAccessOf(context.config, input.replica);
+  const release =
+    access && (await serverPrograms[access.kind].release(new ServerApi(access)).catch(() => null));
+  const warning = trailingLogWarning(
+    { program, files, version: release?.version },
+    { perSecond, downtimeMs },
+  );
   if (warning !== null)
     await check('trailing log', 'longer than the writes during the downtime', async () => warning);
 }
 
 /** @param server.files its own configuration, which stands for that of the leader */
 export function trailingLogWarning(
-  { program, files }: { readonly program: ProgramName; readonly files: readonly ConfigFile[] },
+  {
+    program,
+    files,
+    version,
+  }: {
+    readonly program: ProgramName;
+    readonly files: readonly ConfigFile[];
+    readonly version?: Version | undefined;
+  },
   { perSecond, downtimeMs }: { readonly perSecond: number; readonly downtimeMs: number },
 ): Warning | null {
   const name = hasVaultApi(program) ? 'trailing_logs' : 'raft_trailing_logs';
@@ -73,8 +93,10 @@ export function trailingLogWarning(
   const effect = hasVaultApi(program) ? ', which replaces the compacted vault.db' : '';
   // The estimate may be half of the real downtime.
   const advised = Math.ceil((2 * writes) / 1000) * 1000;
+  const reloads = !hasVaultApi(program) && version !== undefined && isAtLeast(version, [1, 10]);
+  const apply = reloads ? 'reload them (SIGHUP)' : 'restart them one at a time';
   return {
     warning: `at ${Math.ceil(perSecond)} writes a second, the leader adds about ${writes} entries in a downtime of ${durationText(downtimeMs)}, but retains only ${trailing}, so it may have to send a snapshot${effect}`,
-    remedy: `raise "${name}" to ${advised} on every server and restart them one at a time, or compact while there are fewer writes`,
+    remedy: `raise "${name}" to ${advised} on every server and ${apply}, or compact while there are fewer writes`,
   };
 }

@@ -16,11 +16,12 @@ import { unitOf } from './server-settings.ts';
 import { examineSetting, requireAccepted, requireLasting } from './setting-checks.ts';
 import type { Change, Dependent, NodeOnStorage, Site, SiteCheck, Sites } from './site.ts';
 import { requireStartNotice } from './start-notice.ts';
-import { requireCleanStop } from './stop-signal.ts';
+import { requireCleanStop, signalsReceived } from './stop-signal.ts';
 import { selectedStore } from './store-setting.ts';
 import { clearStartLimit, startObstacle, startUnits, stoppedWith, type Unit } from './systemd.ts';
 import { executableOf, isReplaced, passes, stopManner, unmetRequirements } from './unit-checks.ts';
 import { processesIn, requireOwnUnit, type UnitContents } from './unit-processes.ts';
+import { requireNeededUnits, requireQuietEnd } from './unit-relations.ts';
 import { requireValid } from './validator.ts';
 
 export function machineSites(context: AgentContext): Sites {
@@ -47,10 +48,14 @@ async function find(context: AgentContext, node: NodeOnStorage): Promise<Site | 
   return {
     unit: unit?.name,
     isRunning: unit === null ? running !== null : unit.value('ActiveState') === 'active',
-    stopManner: { ...(await stopManner(server)), lacksJoin: lacksJoin(seen) },
+    stopManner: {
+      ...(await stopManner(server, await wrappedSignals(server))),
+      lacksJoin: lacksJoin(seen),
+    },
     dependents: () => dependentsOf(server),
     checks: (change) => [
       ...processChecks(context, node, server),
+      ...relationChecks(server),
       ...unitChecks({ ...seen, askVersion }, change),
       ...noticeChecks({ ...seen, askVersion }),
       ...configChecks(seen, change),
@@ -73,6 +78,34 @@ interface Seen extends Server {
   readonly config: ServerConfig | null;
   readonly executable: string | null;
   readonly outputFile: string;
+}
+
+/** The signals that reach a server behind a wrapper; undefined if it has none, or is not found. */
+async function wrappedSignals({ unit, program, running }: Server): Promise<number[] | undefined> {
+  if (unit === null || running === null || unit.value('MainPID') === String(running.pid))
+    return undefined;
+  const processes = await processesIn(unit);
+  return signalsReceived({ unit, program, serverPid: running.pid, processes });
+}
+
+function relationChecks({ unit }: Server): SiteCheck[] {
+  if (unit === null || !unit.isActive) return [];
+  const measure = async (): Promise<string> =>
+    requireNeededUnits(unit, { stopped: (await stoppedWith(unit)).map(({ name }) => name) });
+  return [
+    {
+      name: 'required units',
+      claim: 'the units that its start requires can start',
+      override: 'missing-unit',
+      measure,
+    },
+    {
+      name: 'unit actions',
+      claim: 'the end of the unit triggers no action',
+      override: 'reboots-machine',
+      measure: async () => requireQuietEnd(unit),
+    },
+  ];
 }
 
 function lacksJoin({ running, config }: Seen): boolean {

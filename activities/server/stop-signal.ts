@@ -13,9 +13,17 @@ import { ancestorsOf, isShell, type UnitContents, type UnitProcess } from './uni
 
 const { SIGINT, SIGKILL, SIGQUIT, SIGTERM } = constants.signals;
 
-/** These signal their child, and wait for it. `vault` and `bao` do so as an agent with `exec`. */
-const forwarders =
-  /^(sudo|su|runuser|tini(-static)?|catatonit|envconsul|consul-template|conmon|vault|bao)$/;
+/** These pass a signal on to their child, and wait for it. */
+const forwarders = /^(sudo|tini(-static)?|catatonit|envconsul|consul-template|conmon)$/;
+
+/** As an agent with `exec`, these answer SIGINT and SIGTERM with their child's stop signal. */
+const secretsAgents = /^(vault|bao)$/;
+
+/**
+ * These answer a signal that they catch with SIGTERM, and 2 s later with SIGKILL. They block the
+ * others, which includes SIGINT unless they have `-c` (util-linux, login-utils/su-common.c).
+ */
+const switchers = /^(su|runuser)$/;
 
 /** These signal their child's whole process group. */
 const groupForwarders = /^(dumb-init|timeout)$/;
@@ -28,14 +36,22 @@ const reload = 'and run "systemctl daemon-reload"';
  */
 export function requireCleanStop(contents: UnitContents, stopHook = ''): string | Warning {
   const { unit, serverPid, program } = contents;
-  const signal = Number(unit.value('KillSignal')) || SIGTERM;
+  const signal = killSignal(unit);
   const mode = unit.value('KillMode');
+  const { way: broken, arrives, killer } = wayOf(contents, signal);
+  const way = mode === 'control-group' ? null : broken;
+  const received = mode === 'control-group' ? signal : arrives;
   // The known programs reload at SIGHUP, and ignore most other signals.
   const isEnding =
-    program === null ? signal !== SIGKILL : [SIGINT, SIGTERM, SIGQUIT].includes(signal);
-  const way = mode === 'control-group' ? null : wayOf(contents, signal);
+    program === null ? received !== SIGKILL : [SIGINT, SIGTERM, SIGQUIT].includes(received);
   const killsMain = unit.commands('ExecStop').some(({ line }) => signalsMain(line));
-  if (isEnding && way === null) return `it gets ${signalName(signal)}`;
+  if (isEnding && way === null) {
+    if (killer === undefined) return `it gets ${signalName(received)}`;
+    return {
+      warning: `at the stop of ${unit.name}, ${killer} sends the server SIGTERM, and SIGKILL 2 s later`,
+      remedy: 'to give it more time, start it with User= instead',
+    };
+  }
   if (killsMain && String(serverPid) === unit.value('MainPID')) return 'its ExecStop signals it';
   const remedy = `set ${isEnding ? 'KillMode=control-group' : 'KillSignal=SIGTERM'} with "systemctl edit ${unit.name}", ${reload}`;
   const other =
@@ -59,16 +75,38 @@ interface Break {
   readonly isCertain: boolean;
 }
 
-/** Follows the signal from the main process to the server. Null if it arrives. */
-function wayOf({ unit, serverPid, processes }: UnitContents, signal: number): Break | null {
+interface Journey {
+  /** Null if a signal arrives. */
+  readonly way: Break | null;
+  /** The signal that the last wrapper sends. */
+  readonly arrives: number;
+  /** The server's parent, if that soon kills it. */
+  readonly killer?: string | undefined;
+}
+
+const killSignal = (unit: Unit): number => Number(unit.value('KillSignal')) || SIGTERM;
+
+/** The signals that the server may get at its unit's stop, from systemd and from its wrappers. */
+export function signalsReceived(contents: UnitContents): number[] {
+  const signal = killSignal(contents.unit);
+  const { way, arrives } = wayOf(contents, signal);
+  const isDirect = contents.unit.value('KillMode') === 'control-group';
+  return isDirect || way !== null ? [signal, arrives] : [arrives];
+}
+
+/** Follows the signal from the main process to the server. */
+function wayOf({ unit, serverPid, processes }: UnitContents, signal: number): Journey {
+  let arrives = signal;
+  let killer: string | undefined;
   const mode = `KillMode=${unit.value('KillMode')}`;
-  if (mode === 'KillMode=none') return { by: mode, cause: `it has ${mode}`, isCertain: true };
+  if (mode === 'KillMode=none')
+    return { arrives, way: { by: mode, cause: `it has ${mode}`, isCertain: true } };
   const mainPid = Number(unit.value('MainPID'));
-  if (mainPid === serverPid) return null;
+  if (mainPid === serverPid) return { arrives, way: null };
   const main = processes.find(({ pid }) => pid === mainPid);
   if (main === undefined) {
     const cause = `${mode} signals only the main process, which systemd does not know with Type=${unit.value('Type')}`;
-    return { by: 'its main process', cause, isCertain: !mainPid };
+    return { arrives, way: { by: 'its main process', cause, isCertain: !mainPid } };
   }
   const above = ancestorsOf(
     processes.find(({ pid }) => pid === serverPid),
@@ -76,14 +114,20 @@ function wayOf({ unit, serverPid, processes }: UnitContents, signal: number): Br
   ).toReversed();
   const isParent = above.includes(main);
   for (const one of isParent ? above.slice(above.indexOf(main)) : [main]) {
-    const command = basename(one.argv[0] ?? '');
-    if (isParent && groupForwarders.test(command)) return null;
-    if (isParent && forwarders.test(command)) continue;
+    const command = isParent ? basename(one.argv[0] ?? '') : '';
     const by = `${one.name} (${one.pid})`;
-    const cause = `${mode} signals only the main process, and ${by} does not pass ${signalName(signal)} on`;
-    return { by, cause, isCertain: !mayHandle(one, signal) };
+    const isSwitcher = switchers.test(command);
+    const terminates = isSwitcher
+      ? (one.caught ?? [SIGTERM]).includes(arrives)
+      : secretsAgents.test(command) && [SIGINT, SIGTERM].includes(arrives);
+    killer = isSwitcher && terminates ? by : undefined;
+    if (groupForwarders.test(command)) break;
+    if (terminates) arrives = SIGTERM;
+    if (terminates || forwarders.test(command)) continue;
+    const cause = `${mode} signals only the main process, and ${by} does not pass ${signalName(arrives)} on`;
+    return { arrives, way: { by, cause, isCertain: isSwitcher || !mayHandle(one, arrives) } };
   }
-  return null;
+  return { arrives, killer, way: null };
 }
 
 function mayHandle(one: UnitProcess, signal: number): boolean {

@@ -157,11 +157,11 @@ export async function isReplaced(
   return [found, await lstat(path)].some((one) => (one.birthtimeMs || one.ctimeMs) > startedMs);
 }
 
-export async function stopManner({
-  unit,
-  stopHook,
-  startHook = '',
-}: Pick<Server, 'unit' | 'stopHook' | 'startHook'>): Promise<StopManner> {
+/** @param received the signals that reach the server, if they are not simply the unit's */
+export async function stopManner(
+  { unit, stopHook, startHook = '' }: Pick<Server, 'unit' | 'stopHook' | 'startHook'>,
+  received?: readonly number[],
+): Promise<StopManner> {
   const ofUnit = await commandsText(unit, 'ExecStop', 'ExecStopPost');
   // Only the word is reported, because a command line may hold a token.
   const leaving =
@@ -188,7 +188,8 @@ export async function stopManner({
   const sent = [
     ...senders.matchAll(/kill(?:all)? +(?:(?:-s |--signal[ =]|-)(?:SIG)?([A-Z\d]+))?/g),
   ];
-  const used = [unit?.value('KillSignal'), ...sent.map(([, signal = 'TERM']) => signal)];
+  const ofStop = received?.map(String) ?? [unit?.value('KillSignal')];
+  const used = [...ofStop, ...sent.map(([, signal = 'TERM']) => signal)];
   const isSent = (name: 'INT' | 'TERM') =>
     unit === null || used.includes(name) || used.includes(String(constants.signals[`SIG${name}`]));
   return { command, interrupts: isSent('INT'), terminates: isSent('TERM'), ...drain };

@@ -94,7 +94,7 @@ async function scriptOf(pid: number, [, ...words]: readonly string[]): Promise<s
   return (await readFile(path, 'utf8').catch(() => undefined))?.replaceAll(/^\s*#.*/gm, '');
 }
 
-/** @throws Obstacle if the unit is that of a process manager; it quotes no command line */
+/** @throws Obstacle if the stop also ends another program; it quotes no command line */
 export function requireOwnUnit(contents: UnitContents): string | Warning {
   const { unit, serverPid, processes: all } = contents;
   const name = unit.name;
@@ -120,18 +120,18 @@ export function requireOwnUnit(contents: UnitContents): string | Warning {
     return main !== undefined && line.includes(main) && !line.some((it) => it === server);
   };
   const others = all
-    .filter((one) => endsAll || (isBeside(one) && one.name !== 'sleep'))
+    .filter((one) => (endsAll || isBeside(one)) && one.name !== 'sleep')
     .filter((one) => !above.has(one) && !pipes.has(one) && !isServers(one, contents));
   if (others.length > 0) {
     const names = others.map((one) => `${one.name} (${one.pid})`).join(', ');
     // Behind a wrapper, KillMode=process would spare the server too.
     const spare = endsAll && main === server ? ', or set KillMode=process' : '';
-    return {
-      warning: endsAll
+    throw new Obstacle(
+      endsAll
         ? `the stop of ${name} also ends ${names}, because it has KillMode=${unit.value('KillMode')}`
         : `the stop of ${name} may also end ${names}, which ${main?.name} runs beside the server`,
-      remedy: `make sure that they start again, or give them units of their own${spare}`,
-    };
+      `give them units of their own${spare}`,
+    );
   }
   const hidden = kinds.find(({ kind }) => kind === 'unknown')?.one;
   if (hidden === undefined) return 'none';

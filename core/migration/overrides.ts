@@ -22,6 +22,10 @@ export const standingNames = [
   'drains-client',
   'unclean-stop',
   'unconfirmed-start',
+  'unchecked-group',
+  'missing-unit',
+  'reboots-machine',
+  'stops-dns',
 ] as const;
 
 /** Each answers one situation that the operator has seen, and is used up by it (OPS-10). */

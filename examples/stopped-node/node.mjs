@@ -37,6 +37,9 @@ async function serve() {
   const term = storage.state().meta.term + 1n;
   const address = `127.0.0.1:${config.PORT}`;
   await storage.apply({ meta: { term, votedFor: Buffer.from(`${address}:0`) } });
+  // Like every braft leader, it first logs its group: a ConfigurationPBMeta with one peer.
+  const peer = Buffer.from(`${address}:0`);
+  await append(EntryType.CONFIGURATION, Buffer.from([0x0a, peer.length, ...peer]));
   const server = createServer((request, response) => {
     answer(request).then(
       ([status, body]) => response.writeHead(status).end(`${JSON.stringify(body)}\n`),
@@ -51,7 +54,8 @@ async function replayLog() {
   if (lastIndex < firstIndex) return;
   for await (const batch of storage.read(firstIndex, lastIndex)) {
     for (let i = 0; i < batch.count; i += 1) {
-      values.set(...JSON.parse(Buffer.from(entryAt(batch, i).payload).toString()));
+      const { type, payload } = entryAt(batch, i);
+      if (type === EntryType.DATA) values.set(...JSON.parse(Buffer.from(payload).toString()));
     }
   }
 }
@@ -63,15 +67,14 @@ async function answer(request) {
   const [, key] = /^PUT \/kv\/(.+)$/.exec(route) ?? [];
   if (key === undefined) return [404, { error: 'use GET /kv, PUT /kv/<key> or GET /status' }];
   const value = await text(request);
-  appended = appended.then(() => append(key, value));
+  appended = appended.then(() => append(EntryType.DATA, Buffer.from(JSON.stringify([key, value]))));
   await appended;
+  values.set(key, value);
   return [200, { done: true }];
 }
 
-async function append(key, value) {
+async function append(type, payload) {
   const { lastIndex, meta } = storage.state();
-  const payload = Buffer.from(JSON.stringify([key, value]));
-  const entry = { index: lastIndex + 1n, term: meta.term, type: EntryType.DATA, payload };
+  const entry = { index: lastIndex + 1n, term: meta.term, type, payload };
   await storage.apply({ entries: { after: lastIndex, batches: [batchOf([entry])] } });
-  values.set(key, value);
 }

@@ -67,17 +67,20 @@ export async function nomadWork(api: ServerApi, manner?: StopManner): Promise<st
   );
 }
 
+/** @throws Obstacle if the machine resolves names through this server (SITE-12) */
 export async function consulWork(api: ServerApi): Promise<string | Warning> {
   const { Stats, DebugConfig } = await api.get('agent/self', consulSchema);
   const services = Stats.agent?.services ?? 0;
+  const isResolver = DebugConfig?.DNSPort === 53;
   const losses = [
     services > 0 &&
       `discovery omits the ${services === 1 ? 'service that is' : `${services} services that are`} registered with it`,
-    DebugConfig?.DNSPort === 53 && 'nothing answers on its DNS port 53',
+    isResolver && 'nothing answers on its DNS port 53',
   ].filter((text) => text !== false);
   if (losses.length === 0) return nothing;
-  return {
-    warning: `the server is also its machine’s agent: while it is stopped, ${losses.join(', and ')}`,
-    remedy: 'make sure that their users can turn to another machine',
-  };
+  const warning = `the server is also its machine’s agent: while it is stopped, ${losses.join(', and ')}`;
+  const remedy = 'make sure that their users can turn to another machine';
+  if (isResolver)
+    throw new Obstacle(warning, 'move its DNS behind a resolver that has other servers');
+  return { warning, remedy };
 }

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 
 import { fail } from '../../../core/errors.ts';
 import { votedForProblem } from '../../braft-payloads/peer-id.ts';
+import { storedPeers } from '../../braft-payloads/stored-peers.ts';
 import type {
   Family,
   FamilyLimits,
@@ -15,6 +16,7 @@ import type {
   OpenMode,
   OtherFiles,
   StagingInstance,
+  StoredServer,
 } from '../../contracts.ts';
 import { makeDirectories } from '../../files/durable-files.ts';
 import type { FileLayer } from '../../files/file-layer.ts';
@@ -92,6 +94,7 @@ export function createLocalFamily(options: { readonly maxSegmentBytes: number })
     logRange: (uris, { files }) => logRange(files, localPlaces(uris).log),
     checkAhead: (uris, { files, checked }) =>
       checkSegmentsAhead(files, localPlaces(uris).log, checked),
+    storedServers: (uris, context) => storedServers(uris, { ...options, context }),
     withdraw: withdrawMeta,
     hasWrittenShared: (uris, { files }) =>
       hasPublishedMeta({ files, places: localPlaces(uris), groupId: uris.groupId }),
@@ -119,6 +122,22 @@ async function openLocal(uris: InstanceUris, how: OpenHow & { mode: OpenMode }):
     const defersClosed = how.context.readsAll === true;
     return readOnly ? openReadOnly({ ...options, defersClosed }) : openForWriting(options);
   });
+}
+
+/** Opens the files without their lock, as beside a running braft, which takes none. */
+async function storedServers(uris: InstanceUris, how: OpenHow): Promise<StoredServer[]> {
+  const { maxSegmentBytes, context } = how;
+  const instance = await openReadOnly({
+    family: familyName,
+    limits: localLimits,
+    maxSegmentBytes,
+    files: context.files,
+    uris,
+    places: localPlaces(uris),
+    release: async () => {},
+    defersClosed: true,
+  });
+  return storedPeers(instance).finally(() => instance.close());
 }
 
 async function newerSnapshot(

@@ -45,16 +45,17 @@ test.for([
   ['process', '1 0 keeper @do_epoll_wait, 2 1 consul agent', /^refused: u is the unit of keeper/],
   ['process', '1 0 keeper @do_wait, 2 1 consul agent, 3 1 web', /^refused/],
   ['process', '1 0 web @do_wait, 2 0 consul agent', /^refused/],
-  ['control-group', '1 0 sh, 2 1 consul agent, 3 1 web secret', /^warned: .* ends web \(3\), bec/],
-  ['process', '1 0 sh, 2 1 consul agent, 3 1 web', /^warned: .* may also end web \(3\), which sh/],
+  ['control-group', '1 0 sh, 2 1 consul agent, 3 1 web secret', /^refused: .* ends web \(3\), bec/],
+  ['process', '1 0 sh, 2 1 consul agent, 3 1 web', /^refused: .* may also end web \(3\), which sh/],
   ['process', '1 0 sh, 2 1 consul agent, 3 1 sleep, 4 2 check', /^passed/],
-  ['mixed', '1 0 consul agent, 2 0 envoy', /^warned: .* ends envoy \(2\)/],
+  ['mixed', '1 0 sh, 2 1 consul agent, 3 1 sleep', /^passed/],
+  ['mixed', '1 0 consul agent, 2 0 envoy', /^refused: .* ends envoy \(2\)/],
   ['process', '1 0 consul agent, 2 0 envoy', /^passed/],
   ['process', '1 0 nomad agent, 2 1 nomad executor, 3 2 task', /^passed/],
   [
     'control-group',
     '1 0 nomad agent, 2 1 nomad executor, 3 2 task, 4 0 nomad logmon, 5 1 driver',
-    /^warned: .* ends nomad \(2\), task \(3\), bec/,
+    /^refused: .* ends nomad \(2\), task \(3\), bec/,
   ],
 ] as const)('a unit with KillMode=%s and %s: %s [SITE-11]', async ([mode, lines, expected]) => {
   const processes = lines.split(', ').map((line) => processOf(line));
@@ -104,7 +105,7 @@ test('the only Nomad server keeps the allocations of its own client [SITE-12]', 
 test.for([
   ['0', 8600, /^passed/],
   ['2', 8600, /^warned: .*the 2 services/],
-  ['0', 53, /^warned: .*port 53/],
+  ['0', 53, /^refused: .*port 53/],
 ] as const)(
   'Consul with %s services and DNS on %i: %s [SITE-12]',
   async ([services, port, text]) => {

@@ -26,3 +26,12 @@ test('the advised setting, fewer writes or a shorter downtime end the warning', 
   expect(trailingLogWarning(byDefault, { ...busy, perSecond: 80 })).toBeNull();
   expect(trailingLogWarning(byDefault, { ...busy, downtimeMs: 99_000 })).toBeNull();
 });
+
+test.each([
+  ['consul', [1, 9, 9], 'restart them'],
+  ['consul', [1, 10, 0], 'reload them'],
+  ['nomad', [1, 11, 3], 'reload them'],
+  ['vault', [1, 19, 0], 'restart them'],
+] as const)('%s %j takes the setting if you %s', (program, version, remedy) => {
+  expect(trailingLogWarning({ program, files: [], version }, busy)?.remedy).toContain(remedy);
+});

@@ -8,8 +8,9 @@ import { gatherFindings, type Warning } from '../../../activities/preflight/find
 import { affected } from '../../../activities/preflight/site-checks.ts';
 import { strayOf } from '../../../activities/server/machine-supervision.ts';
 import { requireStartNotice } from '../../../activities/server/start-notice.ts';
-import { requireCleanStop } from '../../../activities/server/stop-signal.ts';
+import { requireCleanStop, signalsReceived } from '../../../activities/server/stop-signal.ts';
 import { Unit } from '../../../activities/server/systemd.ts';
+import { stopManner } from '../../../activities/server/unit-checks.ts';
 import { unitProcess, type UnitProcess } from '../../../activities/server/unit-processes.ts';
 import type { ProgramName, Version } from '../../../core/raft/programs.ts';
 import { processStat } from '../../../storage/os/process-info.ts';
@@ -35,7 +36,8 @@ function chainOf(names: string): UnitProcess[] {
     argv: [name],
     sleepsIn: name === 'hidden' ? [] : ['do_wait'],
     streams: [],
-    caught: [],
+    // As with `su -c` and `runuser -u`.
+    caught: { su: [2, 3, 15], runuser: [15] }[name] ?? [],
   }));
 }
 
@@ -47,6 +49,17 @@ test.for([
   ['KillMode=mixed', 'dumb-init sh vault', /^passed/],
   ['KillMode=process', 'sh vault', /^failed: .*leave the server running.*sh \(1\).*=control-group/],
   ['KillMode=process', 'sudo flock vault', /^failed: .*flock \(2\) does not pass SIGTERM/],
+  [
+    'KillMode=process, KillSignal=2',
+    'runuser vault',
+    /^failed: .*runuser \(1\) does not pass SIGINT/,
+  ],
+  ['KillMode=process', 'runuser vault', /^warning: .*SIGTERM, and SIGKILL 2 s later/],
+  ['KillMode=process, KillSignal=2', 'su vault', /^warning: .*su \(1\) sends the server SIGTERM/],
+  ['KillMode=process, KillSignal=2', 'su sh vault', /^failed: .*sh \(2\) does not pass SIGTERM/],
+  ['KillMode=control-group, KillSignal=2', 'runuser vault', /^passed: it gets SIGINT/],
+  ['KillMode=control-group, KillSignal=2', 'su vault', /^warning: .*SIGKILL 2 s later/],
+  ['KillMode=process, KillSignal=2', 'bao vault', /^passed: it gets SIGTERM/],
   ['KillMode=process', 'python3 vault', /^failed/],
   ['KillMode=process', 'hidden vault', /^unchecked: .*depends on hidden/],
   ['KillMode=mixed', 'sh vault', /^failed: .*only SIGKILL/],
@@ -65,6 +78,23 @@ test.for([
   const unit = unitWith(`${settings}, MainPID=1`);
   const contents = { unit, program: 'vault', serverPid: processes.length, processes } as const;
   expect(await verdictOf(() => requireCleanStop(contents))).toMatch(expected);
+});
+
+test.for([
+  ['process', 'sudo consul', { interrupts: true, terminates: false }],
+  ['process', 'su consul', { interrupts: false, terminates: true }],
+  ['process', 'bao consul', { interrupts: false, terminates: true }],
+  ['process', 'sh consul', { interrupts: true, terminates: false }],
+  ['control-group', 'su consul', { interrupts: true, terminates: true }],
+] as const)('SIGINT with KillMode=%s through %s: %j [SITE-5]', async ([mode, names, manner]) => {
+  const unit = unitWith(`KillMode=${mode}, KillSignal=2, MainPID=1`);
+  const received = signalsReceived({
+    unit,
+    program: 'consul',
+    serverPid: 2,
+    processes: chainOf(names),
+  });
+  expect(await stopManner({ unit, stopHook: '' }, received)).toMatchObject(manner);
 });
 
 /** Starts a shell whose child stands in for the server. */

@@ -128,7 +128,7 @@ describe.skipIf(lacks)('shared machines', { timeout: timeLimits.exhaustive }, ()
     await fifth.write('/etc/consul.d/socket.hcl', socket);
     await restart(fifth);
 
-    const plan = await said('consul --compact --dry-run');
+    const plan = await said('consul --compact --dry-run --allow process-manager');
     expect(plan).toMatch(/^0 /);
     expect(await logins()).toBe(5);
     expect.soft(plan).not.toMatch(/was refused|rejects|not checked/);
@@ -140,7 +140,7 @@ describe.skipIf(lacks)('shared machines', { timeout: timeLimits.exhaustive }, ()
     const refusal = await said('consul --compact --dry-run');
     expect.soft(refusal).toMatch(/refused, perhaps by a rate limit.*rejects \S+edit.hcl/);
     await second.write('/etc/consul.d/edit.hcl', 'log_level = "WARN"\n');
-    await finalized('consul --compact');
+    await finalized('consul --compact --allow process-manager');
   });
 
   test('enroll passes that limit too', async () => {

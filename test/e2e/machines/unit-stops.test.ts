@@ -98,7 +98,7 @@ describe.skipIf(lacksMachines || missing('vault'))('a Vault server behind a shel
     await compacted();
   });
 
-  test('a script that passes the signal on is only warned of, with its other program [SITE-11] [SITE-13]', async () => {
+  test('a script that passes the signal on is warned of, and its other program needs an override [SITE-11] [SITE-13]', async () => {
     await first.write(
       '/usr/local/bin/run',
       `md5sum /dev/ptmx & other=$!\n${server} & own=$!\ntrap 'kill $own $other' INT\nwait\n`,
@@ -106,12 +106,33 @@ describe.skipIf(lacksMachines || missing('vault'))('a Vault server behind a shel
     await startWith(first, wrapped);
     const toSeal = `unreachable dport ${transit.port}`;
     await first.run(`ip rule add ${toSeal}`);
-    expect.soft(await said('--compact --dry-run')).toContain('--allow unavailable-seal');
+    const refusal = await said('--compact --dry-run');
+    for (const name of ['unavailable-seal', 'process-manager'])
+      expect.soft(refusal).toContain(`--allow ${name}`);
     await first.run(`ip rule del ${toSeal}`);
-    const text = await compacted();
+    const text = await compacted('--allow process-manager');
     expect(text).toMatch(/may also end md5sum \(\d+\), which sh runs beside the server/);
     expect(text).toMatch(/whether the stop of vault.service ends the server, which depends on sh/);
     expect(text).not.toContain('set KillMode=process');
+  });
+
+  test('a lost requirement, a reboot at a failure and a deaf runuser are refused [SITE-13] [SITE-15] [SITE-16]', async () => {
+    const needed = '/etc/systemd/system/needed.service';
+    const write = () => first.write(needed, '[Service]\nExecStart=/bin/sleep infinity\n');
+    await write();
+    const switched = `Type=simple\nUser=root\nSecureBits=\nCapabilityBoundingSet=~\nExecStart=\nExecStart=/usr/sbin/runuser -u vault -- ${server}`;
+    await startWith(first, `${switched}\n[Unit]\nRequires=needed.service`);
+    await first.run(`rm ${needed}`);
+    await amendUnit(first, '[Unit]\nFailureAction=reboot\nOnFailure=mail.service', 'actions');
+    const refusal = await said('--compact --dry-run');
+    expect
+      .soft(refusal)
+      .toMatch(/Requires=needed.service, which has no unit file.*--allow missing-unit/);
+    expect.soft(refusal).toMatch(/FailureAction=reboot.*--allow reboots-machine/);
+    expect.soft(refusal).toMatch(/runuser \(\d+\) does not pass SIGINT on/);
+    await write();
+    await amendUnit(first, 'KillMode=control-group\n[Unit]\nOnFailure=mail.service', 'actions');
+    expect(await compacted()).toContain('has OnFailure=mail.service');
   });
 
   test('a unit that restarts in a loop is a failed start [SITE-14]', async () => {
