@@ -21,6 +21,7 @@ import { limits } from './limits.ts';
 import { ApiMetrics } from './metrics.ts';
 import { addOpenApi, docsPrefix } from './openapi.ts';
 import { problemOf, requestProblem, sendProblem, UnfitRequest } from './problems.ts';
+import { Gate, isForHold } from './requests/gate.ts';
 import { Changes, requireKey } from './requests/idempotent-changes.ts';
 import { ReadBody, takeJsonAlone } from './requests/json-body.ts';
 import { refuseConnection } from './requests/refuse-connection.ts';
@@ -124,6 +125,7 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
 
   app.addHook('onRequest', gate.enter);
   app.addHook('onRequest', authentication.identify);
+  app.addHook('onRequest', gate.enterAsCaller);
   app.addHook('onResponse', metrics.observe);
   // People read responses in terminals too.
   app.addHook('onSend', (_request, reply, payload, done) => {
@@ -147,7 +149,8 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
   await app.register(rateLimit, {
     max: options.perMinute,
     timeWindow: '1 minute',
-    keyGenerator: (request) => request.principal?.id ?? request.ip,
+    keyGenerator: (request) =>
+      `${isForHold(request) ? 'hold' : 'other'} ${request.principal?.id ?? request.ip}`,
     errorResponseBuilder: (_request, { max, after }) =>
       fail('api.rate-limited', { most: max, window: after }),
   });
@@ -172,24 +175,6 @@ declare module 'fastify' {
     /** Handles the methods that a resource does not support. */
     readonly refuses?: boolean;
   }
-}
-
-/** The number of requests in progress, and the limits that apply to them. */
-class Gate {
-  size = 0;
-
-  readonly enter = async (request: FastifyRequest, reply: FastifyReply): Promise<void> => {
-    if (Buffer.byteLength(request.url) > limits.urlBytes) {
-      throw fail('request.url-too-long', { bytes: limits.urlBytes });
-    }
-    const { stream, always } = request.routeOptions.config;
-    if (stream === true || always === true) return;
-    if (this.size >= limits.requests) {
-      throw fail('api.overloaded', { most: limits.requests, what: 'requests' });
-    }
-    this.size += 1;
-    reply.raw.once('close', () => (this.size -= 1));
-  };
 }
 
 /** Completes each route as it is registered, and records it. */

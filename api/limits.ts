@@ -18,8 +18,14 @@ export const limits = {
   headerBytes: 16 * kibibyte,
   /** Concurrent requests, not counting streams. */
   requests: 200,
+  /** Concurrent pauses, stops and new freezes, in addition to those. */
+  holds: 50,
+  /** The part of each of these two limits that one token or user may take. */
+  shareOfOne: 0.5,
   /** The longest time that `Prefer: wait` delays the response to a change. */
   waitSeconds: 60,
+  /** A read of Temporal fails after this time, so that it frees its place. */
+  readMs: 8_000,
   /** Concurrent event streams. */
   streams: 500,
   /** Concurrent event streams of one token. */

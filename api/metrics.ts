@@ -10,7 +10,7 @@ import {
 } from 'prom-client';
 
 import { runKinds, type Overview } from '../client/temporal/overview.ts';
-import { scopeText, standingAt, type Freeze } from '../core/migration/freezes.ts';
+import { scopeText, type Freeze } from '../core/migration/freezes.ts';
 import type { ClusterHealth } from '../schemas/http/cluster-health.ts';
 
 const msPerSecond = 1000;
@@ -125,6 +125,7 @@ export class ApiMetrics {
     });
   }
 
+  /** @param read returns the standing freezes */
   showFreezes(read: () => Promise<readonly Freeze[]>): void {
     const freezes = inTime(read);
     addGauge({
@@ -135,8 +136,7 @@ export class ApiMetrics {
       async collect() {
         const seen = await freezes();
         this.reset();
-        for (const one of standingAt(seen ?? [], Date.now()))
-          this.set({ id: one.id, scope: scopeText(one) }, 1);
+        for (const one of seen ?? []) this.set({ id: one.id, scope: scopeText(one) }, 1);
       },
     });
   }

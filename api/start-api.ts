@@ -9,6 +9,7 @@ import { listenFailure } from '../storage/files/system-errors.ts';
 import { connectClient, type TemporalTarget } from '../worker/temporal/temporal-connection.ts';
 import { createApiServer } from './api-server.ts';
 import { isLoopback } from '../core/loopback.ts';
+import { limits } from './limits.ts';
 
 export interface RunningApi {
   readonly url: string;
@@ -43,7 +44,7 @@ export async function startApi(options: {
     throw fail('usage.invalid', { reason });
   }
   if (keyDir !== undefined) await readSigningKey(keyDir);
-  const temporal = await connectClient(target);
+  const temporal = await connectClient(target, undefined, { readMs: limits.readMs });
   // Operations that another process left unfinished are found by their ids when they are retried.
   await store.operations.resolveLeft();
   const { address } = target;

@@ -138,13 +138,15 @@ function memberUrls(
   servers: readonly FoundServer[],
 ): Map<string, string> {
   const names = servers.map(({ name }) => name);
-  return new Map(
-    given.map((text) => {
-      const [, name = '', url = ''] = /^([^=]*)=(.+)$/.exec(text) ?? [];
-      if (names.includes(name)) return [name, url];
+  const urls = new Map<string, string>();
+  for (const text of given) {
+    const [, name = '', url = ''] = /^([^=]*)=(.+)$/.exec(text) ?? [];
+    if (!names.includes(name))
       throw usage(`--member-url takes <member>=<url>, and the members are ${names.join(', ')}`);
-    }),
-  );
+    if (urls.has(name)) throw usage(`--member-url names ${name} twice`);
+    urls.set(name, url);
+  }
+  return urls;
 }
 
 /** A loopback address is right on every machine. Any other is replaced by the server's own. */

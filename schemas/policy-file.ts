@@ -5,6 +5,7 @@
 import { z } from 'zod';
 
 import { bytesOf, secondsOf, sizePattern, timePattern } from '../core/text/written-amounts.ts';
+import { isKnownZone, isZoneName } from '../core/time/time-zone.ts';
 import { migrationPolicySchema } from './migration.ts';
 import { rolloutPolicySchema } from './rollout-policy.ts';
 
@@ -74,6 +75,15 @@ function inForm<Fields extends Record<string, Record<Form, z.ZodType>>, Wanted e
   return Object.fromEntries(entries) as { [Name in keyof Fields]: Fields[Name][Wanted] };
 }
 
+/** `rolloutPolicySchema` also reads stored policies, whose zones keep their meaning. */
+const newPolicySchema = rolloutPolicySchema.superRefine(({ windows }, context) => {
+  for (const [at, { timeZone }] of windows.entries()) {
+    if (isZoneName(timeZone) || !isKnownZone(timeZone)) continue;
+    const message = 'must be an IANA time zone such as "Europe/Berlin"';
+    context.addIssue({ code: 'custom', path: ['windows', at, 'timeZone'], message });
+  }
+});
+
 export const policyFileSchema = z
   .strictObject({
     ...shape,
@@ -91,7 +101,7 @@ export const policyFileSchema = z
     ),
   })
   .transform((policy): z.input<typeof rolloutPolicySchema> => policy)
-  .pipe(rolloutPolicySchema);
+  .pipe(newPolicySchema);
 
 /** The same for editors, with every form of a value. */
 export const describedPolicySchema = z.strictObject({
@@ -113,7 +123,7 @@ export const describedPolicySchema = z.strictObject({
 export const requestPolicySchema = describedPolicySchema
   .meta({ id: 'RequestedPolicy' })
   .transform((policy) => policy as z.input<typeof rolloutPolicySchema>)
-  .pipe(rolloutPolicySchema);
+  .pipe(newPolicySchema);
 
 /** The policy of a single migration for the API, with the same forms of times and sizes. */
 export const requestMigrationPolicySchema = z

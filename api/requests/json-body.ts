@@ -33,6 +33,8 @@ export function takeJsonAlone(app: FastifyInstance): void {
     'application/json',
     { parseAs: 'buffer' },
     async (request: FastifyRequest, body: Buffer) => {
+      // Many clients send this content type with every request.
+      if (body.length === 0 && request.method === 'DELETE') return undefined;
       const { readBody } = request.routeOptions.config;
       if (readBody !== undefined) return new ReadBody(await readBody(body));
       const text = textOf(body);

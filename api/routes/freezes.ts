@@ -6,7 +6,7 @@ import {
   plannedFreeze,
   storedFreeze,
 } from '../../control/freezes/change-freezes.ts';
-import { freezeText } from '../../core/migration/freezes.ts';
+import { freezeText, standingAt } from '../../core/migration/freezes.ts';
 import {
   createFreezeOperationSchema,
   createFreezeSchema,
@@ -22,7 +22,9 @@ import { operationIdFor } from '../requests/idempotent-changes.ts';
 const tags = ['freezes'];
 
 export function addFreezes(app: ApiApp, { store, temporal, changes, metrics }: ApiContext): void {
-  metrics.showFreezes(() => store.freezes.open());
+  metrics.showFreezes(async () =>
+    standingAt(await store.freezes.open(), await store.freezes.now()),
+  );
   app.get(
     '/v1/freezes',
     {

@@ -4,6 +4,7 @@ import { z } from 'zod';
 
 import { contradicts, inventoryDifferences } from '../../client/inventory-difference.ts';
 import { followInventory, planFollowing } from '../../client/schedules/follow-inventory.ts';
+import { auditUnfrozen } from '../../control/freezes/change-freezes.ts';
 import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
 import { inventoryChanges } from '../../control/inventory/inventory-changes.ts';
 import {
@@ -50,6 +51,7 @@ function addPut(app: ApiApp, context: ApiContext): void {
   app.put(
     '/v1/inventory',
     {
+      // A new inventory can take clusters out of a freeze, so this role must be able to lift any.
       config: { role: 'admin', readBody: readInventoryBody },
       bodyLimit: limits.inventoryBytes,
       schema: {
@@ -91,6 +93,7 @@ function addPut(app: ApiApp, context: ApiContext): void {
               excluded,
               dryRun,
             });
+            if (!dryRun) await auditUnfrozen(store, { ...done, by });
             // A large inventory takes seconds to parse.
             if ((await store.schedules.following()).length === 0) return done;
             const editor = editorOf(context, by);

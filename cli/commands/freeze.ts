@@ -1,5 +1,6 @@
 /** `quorumshift freeze create|list|lift`: through the API, or on this machine's control store. */
 import type { Client } from '@temporalio/client';
+import pLimit from 'p-limit';
 
 import type { CreatedFreeze, CreateFreeze, Freezes } from '../../client/freezes/freezes.ts';
 import { fail } from '../../core/errors.ts';
@@ -20,13 +21,16 @@ interface FreezeOptions extends ConnectionOptions {
   readonly output: OutputFormat;
 }
 
-interface CreateOptions extends FreezeOptions, Omit<CreateFreeze, 'labels'> {
+interface CreateOptions extends FreezeOptions, Omit<CreateFreeze, 'labels' | 'cluster'> {
+  readonly cluster?: readonly string[];
   readonly all?: boolean;
   readonly label?: readonly string[];
 }
 
 /** The freeze must not wait long for a Temporal that is down. */
 const connectWithinMs = 2_000;
+
+const createdAtOnce = 4;
 
 export async function create(options: CreateOptions): Promise<void> {
   const { all, cluster, label, reason, from, until, timeZone } = options;
@@ -35,7 +39,6 @@ export async function create(options: CreateOptions): Promise<void> {
   const { parseLabels } = await import('../../control/rollouts/rollout-input.ts');
   const request = {
     reason,
-    ...(cluster !== undefined && { cluster }),
     ...(label !== undefined && { labels: parseLabels(label) }),
     ...(from !== undefined && { from }),
     ...(until !== undefined && { until }),
@@ -43,8 +46,18 @@ export async function create(options: CreateOptions): Promise<void> {
   };
   const client = byApi(options) === null ? await temporalIfUp(options) : undefined;
   try {
-    const created = await (await freezesOf(options, client)).create(request);
-    print(options.output, { t: 'freeze', ...created }, () => createdText(created));
+    const freezes = await freezesOf(options, client);
+    const scopes =
+      cluster === undefined ? [{}] : [...new Set(cluster)].map((one) => ({ cluster: one }));
+    // A misspelled name must not keep the other clusters unfrozen, or delay their freezes.
+    const results = await pLimit(createdAtOnce).map(scopes, (scope) =>
+      freezes.create({ ...request, ...scope }).catch((error: unknown) => ({ error })),
+    );
+    for (const created of results) {
+      if ('error' in created) continue;
+      print(options.output, { t: 'freeze', ...created }, () => createdText(created));
+    }
+    for (const result of results) if ('error' in result) throw result.error;
   } finally {
     await client?.connection.close();
   }

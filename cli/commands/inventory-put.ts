@@ -7,6 +7,7 @@ import { readControlConfig } from '../../control/control-config-file.ts';
 import { readChecked, type DeclaredInventory } from '../../control/inventory/inventory-file.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
+import { unfrozenText } from '../../core/view/freeze-view.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { byApi, type ConnectionOptions } from '../connection/connection.ts';
 import { identity } from '../connection/identity.ts';
@@ -24,7 +25,7 @@ export async function put(file: string, options: PutOptions): Promise<void> {
   const { given, inventory } = await readChecked(families, file);
   const answer =
     (await byApi(options)?.putInventory(given, { dryRun })) ?? (await putHere(inventory, options));
-  const { revision, difference, schedules = [] } = answer;
+  const { revision, difference, schedules = [], unfrozen = [] } = answer;
   print(options.output, { t: 'inventory-put', file, ...answer }, () => {
     const changes = (['added', 'removed', 'changed', 'reordered'] as const).flatMap((how) =>
       difference[how]?.length ? [`${how.padEnd(8)} ${difference[how].join(', ')}`] : [],
@@ -34,6 +35,7 @@ export async function put(file: string, options: PutOptions): Promise<void> {
         ? 'nothing was changed; it would be'
         : `${pc.green('ok')}  revision ${revision.revision} is the current inventory`,
       ...(changes.length === 0 ? ['the same as the previous one'] : changes),
+      ...unfrozen.map((one) => `${pc.yellow('unfrozen')} ${unfrozenText(one)}`),
       ...schedules.map(followedText),
     ].join('\n');
   });
@@ -47,6 +49,7 @@ export async function put(file: string, options: PutOptions): Promise<void> {
 async function putHere(inventory: DeclaredInventory, options: PutOptions) {
   const { withControlStore } = await import('../options/control-store-options.ts');
   const { inventoryDigest } = await import('../../control/inventory/inventory-table.ts');
+  const { auditUnfrozen } = await import('../../control/freezes/change-freezes.ts');
   const { dryRun = false, controlConfig } = options;
   const content = canonicalJson(inventory);
   const [digest, by] = [inventoryDigest(content), identity()];
@@ -58,6 +61,7 @@ async function putHere(inventory: DeclaredInventory, options: PutOptions) {
       await audit({});
       const done = await store.inventories.replace({ content, digest, by, expected: null, dryRun });
       await audit({ outcome: 'done' });
+      if (!dryRun) await auditUnfrozen(store, { ...done, by });
       return done;
     };
     if ((await store.schedules.following()).length === 0)

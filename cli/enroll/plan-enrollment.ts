@@ -1,9 +1,11 @@
 /** Plans the enrollment of a cluster. It changes nothing. */
+import { unfrozenBy } from '../../control/freezes/freeze-coverage.ts';
 import { withCluster } from '../../control/inventory/inventory-changes.ts';
 import { checkInventory, type DeclaredCluster } from '../../control/inventory/inventory-file.ts';
 import { writtenInventory } from '../../control/inventory/written-inventory.ts';
 import { parseLabels } from '../../control/rollouts/rollout-input.ts';
 import { assert } from '../../core/errors.ts';
+import { unfrozenText } from '../../core/view/freeze-view.ts';
 import { launcher } from '../../remote/enrollment.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { variableWarnings } from '../../worker/temporal/temporal-variables.ts';
@@ -90,6 +92,7 @@ export async function planEnrollment(run: Run): Promise<Plan> {
         `Warning: ${member} ${members.some((one) => one.member === member) ? 'stays in the inventory as it is' : 'gets no agent'}, because it was not reached (${reason}).`,
     ),
     ...ofSchedules,
+    ...(await unfrozenNotes(run, after)),
     ...(members.length < 3
       ? ['Warning: a rollout needs three voters, or "smallGroup: true" in its policy.']
       : []),
@@ -149,5 +152,15 @@ function requireValid({ control, cluster }: Run, after: DeclaredCluster): void {
   throw refused(
     cluster,
     `the inventory would be invalid. If these servers are enrolled already, give that name with --cluster.${problems.join('')}`,
+  );
+}
+
+/** New labels can take the cluster out of a freeze. */
+async function unfrozenNotes(run: Run, after: DeclaredCluster): Promise<string[]> {
+  const before = storedCluster(run);
+  if (before === null) return [];
+  const freezes = await run.control.store.freezes.open([after.cluster]);
+  return unfrozenBy({ before: [before], after: [after] }, freezes).map(
+    (left) => `Warning: the new labels unfreeze ${unfrozenText(left)}`,
   );
 }

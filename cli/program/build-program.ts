@@ -4,6 +4,7 @@ import { Command, Option } from 'commander';
 import { packageVersion } from '../package-version.ts';
 import { commandSections } from './command-list.ts';
 import { firstPage } from './first-page.ts';
+import { refuseLostValues } from './lost-values.ts';
 import { groupOptions } from './option-groups.ts';
 
 export const purpose = "Compacts a Raft node's storage, or migrates it to another backend family.";
@@ -33,6 +34,7 @@ export async function buildProgram(args: readonly string[]): Promise<Command> {
     addCommands(program);
   }
   acceptYes(program);
+  refuseLostValues(program);
   groupOptions(program);
   const present = new Set(program.commands.map((command) => command.name()));
   for (const [heading, commands] of commandSections) {

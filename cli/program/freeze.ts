@@ -22,7 +22,11 @@ export function addCommands(program: Command): void {
   connected('create')
     .description('freeze clusters; a node that is stopped already starts again')
     .addOption(new Option('--all', 'every cluster').conflicts(['cluster', 'label']))
-    .addOption(new Option('--cluster <name>', 'one cluster').conflicts('label'))
+    .addOption(
+      new Option('--cluster <name>', 'one cluster; repeat it for a freeze of each')
+        .argParser(repeated)
+        .conflicts('label'),
+    )
     .option(
       '--label <name=value>',
       'the clusters with this label; repeat it to require several',

@@ -6,6 +6,7 @@ import { WorkflowExecutionAlreadyStartedError } from '@temporalio/client';
 import type { PlacedReplica } from '../../activities/contract.ts';
 import { fail, hasCode } from '../../core/errors.ts';
 import { controlTaskQueue } from '../../core/ids.ts';
+import { freezesBefore } from '../../core/migration/freezes.ts';
 import type { Account } from '../../core/situation/answers.ts';
 import { subjectText } from '../../core/situation/commands.ts';
 import { situationOf } from '../../core/situation/situation.ts';
@@ -77,7 +78,7 @@ export class Interruptions {
     const [kind, name = ''] = subject.workflowId.split('/');
     const rolloutId = String((report as Record<string, unknown>)[subject.idName]);
     const scope = kind === 'fleet' ? { fleet: name, rolloutId } : { clusters: [name] };
-    return { ...report, ...(await this.freezes.recent(scope)) };
+    return { ...report, ...freezesBefore(await this.freezes.recent(scope), deadlineOf(report)) };
   }
 
   async #withSituation<Report extends RunReport<unknown>>(
@@ -190,6 +191,14 @@ export class Interruptions {
       return false;
     }
   }
+}
+
+/** Never in the past, because a standing freeze still holds an automatic finalize back. */
+function deadlineOf({ status, startedAt }: RunReport<unknown>): number {
+  type Rollout = { readonly policy?: { readonly deadlineSeconds?: number | null } };
+  const { rollout, ...fleet } = (status ?? {}) as Rollout & { readonly rollout?: Rollout };
+  const seconds = (rollout ?? fleet).policy?.deadlineSeconds ?? Infinity;
+  return Math.max(Date.now(), Date.parse(startedAt) + seconds * 1000);
 }
 
 /** The memo and the search attributes that the run's first start has set. */

@@ -10,7 +10,7 @@ import { defaultPayloadConverter } from '@temporalio/common';
 import { fail } from '../../core/errors.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { parseCron } from '../../core/time/cron.ts';
-import { isKnownZone } from '../../core/time/time-zone.ts';
+import { isZoneName } from '../../core/time/time-zone.ts';
 import type { FleetSchedule } from '../../schemas/fleet-schedule.ts';
 import type { ScheduledFleetRequest } from '../../workflows/messages.ts';
 import { memoOf, settingsOf } from './schedule-settings.ts';
@@ -33,10 +33,10 @@ export function refusedTimes(schedule: string, why: string, cause?: unknown): Er
 }
 
 function requireZone({ schedule, timeZone }: Pick<FleetSchedule, 'schedule' | 'timeZone'>): void {
-  if (isKnownZone(timeZone)) return;
+  if (isZoneName(timeZone)) return;
   throw refusedTimes(
     schedule,
-    `"${timeZone}" is not a time zone: use a name such as Europe/Berlin`,
+    `"${timeZone}" is not a time zone: use an IANA name such as Europe/Berlin`,
   );
 }
 

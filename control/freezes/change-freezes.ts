@@ -1,15 +1,24 @@
 /** Creates and lifts freezes, with nothing but the store (OPS-21). The caller audits both. */
-import { createHash } from 'node:crypto';
+import { createHash, randomUUID } from 'node:crypto';
 
 import { fail } from '../../core/errors.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
-import type { Freeze } from '../../core/migration/freezes.ts';
+import { coversEverything, type Freeze } from '../../core/migration/freezes.ts';
 import { labelsText } from '../../core/roles.ts';
+import { listText } from '../../core/situation/sentences.ts';
 import type { CreateFreeze, LiftedFreeze } from '../../schemas/http/freeze.ts';
 import type { ControlStore } from '../store/control-store.ts';
-import { coverageOf } from './freeze-coverage.ts';
+import { coverageOf, type Unfrozen } from './freeze-coverage.ts';
 import { periodOf } from './freeze-period.ts';
 import type { StoredFreeze } from './freeze-table.ts';
+
+/**
+ * The most standing and coming freezes. Those of everything are counted separately, so that no team
+ * can keep an incident's freeze out.
+ */
+export const mostFreezes = 5_000;
+
+const mostLabels = 32;
 
 /** A repeated operation arrives at the same freeze. */
 export function freezeIdOf(operationId: string): string {
@@ -27,10 +36,15 @@ export async function plannedFreeze(
   const { cluster = null, labels = null } = request;
   // SQLite would end the text there.
   const reason = request.reason.replaceAll('\0', '\u{fffd}');
-  const createdMs = Date.now();
+  const createdMs = await store.freezes.now();
   const period = periodOf(request, createdMs);
   const problem = await scopeProblem(store, { cluster, labels });
   if (problem !== null) throw fail('freeze.invalid', { reason: problem });
+  const ofEverything = coversEverything({ cluster, labels });
+  if ((await store.freezes.count({ ofEverything })) >= mostFreezes) {
+    const full = `${mostFreezes} freezes are standing or coming, which is the limit: lift some, and freeze many clusters by a label`;
+    throw fail('freeze.invalid', { reason: full });
+  }
   return { id, by, reason, cluster, labels, createdMs, ...period };
 }
 
@@ -42,6 +56,7 @@ async function scopeProblem(
   if (cluster !== null && labels !== null) return 'it takes a cluster or labels, not both';
   if (cluster === null && labels === null) return null;
   if (labels !== null && Object.keys(labels).length === 0) return 'its labels are empty';
+  if (Object.keys(labels ?? {}).length > mostLabels) return `it has over ${mostLabels} labels`;
   if ((await coverageOf(store)).named(scope).length > 0) return null;
   if (cluster === null)
     return `no cluster of the stored inventory has the labels ${labelsText(labels ?? {})}`;
@@ -70,7 +85,7 @@ export async function liftFreeze(
   by: string,
 ): Promise<LiftedFreeze> {
   const isLifted = await store.freezes.lift({ id: freeze.id, by });
-  return { freeze, fresh: isLifted && Date.now() < (freeze.untilMs ?? Infinity) };
+  return { freeze, fresh: isLifted && (await store.freezes.now()) < (freeze.untilMs ?? Infinity) };
 }
 
 function withoutLift({
@@ -79,4 +94,16 @@ function withoutLift({
   ...freeze
 }: StoredFreeze): Freeze {
   return freeze;
+}
+
+/** Records under each freeze which clusters a new inventory has taken out of it. */
+export async function auditUnfrozen(
+  { audit }: ControlStore,
+  { by, unfrozen = [] }: { readonly by: string; readonly unfrozen?: readonly Unfrozen[] },
+): Promise<void> {
+  for (const { freeze, clusters } of unfrozen) {
+    const reason = `the new inventory takes ${listText(clusters)} out of it`;
+    const line = { by, action: 'freeze.narrow', subject: `freeze/${freeze.id}`, reason };
+    await audit.append({ id: randomUUID(), ...line, digests: [], outcome: 'done' });
+  }
 }

@@ -20,47 +20,77 @@ export type FreezeScope =
 
 type Reading = Pick<ControlStore, 'freezes' | 'inventories' | 'snapshots' | 'rollouts'>;
 
-/** An answer has this many standing and coming freezes, and each that covers another cluster. */
+/** An answer names this many standing freezes, and as many coming ones. */
 const mostShown = 10;
+
+/** For a fleet, it names up to this many of each kind if they cover further clusters. */
+const mostNamed = 20;
 
 const pageClusters = 1000;
 
 /** The standing and the coming freezes that cover any of the clusters, in that order. */
 export async function freezesOf(store: Reading, scope: FreezeScope): Promise<RunFreeze[]> {
-  const open = await store.freezes.open();
-  const nowMs = Date.now();
-  const kinds = [standingAt(open, nowMs), comingAfter(open, nowMs)];
-  if (open.every(coversEverything)) return kinds.flatMap((all) => all.slice(0, mostShown));
+  // Read first, so that a freeze which ends meanwhile still counts.
+  const nowMs = await store.freezes.now();
+  const kindsOf = (open: Freeze[]): Freeze[][] => [
+    standingAt(open, nowMs),
+    comingAfter(open, nowMs),
+  ];
+  const shown = (open: Freeze[]): Freeze[] =>
+    kindsOf(open).flatMap((all) => all.slice(0, mostShown));
+  if ((await store.freezes.count({ ofEverything: false })) === 0)
+    return shown((await store.freezes.open()).filter(coversEverything));
   const coverage = await coverageOf(store);
-  if ('clusters' in scope) {
-    const covers = (one: Freeze): boolean =>
-      scope.clusters.some((cluster) => coverage.covers(one, cluster));
-    return kinds.flatMap((all) => all.filter(covers).slice(0, mostShown));
-  }
-  const snapshot = 'snapshot' in scope ? scope.snapshot : await store.rollouts.pinned(scope);
-  const names = snapshot === null ? [] : await pinnedNames(store, snapshot);
-  return kinds.flatMap((all) => withPositions(all, names, coverage));
+  const names = 'clusters' in scope ? scope.clusters : await pinnedNames(store, scope);
+  const open = await store.freezes.open([...new Set(names.flatMap(coverage.sharing))]);
+  const positionsOf = coverage.positionsIn(names);
+  if ('clusters' in scope) return shown(open.filter((one) => positionsOf(one).length > 0));
+  return kindsOf(open).flatMap((all) => withPositions(all, positionsOf, names.length));
 }
 
+/** Gives each position to the first freeze that covers it, so the answer has a bounded size. */
 function withPositions(
   freezes: readonly Freeze[],
-  names: readonly string[],
-  coverage: Coverage,
+  positionsOf: (freeze: Freeze) => readonly number[],
+  clusters: number,
 ): RunFreeze[] {
   const covered = new Set<number>();
   const found: RunFreeze[] = [];
   for (const freeze of freezes) {
-    const positions = names.flatMap((name, at) => (coverage.covers(freeze, name) ? at : []));
-    const isNeeded = found.length < mostShown || positions.some((at) => !covered.has(at));
-    if (positions.length === 0 || !isNeeded) continue;
+    const all = positionsOf(freeze);
+    const positions = all.filter((at) => !covered.has(at));
+    const isWhole = all.length === clusters;
+    if (all.length === 0 || (found.length >= mostShown && positions.length === 0)) continue;
     for (const at of positions) covered.add(at);
-    found.push(positions.length === names.length ? freeze : { ...freeze, positions });
+    found.push(isWhole ? freeze : { ...freeze, positions });
   }
-  return found;
+  // A freeze of the whole fleet comes last, if at all, and a schedule looks for it.
+  const whole = found.slice(mostNamed).filter(({ positions }) => positions === undefined);
+  const rest = found.slice(mostNamed, found.length - whole.length);
+  return [...found.slice(0, mostNamed), ...(rest[0] ? [merged(rest[0], rest)] : []), ...whole];
 }
 
-async function pinnedNames({ snapshots }: Reading, snapshot: string): Promise<string[]> {
+/** Lasts from the first start to the last end of the freezes. The next answer corrects that. */
+function merged(first: RunFreeze, all: readonly RunFreeze[]): RunFreeze {
+  const fromMs = Math.min(...all.map((one) => one.fromMs ?? -Infinity));
+  const untilMs = Math.max(...all.map((one) => one.untilMs ?? Infinity));
+  return {
+    ...first,
+    id: 'more',
+    more: all.length,
+    fromMs: Number.isFinite(fromMs) ? fromMs : null,
+    untilMs: Number.isFinite(untilMs) ? untilMs : null,
+    positions: all.flatMap(({ positions = [] }) => positions),
+  };
+}
+
+async function pinnedNames(
+  { snapshots, rollouts }: Reading,
+  scope: Exclude<FreezeScope, { clusters: unknown }>,
+): Promise<string[]> {
+  const snapshot = 'snapshot' in scope ? scope.snapshot : await rollouts.pinned(scope);
   const names: string[] = [];
+  if (snapshot === null) return names;
   for (let from: number | null = 0; from !== null;) {
     const page = await snapshots.page({ snapshot, from, limit: pageClusters });
     names.push(...page.clusters.map(({ cluster }) => cluster));
@@ -95,13 +125,28 @@ export class Coverage {
     return [...this.#labels.keys()].filter((cluster) => this.#names(freeze, cluster));
   }
 
+  /** The cluster, and those that share a process with it. */
+  readonly sharing = (cluster: string): string[] => [
+    ...new Set([cluster, ...(this.#processes.get(cluster) ?? []).flatMap((one) => [...one])]),
+  ];
+
   covers(freeze: Named, cluster: string): boolean {
-    return (
-      this.#names(freeze, cluster) ||
-      (this.#processes.get(cluster) ?? []).some((together) =>
-        [...together].some((other) => this.#names(freeze, other)),
-      )
-    );
+    return this.sharing(cluster).some((other) => this.#names(freeze, other));
+  }
+
+  /** Returns a function that finds which of the names a freeze covers, for thousands of freezes. */
+  positionsIn(names: readonly string[]): (freeze: Named) => readonly number[] {
+    const positions = new Map(names.map((name, at) => [name, at]));
+    const byLabels = new Map<string, number[]>();
+    return (freeze) => {
+      if (freeze.cluster !== null)
+        return this.sharing(freeze.cluster).flatMap((name) => positions.get(name) ?? []);
+      const key = JSON.stringify(freeze.labels);
+      const found =
+        byLabels.get(key) ?? names.flatMap((name, at) => (this.covers(freeze, name) ? at : []));
+      byLabels.set(key, found);
+      return found;
+    };
   }
 
   #names({ cluster, labels }: Named, name: string): boolean {
@@ -121,4 +166,25 @@ export async function coverageOf(store: Pick<ControlStore, 'inventories'>): Prom
   const coverage = new Coverage(stored?.inventory.clusters ?? []);
   if (stored !== null) lastRead.set(store, { digest: stored.digest, coverage });
   return coverage;
+}
+
+/** The clusters that a new inventory takes out of a freeze. */
+export interface Unfrozen {
+  readonly freeze: Freeze;
+  readonly clusters: readonly string[];
+}
+
+/** A removed cluster counts too, because a run in progress keeps it, but without its labels. */
+export function unfrozenBy(
+  change: Record<'before' | 'after', readonly DeclaredCluster[]>,
+  freezes: readonly Freeze[],
+): Unfrozen[] {
+  const names = change.before.map(({ cluster }) => cluster);
+  const before = new Coverage(change.before).positionsIn(names);
+  const after = new Coverage(change.after).positionsIn(names);
+  return freezes.flatMap((freeze) => {
+    const kept = new Set(after(freeze));
+    const clusters = before(freeze).flatMap((at) => (kept.has(at) ? [] : (names[at] ?? [])));
+    return clusters.length === 0 ? [] : { freeze, clusters };
+  });
 }

@@ -1,21 +1,28 @@
 /** Reads the start and the end of a freeze, as people write them. Pure. */
 import { fail } from '../../core/errors.ts';
 import { momentText, type Freeze } from '../../core/migration/freezes.ts';
-import { dayMs, isKnownZone, minuteMs, zoneOf } from '../../core/time/time-zone.ts';
+import { dayMs, hourMs, isZoneName, minuteMs, zoneOf } from '../../core/time/time-zone.ts';
 import type { CreateFreeze } from '../../schemas/http/freeze.ts';
 
 const pattern =
   /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(:\d\d)?(\.\d+)? ?(Z|UTC|[+-]\d\d:?[0-5]\d)?)?$/i;
+
+const furthestOffsetMs = 14 * hourMs;
+
+/** A later year has five digits. */
+const lastMs = Date.UTC(10_000, 0, 1) - 1;
 
 /** A start in the past counts as now. @throws `freeze.invalid` */
 export function periodOf(
   { from, until, timeZone = 'UTC' }: Pick<CreateFreeze, 'from' | 'until' | 'timeZone'>,
   nowMs: number,
 ): Pick<Freeze, 'fromMs' | 'untilMs'> {
-  if (!isKnownZone(timeZone))
-    refuse(`the time zone "${timeZone}" is unknown: use a name such as Europe/Berlin`);
+  if (!isZoneName(timeZone))
+    refuse(`the time zone "${timeZone}" is unknown: use an IANA name such as Europe/Berlin`);
   const fromMs = from === undefined ? nowMs : momentOf(from, { timeZone, days: 0 });
   const untilMs = until === undefined ? null : momentOf(until, { timeZone, days: 1 });
+  if (Math.max(fromMs, untilMs ?? 0) > lastMs)
+    refuse('it reaches beyond the year 9999: omit the end, and it lasts until it is lifted');
   if (untilMs !== null && untilMs <= nowMs) refuse(`its end, ${momentText(untilMs)}, has passed`);
   if (untilMs !== null && untilMs <= fromMs)
     refuse(`its end, ${momentText(untilMs)}, is not after its start, ${momentText(fromMs)}`);
@@ -40,6 +47,7 @@ function momentOf(
 function offsetMs(offset: string): number {
   if (!/^[+-]/.test(offset)) return 0;
   const minutes = Number(offset.slice(1, 3)) * 60 + Number(offset.slice(-2));
+  if (minutes * minuteMs > furthestOffsetMs) refuse(`no time zone has the offset ${offset}`);
   return (offset.startsWith('-') ? -minutes : minutes) * minuteMs;
 }
 

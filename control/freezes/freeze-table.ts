@@ -10,6 +10,12 @@ export interface StoredFreeze extends Freeze {
   readonly liftedBy: string | null;
 }
 
+/** With more names, a query reads all freezes. */
+const mostNames = 200;
+
+const isOpen = 'lifted_at IS NULL AND (until_at IS NULL OR until_at > ?)';
+const isWhole = '(cluster IS NULL AND labels IS NULL)';
+
 export class FreezeTable {
   readonly #tables: StoreDatabase;
 
@@ -51,11 +57,28 @@ export class FreezeTable {
     return { ...freezeOf(row), liftedMs, liftedBy: textOrNull(row, 'lifted_by') };
   }
 
-  /** The standing and the coming freezes, oldest first. */
-  open(): Freeze[] {
+  /** The store's clock, by which every freeze begins and ends. */
+  now(): number {
+    return this.#tables.now();
+  }
+
+  /** Counts the standing and the coming freezes of everything, or the others. */
+  count({ ofEverything }: { readonly ofEverything: boolean }): number {
+    const sql = `SELECT count(*) AS open FROM change_freeze
+      WHERE ${isOpen} AND ${ofEverything ? '' : 'NOT'} ${isWhole}`;
+    return count(this.#tables.one(sql, this.now()) ?? {}, 'open');
+  }
+
+  /**
+   * The standing and the coming freezes, oldest first.
+   * @param clusters allows it to omit the freezes that name another cluster
+   */
+  open(clusters: readonly string[] = []): Freeze[] {
+    const names = clusters.length > mostNames ? [] : clusters;
+    const own = `AND (cluster IS NULL OR cluster IN (${names.map(() => '?').join(', ')}))`;
     const sql = `SELECT * FROM change_freeze
-      WHERE lifted_at IS NULL AND (until_at IS NULL OR until_at > ?) ORDER BY created_at, id`;
-    return this.#tables.all(sql, this.#tables.now()).map(freezeOf);
+      WHERE ${isOpen} ${names.length === 0 ? '' : own} ORDER BY created_at, id`;
+    return this.#tables.all(sql, this.now(), ...names).map(freezeOf);
   }
 }
 

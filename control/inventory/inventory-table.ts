@@ -3,6 +3,8 @@
 import { assert, fail } from '../../core/errors.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { Blake3Hasher } from '../../storage/bulk/native-packages.ts';
+import { unfrozenBy, type Unfrozen } from '../freezes/freeze-coverage.ts';
+import { FreezeTable } from '../freezes/freeze-table.ts';
 import { count, text } from '../store/control-tables.ts';
 import type { Row, StoreDatabase } from '../store/store-database.ts';
 import type { EnrollmentRecord } from './enrollment-record.ts';
@@ -71,6 +73,8 @@ export class InventoryTable {
     /** The stored revision. Null for a dry run. */
     readonly revision: InventoryRevision | null;
     readonly difference: InventoryChanges;
+    /** Absent if no cluster leaves a standing or coming freeze. */
+    readonly unfrozen?: readonly Unfrozen[];
   } {
     const { content, digest, expected, excluded = [], dryRun } = replacement;
     const result = this.#tables.change(() => {
@@ -83,7 +87,10 @@ export class InventoryTable {
         throw fail('request.exists', { subject: 'the inventory', actual: tag });
       const after = JSON.parse(content) as DeclaredInventory;
       const difference = inventoryChanges(before?.inventory ?? null, after);
-      return { revision: dryRun ? null : this.#insert(replacement), difference };
+      const change = { before: before?.inventory.clusters ?? [], after: after.clusters };
+      const unfrozen = unfrozenBy(change, new FreezeTable(this.#tables).open());
+      const revision = dryRun ? null : this.#insert(replacement);
+      return { revision, difference, ...(unfrozen.length > 0 && { unfrozen }) };
     });
     this.#tables.syncLog();
     return result;

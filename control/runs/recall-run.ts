@@ -72,6 +72,8 @@ export interface Recalled {
   readonly keptHolds?: readonly KeptHold[];
   /** The standing and the coming freezes of the request's clusters. Absent if there are none. */
   readonly freezes?: readonly RunFreeze[];
+  /** The store's clock, by which freezes begin and end. Only with `freezesOf`, from 0.16.0. */
+  readonly nowMs?: number;
   readonly details?: RunDetails;
 }
 
@@ -106,7 +108,8 @@ export async function recallRun(store: ControlStore, request: RecallRequest): Pr
     const keptHolds = await keptHoldsOf(store, { ...request, id: request.id ?? '' });
     const freezes = request.freezesOf && (await freezesOf(store, request.freezesOf));
     const unread = { past: null, kept: null, version: 0, difference: null, fleet: null };
-    return { ...unread, keptHolds, ...(freezes?.length && { freezes }) };
+    const clock = freezes && { nowMs: await store.freezes.now() };
+    return { ...unread, keptHolds, ...(freezes?.length && { freezes }), ...clock };
   }
   const past = await pastOf(store, request);
   const id = request.id ?? past?.id ?? '';

@@ -22,7 +22,8 @@ export async function scheduleObstacle(
     if (hasCode(error, 'snapshot.unknown')) return [];
     throw error;
   });
-  const freeze = standingAt(freezes, Date.now()).find(({ positions }) => positions === undefined);
+  const nowMs = await store.freezes.now();
+  const freeze = standingAt(freezes, nowMs).find(({ positions }) => positions === undefined);
   return freeze === undefined ? heldRollout(store, fleetWorkflowId(fleet)) : { freeze };
 }
 

@@ -63,7 +63,7 @@ export const controlStoreErrors = {
   'freeze.invalid': {
     ...invalid,
     message: 'Cannot create the freeze: {reason}',
-    remedy: 'Nothing was frozen. Correct the request, and send it again.',
+    remedy: 'This freeze was not created. Correct the request, and send it again.',
   },
   'freeze.not-found': {
     ...refused,

@@ -20,6 +20,8 @@ export interface Freeze {
 export interface RunFreeze extends Freeze {
   /** The positions of a fleet's clusters that it covers. Absent if it covers the whole run. */
   readonly positions?: readonly number[];
+  /** Set if it stands for this many freezes, which would make the answer too long. */
+  readonly more?: number;
 }
 
 /** The part of a report, a plan or a schedule that names its standing and coming freezes. */
@@ -29,8 +31,14 @@ export interface WithFreezes {
 }
 
 export function withFreezes(freezes: readonly RunFreeze[] = []): WithFreezes {
-  if (freezes.length === 0) return {};
-  return { freezes: freezes.map(({ positions: _positions, ...freeze }) => freeze) };
+  const named = freezes.filter(({ more }) => more === undefined);
+  if (named.length === 0) return {};
+  return { freezes: named.map(({ positions: _positions, ...freeze }) => freeze) };
+}
+
+/** Omits the freezes that begin when the run may start nothing anyway. */
+export function freezesBefore({ freezes = [] }: WithFreezes, deadlineMs: number): WithFreezes {
+  return withFreezes(freezes.filter(({ fromMs }) => fromMs === null || fromMs < deadlineMs));
 }
 
 /** A workflow may act on the store's answer for this long after it has asked. */
@@ -67,16 +75,17 @@ export function scopeText({ cluster, labels }: Pick<Freeze, 'cluster' | 'labels'
 }
 
 /** Such as `ann has frozen everything until 2027-12-01 00:00 UTC (freeze 5d41c0de): sale`. */
-export function freezeText(freeze: Freeze): string {
-  const { id, by, reason, fromMs, untilMs } = freeze;
+export function freezeText(freeze: RunFreeze): string {
+  const { id, by, reason, fromMs, untilMs, more } = freeze;
+  if (more !== undefined) return `one of ${more} further freezes covers it`;
   const from = fromMs === null ? '' : ` from ${momentText(fromMs)}`;
   const until = untilMs === null ? 'without an end' : `until ${momentText(untilMs)}`;
   const what = `${scopeText(freeze)}${from} ${until} (freeze ${id})`;
   return holdText({ kind: 'has frozen', by, reason }, what);
 }
 
-export function liftCommand({ id }: Pick<Freeze, 'id'>): string {
-  return `quorumshift freeze lift ${id}`;
+export function liftCommand({ id, more }: Pick<RunFreeze, 'id' | 'more'>): string {
+  return more === undefined ? `quorumshift freeze lift ${id}` : 'quorumshift freeze list';
 }
 
 /** Marks a schedule's run that is due during one of its freezes; empty for any other. */
@@ -97,6 +106,6 @@ export function frozenWaiting(freeze: Freeze): {
 
 /** Such as `2027-12-01 00:00 UTC`, with seconds only if there are some. */
 export function momentText(ms: number): string {
-  const time = new Date(ms).toISOString().slice(0, 19).replace('T', ' ');
+  const time = new Date(ms).toISOString().slice(0, -5).replace(/^\+0*/, '').replace('T', ' ');
   return `${time.replace(/:00$/, '')} UTC`;
 }

@@ -79,3 +79,15 @@ export function isKnownZone(name: string): boolean {
     return false;
   }
 }
+
+/**
+ * What `Intl` accepts beyond the IANA database: offsets, and ICU's abbreviations, which mislead.
+ * Its `BST` is Dhaka, and its `AST` Alaska.
+ */
+const foreignNames =
+  /^([^a-z]|SystemV\/|(ACT|AET|AGT|ART|AST|BET|BST|CAT|CNT|CST|CTT|EAT|ECT|IET|IST|JST|MIT|NET|NST|PLT|PNT|PRT|PST|SST|VST)$)/i;
+
+/** Whether new input may name this zone. A stored name only has to be {@link isKnownZone}. */
+export function isZoneName(name: string): boolean {
+  return !foreignNames.test(name) && isKnownZone(name);
+}

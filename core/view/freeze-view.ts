@@ -1,6 +1,7 @@
 /** What the terminal and the web page say about a new freeze. Pure. */
-import { momentText, type Freeze } from '../migration/freezes.ts';
+import { freezeText, momentText, type Freeze } from '../migration/freezes.ts';
 import { listText } from '../situation/sentences.ts';
+import { oneLine } from '../text/one-line.ts';
 
 interface Created {
   readonly freeze: Freeze;
@@ -23,4 +24,12 @@ function downText(down: Created['down']): string {
   if (down === null) return 'It is not known which nodes are down now.';
   if (down.length === 0) return 'No node was found down now.';
   return `Down now: ${listText(down)}. A freeze does not keep a node down.`;
+}
+
+/** Names the clusters that a new inventory takes out of a freeze. */
+export function unfrozenText(left: {
+  readonly freeze: Freeze;
+  readonly clusters: readonly string[];
+}): string {
+  return `${left.clusters.join(', ')}, although ${oneLine(freezeText(left.freeze))}`;
 }

@@ -2,6 +2,7 @@
 import { z } from 'zod';
 
 import { instanceUrisSchema } from '../migration.ts';
+import { freezeSchema } from './freeze.ts';
 import { operationOf } from './operation.ts';
 import { cursorSchema, limitSchema, pageOf } from './paging.ts';
 import { selectionSchema } from './rollout.ts';
@@ -77,6 +78,10 @@ export const putInventoryOperationSchema = operationOf(
     revision: revisionSchema.nullable(),
     /** The difference from the previous revision. */
     difference: inventoryDifferenceSchema,
+    unfrozen: z
+      .array(z.object({ freeze: freezeSchema, clusters: z.array(z.string()) }))
+      .describe('the clusters that leave a standing or coming freeze; absent if none')
+      .exactOptional(),
     schedules,
   }),
 );

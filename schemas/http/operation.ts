@@ -55,7 +55,7 @@ export const acceptedSchema = z
 export const steeringSchema = operationOf('SteeringOperation', acceptedSchema);
 
 /** The reason, which is written to the audit log. */
-export const reasonSchema = z.string().min(1).max(500);
+export const reasonSchema = z.string().min(1).max(500).regex(/\S|^$/, 'must not be blank');
 
 export const mayReasonSchema = z.strictObject({ reason: reasonSchema.exactOptional() });
 export const resumeSchema = mayReasonSchema.extend(resumeFormFields);

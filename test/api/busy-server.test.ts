@@ -23,8 +23,10 @@ describe.skipIf(missing('temporal'))('a busy server', () => {
   afterAll(() => api.close());
 
   test('answers /healthz while as many requests as it takes wait for their bodies', async () => {
-    const token = await api.token('operate');
-    const sockets = Array.from({ length: limits.requests }, () => unfinished(api.url, token));
+    const tokens = [await api.token('operate'), await api.token('operate')];
+    const sockets = Array.from({ length: limits.requests }, (_, i) =>
+      unfinished(api.url, tokens[i % 2] ?? ''),
+    );
     try {
       await eventually('it to be full', async () => (await api.get('/v1/hosts')).status === 503);
       expect((await api.get('/healthz', { token: null })).status).toBe(200);

@@ -180,7 +180,7 @@ describe.skipIf(missing('temporal'))('the server keeps itself up', () => {
 
   test('beyond its many requests under way it says so, and takes the next when those that do not come are cut off', async () => {
     const api = await ApiProcess.start(await sharedTemporal());
-    const token = await api.token('operate');
+    const tokens = [await api.token('operate'), await api.token('operate')];
     const { hostname, port } = new URL(api.url);
     // A browser would take a response on this connection for that to its next request.
     const unasked = connect({ port: Number(port), host: hostname }).toArray();
@@ -188,15 +188,14 @@ describe.skipIf(missing('temporal'))('the server keeps itself up', () => {
     const head = [
       'POST /v1/plans HTTP/1.1',
       `host: ${hostname}`,
-      `authorization: Bearer ${token}`,
       'idempotency-key: k',
       'content-type: application/json',
       'content-length: 10',
     ];
-    const sockets = Array.from({ length: limits.requests }, () => {
+    const sockets = Array.from({ length: limits.requests }, (_, i) => {
       const socket = connect({ port: Number(port), host: hostname, allowHalfOpen: true });
       socket.on('error', () => {});
-      socket.write(`${head.join('\r\n')}\r\n\r\n`);
+      socket.write(`${head.join('\r\n')}\r\nauthorization: Bearer ${tokens[i % 2]}\r\n\r\n`);
       return socket;
     });
     try {

@@ -4,10 +4,13 @@ import { join } from 'node:path';
 import { expect, test } from 'vitest';
 
 import { FreezeClient } from '../../client/freezes/freeze-client.ts';
+import { specOf } from '../../client/temporal/schedule-spec.ts';
 import { freezesOf } from '../../control/freezes/freeze-coverage.ts';
 import { periodOf } from '../../control/freezes/freeze-period.ts';
 import { parseInventory } from '../../control/inventory/inventory-file.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
+import { policyFileSchema, requestPolicySchema } from '../../schemas/policy-file.ts';
+import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
 import { missing } from '../setup/toolchain.ts';
 import { families, locationOf, manyRollouts, onBothDatabases } from './open-store.ts';
 
@@ -25,6 +28,7 @@ test.each([
     { from: ' 2027-07-01 18:00 ', until: '2027-07-02T06:00Z', ...berlin },
     '07-01T16:00 07-02T06:00',
   ],
+  [{ until: '2027-07-02T14:00+14:00' }, '- 07-02T00:00'],
   [{ until: '2027-07-02T06:00:00.000-0530', ...berlin }, '- 07-02T11:30'],
 ])('%j lasts %s', (given, period) => {
   const { fromMs, untilMs } = periodOf(given, nowMs);
@@ -37,9 +41,31 @@ test.each([
   [{ from: '2027-02-30' }, 'is not a date'],
   [{ until: '11/25/2027' }, 'write 2027-11-25'],
   [{ timeZone: 'Berlin' }, 'is unknown'],
+  [{ timeZone: 'BST' }, 'use an IANA name'],
+  [{ until: '2027-07-02T06:00+14:01' }, 'no time zone has the offset +14:01'],
+  [{ until: '9999-12-31' }, 'omit the end'],
 ])('%j is refused', (given, says) => {
   expect(() => periodOf(given, nowMs)).toThrow(says);
 });
+
+test.each([
+  ['Europe/London', true],
+  ['Etc/GMT+5', true],
+  ['EST', true],
+  ['ast', false],
+  ['NST', false],
+  ['SystemV/EST5', false],
+])(
+  'a new window or schedule may have the zone %s: %s, and a stored one may',
+  (timeZone, isName) => {
+    const policy = { target: 'sqlite:///a', windows: [{ from: '01:00', to: '02:00', timeZone }] };
+    const schemas = [policyFileSchema, requestPolicySchema, rolloutPolicySchema];
+    expect(schemas.map((one) => one.safeParse(policy).success)).toEqual([isName, isName, true]);
+    const spec = () => specOf({ schedule: 's', when: { cron: ['0 3 * * *'] }, timeZone });
+    if (isName) expect(spec()).toMatchObject({ timezone: timeZone });
+    else expect(spec).toThrow('use an IANA name');
+  },
+);
 
 /** `c1` shares a process with `c0`, whose labels it lacks. */
 async function declare(store: ControlStore, env = 'prod'): Promise<void> {
@@ -85,6 +111,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
         await expect(client.create({ ...scope, reason: 'a sale' })).rejects.toMatchObject({
           code: 'freeze.invalid',
         });
+      await expect(client.create({ reason: ' \t' })).rejects.toThrow('reason must not be blank');
       await client.create({ labels: { env: 'prod' }, reason: 'a sale' });
       const snapshot = await store.snapshots.put(manyRollouts(3));
       expect(await freezesOf(store, { snapshot })).toMatchObject([{ positions: [0, 1] }]);

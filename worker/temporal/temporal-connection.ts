@@ -5,6 +5,7 @@ import { Client, Connection, isGrpcServiceError, ServiceError } from '@temporali
 import { NamespaceNotFoundError } from '@temporalio/common';
 
 import { messageOf } from '../../core/errors.ts';
+import { callDeadlines } from './call-deadlines.ts';
 import { callRetries } from './call-retries.ts';
 import { clientConnectionOptions } from './certificates.ts';
 import { proxyChannelArgs, proxyVariableFor } from './grpc-proxy.ts';
@@ -27,11 +28,13 @@ const reconnectArgs = { 'grpc.max_reconnect_backoff_ms': 2_000 };
 /**
  * Connects to Temporal.
  * @param withinMs a server that does not respond within this time is reported as unavailable
+ * @param readMs the deadline of a call that only describes, lists or counts
  * @throws `temporal.unavailable`
  */
 export async function connectClient(
   target: TemporalTarget = temporalTarget(),
   withinMs = connectTimeoutMs,
+  { readMs }: { readonly readMs?: number } = {},
 ): Promise<Client> {
   const { address, namespace } = target;
   const begunMs = performance.now();
@@ -43,7 +46,8 @@ export async function connectClient(
       ...proxyChannelArgs(address),
     };
     const options = { ...configured, address, channelArgs, connectTimeout: withinMs };
-    const connection = await Connection.connect({ ...options, interceptors: callRetries });
+    const interceptors = [callDeadlines(readMs), ...callRetries];
+    const connection = await Connection.connect({ ...options, interceptors });
     return new Client({ connection, namespace });
   } catch (cause) {
     const proxy = proxyVariableFor(address);
