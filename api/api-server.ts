@@ -156,7 +156,16 @@ export async function createApiServer(options: ApiServerOptions): Promise<ApiSer
   });
   await addOpenApi(app);
   await app.register(async (scope: ApiApp) => {
-    addRoutes(scope, { temporal, store, clients, authentication, changes, streams, metrics });
+    addRoutes(scope, {
+      temporal,
+      store,
+      clients,
+      authentication,
+      changes,
+      problemOf: problem,
+      streams,
+      metrics,
+    });
     refuseOtherMethods(scope, routes);
   });
   app.setNotFoundHandler({ preHandler: app.rateLimit() }, (request) => {

@@ -13,6 +13,7 @@ import { MachineClient } from '../client/temporal/machine-client.ts';
 import { MigrationClient } from '../client/temporal/migration-client.ts';
 import { ScheduleClient } from '../client/temporal/schedule-client.ts';
 import type { ControlStore } from '../control/store/control-store.ts';
+import type { Problem } from '../schemas/http/problem.ts';
 import type { Authentication } from './auth/authentication.ts';
 import type { EventStreams } from './events/event-stream.ts';
 import type { ApiMetrics } from './metrics.ts';
@@ -63,6 +64,8 @@ export interface ApiContext {
   readonly changes: Changes;
   readonly streams: EventStreams;
   readonly metrics: ApiMetrics;
+  /** Describes an error as a response would. */
+  readonly problemOf: (error: unknown, instance: string) => Problem;
 }
 
 export function editorOf({ temporal, store, clients }: ApiContext, by: string): Editor {

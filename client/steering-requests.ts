@@ -81,6 +81,10 @@ const finalizeRequest = {
   command: { waits: true, confirms: true, overrides: ['unhealthy-node', 'reverted-setting'] },
 } as const;
 
+function auditedFinalize({ only, reason }: BodyOf<'some'>): string {
+  return [reason, only && `only ${only.join(', ')}`].filter(Boolean).join('; ');
+}
+
 export const migrationRequests = {
   pause: {
     role: 'operate',
@@ -216,10 +220,12 @@ export const clusterRequests = {
   },
   finalize: {
     ...finalizeRequest,
-    body: 'plain',
+    body: 'some',
+    audited: auditedFinalize,
     description: 'finalize all soaking members; no rollback is possible afterwards',
     summary: 'Finalize all soaking members',
-    send: ({ clusters }, cluster, _body, options) => clusters.finalize(cluster, options),
+    send: ({ clusters }, cluster, { only }, options) =>
+      clusters.finalize(cluster, { ...options, only }),
   },
   abandon: {
     role: 'approve',
@@ -255,9 +261,9 @@ export const fleetRequests = {
   },
   approve: {
     role: 'approve',
-    body: 'plain',
+    body: 'wave',
     description: 'approve the next wave',
-    send: ({ fleets }, fleet, _body, options) => fleets.approve(fleet, options),
+    send: ({ fleets }, fleet, { wave }, options) => fleets.approve(fleet, { ...options, wave }),
   },
   throttle: {
     ...throttleRequest,
@@ -290,11 +296,12 @@ export const fleetRequests = {
   },
   finalize: {
     ...finalizeRequest,
-    body: 'plain',
+    body: 'some',
+    audited: auditedFinalize,
     description: 'finalize all soaking clusters; no rollback is possible afterwards',
     summary: 'Finalize all soaking clusters',
     command: { waits: true, confirms: true, overrides: ['reverted-setting'] },
-    send: ({ fleets }, fleet, _body, options) => fleets.finalize(fleet, options),
+    send: ({ fleets }, fleet, { only }, options) => fleets.finalize(fleet, { ...options, only }),
   },
   abandon: {
     role: 'approve',

@@ -1,4 +1,6 @@
 /** The roles of the API’s callers. Each role includes those before it. */
+import { isName } from './ids.ts';
+
 export const roles = ['view', 'operate', 'approve', 'admin'] as const;
 export type Role = (typeof roles)[number];
 
@@ -23,6 +25,19 @@ export function hasLabels(present: Labels, wanted: Labels): boolean {
   return Object.entries(wanted).every(
     ([name, value]) => Object.hasOwn(present, name) && present[name] === value,
   );
+}
+
+/** The labels of texts such as `team=a,env=prod`, or what is wrong with them. */
+export function labelsOf(texts: readonly string[]): Record<string, string> | string {
+  const labels = new Map<string, string>();
+  for (const text of texts.flatMap((part) => part.split(','))) {
+    const split = text.indexOf('=');
+    const name = text.slice(0, split);
+    if (split < 0 || !isName(name) || labels.has(name))
+      return `"${text}" is not a label selector: use <name>=<value>, and each name once`;
+    labels.set(name, text.slice(split + 1));
+  }
+  return Object.fromEntries(labels);
 }
 
 /** `team=a,env=prod`, as `--label` takes it. */

@@ -4,7 +4,14 @@
  */
 import { z } from 'zod';
 
-import { bytesOf, secondsOf, sizePattern, timePattern } from '../core/text/written-amounts.ts';
+import {
+  bytesOf,
+  bytesPerSecondOf,
+  ratePattern,
+  secondsOf,
+  sizePattern,
+  timePattern,
+} from '../core/text/written-amounts.ts';
 import { isKnownZone, isZoneName } from '../core/time/time-zone.ts';
 import { migrationPolicySchema } from './migration.ts';
 import { rolloutPolicySchema } from './rollout-policy.ts';
@@ -17,6 +24,7 @@ type Amount = z.ZodType<number | null, number | null | undefined>;
 // Each union needs its own alternatives, because the API's document omits those that are shared.
 const time = () => z.string().regex(timePattern).transform(secondsOf);
 const size = () => z.string().regex(sizePattern).transform(bytesOf);
+const rate = () => z.string().regex(ratePattern).transform(bytesPerSecondOf);
 const zero = () => z.literal(0).transform(() => null);
 const none = z.literal('none').transform(() => null);
 
@@ -62,7 +70,7 @@ const ofReplica = {
   validateEverySeconds: seconds(replica.validateEverySeconds, zero()),
   proofMaxAgeSeconds: seconds(replica.proofMaxAgeSeconds),
   probeFailures: written(replica.probeFailures, [zero()]),
-  bytesPerSecond: written(replica.bytesPerSecond, [size(), none], 'a size such as 50MiB'),
+  bytesPerSecond: written(replica.bytesPerSecond, [rate(), none], 'a size such as 50MiB'),
 };
 
 type Form = 'read' | 'described';

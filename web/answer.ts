@@ -1,54 +1,63 @@
 /** What is asked for once, or again and again while the tab is visible. */
 import { useEffect, useRef, useState } from 'preact/hooks';
 
-import { change, newKey, refusalOf, type Refusal } from './api.ts';
+import { change, newKey, Refusal, refusalOf } from './api.ts';
+import { useSource, type SourceState } from './freshness.ts';
+import { repeatWhileVisible } from './visibility.ts';
 
 export interface Answer<Data> {
+  /** The last answer. It stays while a later request fails, and the page then says how old it is. */
   readonly data: Data | null;
+  /** Why there is none. */
   readonly refusal: Refusal | null;
+  /** When the request began that has no answer yet; null between two requests. */
+  readonly askedMs: number | null;
   /** Asks again at once. */
   readonly again: () => void;
 }
 
-/** After an answer that may be another one by then, such as that of a busy machine. */
-const retryMs = 5_000;
+interface Asking extends Pick<SourceState, 'name' | 'isAside'> {
+  /** What the answer is about; another one is asked for anew. */
+  readonly about?: string;
+  /** Absent: once it is answered. */
+  readonly everyMs?: number;
+}
 
-/**
- * @param about what the answer is about; another one is asked for anew
- * @param everyMs absent: once it is answered
- */
-export function useAnswer<Data>(
-  ask: () => Promise<Data>,
-  about: string,
-  everyMs?: number,
-): Answer<Data> {
-  const [answer, setAnswer] = useState<Omit<Answer<Data>, 'again'>>({ data: null, refusal: null });
+/** After an answer that may be another one by then, such as that of a busy machine. */
+const retryMs = 3_000;
+
+export function useAnswer<Data>(ask: () => Promise<Data>, asking: Asking): Answer<Data> {
+  const { about = '', everyMs = null, ...named } = asking;
+  const nothing = { data: null, refusal: null, askedMs: null };
+  const [answer, setAnswer] = useState<Omit<Answer<Data>, 'again'>>(nothing);
   const [round, setRound] = useState(0);
+  const source = useSource({ ...named, everyMs });
+  const answeredAbout = useRef<string | null>(null);
   useEffect(() => {
-    let isOver = false;
-    let timer: ReturnType<typeof setTimeout> | undefined;
-    const look = async () => {
-      let waitMs = everyMs;
-      if (document.hidden) waitMs ??= retryMs;
-      else {
-        const news = await ask().then(
-          (data) => ({ data, refusal: null }),
-          (error: unknown) => ({
-            data: null,
-            refusal: refusalOf(error),
-          }),
-        );
-        if (isOver) return;
-        setAnswer(news);
-        if (news.refusal?.mayPass === true) waitMs ??= retryMs;
+    const end = new AbortController();
+    /** @returns the time until the next request; null if there is none */
+    const look = async (): Promise<number | null> => {
+      setAnswer((before) => ({ ...before, askedMs: Date.now() }));
+      const news = await ask().then((data) => ({ data }), refusalOf);
+      if (end.signal.aborted) return null;
+      if (!(news instanceof Refusal)) {
+        answeredAbout.current = about;
+        setAnswer({ ...nothing, ...news });
+        source.answered();
+        return everyMs;
       }
-      if (waitMs !== undefined) timer = setTimeout(() => void look(), waitMs);
+      if (news.mayPass && answeredAbout.current === about) {
+        setAnswer((before) => ({ ...before, askedMs: null }));
+        source.failed(news.message);
+      } else {
+        answeredAbout.current = null;
+        setAnswer({ ...nothing, refusal: news });
+        source.emptied(news.mayPass ? news.message : null);
+      }
+      return news.mayPass ? retryMs : everyMs;
     };
-    void look();
-    return () => {
-      isOver = true;
-      clearTimeout(timer);
-    };
+    void repeatWhileVisible(look, end.signal);
+    return () => end.abort();
   }, [about, round]);
   return { ...answer, again: () => setRound((before) => before + 1) };
 }

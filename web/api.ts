@@ -4,6 +4,7 @@ import createClient from 'openapi-fetch';
 import type { components, paths } from '../client/http/gen/paths.ts';
 import { isProblem } from '../client/http/own-responses.ts';
 import { sessionToken, signOut } from './session.ts';
+import { capitalized } from './wording.ts';
 
 export type Schemas = components['schemas'];
 export type Problem = Schemas['Problem'];
@@ -17,9 +18,19 @@ export class Refusal extends Error {
   readonly remedy: string;
 
   constructor(problem: Problem | null) {
-    super(problem?.detail ?? 'The server does not answer');
+    super(problem === null ? 'The server does not answer' : detailOf(problem));
     this.problem = problem;
-    this.remedy = problem?.remedy ?? 'Check the connection, and that "quorumshift api" is running.';
+    this.remedy = isOfInput(problem)
+      ? 'Correct that, and try again.'
+      : (problem?.remedy ?? 'Check the connection, and that "quorumshift api" is running.');
+  }
+
+  /** What is wrong with this field of the request's body, or with a part of it; null if nothing. */
+  at(...pointers: readonly string[]): string | null {
+    const found = this.problem?.errors?.find(({ pointer }) =>
+      pointers.some((one) => `${pointer}/`.startsWith(`${one}/`)),
+    );
+    return found?.detail ?? null;
   }
 
   /** The same may be answered in a moment. */
@@ -29,12 +40,36 @@ export class Refusal extends Error {
   }
 }
 
+/** The texts of these errors speak to the caller of a command or of the API. */
+function isOfInput(problem: Problem | null): boolean {
+  return problem?.code === 'usage.invalid' || problem?.code === 'request.invalid';
+}
+
+function detailOf(problem: Problem): string {
+  const { errors = [], details, detail } = problem;
+  if (!isOfInput(problem)) return detail;
+  const fields = errors.map((one) => `${fieldText(one.pointer)} ${one.detail}`.trim());
+  return capitalized(fields.join('; ') || (details['reason'] ?? detail));
+}
+
+/** `soak seconds` for `/policy/soakSeconds`. */
+function fieldText(pointer: string): string {
+  const name = pointer.split('/').findLast((part) => /\D/.test(part)) ?? '';
+  return name.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
+}
+
 /** Any other error means that no answer came. */
 export function refusalOf(error: unknown): Refusal {
   return error instanceof Refusal ? error : new Refusal(null);
 }
 
-export const calls = createClient<paths>({ baseUrl: place, fetch: authorized });
+/** A request that hangs must not keep the next one from being sent. */
+const answerWithinMs = 30_000;
+
+export const calls = createClient<paths>({
+  baseUrl: place,
+  fetch: (asked) => authorized(new Request(asked, { signal: AbortSignal.timeout(answerWithinMs) })),
+});
 
 /** The answer of a call. @throws {Refusal} */
 export async function answered<Data>(
@@ -49,7 +84,8 @@ export async function answered<Data>(
 
 /** A path of the API, with this tab's token. */
 export function request(path: string, init: RequestInit = {}): Promise<Response> {
-  return authorized(new Request(`${place}${path}`, init));
+  const signal = init.signal ?? AbortSignal.timeout(answerWithinMs);
+  return authorized(new Request(`${place}${path}`, { ...init, signal }));
 }
 
 async function authorized(asked: Request): Promise<Response> {

@@ -1,8 +1,7 @@
 import type { ComponentChildren } from 'preact';
+import { useEffect } from 'preact/hooks';
 
-import { timeText } from './clock.ts';
 import { FreezeBanner } from './freezes/banner.tsx';
-import { connection, unansweredSince, updatedAt } from './live.ts';
 import { Audit } from './pages/audit.tsx';
 import { Cluster } from './pages/cluster.tsx';
 import { Fleet } from './pages/fleet.tsx';
@@ -13,10 +12,12 @@ import { Overview } from './pages/overview.tsx';
 import { Replica } from './pages/replica.tsx';
 import { Schedules } from './pages/schedules.tsx';
 import { SignIn } from './pages/sign-in.tsx';
+import { Age, OldData } from './parts/age.tsx';
 import { Toast } from './parts/toast.tsx';
 import { route, type Route } from './route.ts';
 import { grantsText, identity, sessionToken, signInReason, signOut } from './session.ts';
 import { Start } from './start/start.tsx';
+import { capitalized } from './wording.ts';
 
 const sections = [
   { page: 'overview', link: '#/', text: 'Overview' },
@@ -29,6 +30,8 @@ const sections = [
 
 export function App() {
   const who = identity.value;
+  const title = who === null ? 'Sign in' : titleOf(route.value);
+  useEffect(() => void (document.title = `${title} · Quorumshift`), [title]);
   if (who === null) return signInReason.value === null ? <></> : <SignIn />;
   return (
     <>
@@ -47,7 +50,7 @@ export function App() {
           ))}
         </nav>
         <div class="account">
-          <ConnectionState />
+          <Age />
           <span class="who">
             {who.name} <small>{grantsText()}</small>
           </span>
@@ -62,6 +65,7 @@ export function App() {
         {who.warning !== undefined && (
           <p class="callout tone-failed">You can only read, because {who.warning}.</p>
         )}
+        <OldData />
         <FreezeBanner />
         {pageOf(route.value)}
         <Toast />
@@ -111,6 +115,13 @@ function Unknown() {
   );
 }
 
+function titleOf(at: Route): string {
+  if (at.page === 'replica') return `Replica ${at.cluster}/${at.member}`;
+  if ('name' in at) return `${capitalized(at.page)} ${at.name}`;
+  if (at.page === 'start') return 'Plan and start';
+  return sections.find(({ page }) => page === at.page)?.text ?? 'No such page';
+}
+
 function sectionOf({ page }: Route): Route['page'] {
   return ['fleet', 'cluster', 'replica', 'start'].includes(page) ? 'overview' : page;
 }
@@ -119,31 +130,4 @@ function sectionOf({ page }: Route): Route['page'] {
 function toMain(event: Event): void {
   event.preventDefault();
   document.querySelector<HTMLElement>('main')?.focus();
-}
-
-const connections = {
-  connecting: 'Connecting',
-  live: 'Live',
-  lost: 'Connection lost, reconnecting',
-  ended: 'Ended',
-} as const;
-
-function ConnectionState() {
-  const state = connection.value;
-  const since = updatedAt.value;
-  const silent = unansweredSince.value;
-  if (state === 'none') return null;
-  if (state === 'live' && silent !== null) {
-    return (
-      <span class="connection connection-lost" role="status">
-        No new status since {timeText(silent)}
-      </span>
-    );
-  }
-  return (
-    <span class={`connection connection-${state}`} role="status">
-      {connections[state]}
-      {state === 'lost' && since !== null && `; as of ${timeText(since)}`}
-    </span>
-  );
 }

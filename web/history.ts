@@ -26,6 +26,6 @@ export function useHistory(replica: Replica): History & Pick<Answer<unknown>, 'r
     known.current = [...known.current, ...fresh].slice(-mostSamples);
     return problem;
   };
-  const { data, refusal } = useAnswer(ask, `${replica.cluster}/${replica.member}`, everyMs);
+  const { data, refusal } = useAnswer(ask, { name: 'the charts', everyMs });
   return { samples: known.current, problem: data, refusal };
 }

@@ -10,10 +10,20 @@ interface Report {
   readonly rolloutId?: string | null;
 }
 
-export function isUnanswered(state: unknown): boolean {
+function isUnanswered(state: unknown): boolean {
   return (
     isRunReport(state) && (state as Report).run === 'running' && (state as Report).status === null
   );
+}
+
+/** Why a run's state, or the overview, says nothing new of its workflows; null if it does. */
+export function silenceOf(state: unknown): string | null {
+  const { unanswered = null } = isUnanswered(state)
+    ? (state as Report).summary
+    : isRunReport(state)
+      ? {}
+      : ((state ?? {}) as { readonly unanswered?: string | null });
+  return unanswered && `No new status has arrived, because ${unanswered}`;
 }
 
 export class LastStatus {

@@ -1,164 +1,148 @@
 /**
  * The state of what the page shows, as the server sends it. A tab has one stream, which is closed
- * while the tab is hidden; after a loss of the connection it is opened again.
+ * while the tab is hidden. It is opened again after a loss of the connection, and also after its
+ * run has ended or was not found, because somebody may resume or start that.
  */
-import { signal } from '@preact/signals';
 import { useEffect, useState } from 'preact/hooks';
 
 import { isEventStream, isProblem, isRunReport } from '../client/http/own-responses.ts';
 import { serverSentEvents } from '../client/http/server-sent-events.ts';
 import { applyPatch, type JsonPatch } from '../core/text/json-patch.ts';
-import { Refusal, request } from './api.ts';
-import { isUnanswered, LastStatus } from './last-status.ts';
+import { Refusal, request, type Problem } from './api.ts';
+import { useSource, type Source } from './freshness.ts';
+import { LastStatus, silenceOf } from './last-status.ts';
+import { repeatWhileVisible } from './visibility.ts';
 
 /** Before another connection. */
 const retryMs = 2_000;
 
+/** Between two looks at a run that has ended or has not begun. */
+const closedEveryMs = 4_000;
+
 /** The server sends a comment every 10 s; a connection that is silent for longer is lost. */
 const silenceMs = 25_000;
 
-/** `none`: the page that is shown follows nothing. */
-export type Connection = 'none' | 'connecting' | 'live' | 'lost' | 'ended';
-
-export const connection = signal<Connection>('none');
-
-/** When the state that is shown arrived. */
-export const updatedAt = signal<number | null>(null);
-
-/** Since when the run's workflow has not answered; null if it has. */
-export const unansweredSince = signal<number | null>(null);
-
-/** Raised to open a stream again that has ended, because a resume has continued its run. */
-const openings = signal(0);
-
-export function followAgain(): void {
-  if (connection.value !== 'live') openings.value += 1;
-}
+const lostText = 'Connection lost, reconnecting';
 
 export interface Live<State> {
-  /** Null before the first one. */
+  /** Null before the first one. It stays while no newer one can be read. */
   readonly state: State | null;
   /** Why there is none. */
   readonly refusal: Refusal | null;
 }
 
-/** @param path of a stream of the API, such as `/v1/overview/events` */
-export function useLive<State>(path: string): Live<State> {
+/**
+ * @param path of a stream of the API, such as `/v1/overview/events`
+ * @param name what it shows, such as `this rollout`
+ */
+export function useLive<State>(path: string, name: string): Live<State> {
   const [live, setLive] = useState<Live<State>>({ state: null, refusal: null });
+  const source = useSource({ name, everyMs: 1_000, isStream: true });
   useEffect(() => {
     const end = new AbortController();
-    setLive({ state: null, refusal: null });
-    updatedAt.value = null;
-    unansweredSince.value = null;
-    connection.value = 'connecting';
-    const stream = new LiveStream<State>(path, end.signal, setLive);
-    void stream.follow();
-    return () => {
-      end.abort();
-      connection.value = 'none';
-    };
-  }, [path, openings.value]);
+    const stream = new LiveStream<State>({ path, source, end: end.signal, tell: setLive });
+    void repeatWhileVisible(() => stream.connect(), end.signal);
+    return () => end.abort();
+  }, [path]);
   return live;
 }
 
+interface Following<State> {
+  readonly path: string;
+  readonly source: Source;
+  readonly end: AbortSignal;
+  readonly tell: (news: Live<State>) => void;
+}
+
 class LiveStream<State> {
-  readonly #path: string;
-  readonly #end: AbortSignal;
-  readonly #tell: (news: Live<State>) => void;
+  readonly #following: Following<State>;
   readonly #lastStatus = new LastStatus();
   /** The newest state and its id. */
   #last: { readonly id: string | null; readonly state: State } | null = null;
 
-  constructor(path: string, end: AbortSignal, tell: (news: Live<State>) => void) {
-    this.#path = path;
-    this.#end = end;
-    this.#tell = tell;
+  constructor(following: Following<State>) {
+    this.#following = following;
   }
 
-  async follow(): Promise<void> {
-    let isSecond = false;
-    for (;;) {
-      await untilVisible(this.#end);
-      if (this.#end.aborted) return;
-      const outcome = await this.#connect();
-      if (this.#end.aborted) return;
-      // So ends the stream of a run that is over, too: the next answer says which it is.
-      isSecond = outcome === 'closed' && !isSecond;
-      if (isSecond) continue;
-      const ended = this.#last === null ? 'none' : 'ended';
-      if (!document.hidden) connection.value = outcome === 'ended' ? ended : 'lost';
-      if (outcome === 'ended') return;
-      if (!document.hidden) await new Promise((resolve) => setTimeout(resolve, retryMs));
-    }
-  }
-
-  /** Reads one connection to its end. */
-  async #connect(): Promise<'closed' | 'lost' | 'ended'> {
+  /** Reads one connection to its end. @returns the time until the next one */
+  async connect(): Promise<number> {
+    const { path, end } = this.#following;
     const cut = new AbortController();
-    const look = () => {
-      if (document.hidden || this.#end.aborted) cut.abort();
+    document.addEventListener('visibilitychange', () => cut.abort(), { signal: cut.signal });
+    end.addEventListener('abort', () => cut.abort(), { signal: cut.signal });
+    // A connection that a phone has lost stays open without a word.
+    let timer: ReturnType<typeof setTimeout> | undefined;
+    const heard = (): void => {
+      clearTimeout(timer);
+      timer = setTimeout(() => cut.abort(), silenceMs);
     };
-    document.addEventListener('visibilitychange', look);
-    this.#end.addEventListener('abort', look);
     try {
+      heard();
       const last = this.#last?.id ?? null;
       const headers = last === null ? {} : { 'last-event-id': last };
-      const path = `${this.#path}?patches=true`;
-      const response = await request(path, { headers, signal: cut.signal });
-      if (response.status === 204) return hasEnded(this.#last?.state) ? 'ended' : 'lost';
+      const asked = { headers, signal: cut.signal };
+      const response = await request(`${path}?patches=true&readings=true`, asked);
+      if (response.status === 204 && hasEnded(this.#last?.state)) {
+        this.#confirm();
+        return closedEveryMs;
+      }
       if (!isEventStream(response) || response.body === null) return await this.#refuse(response);
-      connection.value = 'live';
-      await this.#read(response.body, cut);
-      return 'closed';
+      let hasNews = false;
+      for await (const { id, type, data } of serverSentEvents(response.body)) {
+        heard();
+        if (data !== '' && !end.aborted) this.#take({ id, type, news: JSON.parse(data) });
+        hasNews ||= data !== '';
+      }
+      if (hasNews && hasEnded(this.#last?.state)) return retryMs;
     } catch {
-      return 'lost';
+      // It is reported as lost.
     } finally {
-      cut.abort();
-      document.removeEventListener('visibilitychange', look);
-      this.#end.removeEventListener('abort', look);
-    }
-  }
-
-  async #read(body: ReadableStream<Uint8Array>, cut: AbortController): Promise<void> {
-    // A connection that a phone has lost stays open without a word.
-    const silent = () => setTimeout(() => cut.abort(), silenceMs);
-    let timer = silent();
-    for await (const { id, type, data } of serverSentEvents(body)) {
       clearTimeout(timer);
-      timer = silent();
-      if (this.#end.aborted) break;
-      if (data === '') continue;
-      const news: unknown = JSON.parse(data);
-      const isPatch = type === 'patch' && this.#last !== null;
-      const state = isPatch ? applyPatch(this.#last?.state, news as JsonPatch) : news;
-      this.#last = { id, state: state as State };
-      updatedAt.value = Date.now();
-      const shown = this.#lastStatus.shown(state);
-      unansweredSince.value = isUnanswered(state) ? (unansweredSince.value ?? Date.now()) : null;
-      this.#tell({ state: shown as State, refusal: null });
+      cut.abort();
     }
-    clearTimeout(timer);
+    if (!document.hidden) this.#fail(null);
+    return retryMs;
   }
 
-  /** Shows a refusal by the API itself. Any other response is tried again. */
-  async #refuse(response: Response): Promise<'lost' | 'ended'> {
-    if (response.status >= 500 || response.status === 429) return 'lost';
+  #take({ id, type, news }: { id: string | null; type: string | null; news: unknown }): void {
+    if (type === 'reading') {
+      const { problem } = news as { readonly problem: Problem | null };
+      return problem === null ? this.#confirm() : this.#fail(problem);
+    }
+    const isPatch = type === 'patch' && this.#last !== null;
+    const state = isPatch ? applyPatch(this.#last?.state, news as JsonPatch) : news;
+    this.#last = { id, state: state as State };
+    this.#following.tell({ state: this.#lastStatus.shown(state) as State, refusal: null });
+    return this.#confirm();
+  }
+
+  /** The server has read the last state again. */
+  #confirm(): void {
+    const silence = silenceOf(this.#last?.state);
+    if (silence === null) this.#following.source.answered();
+    else this.#following.source.failed(silence);
+  }
+
+  #fail(problem: Problem | null): void {
+    this.#following.source.failed(problem?.detail ?? lostText);
+    if (this.#last === null) this.#following.tell({ state: null, refusal: new Refusal(problem) });
+  }
+
+  /** Only the API's own refusal replaces a state. */
+  async #refuse(response: Response): Promise<number> {
     const body: unknown = await response.json().catch(() => null);
-    if (!isProblem(body)) return 'lost';
-    this.#tell({ state: null, refusal: new Refusal(body) });
-    return 'ended';
+    const refusal = new Refusal(isProblem(body) ? body : null);
+    if (refusal.mayPass) {
+      this.#fail(refusal.problem);
+      return retryMs;
+    }
+    this.#last = null;
+    this.#following.source.answered();
+    this.#following.tell({ state: null, refusal });
+    return closedEveryMs;
   }
 }
 
 function hasEnded(state: unknown): boolean {
   return isRunReport(state) && (state as { readonly run: string }).run !== 'running';
-}
-
-async function untilVisible(end: AbortSignal): Promise<void> {
-  while (document.hidden && !end.aborted) {
-    await new Promise<void>((resolve) => {
-      document.addEventListener('visibilitychange', () => resolve(), { once: true });
-      end.addEventListener('abort', () => resolve(), { once: true });
-    });
-  }
 }

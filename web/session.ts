@@ -15,19 +15,16 @@ export const identity = signal<Identity | null>(null);
 export const signInReason = signal<string | null>(null);
 
 export function beginSession(): void {
-  takeToken();
-  void recognize('');
-  addEventListener('hashchange', () => {
-    if (takeToken()) void recognize('The server does not know this token.');
-  });
+  if (!takeToken()) void recognize('');
+  addEventListener('hashchange', takeToken);
 }
 
 /** Takes the token of `#token=…` out of the address, so that none is shown or kept there. */
 function takeToken(): boolean {
-  const given = /^#token=([\w-]+)$/.exec(location.hash)?.[1];
+  const given = /^#token=(.*)$/.exec(location.hash)?.[1];
   if (given === undefined) return false;
-  sessionStorage.setItem(storedAs, given);
   history.replaceState(null, '', `${location.pathname}#/`);
+  void signIn(new URLSearchParams(`token=${given}`).get('token') ?? '');
   return true;
 }
 
@@ -54,13 +51,19 @@ export function sessionToken(): string | null {
   return sessionStorage.getItem(storedAs);
 }
 
-export async function signIn(token: string): Promise<void> {
+export async function signIn(pasted: string): Promise<void> {
+  // Chats and editors put quotation marks around a token.
+  const token = pasted.replaceAll(/^[\s\p{Quotation_Mark}`]+|[\s\p{Quotation_Mark}`]+$/gu, '');
+  if (!/^[\w-]+$/.test(token)) {
+    signOut('This is not a token, which has only letters, digits, "_" and "-". Copy it again.');
+    return;
+  }
   sessionStorage.setItem(storedAs, token);
   await recognize('The server does not know this token.');
 }
 
 export function signOut(reason: string): void {
-  sessionStorage.removeItem(storedAs);
+  sessionStorage.clear();
   identity.value = null;
   signInReason.value = reason;
 }

@@ -2,17 +2,23 @@
 import { opendir } from 'node:fs/promises';
 import { join } from 'node:path';
 
+import { hasCode } from '../../core/errors.ts';
 import { bytesText } from '../../core/text/amount-text.ts';
+import { AdminClient } from '../../host/protocol/admin-client.ts';
 import { probeExchange } from '../../storage/binding/fences/probe-exchange.ts';
+import { knownReplicas } from '../../storage/binding/record/named-instances.ts';
 import type { AgentContext } from '../agent-context.ts';
 import type { Finding } from '../contract.ts';
 import { checkMachineFamilies } from './family-checks.ts';
-import { gatherFindings, type Check } from './findings.ts';
+import { gatherFindings, Obstacle, type Check } from './findings.ts';
 import { requireFreeBytes, requireFreeInodes, spareInodes } from './free-space.ts';
 import { requireRunnable } from './hook-checks.ts';
 
 /** How many directory entries are searched for a file with which to test the open-file check. */
 const searchedEntries = 1_000;
+
+/** The whole report of a machine must arrive within a few seconds. */
+const hostAnswerMs = 2_000;
 
 export async function checkMachine(context: AgentContext): Promise<readonly Finding[]> {
   const { findings, check } = gatherFindings();
@@ -25,8 +31,35 @@ export async function checkMachine(context: AgentContext): Promise<readonly Find
     await requireRunnable([...Object.entries(hooks), ...own]);
     return 'all are';
   });
-  await checkMachineFamilies(context, check);
-  return findings;
+  // Both wait for a storage host that hangs.
+  const ofHost = gatherFindings();
+  await Promise.all([
+    checkMachineFamilies(context, check),
+    checkStorageHost(context, ofHost.check),
+  ]);
+  return [...findings, ...ofHost.findings];
+}
+
+/** Adds a finding only on a machine that has a storage host. */
+async function checkStorageHost({ files, config }: AgentContext, check: Check): Promise<void> {
+  const { hostAdminSocket: socket, stateDir } = config;
+  if ((await files.stat(socket)) === null) {
+    // A storage host removes its socket when it is stopped, but not its replicas' locks.
+    const stores = await knownReplicas(files, stateDir);
+    const locks = await Promise.all(stores.map(({ directory }) => files.stat(directory.lock)));
+    if (locks.every((lock) => lock === null)) return;
+  }
+  await check('storage host answers', `an answer on ${socket}`, async () => {
+    const signal = AbortSignal.timeout(hostAnswerMs);
+    try {
+      await AdminClient.use({ socket, signal }, (client) => client.schemes());
+    } catch (error) {
+      if (!signal.aborted && !hasCode(error, 'host.unreachable')) throw error;
+      const remedy = 'start or restart the storage host of this machine, and read its log';
+      throw new Obstacle(signal.aborted ? 'it hangs' : 'it is not running', remedy);
+    }
+    return 'it does';
+  });
 }
 
 async function checkRoot(context: AgentContext, root: string, check: Check): Promise<void> {

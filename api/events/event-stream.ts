@@ -6,14 +6,25 @@
  *
  * A client that requests patches gets a patch instead of a state if it has the previous state. The
  * overview of a thousand clusters is about 150 KB, and one of them changes nearly every second.
+ *
+ * A client that requests readings also learns of each read that found no change or failed. Without
+ * them, a state that no longer changes looks like one that can no longer be read.
  */
 import type { ServerResponse } from 'node:http';
 
 import type { FastifyReply, FastifyRequest } from 'fastify';
 
 import { fail, messageOf } from '../../core/errors.ts';
+import type { Problem } from '../../schemas/http/problem.ts';
 import { limits } from '../limits.ts';
-import { eventOf, Subject, type Event, type Listener, type Seen } from './event-subject.ts';
+import {
+  eventOf,
+  oneLine,
+  Subject,
+  type Event,
+  type Listener,
+  type Seen,
+} from './event-subject.ts';
 
 /** Proxies close connections that are idle for a minute, some after 30 s. */
 const heartbeatMs = 10_000;
@@ -25,6 +36,8 @@ const stalledMs = 60_000;
 const retryMs = 2_000;
 
 const streamType = 'text/event-stream';
+
+type Explain = (error: unknown) => Problem;
 
 export class EventStreams {
   readonly #subjects = new Map<string, Subject>();
@@ -51,6 +64,8 @@ export class EventStreams {
       readonly read: () => Promise<Seen>;
       readonly allowed: () => Promise<boolean>;
       readonly takesPatches?: boolean;
+      /** Given if the client takes readings. */
+      readonly explain?: Explain | undefined;
       /** The watcher, so that no single caller can take all streams. */
       readonly by: string;
     },
@@ -123,10 +138,11 @@ export class EventStreams {
       readonly read: () => Promise<Seen>;
       readonly allowed: () => Promise<boolean>;
       readonly takesPatches?: boolean;
+      readonly explain?: Explain | undefined;
     },
   ): Promise<void> {
     // A subject that others already watch is not read again, because its state is recent.
-    const known = this.#subjects.get(watched.subject)?.newest ?? null;
+    const known = this.#subjects.get(watched.subject)?.recent ?? null;
     const { first, isOver } =
       known === null ? firstOf(await watched.read()) : { first: known, isOver: known.ended };
     const last = request.headers['last-event-id'];
@@ -185,6 +201,7 @@ class Stream implements Listener {
   readonly #response: ServerResponse;
   readonly #allowed: () => Promise<boolean>;
   readonly #takesPatches: boolean;
+  readonly #explain: Explain | undefined;
   readonly #heartbeat: NodeJS.Timeout;
   #told: string | null;
   #pending: Event | null = null;
@@ -196,11 +213,16 @@ class Stream implements Listener {
   constructor(
     response: ServerResponse,
     last: string | null,
-    options: { readonly allowed: () => Promise<boolean>; readonly takesPatches?: boolean },
+    options: {
+      readonly allowed: () => Promise<boolean>;
+      readonly takesPatches?: boolean;
+      readonly explain?: Explain | undefined;
+    },
   ) {
     this.#response = response;
     this.#allowed = options.allowed;
     this.#takesPatches = options.takesPatches ?? false;
+    this.#explain = options.explain;
     this.#told = last;
     response.writeHead(200, {
       'content-type': streamType,
@@ -226,12 +248,16 @@ class Stream implements Listener {
 
   see(event: Event): void {
     this.#problem = null;
-    if (event.id === this.#told && !event.ended) return;
+    if (event.id === this.#told && !event.ended && this.#pending === null) {
+      this.#tellReading(null);
+      return;
+    }
     this.#pending = event;
     void this.#deliver();
   }
 
   fail(error: unknown): void {
+    this.#tellReading(this.#explain?.(error) ?? null);
     const says = messageOf(error);
     if (this.#blockedSince !== null || says === this.#problem) return;
     this.#problem = says;
@@ -242,6 +268,11 @@ class Stream implements Listener {
   end(): void {
     if (this.#blockedSince !== null) this.#response.destroy();
     else if (!this.#response.writableEnded) this.#response.end();
+  }
+
+  #tellReading(problem: Problem | null): void {
+    if (this.#explain === undefined || this.#blockedSince !== null) return;
+    this.#write(`event: reading\ndata: ${oneLine({ problem })}\n\n`);
   }
 
   async #deliver(): Promise<void> {

@@ -11,6 +11,12 @@ import { escapeControls } from '../../core/text/one-line.ts';
 /** How often a subject is read. */
 const pollMs = 1_000;
 
+/** After an outage, a read has taken as long as the outage, and the next one must follow soon. */
+const longestPauseMs = 3_000;
+
+/** An older state is not given to a new watcher, because the read after it hangs. */
+const recentMs = 2 * longestPauseMs;
+
 export interface Seen {
   /** JSON-safe; the same state is sent once. */
   readonly state: unknown;
@@ -58,7 +64,8 @@ class Patch {
 export class Subject {
   readonly listeners = new Set<Listener>();
   /** Null after a read that failed. */
-  newest: Event | null;
+  #newest: Event | null;
+  #readMs = performance.now();
   readonly #read: () => Promise<Seen>;
   #timer: NodeJS.Timeout | null = null;
   #silentReads = 0;
@@ -66,7 +73,12 @@ export class Subject {
   /** @param first the state that the first listener already has */
   constructor(read: () => Promise<Seen>, first: Event) {
     this.#read = read;
-    this.newest = first;
+    this.#newest = first;
+  }
+
+  /** The newest state, if that is still a fair answer to a new watcher. */
+  get recent(): Event | null {
+    return performance.now() - this.#readMs < recentMs ? this.#newest : null;
   }
 
   begin(): void {
@@ -84,17 +96,17 @@ export class Subject {
       const seen = await this.#read();
       if (seen.isSilent === true) this.#silentReads += 1;
       const ended = seen.ended && (seen.isSilent !== true || this.#silentReads >= lastAsks);
-      const event = eventOf({ ...seen, ended }, this.newest);
-      this.newest = event;
+      const event = eventOf({ ...seen, ended }, this.#newest);
+      [this.#newest, this.#readMs] = [event, performance.now()];
       for (const listener of this.listeners) listener.see(event);
     } catch (error) {
       // An error is not a state, so it is not sent. Streams stay open and get the next state.
-      this.newest = null;
+      this.#newest = null;
       for (const listener of this.listeners) listener.fail(error);
     }
     if (this.listeners.size === 0) return;
-    // If the server responds slowly, leave it idle for half of the time.
-    const pauseMs = Math.max(pollMs, performance.now() - beganMs);
+    // If the server responds slowly, leave it idle for a part of the time.
+    const pauseMs = Math.min(longestPauseMs, Math.max(pollMs, performance.now() - beganMs));
     this.#timer = setTimeout(() => void this.#look(), pauseMs);
   }
 }
@@ -106,6 +118,6 @@ export function eventOf({ state, ended }: Seen, before: Event | null = null): Ev
 }
 
 /** Also escapes Unicode's line separators, because some clients drop an event with one. */
-function oneLine(value: unknown): string {
+export function oneLine(value: unknown): string {
   return escapeControls(JSON.stringify(value));
 }

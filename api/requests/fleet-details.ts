@@ -1,7 +1,7 @@
 /** Reads what the view of a fleet needs besides the status of its workflow. */
 import type { ClusterClient } from '../../client/temporal/cluster-client.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
-import type { FleetDetails, PinnedCluster } from '../../core/view/fleet-view.ts';
+import { soaksAsWhole, type FleetDetails, type PinnedCluster } from '../../core/view/fleet-view.ts';
 import type { FleetStatus } from '../../workflows/messages.ts';
 
 /** Clusters that are named whatever their state. More would make each event too large. */
@@ -15,10 +15,7 @@ export async function fleetDetails(
   status: FleetStatus | null,
 ): Promise<FleetDetails> {
   if (status === null) return {};
-  // The members of a cluster that has moved as a whole are alike.
-  const mixed = status.clusters
-    .filter(({ stage, moved, total }) => stage !== 'soaking' || total === 0 || moved < total)
-    .slice(0, mostAsked);
+  const mixed = status.clusters.filter((one) => !soaksAsWhole(one)).slice(0, mostAsked);
   const moved = status.clusters.filter((one) => !mixed.includes(one));
   const { rolloutId } = status;
   const [pinned, ...answers] = await Promise.all([
@@ -35,11 +32,11 @@ type Run = { readonly cluster: string; readonly rolloutId: string };
 type Reports = NonNullable<FleetDetails['reports']>;
 
 async function reportOf(clusters: ClusterClient, run: Run): Promise<Reports> {
-  const { cluster, rolloutId } = run;
-  const status = await clusters.ownStatus(cluster);
+  const status = await clusters.ownStatus(run.cluster);
   if (status === null) return ifStuck(clusters, run);
-  const report = { cluster, run: 'running', status, migrations: [] };
-  return status.rollout.rolloutId === rolloutId ? [report] : [];
+  if (status.rollout.rolloutId !== run.rolloutId) return [];
+  const migrations = await clusters.migrationsOf(status);
+  return [{ cluster: run.cluster, run: 'running', status, migrations }];
 }
 
 /** Empty unless the task of the cluster's workflow keeps failing. */

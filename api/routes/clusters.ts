@@ -23,6 +23,7 @@ import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
 import type { Asker, Change } from '../requests/idempotent-changes.ts';
 import { rolloutIdFor, rolloutsOf } from '../requests/rollout-input.ts';
 import { declaredMembers } from '../requests/rollout-sources.ts';
+import { runInTheWay } from '../requests/run-in-the-way.ts';
 import { runsPage } from '../requests/runs-page.ts';
 import { addEvents, seenOf } from './events.ts';
 import { shownMigration } from './migrations.ts';
@@ -132,7 +133,12 @@ function addStart(app: ApiApp, context: ApiContext): void {
       audited: false,
       does: async () => {
         const rollout = await rolloutOf(given, as);
-        return { digests: [], run: () => clients(as.by).clusters.plan(rollout) };
+        const workflowId = clusterWorkflowId(given.cluster);
+        const run = async () => ({
+          ...(await clients(as.by).clusters.plan(rollout)),
+          ...(await runInTheWay(context.temporal, workflowId, given.rolloutId)),
+        });
+        return { digests: [], run };
       },
     };
   }

@@ -14,11 +14,16 @@ const text =
   'Server-sent events of type "state" carry the whole state as JSON. An event’s id is the ' +
   "state's digest. With patches=true, later states arrive as events of type " +
   '"patch", each a JSON Patch (RFC 6902) of the previous state. ' +
+  'With readings=true, each read that found no change or failed is an event of type "reading", ' +
+  'whose "problem" is null or says why it failed. ' +
   'A client that reconnects with Last-Event-ID gets the newest state, or waits for the next. ' +
   'A comment is sent every 10 s. The stream ends with the final state; a client that already has it gets 204.';
 
 /** Other parameters have always been ignored here. */
-const querySchema = z.object({ patches: z.enum(['true', 'false']).default('false') });
+const querySchema = z.object({
+  patches: z.enum(['true', 'false']).default('false'),
+  readings: z.enum(['true', 'false']).default('false'),
+});
 
 /** The displayed state of a run. */
 export function seenOf(
@@ -35,7 +40,7 @@ export function seenOf(
 
 export function addEvents<Params extends z.ZodType>(
   app: ApiApp,
-  { streams, authentication, temporal }: ApiContext,
+  { streams, authentication, temporal, problemOf }: ApiContext,
   watched: {
     readonly url: string;
     readonly operationId: string;
@@ -70,16 +75,18 @@ export function addEvents<Params extends z.ZodType>(
     async (request, reply) => {
       const given = request.params as z.output<Params>;
       const principal = principalOf(request);
-      const { patches, ...named } = request.query;
+      const { patches, readings, ...named } = request.query;
       const subject = watched.subject(given);
       const id = runQuery
         ? (idIn(named) ?? idIn((await describeWorkflow(temporal, subject))?.memo))
         : null;
+      const explain = (error: unknown) => problemOf(error, request.id);
       await streams.serve(request, reply, {
         subject: `${subject} ${id}`,
         read: () => watched.read(given, id),
         allowed: () => authentication.stillAllowed(principal),
         takesPatches: patches === 'true',
+        explain: readings === 'true' ? explain : undefined,
         by: principal.id,
       });
       return reply;

@@ -24,6 +24,7 @@ import { limits } from '../limits.ts';
 import { fleetDetails } from '../requests/fleet-details.ts';
 import type { Asker, Change } from '../requests/idempotent-changes.ts';
 import { rolloutsOf } from '../requests/rollout-input.ts';
+import { runInTheWay } from '../requests/run-in-the-way.ts';
 import { runsPage } from '../requests/runs-page.ts';
 import { addEvents, seenOf } from './events.ts';
 import { addSteering } from './steering.ts';
@@ -142,6 +143,7 @@ function addStart(app: ApiApp, context: ApiContext): void {
       members: members.length,
       hosts: hosts.length,
       waves: waves.map(({ name, to }) => ({ name, upTo: to })),
+      ...(await runInTheWay(context.temporal, fleetWorkflowId(given.fleet), given.rolloutId)),
       ...withFreezes(
         await freezesOf(context.store, { clusters: rollouts.map(({ cluster }) => cluster) }),
       ),

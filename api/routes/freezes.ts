@@ -6,7 +6,7 @@ import {
   plannedFreeze,
   storedFreeze,
 } from '../../control/freezes/change-freezes.ts';
-import { freezeText, standingAt } from '../../core/migration/freezes.ts';
+import { freezeText, liftText, standingAt } from '../../core/migration/freezes.ts';
 import {
   createFreezeOperationSchema,
   createFreezeSchema,
@@ -85,7 +85,7 @@ export function addFreezes(app: ApiApp, { store, temporal, changes, metrics }: A
       return changes.take(request, reply, ({ by }) => ({
         action: 'freeze.lift',
         subject: `freeze/${freeze.id}`,
-        reason: request.query.reason,
+        reason: liftText(freeze, request.query.reason),
         does: { digests: [], run: () => liftFreeze(store, freeze, by) },
       }));
     },

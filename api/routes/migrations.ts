@@ -26,6 +26,7 @@ import type { Asker, Change, Deed } from '../requests/idempotent-changes.ts';
 import { migrationIdOf, migrationInput } from '../requests/migration-input.ts';
 import { hostOf } from '../requests/replica-machine.ts';
 import { placementOf } from '../requests/replica-placement.ts';
+import { runInTheWay } from '../requests/run-in-the-way.ts';
 import { runsPage } from '../requests/runs-page.ts';
 import { addEvents, seenOf } from './events.ts';
 import { addSteering } from './steering.ts';
@@ -188,7 +189,14 @@ function addStarts(app: ApiApp, context: ApiContext): void {
       audited: false,
       does: withInput(given, as, (input) => ({
         digests: [],
-        run: () => clients(as.by).migrations.plan(input),
+        run: async () => ({
+          ...(await clients(as.by).migrations.plan(input)),
+          ...(await runInTheWay(
+            context.temporal,
+            replicaWorkflowId(given.replica),
+            given.migrationId,
+          )),
+        }),
       })),
     };
   }

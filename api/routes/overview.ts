@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { OverviewReader } from '../../client/temporal/overview.ts';
 import { overviewSchema } from '../../schemas/http/overview.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
-import { OverviewProgress } from '../events/overview-progress.ts';
+import { OverviewViews } from '../events/overview-views.ts';
 import { sharedReading } from '../events/shared-reading.ts';
 import { addEvents } from './events.ts';
 import { addIdentity } from './identity.ts';
@@ -20,8 +20,8 @@ const freshMs = 2_000;
 export function addOverview(app: ApiApp, context: ApiContext): void {
   const overview = new OverviewReader(context.temporal);
   const listed = sharedReading(() => overview.read(), freshMs);
-  const progress = new OverviewProgress(context.clients(reader));
-  const read = async () => progress.addTo(await listed());
+  const views = new OverviewViews(context.clients(reader), context.temporal);
+  const read = async () => views.addTo(await listed());
   // A scrape says whether Temporal is up now, so an earlier reading does not do.
   context.metrics.showRuns(() => listed(0));
   app.get(

@@ -7,6 +7,7 @@ import {
 import { scheduleRequests, type ScheduleRequest } from '../../client/steering-requests.ts';
 import { fail, hasCode } from '../../core/errors.ts';
 import { scheduleId } from '../../core/ids.ts';
+import { settingsText } from '../../core/view/schedule-view.ts';
 import { mayReasonSchema } from '../../schemas/http/operation.ts';
 import {
   createScheduleSchema,
@@ -96,12 +97,12 @@ function addCreation(app: ApiApp, context: ApiContext): void {
   );
 
   function creation(given: CreateSchedule, as: Asker): Change {
-    const { reason, selection, policy, ...rest } = given;
+    const { reason: _reason, selection, policy, ...rest } = given;
     const { schedule } = given;
     return {
       action: 'schedule.create',
       subject: scheduleId(schedule),
-      reason,
+      reason: settingsText(given),
       does: async () => {
         const rollouts = await rolloutsOf(context, { policy, selection }, as);
         const snapshot = await store.snapshots.put(rollouts);
@@ -152,7 +153,7 @@ function addPut(app: ApiApp, context: ApiContext): void {
       const { schedule } = request.params;
       if ((body.schedule ?? schedule) !== schedule)
         throw fail('request.invalid', { reason: 'the body names another schedule than the path' });
-      const { fleet, when, timeZone, overlap, paused, note, policy, selection, reason } = body;
+      const { fleet, when, timeZone, overlap, paused, note, policy, selection } = body;
       const { followInventory = false } = body;
       const state = {
         ...(paused !== undefined && { paused }),
@@ -166,7 +167,7 @@ function addPut(app: ApiApp, context: ApiContext): void {
       return context.changes.take(request, reply, (as) => ({
         action: 'schedule.put',
         subject: scheduleId(schedule),
-        reason,
+        reason: settingsText(body),
         does: { digests: [], run: async () => kept(context, await put(as)) },
       }));
     },
@@ -242,7 +243,7 @@ function addUpdate(app: ApiApp, context: ApiContext): void {
     },
     async (request, reply) => {
       const { schedule } = request.params;
-      const { reason, revision, ...change } = request.body;
+      const { reason: _reason, revision, ...change } = request.body;
       const expected = expectedOf(request.headers['if-match'], revision);
       const update = async (by: string) => {
         await requireNoneMatch(context, schedule, excludedTagsIn(request.headers['if-none-match']));
@@ -251,7 +252,7 @@ function addUpdate(app: ApiApp, context: ApiContext): void {
       return context.changes.take(request, reply, ({ by }) => ({
         action: 'schedule.update',
         subject: scheduleId(schedule),
-        reason,
+        reason: settingsText(request.body),
         does: { digests: [], run: async () => kept(context, await update(by)) },
       }));
     },

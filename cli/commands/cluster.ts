@@ -130,14 +130,17 @@ export async function finalize(cluster: string, options: SteerOptions): Promise<
 async function finalizeMembers(
   { clusters: client }: ControlPlane,
   cluster: string,
+  { only }: Pick<SteerOptions, 'only'>,
 ): Promise<Accepted> {
   const earlierMs = (await client.status(cluster)).status?.finalizeRefusal?.atMs;
-  const accepted = await client.finalize(cluster);
+  const accepted = await client.finalize(cluster, { only });
   const run = { cluster, rolloutId: idIn(accepted) };
   await requireNotRefused(async () => {
     const { members = [], finalizeRefusal } = (await client.status(run)).status ?? {};
     const refusal = finalizeRefusal?.atMs === earlierMs ? undefined : finalizeRefusal;
-    const isPending = members.some(({ stage }) => stage === 'soaking');
+    const isPending = members.some(
+      ({ member, stage }) => stage === 'soaking' && only?.includes(member) !== false,
+    );
     return { waits: members.map(({ report }) => report?.waiting), isPending, refusal };
   }, finalizePatienceMs);
   return accepted;

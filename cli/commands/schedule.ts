@@ -17,11 +17,12 @@ import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { byApi, withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
 import { identity } from '../connection/identity.ts';
+import { settingsText, whenText } from '../../core/view/schedule-view.ts';
 import { audited } from '../options/audited.ts';
 import type { ControlStoreOptions } from '../options/control-store-options.ts';
 import { selectionOf, type SelectionOptions } from '../options/cluster-selection.ts';
 import { withRollouts, type RolloutInputOptions } from '../options/rollout-input.ts';
-import { scheduleNotes, scheduleText, whenText } from '../text/fleet-text.ts';
+import { scheduleNotes, scheduleText } from '../text/fleet-text.ts';
 import { print, toJson, type OutputFormat } from '../text/output.ts';
 import { warn } from '../text/terminal-text.ts';
 
@@ -151,7 +152,7 @@ async function updateHere(schedule: string, change: ScheduleChange, options: Upd
     action: 'schedule.update',
     name: schedule,
     subject: scheduleId(schedule),
-    reason: Object.keys(change).join(', '),
+    reason: settingsText({ ...change, reason: Object.keys(change).join(', ') }),
   };
   return withTemporal(options, (given) =>
     withControlStore(options, { create: false }, (store) =>

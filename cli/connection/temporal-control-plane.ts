@@ -11,6 +11,7 @@ import { assert } from '../../core/errors.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { ControlStoreOptions } from '../options/control-store-options.ts';
 import { withTemporal, type TemporalOptions } from '../options/temporal-options.ts';
+import { settingsText } from '../../core/view/schedule-view.ts';
 import { identity } from './identity.ts';
 
 /** @throws `temporal.unavailable` */
@@ -60,8 +61,13 @@ function byTemporal(given: ClientOptions, options: ControlStoreOptions): Control
       const { createSchedule } = await import('../../client/schedules/edit-schedule.ts');
       const selection = { clusters: rollouts.map(({ cluster }) => cluster) };
       const chosen = { rollouts, selection, isFromFile: true, ...source };
+      const { audited } = await import('../options/audited.ts');
+      const reason = settingsText({ ...schedule, selection: chosen.selection });
+      const line = { action: 'schedule.create', name: schedule.schedule, reason };
       await withControlStore(options, { create: false }, (store) =>
-        createSchedule({ ...given, store, identity: identity() }, schedule, chosen),
+        audited(store, line, () =>
+          createSchedule({ ...given, store, identity: identity() }, schedule, chosen),
+        ),
       );
     },
   };

@@ -74,6 +74,12 @@ const inputs: Readonly<Record<BodyName, readonly (Argument | Option)[]>> = {
     reason,
   ],
   cluster: [new Argument('<cluster>')],
+  some: [
+    new Option('--only <names>', 'finalize no others than these, separated by commas').argParser(
+      (text) => text.split(','),
+    ),
+  ],
+  wave: [new Option('--wave <name>', 'refuse unless this is the wave that needs approval')],
 };
 
 export function addSteering<Requests extends SteeringRequests<never>>(

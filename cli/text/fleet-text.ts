@@ -16,8 +16,12 @@ import {
 } from '../../core/view/fleet-view.ts';
 import { doneText } from '../../core/view/run-progress.ts';
 import { tallyText } from '../../core/view/wave-view.ts';
-import { everyText, missedText, scheduledRunText } from '../../core/view/schedule-view.ts';
-import type { FleetSchedule } from '../../schemas/fleet-schedule.ts';
+import {
+  missedText,
+  scheduledRunText,
+  selectedText,
+  whenText,
+} from '../../core/view/schedule-view.ts';
 import { memberTree } from './cluster-text.ts';
 import { bytesText, durationText, oneLine } from './output.ts';
 import { silentRollout } from './unresponsive-rollout.ts';
@@ -173,11 +177,7 @@ export function scheduleText(report: ScheduleReport): string {
 
 function selectionText({ selection, followInventory }: ScheduleReport): string {
   const how = followInventory === true ? 'following the stored inventory' : 'as they were pinned';
-  if (selection === undefined) return how;
-  const { clusters = [], labels = {} } = selection;
-  const names = clusters.length > 10 ? [`${clusters.length} by name`] : clusters;
-  const parts = [...names, ...Object.entries(labels).map((label) => label.join('='))];
-  return `${parts.join(', ') || 'all'}; ${how}`;
+  return selection === undefined ? how : `${selectedText(selection)}; ${how}`;
 }
 
 /** Notes on where the schedule deviates from its cron expressions. */
@@ -190,10 +190,4 @@ export function scheduleNotes({
 }: ScheduleReport): readonly string[] {
   const isOver = next.length === 0 && !paused && timesInTemporal === undefined;
   return isOver ? [] : [...notes, ...freezes.map((one) => oneLine(freezeText(one)))];
-}
-
-export function whenText(when: FleetSchedule['when'], timeZone: string): string {
-  if ('cron' in when) return `${when.cron.join('; ')} (${timeZone})`;
-  if ('at' in when) return `once, at ${zonedText(when.at, timeZone)}`;
-  return everyText(when);
 }

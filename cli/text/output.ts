@@ -5,7 +5,13 @@ import pc from 'picocolors';
 import { errorRegistry, exitCodes, remedyFor } from '../../core/error-registry.ts';
 import { fail, isErrorCode, messageOf, QuorumshiftError } from '../../core/errors.ts';
 import { escapeControls } from '../../core/text/one-line.ts';
-import { bytesOf, secondsOf } from '../../core/text/written-amounts.ts';
+import {
+  amountRules,
+  bareSecondsOf,
+  bytesOf,
+  bytesPerSecondOf,
+  secondsOf,
+} from '../../core/text/written-amounts.ts';
 import { systemFailure } from '../../storage/files/system-errors.ts';
 import { ownReader } from '../../storage/os/own-reader.ts';
 import { devBeside } from '../../worker/dev/dev-discovery.ts';
@@ -126,10 +132,9 @@ export function parseCount(text: string): number {
 
 /** Parses a number of seconds, or a time as {@link parseDuration} does, to seconds. */
 export function parseSeconds(text: string): number {
-  if (/^\d{1,15}$/.test(text)) return Number(text);
-  const seconds = secondsOf(text);
+  const seconds = bareSecondsOf(text);
   if (seconds !== null) return seconds;
-  throw new InvalidArgumentError('must be a whole number of seconds, or a time such as 30m');
+  throw new InvalidArgumentError(amountRules.seconds);
 }
 
 /** Parses `90s`, `30m`, `12h`, `7d` to milliseconds. */
@@ -163,12 +168,8 @@ export function parseBytes(text: string): number {
 /** @throws `usage.invalid` for 0, because stopping altogether is a pause */
 export function parseLimit(text: string): number | null {
   if (text === 'none') return null;
-  const bytesPerSecond = bytesOf(text);
-  if (bytesPerSecond === null) {
-    throw new InvalidArgumentError('must be a size such as 50MiB, or "none" for no limit');
-  }
+  const bytesPerSecond = bytesPerSecondOf(text);
+  if (bytesPerSecond === null) throw new InvalidArgumentError(amountRules.limit);
   if (bytesPerSecond >= 1) return bytesPerSecond;
-  throw fail('usage.invalid', {
-    reason: 'the limit must be at least 1 byte per second; use "pause" to stop',
-  });
+  throw fail('usage.invalid', { reason: `the limit ${amountRules.leastLimit}` });
 }

@@ -1,5 +1,6 @@
 /** Orders a fleet to finalize, and looks whether one of its clusters refuses (CUT-19). */
 import type { ControlPlane } from '../../client/control-plane.ts';
+import type { FinalizeOptions } from '../../client/temporal/cluster-client.ts';
 import type { Accepted, ClusterReport } from '../../workflows/messages.ts';
 import { finalizePatienceMs, refusalAmong, requireNotRefused } from './machine-refusal.ts';
 import { hasRefused } from './watched-fleet.ts';
@@ -8,6 +9,7 @@ import { hasRefused } from './watched-fleet.ts';
 export async function finalizeFleet(
   { fleets, clusters }: ControlPlane,
   fleet: string,
+  { only }: FinalizeOptions = {},
 ): Promise<Accepted> {
   const reports = async (rolloutId: string | null = null) =>
     (await fleets.status({ fleet, rolloutId })).status?.clusters ?? [];
@@ -17,9 +19,13 @@ export async function finalizeFleet(
     const own = await clusters.status(cluster).catch(() => null);
     earlierMs.set(cluster, own?.status?.finalizeRefusal?.atMs);
   }
-  const unconcerned = new Set(before.filter((one) => !isDue(one)).map(({ cluster }) => cluster));
+  const unconcerned = new Set(
+    before
+      .filter((one) => !isDue(one) || only?.includes(one.cluster) === false)
+      .map(({ cluster }) => cluster),
+  );
 
-  const accepted = await fleets.finalize(fleet);
+  const accepted = await fleets.finalize(fleet, { only });
   await requireNotRefused(async () => {
     const ordered = (await reports(accepted.rolloutId)).filter(
       ({ cluster }) => !unconcerned.has(cluster),

@@ -16,6 +16,7 @@ import { withOverrides } from './with-overrides.ts';
 export interface SteerOptions extends ConnectionOptions, WaitOptions {
   readonly reason: string;
   readonly member?: string;
+  readonly only?: readonly string[];
   readonly yes?: boolean;
   readonly allow?: readonly Override[];
 }

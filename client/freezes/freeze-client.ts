@@ -13,7 +13,7 @@ import {
 import { openControlStore, type ControlStore } from '../../control/store/control-store.ts';
 import type { StoreLocation } from '../../control/store/store-messages.ts';
 import { fail } from '../../core/errors.ts';
-import { freezeText } from '../../core/migration/freezes.ts';
+import { freezeText, liftText } from '../../core/migration/freezes.ts';
 import { createFreezeSchema, liftFreezeQuerySchema } from '../../schemas/http/freeze.ts';
 import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
 import { ownIdentity } from '../own-identity.ts';
@@ -67,7 +67,7 @@ export class FreezeClient implements Freezes {
     if (error !== undefined) throw fail('usage.invalid', { reason: issueText(error) });
     return this.#withStore(async (store) => {
       const freeze = await storedFreeze(store, id);
-      const line = this.#lineOf('freeze.lift', freeze, reason ?? '');
+      const line = this.#lineOf('freeze.lift', freeze, liftText(freeze, reason));
       return auditedChange(store, line, () => liftFreeze(store, freeze, this.#by));
     });
   }

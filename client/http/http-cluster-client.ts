@@ -9,7 +9,7 @@ import type {
   ClusterReportSeen,
   StartedRollout,
 } from '../temporal/cluster-client.ts';
-import type { SkipOptions } from '../temporal/cluster-client.ts';
+import type { FinalizeOptions, SkipOptions } from '../temporal/cluster-client.ts';
 import { clusterSubject, type CallOptions, type ClusterRun } from '../run-names.ts';
 import type { OperationOptions, PauseOptions } from '../temporal/workflow-calls.ts';
 import type { WatchOptions } from '../watch-runs.ts';
@@ -147,8 +147,13 @@ export class HttpClusterClient {
     });
   }
 
-  finalize(run: ClusterRun, options?: OperationOptions): Promise<Accepted> {
-    return this.#api.steer('/v1/clusters/{cluster}/finalize', { ...clusterSubject(run), options });
+  finalize(run: ClusterRun, options?: FinalizeOptions): Promise<Accepted> {
+    const body = { ...(options?.only && { only: [...options.only] }) };
+    return this.#api.steer('/v1/clusters/{cluster}/finalize', {
+      ...clusterSubject(run),
+      body,
+      options,
+    });
   }
 
   abandon(run: ClusterRun, reason: string, options?: OperationOptions): Promise<Accepted> {

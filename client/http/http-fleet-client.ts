@@ -5,8 +5,14 @@ import type { Override } from '../../core/migration/overrides.ts';
 import { formOf, type ResumeForm } from '../../core/situation/commands.ts';
 import type { startFleetSchema } from '../../schemas/http/rollout.ts';
 import type { Accepted, MigrateFleetResult } from '../../workflows/messages.ts';
-import type { FleetListing, FleetReport, StartedFleet } from '../temporal/fleet-client.ts';
+import type {
+  ApproveOptions,
+  FleetListing,
+  FleetReport,
+  StartedFleet,
+} from '../temporal/fleet-client.ts';
 import { fleetSubject, type CallOptions, type FleetRun } from '../run-names.ts';
+import type { FinalizeOptions } from '../temporal/cluster-client.ts';
 import type { OperationOptions, PauseOptions } from '../temporal/workflow-calls.ts';
 import type { WatchOptions } from '../watch-runs.ts';
 import { ApiConnection, type ApiPlace } from './api-connection.ts';
@@ -82,8 +88,9 @@ export class HttpFleetClient {
     });
   }
 
-  approve(run: FleetRun, options?: OperationOptions): Promise<Accepted> {
-    return this.#api.steer('/v1/fleets/{fleet}/approve', { ...fleetSubject(run), options });
+  approve(run: FleetRun, options?: ApproveOptions): Promise<Accepted> {
+    const body = { ...(options?.wave !== undefined && { wave: options.wave }) };
+    return this.#api.steer('/v1/fleets/{fleet}/approve', { ...fleetSubject(run), body, options });
   }
 
   throttle(
@@ -115,7 +122,8 @@ export class HttpFleetClient {
     return this.#api.steer('/v1/fleets/{fleet}/abandon', { ...fleetSubject(run), body, options });
   }
 
-  finalize(run: FleetRun, options?: OperationOptions): Promise<Accepted> {
-    return this.#api.steer('/v1/fleets/{fleet}/finalize', { ...fleetSubject(run), options });
+  finalize(run: FleetRun, options?: FinalizeOptions): Promise<Accepted> {
+    const body = { ...(options?.only && { only: [...options.only] }) };
+    return this.#api.steer('/v1/fleets/{fleet}/finalize', { ...fleetSubject(run), body, options });
   }
 }

@@ -95,6 +95,11 @@ export interface SkipOptions extends OperationOptions {
   readonly departed?: boolean;
 }
 
+export interface FinalizeOptions extends OperationOptions {
+  /** The members of a cluster, or the clusters of a fleet. No other one is finalized. */
+  readonly only?: readonly string[] | undefined;
+}
+
 export class ClusterClient {
   readonly #client: Client;
   readonly #calls: WorkflowCalls;
@@ -294,7 +299,7 @@ export class ClusterClient {
       ...subject.path,
       rolloutId: idIn(description.memo),
       ...report,
-      migrations: report.status === null ? [] : await this.#migrationsOf(report.status),
+      migrations: report.status === null ? [] : await this.migrationsOf(report.status),
     };
   }
 
@@ -321,7 +326,7 @@ export class ClusterClient {
   }
 
   /** The migrations of the members that are migrating, soaking or failed. */
-  async #migrationsOf({ rollout, members }: ClusterStatus): Promise<MigrationReport[]> {
+  async migrationsOf({ rollout, members }: ClusterStatus): Promise<MigrationReport[]> {
     const open = members.filter(
       ({ stage, report }) =>
         ['moving', 'soaking', 'failed'].includes(stage) && report !== null && !report.outcome,
@@ -426,8 +431,9 @@ export class ClusterClient {
   }
 
   /** Finalizes all members in their soak. @throws `rollout.illegal-action` if there are none */
-  finalize(cluster: ClusterRun, options?: OperationOptions): Promise<Accepted> {
-    return this.#update(cluster, 'complete', { options, decides: { kind: 'finalize' } });
+  finalize(cluster: ClusterRun, options?: FinalizeOptions): Promise<Accepted> {
+    const extra = { only: options?.only };
+    return this.#update(cluster, 'complete', { options, extra, decides: { kind: 'finalize' } });
   }
 
   /** Ends the rollout; its members' migrations continue independently. */

@@ -17,6 +17,7 @@ import { requireSameFleet } from '../resume/same-input.ts';
 import type { FleetStart } from '../rollout-request.ts';
 import { fleetSubject, idIn, type CallOptions, type FleetRun } from '../run-names.ts';
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
+import type { FinalizeOptions } from './cluster-client.ts';
 import { Holds } from './holds.ts';
 import { Interruptions, type ResumeOptions } from './interruptions.ts';
 import { MachineClient } from './machine-client.ts';
@@ -63,6 +64,11 @@ export interface FleetReport extends RunReport<FleetStatus> {
 export interface FleetListing extends ListedRun {
   readonly fleet: string;
   readonly rolloutId: string | null;
+}
+
+export interface ApproveOptions extends OperationOptions {
+  /** The request is refused unless the wave of this name waits. */
+  readonly wave?: string | undefined;
 }
 
 export class FleetClient {
@@ -197,13 +203,14 @@ export class FleetClient {
   }
 
   /** Allows the next wave. @throws `rollout.illegal-action` when none waits for it */
-  async approve(fleet: FleetRun, options?: OperationOptions): Promise<Accepted> {
-    if (this.#calls.signer === null) return this.#update(fleet, 'approve', options, {});
+  async approve(fleet: FleetRun, options?: ApproveOptions): Promise<Accepted> {
+    const waveName = options?.wave;
+    if (this.#calls.signer === null) return this.#update(fleet, 'approve', options, { waveName });
     const report = await this.status(fleet, options);
     if (report.run !== 'running') throw notRunningError('approve', fleetSubject(fleet), report);
     if (report.status === null) throw controlUnreachable('approve', `fleet ${report.fleet}`);
     const decides = { kind: 'approve', wave: report.status.wave } as const;
-    return this.#update(report, 'approve', options, { decides });
+    return this.#update(report, 'approve', options, { decides, waveName });
   }
 
   /** Throttles copies and comparisons of each member; null removes the limit. */
@@ -238,8 +245,11 @@ export class FleetClient {
   }
 
   /** Finalizes all clusters in their soak. @throws `rollout.illegal-action` if there are none */
-  finalize(fleet: FleetRun, options?: OperationOptions): Promise<Accepted> {
-    return this.#update(fleet, 'complete', options, { decides: { kind: 'finalize' } });
+  finalize(fleet: FleetRun, options?: FinalizeOptions): Promise<Accepted> {
+    return this.#update(fleet, 'complete', options, {
+      only: options?.only,
+      decides: { kind: 'finalize' },
+    });
   }
 
   /** Ends the rollout. Clusters that have begun continue, and are steered one by one. */

@@ -138,7 +138,7 @@ export class OverviewReader {
       waiting,
       runs,
       isWhole: fleets.isWhole && clusters.isWhole && replicas.isWhole,
-      ended,
+      ended: withoutContinued(ended, runs),
     };
   }
 
@@ -146,7 +146,7 @@ export class OverviewReader {
     runs: readonly OverviewRun[],
     rolledOut: ReadonlySet<string>,
   ): Promise<Overview['ended']> {
-    const open = runs.map(({ kind, name, id }) => `${kind}/${name} ${id}`).join();
+    const open = runs.map(runKey).join();
     const [last, readMs] = [this.#lastEnded, performance.now()];
     const keptMs = last?.open === open ? relistEnded.unchangedMs : relistEnded.changedMs;
     if (last !== null && readMs - last.readMs < keptMs) return last.ended;
@@ -261,6 +261,19 @@ export class OverviewReader {
       waiting: urgency(waiting?.kind ?? '') === -1 ? attention : waiting,
     };
   }
+}
+
+/** A run that a resume has continued has a closed workflow too, or several. */
+function withoutContinued(
+  ended: Overview['ended'],
+  open: readonly OverviewRun[],
+): Overview['ended'] {
+  const later = new Set(open.map(runKey));
+  return ended.filter((run) => !later.has(runKey(run)) && later.add(runKey(run)));
+}
+
+export function runKey({ kind, name, id }: Pick<OverviewRun, 'kind' | 'name' | 'id'>): string {
+  return `${kind}/${name} ${id}`;
 }
 
 function named(kind: RunKind, run: Run) {

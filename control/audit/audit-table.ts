@@ -24,8 +24,12 @@ export type AuditAppend = Omit<AuditFact, 'role' | 'outcome' | 'digests'> &
 
 export interface AuditFilter {
   readonly by?: string;
+  /** Matches this action and those below it: `freeze` includes `freeze.lift`. */
   readonly action?: string;
-  /** Matches this subject and those below it: `cluster/kv`; `replica/kv` includes its members. */
+  /**
+   * Matches this subject and those below it: `cluster/kv`; `replica/kv` includes its members. A
+   * plain name, such as `kv`, matches the subjects of every kind.
+   */
   readonly subject?: string;
   /**
    * `since` and `until` limit the time of the lines, in ISO 8601. The start of the range is
@@ -44,6 +48,8 @@ export interface AuditPageRequest extends AuditFilter {
 }
 
 const mostLines = 1000;
+
+const subjectKinds = ['fleet', 'cluster', 'replica', 'schedule', 'freeze', 'token'];
 
 export class AuditTable {
   readonly #tables: StoreDatabase;
@@ -227,20 +233,31 @@ function factOf(given: AuditAppend): AuditFact {
 
 function filters({ by, action, subject, since, until }: AuditFilter): [string, Value[]][] {
   const found: [string, Value[]][] = [];
-  if (by !== undefined) {
-    // A name also finds "<name> (token …)" and "<name> (signed in by the proxy)".
-    found.push(['(by = ? OR (by >= ? AND by < ?))', [by, `${by} (`, `${by} )`]]);
-  }
-  if (action !== undefined) found.push(['action = ?', [action]]);
+  // A name also finds "<name> (token …)", "<name> (signed in by the proxy)" and "<name>@<machine>".
+  if (by !== undefined) found.push(anyOf('by', [by], [' (', '@']));
+  if (action !== undefined) found.push(anyOf('action', [action], ['.']));
   if (subject !== undefined) {
-    // "0" sorts right after "/", so the range holds the subjects that start with this one and a
-    // slash.
-    const below = '(subject = ? OR (subject >= ? AND subject < ?))';
-    found.push([below, [subject, `${subject}/`, `${subject}0`]]);
+    const kinds = subjectKinds.some((kind) => subject.startsWith(`${kind}/`)) ? [] : subjectKinds;
+    found.push(anyOf('subject', [subject, ...kinds.map((kind) => `${kind}/${subject}`)], ['/']));
   }
   if (since !== undefined) found.push(['at >= ?', [since]]);
   if (until !== undefined) found.push(['at < ?', [until]]);
   return found;
+}
+
+/** Matches each name, and each value that continues a name with one of the separators. */
+function anyOf(
+  column: string,
+  names: readonly string[],
+  separators: readonly string[],
+): [string, Value[]] {
+  const starts = names.flatMap((name) => separators.map((separator) => name + separator));
+  // A range uses the index. It ends where the last character is the next one.
+  const endOf = (start: string): string =>
+    start.slice(0, -1) + String.fromCodePoint((start.codePointAt(start.length - 1) ?? 0) + 1);
+  const ranges = starts.map(() => ` OR (${column} >= ? AND ${column} < ?)`).join('');
+  const values = [...names, ...starts.flatMap((start) => [start, endOf(start)])];
+  return [`(${column} IN (${placeholders(names)})${ranges})`, values];
 }
 
 function lineOf(row: Row): AuditLine {

@@ -1,6 +1,8 @@
 /** One row for each cluster, from the store alone. */
+import { standingAt } from '../../core/migration/freezes.ts';
 import { failedProblem, hasFailedRun, urgencyOf } from '../../core/view/health-view.ts';
 import type { ClusterHealth } from '../../schemas/http/cluster-health.ts';
+import { coverageOf } from '../freezes/freeze-coverage.ts';
 import type { ControlStore } from '../store/control-store.ts';
 
 /** A check that is this late no longer vouches for its cluster. */
@@ -13,12 +15,14 @@ const overdue = {
 
 /** Clusters with problems come first. */
 export async function fleetHealth(store: ControlStore): Promise<ClusterHealth[]> {
-  const [stored, checked, all, results, failures] = await Promise.all([
+  const [stored, checked, all, results, failures, freezes, coverage] = await Promise.all([
     store.inventories.current(),
     store.health.clusters(),
     store.health.schedules(),
     store.health.lastResults(),
     store.health.openFailures(),
+    store.freezes.open(),
+    coverageOf(store),
   ]);
   const checks = new Map(checked.map((one) => [one.cluster, one]));
   const schedules = all
@@ -35,6 +39,8 @@ export async function fleetHealth(store: ControlStore): Promise<ClusterHealth[]>
     const check = checks.get(cluster);
     const own = schedules.filter((one) => one.names.has(cluster));
     const [next] = own;
+    const freeze =
+      next && standingAt(freezes, next.atMs).find((one) => coverage.covers(one, cluster));
     const isLate = check !== undefined && Date.now() > check.dueMs + lateMs;
     const dueMs = Math.max(0, ...own.map(({ lastMs }) => lastMs ?? 0));
     const failure = failures.get(cluster);
@@ -63,7 +69,10 @@ export async function fleetHealth(store: ControlStore): Promise<ClusterHealth[]>
       expiresMs: check?.expiresMs ?? null,
       ...(results.get(cluster) ?? { lastResult: null, lastSuccessMs: null }),
       lastDueMs: check !== undefined && dueMs > check.firstMs ? dueMs : null,
-      nextRun: next === undefined ? null : { schedule: next.schedule, atMs: next.atMs },
+      nextRun:
+        next === undefined
+          ? null
+          : { schedule: next.schedule, atMs: next.atMs, ...(freeze && { freeze: freeze.id }) },
     };
   });
   return rows.toSorted((a, b) => urgencyOf(b) - urgencyOf(a));

@@ -2,8 +2,8 @@
 import { isDeepStrictEqual } from 'node:util';
 
 import { fail, QuorumshiftError } from '../../core/errors.ts';
-import { contractVersion, isName } from '../../core/ids.ts';
-import { hasLabels } from '../../core/roles.ts';
+import { contractVersion } from '../../core/ids.ts';
+import { hasLabels, labelsOf } from '../../core/roles.ts';
 import {
   clusterRolloutSchema,
   type ClusterRollout,
@@ -35,17 +35,9 @@ export interface RolloutName {
  * Parses labels such as `env=prod`, as commands and API filters give them. @throws `usage.invalid`
  */
 export function parseLabels(texts: readonly string[]): Record<string, string> {
-  const labels = new Map<string, string>();
-  for (const text of texts.flatMap((part) => part.split(','))) {
-    const split = text.indexOf('=');
-    const name = text.slice(0, split);
-    if (split < 0 || !isName(name) || labels.has(name)) {
-      const reason = `"${text}" is not a label selector: use <name>=<value>, and each name once`;
-      throw fail('usage.invalid', { reason });
-    }
-    labels.set(name, text.slice(split + 1));
-  }
-  return Object.fromEntries(labels);
+  const labels = labelsOf(texts);
+  if (typeof labels === 'string') throw fail('usage.invalid', { reason: labels });
+  return labels;
 }
 
 /** @throws `rollout.invalid` for a name that the inventory lacks, or when nothing is selected */

@@ -1,5 +1,6 @@
 /** A freeze keeps new work from starting in the clusters that it covers (OPS-21). Pure. */
 import { labelsText, type Labels } from '../roles.ts';
+import { zonedText } from '../text/zoned-time.ts';
 import { holdText } from './holds.ts';
 
 export interface Freeze {
@@ -76,12 +77,21 @@ export function scopeText({ cluster, labels }: Pick<Freeze, 'cluster' | 'labels'
 
 /** Such as `ann has frozen everything until 2027-12-01 00:00 UTC (freeze 5d41c0de): sale`. */
 export function freezeText(freeze: RunFreeze): string {
+  return zonedFreezeText(freeze, 'UTC');
+}
+
+export function zonedFreezeText(freeze: RunFreeze, zone: string): string {
   const { id, by, reason, fromMs, untilMs, more } = freeze;
   if (more !== undefined) return `one of ${more} further freezes covers it`;
-  const from = fromMs === null ? '' : ` from ${momentText(fromMs)}`;
-  const until = untilMs === null ? 'without an end' : `until ${momentText(untilMs)}`;
+  const from = fromMs === null ? '' : ` from ${zonedMomentText(fromMs, zone)}`;
+  const until = untilMs === null ? 'without an end' : `until ${zonedMomentText(untilMs, zone)}`;
   const what = `${scopeText(freeze)}${from} ${until} (freeze ${id})`;
   return holdText({ kind: 'has frozen', by, reason }, what);
+}
+
+/** The reason in the audit log's lines about a lift. */
+export function liftText(freeze: Freeze, reason = ''): string {
+  return `${reason === '' ? '' : `${reason}; `}lifts this: ${freezeText(freeze)}`;
 }
 
 export function liftCommand({ id, more }: Pick<RunFreeze, 'id' | 'more'>): string {
@@ -108,4 +118,8 @@ export function frozenWaiting(freeze: Freeze): {
 export function momentText(ms: number): string {
   const time = new Date(ms).toISOString().slice(0, -5).replace(/^\+0*/, '').replace('T', ' ');
   return `${time.replace(/:00$/, '')} UTC`;
+}
+
+export function zonedMomentText(ms: number, zone: string): string {
+  return zone === 'UTC' ? momentText(ms) : zonedText(new Date(ms).toISOString(), zone);
 }

@@ -49,7 +49,7 @@ export function treeOf(subject: string, given: readonly RunAnswers[]): Run {
   const all = isListed ? given : [...given, { subject }];
   const runs = new Map<string, Run>();
   let fleet: Run | undefined;
-  for (const answers of all.toSorted((a, b) => levelOf(a) - levelOf(b))) {
+  for (const answers of all.toSorted(inOrder)) {
     const [kind, name] = answers.subject.split('/');
     const cluster = kind === 'replica' ? runs.get(`cluster/${name}`) : undefined;
     const run = runOf(answers, cluster ?? fleet);
@@ -58,6 +58,11 @@ export function treeOf(subject: string, given: readonly RunAnswers[]): Run {
     if (!runs.has(run.subject)) runs.set(run.subject, run);
   }
   return runs.get(subject) ?? runOf({ subject }, undefined);
+}
+
+/** The sources answer in any order, which must not change a situation. */
+function inOrder(a: RunAnswers, b: RunAnswers): number {
+  return levelOf(a) - levelOf(b) || Number(a.subject > b.subject) - Number(a.subject < b.subject);
 }
 
 function levelOf({ subject }: RunAnswers): number {

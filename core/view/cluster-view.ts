@@ -4,7 +4,7 @@ import { isSpared, type Effect, type WithEffect } from '../migration/compaction.
 import { alarmName, alarmsIn } from '../migration/host-alarms.ts';
 import { isNodeDown, type Phase } from '../phases.ts';
 import { giveUpCommand } from '../raft/departure.ts';
-import { instanceText, type Places } from '../text/instance-text.ts';
+import { instanceAt, instanceText, type Places } from '../text/instance-text.ts';
 import { headlineOf, type Headline } from './headlines.ts';
 import type { ProgressView } from './progress-view.ts';
 import { replicaView, type ReplicaReport } from './replica-view.ts';
@@ -40,7 +40,11 @@ interface ReportedMember {
   readonly host: string;
   readonly stage: string;
   readonly reason: string | null;
+  /** Its position among the cutovers. */
+  readonly movedAs?: number;
   readonly report: {
+    readonly outcome?: string | null;
+    readonly reason?: string | null;
     readonly phase: Phase | null;
     readonly rollingBack: boolean;
     readonly waiting: Wait | null;
@@ -78,6 +82,8 @@ export interface MemberView extends WithEffect {
   readonly headline: Headline;
   readonly from: string | null;
   readonly to: string | null;
+  /** The storage that it uses now; null if that is unknown. */
+  readonly inUse: string | null;
   readonly phase: Phase | null;
   /** Present in a rollback that copies back, where the phases work on the source. */
   readonly direction?: 'back';
@@ -90,7 +96,7 @@ export interface MemberView extends WithEffect {
 }
 
 export interface ClusterView extends RunView {
-  /** Those that have begun, then the others in their order. */
+  /** Those that are cut over, in that order, then the others that have begun, then the rest. */
   readonly members: readonly MemberView[];
   /** Members that run on their targets. */
   readonly moved: number;
@@ -108,7 +114,8 @@ function ownView(report: ClusterReport): ClusterView {
   const status = { ...report.status, members: report.status.members.map(asShown) };
   const { rollout, order, stage } = status;
   const { policy } = rollout;
-  const place = (one: ReportedMember) => (one.stage === 'pending' ? order.indexOf(one.member) : -2);
+  const place = ({ stage: at, member, movedAs = status.members.length + 1 }: ReportedMember) =>
+    at === 'pending' ? status.members.length + 3 + order.indexOf(member) : movedAs;
   const members = status.members
     .toSorted((a, b) => place(a) - place(b))
     .map((member) => memberView(member, { ...report, status }));
@@ -148,6 +155,10 @@ export function withStuck<View extends object>(
 }
 
 function asShown(member: ReportedMember): ReportedMember {
+  const { stage, report, reason } = member;
+  // The rollout counts every rollback that it has not ordered as a failure.
+  if (stage === 'failed' && report?.outcome === 'rolled-back')
+    return { ...member, stage: 'rolled-back', reason: report.reason ?? reason };
   return isSpared(member) ? { ...member, stage: 'skipped' } : member;
 }
 
@@ -208,11 +219,19 @@ function whileOpen(status: ReportedCluster, report: ClusterReport) {
     choiceCommand(report.migrations) ??
     attention?.next ??
     (answer && `quorumshift cluster ${answer} ${rollout.cluster}`);
-  const shown = { headline: openHeadline(stage, attention ?? waiting), waiting };
+  const isOnlyBack = stage === 'failed' && countAt(status, 'failed') === 0;
+  const headline = clusterHeadline(isOnlyBack ? 'member-rolled-back' : stage, attention ?? waiting);
+  const shown = { headline, waiting };
   const hasFailed = report.migrations.some(
     (one) => down.includes(one.replica.member) && one.status?.waiting?.kind === 'failed',
   );
   return { ...(down.length === 0 ? shown : shownDown(shown, down, hasFailed)), actions, next };
+}
+
+/** A cluster has no emergency stop. Its wait `stopped` means that a member needs a decision. */
+export function clusterHeadline(stage: string, waiting: Wait | null): Headline {
+  const isUndecided = ['failed', 'member-rolled-back'].includes(stage);
+  return openHeadline(stage, isUndecided && waiting?.kind === 'stopped' ? null : waiting);
 }
 
 /** The rollout says these once for all members. */
@@ -235,7 +254,7 @@ function memberView(
   const isLeft = isActive && stage !== 'failed' && !isOpen(rollout);
   const { phase = null, waiting = null } = own ?? (isActive && !isLeft ? report : null) ?? {};
   const said = isLeft ? headlineOf('independent') : reportedHeadline(reported);
-  const isOwnState = own !== null && stage !== 'failed' && waiting?.kind !== 'finalize';
+  const isOwnState = own !== null && migration !== undefined && isOpen(migration);
   const isSaid = [...saidByRollout, ...(status.paused ? ['paused'] : [])].includes(
     waiting?.kind ?? '',
   );
@@ -245,6 +264,7 @@ function memberView(
     headline: isOwnState ? own.headline : said,
     from: spec === undefined ? null : instanceText(spec.source),
     to: spec?.target ? instanceText(spec.target) : null,
+    inUse: isLeft || spec === undefined ? null : storageInUse(reported, spec, migration),
     phase: phase === 'ended' ? null : phase,
     ...(migration?.status?.view?.direction === 'back' && { direction: 'back' }),
     progress: own?.progress ?? null,
@@ -253,6 +273,18 @@ function memberView(
     ...(report?.effect && { effect: report.effect }),
     soakEndsMs: own?.soakEndsMs ?? null,
   };
+}
+
+function storageInUse(
+  { stage }: ReportedMember,
+  { source, target }: ReportedCluster['rollout']['members'][number],
+  migration: ReplicaReport | undefined,
+): string | null {
+  const { view, input } = migration?.status ?? {};
+  if (view?.primary && input) return instanceAt(view.primary.log, [input.source, input.target]);
+  if (stage === 'soaking' || stage === 'finalized') return instanceText(target ?? source);
+  // A skipped member may have been on its target already, or may have been given up half way.
+  return stage === 'pending' || stage === 'rolled-back' ? instanceText(source) : null;
 }
 
 /** A member's state by its last report to the rollout. */

@@ -1,9 +1,17 @@
 /** The view of a fleet's rollout (run-view.ts): its waves, their clusters, and their members. */
-import { fleetWorkflowId } from '../ids.ts';
+import { clusterWorkflowId, fleetWorkflowId } from '../ids.ts';
 import { giveUpCommand } from '../raft/departure.ts';
+import { standingText } from '../situation/sentences.ts';
+import { isAbove, type Situation, type StandingHold } from '../situation/situation.ts';
 import { countText } from '../text/amount-text.ts';
 import type { Places } from '../text/instance-text.ts';
-import { clusterView, namedMembers, withStuck, type ClusterReport } from './cluster-view.ts';
+import {
+  clusterHeadline,
+  clusterView,
+  namedMembers,
+  withStuck,
+  type ClusterReport,
+} from './cluster-view.ts';
 import { headlineOf, type Headline } from './headlines.ts';
 import { familiesText, plannedGoal, type ReportedPolicy } from './rollout-policy.ts';
 import {
@@ -145,7 +153,7 @@ function ownView(report: ReportedRun<ReportedFleet>, details: FleetDetails): Fle
         : (status.bytesPerSecond ?? policy.replica.bytesPerSecond),
     total: status.counts.total,
     counts,
-    waves: wavesOf(status, details, isOpen(report)),
+    waves: wavesOf(status, { ...details, situation: report.situation }, isOpen(report)),
     ...(isOpen(report) &&
       withStuck(withSituation(whileOpen({ ...report, status }, counts, reports), report), parts)),
     // It waits for the store, without which a cluster carries out no resume, or even refuses it.
@@ -189,8 +197,27 @@ function whileOpen(
     waiting: shown,
     actions,
     next,
-    ...forAttention(clusters, shown, reports),
+    ...forAttention(
+      clusters.filter((one) => !isBeingResumed(one, report.situation)),
+      shown,
+      reports,
+    ),
   };
+}
+
+/** The pauses and stops of the fleet, of this cluster and of its members. */
+function holdsOf(cluster: string, { holds, subject: fleet }: Situation): StandingHold[] {
+  const own = clusterWorkflowId(cluster);
+  return holds.filter(
+    ({ kind, subject }) =>
+      kind !== 'abandoned' && (subject === fleet || subject === own || isAbove(own, subject)),
+  );
+}
+
+/** Whether nobody holds it any more, although its last report says that it is paused. */
+function isBeingResumed({ cluster, attention }: OpenCluster, situation?: Situation): boolean {
+  if (situation === undefined || situation.machines !== undefined) return false;
+  return attention?.kind === 'paused' && holdsOf(cluster, situation).length === 0;
 }
 
 /** Shows the first cluster that needs a person, unless the fleet's own wait comes first. */
@@ -226,6 +253,7 @@ function forAttention(
  * begun and none moves.
  */
 function stageOf({ stage, clusters }: ReportedFleet, pending: number): string {
+  if (stage === 'budget-spent') return 'running';
   if (stage !== 'finalizing') return stage;
   const areFinal = clusters.every((one) => one.stage === 'finalizing' || one.stage === 'ended');
   return areFinal && pending === 0 ? stage : 'running';
@@ -237,7 +265,11 @@ function isStill({ stage, waiting, isBlocked, departed, total }: OpenCluster): b
   return stage === 'failed' || ['failed', 'slot', 'held'].includes(waiting?.kind ?? '');
 }
 
-function wavesOf(status: ReportedFleet, details: FleetDetails, isRunning: boolean): WaveView[] {
+interface Known extends FleetDetails {
+  readonly situation: Situation | undefined;
+}
+
+function wavesOf(status: ReportedFleet, details: Known, isRunning: boolean): WaveView[] {
   const { pinned = [] } = details;
   const open = new Map(status.clusters.map((one) => [one.cluster, one]));
   const names = new Set(pinned.map(({ cluster }) => cluster));
@@ -276,7 +308,7 @@ function wavesOf(status: ReportedFleet, details: FleetDetails, isRunning: boolea
 
 function openCluster(
   reported: OpenCluster,
-  { pinned = [], reports = [], isRunning }: FleetDetails & { readonly isRunning: boolean },
+  { pinned = [], reports = [], situation, isRunning }: Known & { readonly isRunning: boolean },
 ): FleetClusterView {
   const { cluster, stage, moved, total, outcome, reason, paused = false } = reported;
   const declared = pinned.find((one) => one.cluster === cluster)?.members ?? [];
@@ -290,25 +322,35 @@ function openCluster(
   const waiting = waitOf({ waiting: (isHidden && reported.attention) || reported.waiting, paused });
   const report = reports.find((one) => one.cluster === cluster && one.status !== null);
   const own = report === undefined ? null : clusterView(report);
-  const areAllSoaking = stage === 'soaking' && total > 0 && moved === total;
-  const ofAll = areAllSoaking ? headlineOf(stage) : null;
+  const ofAll = soaksAsWhole(reported) ? headlineOf(stage) : null;
   const members = own?.members ?? declared.map((one) => ({ ...one, headline: ofAll }));
   const byReport = total === 0 ? null : { members: moved, of: total };
   // The fleet is not sent a report for each member that begins.
-  const said = waiting?.kind === 'member' ? null : (waiting?.reason ?? null);
+  const newest = own === null ? waiting : own.waiting;
+  const holds = newest?.kind === 'paused' && situation ? holdsOf(cluster, situation) : [];
+  const said = newest?.kind === 'member' ? null : (newest?.reason ?? null);
   return {
     cluster,
-    headline: stage === 'failed' ? headlineOf(stage) : clusterHeadline(outcome ?? stage, waiting),
-    reason: reason ?? said,
+    headline: own?.headline ?? reportedHeadline(outcome ?? stage, waiting),
+    reason: holds.map((hold) => standingText(hold)).join('; ') || (reason ?? said),
     moved: own === null ? byReport : { members: own.moved, of: own.members.length },
     members: members.map(({ member, host, headline }) => ({ member, host, headline })),
     canSkip: isRunning && isStill(reported),
   };
 }
 
-function clusterHeadline(stage: string, waiting: Wait | null): Headline {
+/** Whether all its members soak and nothing else is known of any, so that none has to be asked. */
+export function soaksAsWhole(cluster: OpenCluster): boolean {
+  const { stage, moved, total, paused, attention, waiting } = cluster;
+  const isCalm = paused !== true && attention === undefined;
+  const isSoaking = stage === 'soaking' && ['soak', 'finalize'].includes(waiting?.kind ?? 'soak');
+  return isSoaking && isCalm && total > 0 && moved === total;
+}
+
+/** A cluster's state by its last report to the fleet. */
+function reportedHeadline(stage: string, waiting: Wait | null): Headline {
   if (waiting?.kind === 'held') return headlineOf('waiting-other-rollout');
-  return openHeadline(stage, waiting?.kind === 'finalize' ? null : waiting);
+  return clusterHeadline(stage, waiting);
 }
 
 /** Builds the view of a cluster that has ended, or that the status does not name. */

@@ -1,5 +1,5 @@
 /** What the terminal and the web page say about a new freeze. Pure. */
-import { freezeText, momentText, type Freeze } from '../migration/freezes.ts';
+import { freezeText, zonedMomentText, type Freeze } from '../migration/freezes.ts';
 import { listText } from '../situation/sentences.ts';
 import { oneLine } from '../text/one-line.ts';
 
@@ -9,8 +9,8 @@ interface Created {
   readonly down: readonly string[] | null;
 }
 
-export function createdFreezeTexts({ freeze, effectiveMs, down }: Created): string[] {
-  const moment = momentText(effectiveMs);
+export function createdFreezeTexts({ freeze, effectiveMs, down }: Created, zone = 'UTC'): string[] {
+  const moment = zonedMomentText(effectiveMs, zone);
   return [
     freeze.fromMs === effectiveMs
       ? `It is in effect from ${moment}.`

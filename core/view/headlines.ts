@@ -50,7 +50,9 @@ const headlines: Readonly<Record<string, readonly [Tone, string]>> = {
   soaking: ['soaking', 'Soaking'],
   finalizing: ['moving', 'Finalizing'],
   'rolling-back': ['back', 'Rolling back'],
-  'budget-spent': ['failed', 'Failure budget exceeded'],
+  // Without the wait of that name, the failed clusters are being retried.
+  'budget-spent': ['moving', 'In progress'],
+  'member-rolled-back': ['asks', 'A member was rolled back'],
   stopped: ['held', 'Stopped'],
   failed: ['failed', 'Failed'],
   skipped: ['waits', 'Skipped'],

@@ -30,11 +30,15 @@ export function hasFailedRun({ problems }: { readonly problems: readonly unknown
 }
 
 /**
- * Returns the suffix that marks the next run as blocked or at risk, or an empty text. It follows
+ * Returns the suffix that marks the next run as blocked, frozen or at risk, or an empty text. It follows
  * the time of that run.
  */
-export function riskText(row: { readonly problems: readonly unknown[] }): string {
+export function riskText(row: {
+  readonly problems: readonly unknown[];
+  readonly nextRun?: { readonly freeze?: string } | null;
+}): string {
   if (hasFailedRun(row)) return ', blocked';
+  if (row.nextRun?.freeze !== undefined) return `, in freeze ${row.nextRun.freeze}`;
   return row.problems.length > 0 ? ', at risk' : '';
 }
 

@@ -53,6 +53,7 @@ interface ReplicaStatus extends ReportedStatus {
     readonly mode?: MigrationMode;
     readonly proof: { readonly digest: string } | null;
     readonly rollingBack: boolean;
+    readonly primary?: { readonly log: string };
   } | null;
   readonly bytesPerSecond: number | null;
   readonly requested?: 'rollback' | 'finalize' | null;
@@ -137,8 +138,11 @@ function whileOpen(report: ReplicaReport, status: ReplicaStatus) {
       fullDiskAdvice(status.findings ?? [])?.canRollBack === true,
   });
   const isPausing = status.paused && status.waiting === null && progress?.paused !== true;
+  // A rollout asks once to finalize all its members.
+  const isDecidedAbove = status.coordinator != null && waiting?.kind === 'finalize';
+  const said = isDecidedAbove ? { ...waiting, kind: 'soak' } : waiting;
   const shown = {
-    headline: isPausing ? headlineOf('pausing') : openHeadline(stage, waiting),
+    headline: isPausing ? headlineOf('pausing') : openHeadline(stage, said),
     waiting,
   };
   const isDown =

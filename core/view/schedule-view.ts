@@ -1,4 +1,5 @@
 /** The texts of a schedule that the commands, the page and the notifications share. */
+import type { Labels } from '../roles.ts';
 import { durationText } from '../text/amount-text.ts';
 import { zonedText } from '../text/zoned-time.ts';
 
@@ -21,12 +22,51 @@ export function scheduledRunText({ scheduledAt, state, beganAt }: Run, timeZone:
   return `due ${zonedText(scheduledAt, timeZone)}${result ? `, ${result}` : ''}`;
 }
 
-export function everyText(when: {
-  readonly everySeconds: number;
-  readonly offsetSeconds?: number;
-}): string {
+type Times =
+  | { readonly cron: readonly string[] }
+  | { readonly at: string }
+  | { readonly everySeconds: number; readonly offsetSeconds?: number };
+
+interface Selection {
+  readonly clusters?: readonly string[];
+  readonly labels?: Labels;
+}
+
+export function whenText(when: Times, timeZone: string): string {
+  if ('cron' in when) return `${when.cron.join('; ')} (${timeZone})`;
+  if ('at' in when) return `once, at ${zonedText(when.at, timeZone)}`;
   const origin = new Date((when.offsetSeconds ?? 0) * 1000).toISOString();
   return `every ${durationText(when.everySeconds * 1000)}, counted from ${zonedText(origin, 'UTC')}`;
+}
+
+/** Such as `kv, orders, env=prod`, or `all`. */
+export function selectedText({ clusters = [], labels = {} }: Selection): string {
+  const names = clusters.length > 10 ? [`${clusters.length} by name`] : clusters;
+  return [...names, ...Object.entries(labels).map((label) => label.join('='))].join(', ') || 'all';
+}
+
+interface ScheduleSettings {
+  readonly reason?: string | undefined;
+  readonly fleet?: string;
+  readonly when?: Times;
+  readonly timeZone?: string;
+  readonly selection?: Selection;
+  readonly followInventory?: boolean;
+}
+
+/** The reason in the audit log's lines about a schedule: what the request has set. */
+export function settingsText(given: ScheduleSettings): string {
+  const { reason, fleet, when, timeZone, selection, followInventory: follows } = given;
+  const times = when && `when: ${whenText(when, timeZone ?? 'in its time zone')}`;
+  return [
+    reason,
+    fleet && `fleet: ${fleet}`,
+    times ?? (timeZone && `time zone: ${timeZone}`),
+    selection && `clusters: ${selectedText(selection)}`,
+    follows !== undefined && `${follows ? 'follows' : 'does not follow'} the inventory`,
+  ]
+    .filter(Boolean)
+    .join('; ');
 }
 
 export function triggerRemedy(schedule: string): string {

@@ -37,7 +37,13 @@ const clusterHealthSchema = z
     lastResult: resultSchema.nullable(),
     lastSuccessMs: time.nullable(),
     lastDueMs: time.nullable().describe('when one of its schedules last started a run'),
-    nextRun: z.object({ schedule: z.string(), atMs: time }).nullable(),
+    nextRun: z
+      .object({
+        schedule: z.string(),
+        atMs: time,
+        freeze: z.string().exactOptional().describe('the id of a freeze that covers it then'),
+      })
+      .nullable(),
   })
   .meta({ id: 'ClusterHealth' });
 

@@ -310,6 +310,11 @@ export const migrationProofSchema = z
   })
   .meta({ id: 'MigrationProof' });
 
+export const inTheWayField = z
+  .string()
+  .exactOptional()
+  .describe('the id of another run of this name, during which a start is refused');
+
 export const planSchema = z
   .object({
     agentId: z.string(),
@@ -319,6 +324,7 @@ export const planSchema = z
     mode: migrationModeSchema,
     space: spaceSchema.exactOptional(),
     steps: z.array(phase),
+    inTheWay: inTheWayField,
     ...freezeFields,
   })
   .meta({ id: 'Plan' });

@@ -3,6 +3,7 @@ import { z } from 'zod';
 
 import { tones } from '../../core/view/headlines.ts';
 import { runFields } from './migration.ts';
+import { headline } from './summary.ts';
 
 const kind = z.enum(['fleet', 'cluster', 'replica']);
 
@@ -45,6 +46,7 @@ export const overviewSchema = z
             .string()
             .nullable()
             .describe('its stage, or `waiting-<kind>`; null without search attributes'),
+          headline,
           phase: z.string().nullable().describe('of a replica'),
           fleet: z.string().nullable().describe('that a cluster belongs to'),
           progress: progress
@@ -53,6 +55,10 @@ export const overviewSchema = z
         }),
       )
       .describe('runs in progress, without the members of cluster rollouts'),
+    unanswered: z
+      .string()
+      .nullable()
+      .describe('why no workflow answers, so that the states may be old; otherwise null'),
     isWhole: z.boolean().describe('false if there are more than are listed'),
     ended: z
       .array(

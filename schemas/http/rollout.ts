@@ -11,6 +11,7 @@ import { accountsSchema } from '../situation.ts';
 import { freezeFields } from './freeze.ts';
 import {
   findingSchema,
+  inTheWayField,
   listedFields,
   migrationSchema,
   proofNameSchema,
@@ -86,6 +87,24 @@ export const skipMemberSchema = z.strictObject({
 });
 export const skipClusterSchema = z.strictObject({
   cluster: nameSchema,
+  reason: reasonSchema.exactOptional(),
+});
+export const finalizeSomeSchema = z.strictObject({
+  only: z
+    .array(nameSchema)
+    .min(1)
+    .max(1000)
+    .describe('the members or clusters that were confirmed; no other one is finalized')
+    .exactOptional(),
+  reason: reasonSchema.exactOptional(),
+});
+export const approveWaveSchema = z.strictObject({
+  wave: z
+    .string()
+    .min(1)
+    .max(64)
+    .describe('the name of the wave that was confirmed; the request is refused if another waits')
+    .exactOptional(),
   reason: reasonSchema.exactOptional(),
 });
 export const rollbackClusterSchema = z.strictObject({
@@ -196,6 +215,7 @@ export const memberStatusSchema = z
     report: memberReportSchema.nullable(),
     size: memberSizeSchema.nullable(),
     reason: z.string().nullable(),
+    movedAs: count.describe('its position among the cutovers').exactOptional(),
     /** The state at the last check of the group in its current phase; null before that check. */
     standing: z
       .object({
@@ -275,6 +295,7 @@ const clusterPlanSchema = z
       }),
     ),
     warnings: z.array(z.object({ member: z.string(), reason: z.string() })).exactOptional(),
+    inTheWay: inTheWayField,
     ...freezeFields,
   })
   .meta({ id: 'ClusterPlan' });
@@ -387,6 +408,7 @@ export const fleetPlanSchema = z
     members: count,
     hosts: count,
     waves: z.array(z.object({ name: z.string(), upTo: count })),
+    inTheWay: inTheWayField,
     ...freezeFields,
   })
   .meta({ id: 'FleetPlan' });

@@ -10,7 +10,13 @@ import {
   resumeSchema,
   throttleSchema,
 } from './operation.ts';
-import { rollbackClusterSchema, skipClusterSchema, skipMemberSchema } from './rollout.ts';
+import {
+  approveWaveSchema,
+  finalizeSomeSchema,
+  rollbackClusterSchema,
+  skipClusterSchema,
+  skipMemberSchema,
+} from './rollout.ts';
 
 export const steeringBodies = {
   plain: mayReasonSchema,
@@ -23,6 +29,8 @@ export const steeringBodies = {
   member: skipMemberSchema,
   memberOrAll: rollbackClusterSchema,
   cluster: skipClusterSchema,
+  some: finalizeSomeSchema,
+  wave: approveWaveSchema,
 };
 
 export type BodyName = keyof typeof steeringBodies;

@@ -15,7 +15,7 @@ const moment = z.number().nullable().describe('milliseconds since 1970');
 
 export const stepOutcomeSchema = z.enum(['done', 'held', 'different', 'lost', 'stale']);
 
-const headline = z
+export const headline = z
   .object({
     state: z.string().describe('a stage, an outcome, or `waiting-<kind>`'),
     text: z.string(),
@@ -132,6 +132,7 @@ export const clusterSummarySchema = z
         headline,
         from: text,
         to: text,
+        inUse: text.describe('the storage that it uses now; null if that is unknown'),
         phase: phase.nullable(),
         direction: z.literal('back').exactOptional().describe('present while it copies back'),
         progress: progress.nullable(),

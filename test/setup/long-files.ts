@@ -370,6 +370,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'package/release.test.ts':
     'Installs and compresses every dependency. package/library tests the packed package',
   'simulation/reach.test.ts': 'Runs 600 seeds. The other files of simulation/ run a sample',
+  'web/forms.test.ts': 'web/starting fills the forms too, and core/written-amounts has the parsers',
+  'web/incident.test.ts': 'Suspends Temporal and kills workers. simulation/ compares the screens',
   'web/host-alarms.test.ts': 'decisions/mirror and core/view/replica-view have the alarms',
   'web/steering.test.ts': 'web/starting starts and approves runs from the page too',
   'worker/certificate-rotation.test.ts': 'Waits for each process to read its certificates again',

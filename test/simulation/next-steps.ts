@@ -77,11 +77,11 @@ function migrationOf(server: Server, workflowId: string): MigrationStatus | unde
   return server.runOf(workflowId)?.query('status') as MigrationStatus | undefined;
 }
 
-function migrationReport(status: MigrationStatus) {
+export function migrationReport(status: MigrationStatus) {
   return situated({ run: 'running', status, replica: status.input.replica, progress: null });
 }
 
-function situated<Report extends { readonly status: Status }>(
+export function situated<Report extends { readonly status: Status }>(
   report: Report,
   accounts = report.status.accounts,
 ): Report {

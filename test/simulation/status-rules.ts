@@ -1,5 +1,6 @@
 /** What holds for a status once every message has arrived. output-model.ts checks it. */
 import type { ClusterStatus, FleetStatus, MigrationStatus } from '../../workflows/messages.ts';
+import { showsClustersAlike, showsMembersAlike } from './screens.ts';
 
 type Status = MigrationStatus | ClusterStatus | FleetStatus;
 
@@ -72,6 +73,8 @@ export const clusterRules: Rules<ClusterStatus> = {
       const rollsBack = own.view?.rollingBack ?? false;
       return own.waiting.kind === report.waiting?.kind && rollsBack === report.rollingBack;
     }),
+  'each member has the headline of its own screen': (status, around) =>
+    showsMembersAlike(status, (id) => around.statusOf(id)),
   'each member’s stage agrees with its report': ({ members }) =>
     members.every(({ stage, report }) => {
       if (report === null || report.failed === true || stage === 'skipped') return true;
@@ -86,6 +89,8 @@ export const clusterRules: Rules<ClusterStatus> = {
 export const fleetRules: Rules<FleetStatus> = {
   ...ofEveryRun,
   ...offersExactly({ complete: 'complete', rollback: 'rollback' }),
+  'each cluster and member has the headline of its own screen': (status, around) =>
+    showsClustersAlike(status, (id) => around.statusOf(id)),
   'each cluster that has begun is counted once': ({ counts: { total, begun, ...others } }) =>
     begun <= total && Object.values(others).reduce((sum, count) => sum + count) <= begun,
   'its waves add up to its counts': ({ waves, counts }) =>

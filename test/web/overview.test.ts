@@ -8,6 +8,9 @@ import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { missing } from '../setup/toolchain.ts';
 import { accessibilityProblems, TestBrowser } from './browser.ts';
 
+/** As on the migration's own screen. */
+const needsApproval = 'The node is down: needs approval';
+
 describe.skipIf(missing('temporal') || missing('chromium'))('the web page', () => {
   let environment: MigrationEnvironment;
   let api: ApiProcess;
@@ -63,7 +66,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))('the web page', () =
 
   test('signs in by an address, which keeps no token; shows what waits for a person, and why', async () => {
     const page = await signedIn();
-    await waiting(page).getByText('Needs approval', { exact: true }).waitFor();
+    await waiting(page).getByText(needsApproval).waitFor();
     await waiting(page).getByText('the cutover needs approval of proof').waitFor();
     expect(page.url()).toBe(`${api.url}/#/`);
     expect(await accessibilityProblems(page)).toEqual([]);
@@ -73,20 +76,20 @@ describe.skipIf(missing('temporal') || missing('chromium'))('the web page', () =
     const viewport = { width: 390, height: 800 };
     const page = await browser.open(`${api.url}/#token=${await api.token('view')}`, { viewport });
     const list = page.getByRole('region', { name: 'Single replicas' });
-    await list.getByText('Needs approval').first().waitFor();
+    await list.getByText(needsApproval).first().waitFor();
     const hidden = `[...document.querySelectorAll('.mark')].map((mark) => mark.scrollWidth - mark.clientWidth)`;
     expect(new Set(await page.evaluate<number[]>(hidden))).toEqual(new Set([0]));
   });
 
   test('follows changes, and goes on after the API was away', async () => {
     const page = await signedIn();
-    await waiting(page).getByText('Needs approval', { exact: true }).waitFor();
+    await waiting(page).getByText(needsApproval).waitFor();
     await api.end('SIGKILL');
     await page.getByText('Connection lost, reconnecting').waitFor();
     expect(await waiting(page).count()).toBe(1);
     await api.run();
     await environment.client.pause(environment.replica);
-    await waiting(page).getByText('Paused', { exact: true }).waitFor();
+    await waiting(page).getByText('The node is down: paused').waitFor();
     await page.getByText('Live', { exact: true }).waitFor();
     await environment.client.resume(environment.replica);
   });
@@ -94,11 +97,11 @@ describe.skipIf(missing('temporal') || missing('chromium'))('the web page', () =
   test('goes on after responses that are not the API’s own', async () => {
     const proxy = await FaultyProxy.before(api.url);
     const page = await browser.open(`${proxy.url}/#token=${await api.token('view')}`);
-    await waiting(page).getByText('Needs approval', { exact: true }).waitFor();
+    await waiting(page).getByText(needsApproval).waitFor();
     await proxy.outage(async () => void proxy.faults.push(404, 204, 200));
     await expect.poll(() => proxy.faults).toEqual([]);
     await environment.client.pause(environment.replica);
-    await waiting(page).getByText('Paused', { exact: true }).waitFor();
+    await waiting(page).getByText('The node is down: paused').waitFor();
     await environment.client.resume(environment.replica);
   });
 

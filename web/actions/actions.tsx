@@ -4,66 +4,96 @@ import { useEffect, useState } from 'preact/hooks';
 import { roles } from '../../core/roles.ts';
 import { useAnswer } from '../answer.ts';
 import { answered, calls, type Refusal } from '../api.ts';
-import { followAgain } from '../live.ts';
+import { now } from '../clock.ts';
+import { doubtOf, sources } from '../freshness.ts';
 import { Refused } from '../parts/refused.tsx';
 import { announce } from '../parts/toast.tsx';
 import { grantsText, identity, mayUse } from '../session.ts';
-import { actionOf, isDangerous, routeOf, type Action, type ActionContext } from './definitions.ts';
+import {
+  actionOf,
+  isDangerous,
+  routeOf,
+  type Action,
+  type ActionContext,
+  type Subject,
+} from './definitions.ts';
 import { ActionDialog } from './dialog.tsx';
+import { shownResume } from './resume.ts';
+import { holdActions } from './run-context.ts';
 
-export function Actions(context: ActionContext & { readonly onDone?: () => void }) {
-  const [open, setOpen] = useState<string | null>(null);
-  const [kept, setKept] = useState<Refusal | null>(null);
-  const { subject, allowed, parts, hasMoreParts = false, next, onDone } = context;
-  const known = allowed.flatMap((name) => {
+interface Offered {
+  readonly name: string;
+  readonly action: Action;
+  /** The run that the request is sent to. */
+  readonly subject: Subject;
+}
+
+function offeredIn(context: ActionContext): Offered[] {
+  const { subject, allowed, parts, hasMoreParts = false, situation } = context;
+  const offered = allowed.flatMap((name) => {
     const action = actionOf(subject, name);
     const hasNoChoice = action?.asks === 'part' && parts?.[name]?.length === 0 && !hasMoreParts;
-    return action === undefined || hasNoChoice ? [] : [{ name, action }];
+    if (action === undefined || hasNoChoice) return [];
+    const resume = name === 'resume' && situation && shownResume(subject, action, situation);
+    return { name, action, subject, ...resume };
   });
-  known.sort((a, b) => rank(a.action) - rank(b.action));
-  const permitted = usePermitted(context);
-  const missing = known.filter(
-    ({ name, action }) => !mayUse(action.role) && !permitted?.includes(routeOf(name)),
+  return offered.toSorted((a, b) => rank(a.action) - rank(b.action));
+}
+
+export function Actions(context: ActionContext & { readonly onDone?: () => void }) {
+  // A dialog keeps what it has shown, so that the user confirms nothing that arrives later.
+  const [open, setOpen] = useState<(Offered & { readonly context: ActionContext }) | null>(null);
+  const [kept, setKept] = useState<Refusal | null>(null);
+  const { subject, allowed, next, onDone } = context;
+  const offered = offeredIn(context);
+  const resumed = offered.find(({ name }) => name === 'resume')?.subject ?? subject;
+  const permitted = usePermitted(subject, allowed.length > 0);
+  const forResume = usePermitted(resumed, resumed !== subject);
+  const missing = offered.filter((one) => {
+    const { name, action } = one;
+    const own = one.subject === subject ? permitted : forResume;
+    // The server permits a resume by its usual role, which an abandon raises.
+    return !mayUse(action.role) && !(own?.includes(routeOf(name)) && mayUse(action.role, 'any'));
+  });
+  const isOld = [...sources.value.values()].some(
+    (one) => one.isStream && doubtOf(one, now.value) !== null,
   );
-  const chosen = known.find(({ name }) => name === open);
-  // A dialog that the run has outdated must not come back when its action is possible again.
-  useEffect(() => {
-    if (chosen === undefined) setOpen(null);
-  }, [chosen?.name]);
   // A run that can be resumed has taken the hold, or shows it among its facts.
   const canResume = allowed.includes('resume');
   useEffect(() => setKept(null), [canResume]);
-  if (known.length === 0 && kept === null) return null;
+  if (offered.length === 0 && kept === null && open === null) return null;
   return (
     <div class="actions">
       <div class="buttons">
-        {known.map(({ name, action }) => (
-          <button
-            key={name}
-            type="button"
-            class={isDangerous(action) ? 'danger' : action.isMain && next !== null ? 'main' : ''}
-            disabled={missing.some((one) => one.name === name)}
-            onClick={() => setOpen(name)}
-          >
-            {action.label}
-          </button>
-        ))}
+        {offered.map((one) => {
+          const { name, action } = one;
+          return (
+            <button
+              key={name}
+              type="button"
+              class={isDangerous(action) ? 'danger' : action.isMain && next !== null ? 'main' : ''}
+              disabled={missing.includes(one) || (isOld && !holdActions.includes(name))}
+              onClick={() => setOpen({ ...one, context })}
+            >
+              {action.label}
+            </button>
+          );
+        })}
       </div>
-      {missing.length > 0 && permitted !== null && (
+      {missing.length > 0 && permitted !== null && forResume !== null && (
         <small>{missingText(missing.map(({ action }) => action))}</small>
       )}
       {kept !== null && <Refused refusal={kept} />}
-      {chosen !== undefined && (
+      {open !== null && (
         <ActionDialog
-          {...context}
-          key={chosen.name}
-          name={chosen.name}
-          action={chosen.action}
+          {...open.context}
+          name={open.name}
+          action={open.action}
+          isOutdated={!isOld && !allowed.includes(open.name)}
           close={() => setOpen(null)}
           kept={setKept}
           done={(answer) => {
-            announce(`${chosen.action.label}: ${answer}`);
-            if (chosen.name === 'resume') followAgain();
+            announce(`${open.action.label}: ${answer}`);
             onDone?.();
           }}
         />
@@ -76,14 +106,18 @@ export function Actions(context: ActionContext & { readonly onDone?: () => void 
 const permittedEveryMs = 60_000;
 
 /** The requests that the user's limited grants add here; null until the server has answered. */
-function usePermitted({ subject, allowed }: ActionContext): readonly string[] | null {
+function usePermitted(subject: Subject, isNeeded: boolean): readonly string[] | null {
   const isLimited = identity.value?.grants !== undefined;
-  const asks = isLimited && ['replica', 'cluster'].includes(subject.kind) && allowed.length > 0;
+  const asks = isLimited && ['replica', 'cluster'].includes(subject.kind) && isNeeded;
   const params = { query: { subject: subject.name } };
   const { data } = useAnswer(
     async () => (asks ? (await answered(calls.GET('/v1/identity', { params }))).permitted : null),
-    `${grantsText()} ${subject.name} ${asks}`,
-    asks ? permittedEveryMs : undefined,
+    {
+      name: 'your permissions',
+      about: `${grantsText()} ${subject.name} ${asks}`,
+      everyMs: permittedEveryMs,
+      isAside: true,
+    },
   );
   return asks ? (data ?? null) : [];
 }

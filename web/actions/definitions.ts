@@ -14,6 +14,15 @@ export interface Subject {
   readonly kind: SubjectKind;
   /** The fleet, cluster or replica, such as `prod`, `kv`, `kv/n1`. */
   readonly name: string;
+  /** The run that is shown. A request with it reaches no later run of this name. */
+  readonly id?: string | null | undefined;
+}
+
+interface Named {
+  /** The members or clusters of a finalize. */
+  readonly only?: readonly string[];
+  /** Of a fleet's approval. */
+  readonly wave?: string;
 }
 
 /** What the person fills in. */
@@ -25,6 +34,8 @@ export interface Given {
   readonly part: string;
   /** The proof that a replica's status shows. */
   readonly proof: { readonly digest: string; readonly generation: number } | null;
+  /** What the dialog has named. The server does no more than that. */
+  readonly named: Named;
 }
 
 export interface ActionContext {
@@ -42,6 +53,8 @@ export interface ActionContext {
   readonly hasMoreParts?: boolean;
   /** By action: the members or clusters that it concerns. */
   readonly concerns?: Readonly<Record<string, ComponentChildren>>;
+  /** By action: the same for its request. */
+  readonly named?: Readonly<Record<string, Named>>;
   readonly proof?: Given['proof'];
   /** What a finalize moves aside, as the page knows it. */
   readonly loses?: string;
@@ -179,8 +192,8 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     complete: {
       label: 'Finalize',
       role: 'approve',
-      says: 'The old storage of every soaking member is moved aside.',
-      saysIfDeleting: 'The old storage of every soaking member is deleted.',
+      says: 'The old storage of these members is moved aside.',
+      saysIfDeleting: 'The old storage of these members is deleted.',
       loses: finalizes,
     },
     abandon: {
@@ -228,8 +241,8 @@ const actions: Readonly<Record<SubjectKind, Readonly<Record<string, Action>>>> =
     complete: {
       label: 'Finalize',
       role: 'approve',
-      says: 'The old storage of every soaking cluster is moved aside.',
-      saysIfDeleting: 'The old storage of every soaking cluster is deleted.',
+      says: 'The old storage of these clusters is moved aside.',
+      saysIfDeleting: 'The old storage of these clusters is deleted.',
       loses: finalizes,
     },
     abandon: {
@@ -287,7 +300,7 @@ export function routeOf(action: string): string {
 }
 
 /** Path and body of the API's request. */
-export function requestOf({ kind, name }: Subject, action: string, given: Given) {
+export function requestOf({ kind, name, id }: Subject, action: string, given: Given) {
   const resource = kind === 'replica' ? 'migrations' : `${kind}s`;
   const [verb, loss, override] = action.split(' ');
   const route = routeOf(action);
@@ -296,6 +309,7 @@ export function requestOf({ kind, name }: Subject, action: string, given: Given)
   const { asks } = actions[kind][action] ?? {};
   const body = {
     ...(reason !== '' && { reason }),
+    ...given.named,
     ...(verb === 'accept' && { loss }),
     ...(action === 'skip --departed' && { departed: true }),
     ...(override && { allow: [override] }),
@@ -305,7 +319,10 @@ export function requestOf({ kind, name }: Subject, action: string, given: Given)
     ...(kind === 'replica' && action === 'approve' && { proof }),
   };
   const path = `/v1/${resource}/${subject}`;
-  return verb === 'delete' ? { path, method: 'DELETE' } : { path: `${path}/${route}`, body };
+  const run = id
+    ? `?${kind === 'replica' ? 'migrationId' : 'rolloutId'}=${encodeURIComponent(id)}`
+    : '';
+  return verb === 'delete' ? { path, method: 'DELETE' } : { path: `${path}/${route}${run}`, body };
 }
 
 /** The command that does the same. */
@@ -326,6 +343,8 @@ export function commandOf({ kind, name }: Subject, action: string, given: Given)
       : []),
     ...(asks === 'part-or-all' && part !== '' ? ['--member', part] : []),
     ...(kind === 'replica' && verb === 'approve' ? ['--proof', proof?.digest ?? '<digest>'] : []),
+    ...(given.named.only ? ['--only', given.named.only.join(',')] : []),
+    ...(given.named.wave ? ['--wave', quoted(given.named.wave)] : []),
     ...(takesReason && reason !== '' ? ['--reason', quoted(reason)] : []),
   ];
   return words.join(' ');

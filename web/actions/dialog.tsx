@@ -4,11 +4,13 @@ import { useEffect, useId, useRef, useState } from 'preact/hooks';
 import { isKeptCode } from '../../core/migration/holds.ts';
 import { resumedTexts } from '../../core/situation/sentences.ts';
 import type { Resumed } from '../../core/situation/situation.ts';
-import { bytesOf } from '../../core/text/written-amounts.ts';
+import { bytesPerSecondOf } from '../../core/text/written-amounts.ts';
+import { sameStorage } from '../../core/view/rollout-policy.ts';
 import { useChange, useTask } from '../answer.ts';
 import { Refusal } from '../api.ts';
+import { rules } from '../field-rules.ts';
 import { SelectField, TextField } from '../parts/field.tsx';
-import { Goal, rateText } from '../parts/goal.tsx';
+import { Goal, rateText, type GoalShown } from '../parts/goal.tsx';
 import { Refused } from '../parts/refused.tsx';
 import {
   commandOf,
@@ -25,6 +27,8 @@ import { shownResume } from './resume.ts';
 interface DialogOptions extends ActionContext {
   readonly name: string;
   readonly action: Action;
+  /** The run no longer offers the action. */
+  readonly isOutdated: boolean;
   readonly close: () => void;
   /** The server has accepted the request. */
   readonly done: (answer: string) => void;
@@ -33,14 +37,12 @@ interface DialogOptions extends ActionContext {
 }
 
 export function ActionDialog(options: DialogOptions) {
-  const { subject, name, action, goal, concerns, loses, close, done, kept } = options;
+  const { subject, name, action, goal, concerns, loses, isOutdated, close, done, kept } = options;
+  const { proof = null, situation } = options;
   const dialog = useRef<HTMLDialogElement>(null);
   const title = useId();
   const send = useChange();
   const sending = useTask();
-  // The proof that the user has read is approved, even if a newer one arrives meanwhile.
-  const [proof] = useState(options.proof ?? null);
-  const [situation] = useState(options.situation);
   const limit = goal?.bytesPerSecond ?? null;
   const [rateGiven, setRate] = useState(writtenRate(limit));
   const [part, setPart] = useState('');
@@ -48,15 +50,18 @@ export function ActionDialog(options: DialogOptions) {
   const [typed, setTyped] = useState('');
   useEffect(() => dialog.current?.showModal(), []);
 
-  const rate = rateGiven.trim() === 'none' ? null : (bytesOf(rateGiven) ?? 0);
-  const given: Given = { reason: reason.trim(), rate: rate === 0 ? limit : rate, part, proof };
+  const rateProblem = rules.limit(rateGiven);
+  const rate = rateProblem === null ? bytesPerSecondOf(rateGiven) : limit;
+  const named = options.named?.[name] ?? {};
+  const given: Given = { reason: reason.trim(), rate, part, proof, named };
   const isWhole =
     (action.loses === undefined || typed.trim() === subject.name) &&
     (action.reason !== 'required' || given.reason !== '') &&
     (action.asks !== 'part' || part !== '') &&
-    (action.asks !== 'rate' || rate !== 0);
-  const resume = name === 'resume' && situation ? shownResume(situation, given) : undefined;
-  const request = resume?.request ?? requestOf(subject, name, given);
+    !isOutdated;
+  const resume =
+    name === 'resume' && situation ? shownResume(subject, action, situation) : undefined;
+  const request = resume?.requestOf(given) ?? requestOf(subject, name, given);
   const submit = (event: Event) => {
     event.preventDefault();
     if (!isWhole || sending.isRunning) return;
@@ -79,9 +84,9 @@ export function ActionDialog(options: DialogOptions) {
     <dialog ref={dialog} aria-labelledby={title} onClose={close}>
       <form onSubmit={submit}>
         <h2 id={title}>
-          {action.label}: {subject.name}
+          {resume && resume.subject !== subject ? action.label : `${action.label}: ${subject.name}`}
         </h2>
-        <p>{resume?.says ?? effectText(action, goal)}</p>
+        <p>{effectText(action, goal)}</p>
         {action.loses !== undefined && (
           <p class="callout tone-failed">
             <strong>This cannot be undone.</strong> {name === 'complete' && loses} {action.loses}
@@ -90,7 +95,10 @@ export function ActionDialog(options: DialogOptions) {
         {isDecision && goal !== undefined && (
           <div class="concerns">
             {part === '' && concerns?.[name]}
-            <Goal summary={goal} more={{ Proof: shownProof }} />
+            <Goal
+              summary={name === 'rollback' ? reversed(goal) : goal}
+              more={{ Proof: shownProof }}
+            />
           </div>
         )}
         {action.asks === 'rate' && (
@@ -98,6 +106,7 @@ export function ActionDialog(options: DialogOptions) {
             label="Limit per second"
             hint={`The current limit is ${rateText(limit)}. Enter a size such as 50MiB, or none.`}
             required
+            problem={rateProblem}
             value={rateGiven}
             set={setRate}
           />
@@ -118,6 +127,11 @@ export function ActionDialog(options: DialogOptions) {
           <span class="hidden">Equivalent command: </span>
           <code>{resume?.command ?? commandOf(subject, name, given)}</code>
         </p>
+        {isOutdated && !sending.isRunning && (
+          <p class="callout tone-held" role="alert">
+            The state has changed since you opened this dialog, and this is no longer possible.
+          </p>
+        )}
         {sending.refusal !== null && <Refused refusal={sending.refusal} />}
         <div class="buttons">
           <button
@@ -134,6 +148,14 @@ export function ActionDialog(options: DialogOptions) {
       </form>
     </dialog>
   );
+}
+
+/** A rollback goes from the target to the source. */
+function reversed(goal: GoalShown): GoalShown {
+  const { from, to } = goal;
+  return from === null || to === null || to === sameStorage
+    ? goal
+    : { ...goal, from: to, to: from };
 }
 
 /** The member or cluster that the action is about. */

@@ -1,25 +1,45 @@
 /** The resume that the page sends. It does only what its dialog has said (OPS-16). */
+import { rolloutIdOf } from '../../core/ids.ts';
 import { formOf, resumeCommand, subjectText } from '../../core/situation/commands.ts';
 import { standingText } from '../../core/situation/sentences.ts';
 import type { Situation } from '../../core/situation/situation.ts';
-import { requestOf, type Given, type Subject } from './definitions.ts';
+import { requestOf, type Action, type Given, type Subject } from './definitions.ts';
 
 interface ShownResume {
-  readonly says: string;
+  /** The run that it is sent to, which may be above or below the one on the screen. */
+  readonly subject: Subject;
+  readonly action: Action;
   readonly command: string;
-  readonly request: { readonly path: string; readonly body: object };
+  readonly requestOf: (given: Given) => { readonly path: string; readonly body: object };
 }
 
-export function shownResume(situation: Situation, given: Given): ShownResume {
-  const next = situation.next ?? { subject: situation.subject, lift: [] };
+export function shownResume(shown: Subject, plain: Action, situation: Situation): ShownResume {
+  const { approval } = situation;
+  const next = situation.next ?? { subject: situation.subject, lift: [], approval };
   const form = formOf(next);
-  const [kind, ...names] = next.subject.split('/');
-  const { path, body } = requestOf({ kind, name: names.join('/') } as Subject, 'resume', given);
+  const isOwn = next.subject === situation.subject;
+  const subject = isOwn ? shown : relatedSubject(shown, next.subject);
   const lifted = situation.holds.filter(({ id }) => form.lift?.includes(id));
   const lifts = lifted.map((hold) => standingText(hold)).join('; ');
+  const name = subjectText(next.subject);
   const says = form.ifInterrupted
-    ? `Continues ${subjectText(next.subject)}, and keeps every pause or stop.`
-    : `Retries what failed, and lifts ${lifts === '' ? 'no pause' : `only this: ${lifts}`}.`;
-  const request = { path, body: { ...body, ...form } };
-  return { says, command: resumeCommand(next.subject, form), request };
+    ? `Continues ${name}, and keeps every pause or stop.`
+    : `Retries what failed in ${name}, and lifts ${lifts === '' ? 'no pause' : `only this: ${lifts}`}.`;
+  const label = isOwn ? plain.label : `${plain.label} ${name}`;
+  return {
+    subject,
+    action: { ...plain, label, says, role: next.approval === null ? plain.role : 'approve' },
+    command: resumeCommand(next.subject, form),
+    requestOf: (given) => {
+      const { path, body } = requestOf(subject, 'resume', given);
+      return { path, body: { ...body, ...form } };
+    },
+  };
+}
+
+/** A fleet and its clusters share one id, which is a part of their members' ids. */
+function relatedSubject(shown: Subject, workflowId: string): Subject {
+  const [kind, ...names] = workflowId.split('/');
+  const rolloutId = shown.kind === 'replica' ? rolloutIdOf(shown.id ?? '') : shown.id;
+  return { kind, name: names.join('/'), id: kind === 'replica' ? null : rolloutId } as Subject;
 }

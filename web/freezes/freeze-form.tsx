@@ -2,15 +2,19 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 
-import { freezeText } from '../../core/migration/freezes.ts';
+import { periodOf } from '../../control/freezes/freeze-period.ts';
+import { hasCode } from '../../core/errors.ts';
+import { zonedFreezeText } from '../../core/migration/freezes.ts';
+import { labelsOf } from '../../core/roles.ts';
 import { createdFreezeTexts } from '../../core/view/freeze-view.ts';
 import { useChange, useTask } from '../answer.ts';
 import type { Schemas } from '../api.ts';
+import { labelTexts, rules } from '../field-rules.ts';
 import { SelectField, TextField } from '../parts/field.tsx';
 import { Panel } from '../parts/panel.tsx';
 import { Refused } from '../parts/refused.tsx';
 import { mayUse } from '../session.ts';
-import { readFreezes } from './freezes.ts';
+import { freezes, freezeZone } from './freezes.ts';
 
 type Scope = 'all' | 'cluster' | 'labels';
 
@@ -20,100 +24,143 @@ const scopes: readonly (readonly [Scope, string])[] = [
   ['labels', 'The clusters with given labels'],
 ];
 
-const labelsPattern = /[^=,]+=[^,]*(,[^=,]+=[^,]*)*/;
+const labelsHint = 'Such as env=prod,team=a. A cluster must have all of them.';
 
-function labelsOf(text: string): Record<string, string> {
-  const pairs = text.split(',').map((pair): [string, string] => {
-    const [name = '', ...value] = pair.split('=');
-    return [name.trim(), value.join('=').trim()];
-  });
-  return Object.fromEntries(pairs);
+interface Entered {
+  readonly scope: Scope;
+  readonly named: string;
+  readonly reason: string;
+  readonly from: string;
+  readonly until: string;
+  readonly timeZone: string;
 }
 
+type Created = Schemas['CreatedFreeze'];
+
+/** Each freeze begins with an empty form, so that it inherits no scope or date from the last. */
 export function FreezeForm(): VNode {
+  const [created, setCreated] = useState<Created | null>(null);
+  const stands = freezes.value?.some(({ id }) => id === created?.freeze.id) === true;
+  return (
+    <Panel title="New freeze">
+      <div role="status">{created !== null && stands && <Confirmation {...created} />}</div>
+      <Fields key={created?.freeze.id} done={setCreated} />
+    </Panel>
+  );
+}
+
+function Confirmation(created: Created): VNode {
+  const { freeze, warnings } = created;
+  const zone = freezeZone.value;
+  const texts = [zonedFreezeText(freeze, zone), ...createdFreezeTexts(created, zone), ...warnings];
+  return (
+    <div class={`callout tone-${warnings.length === 0 ? 'done' : 'failed'}`}>
+      {texts.map((text) => (
+        <p key={text}>{text}</p>
+      ))}
+    </div>
+  );
+}
+
+function periodIn({ from, until, timeZone }: Entered): Parameters<typeof periodOf>[0] {
+  return {
+    ...(from.trim() !== '' && { from }),
+    ...(until.trim() !== '' && { until }),
+    timeZone: timeZone.trim(),
+  };
+}
+
+function periodProblem(entered: Entered): string | null {
+  if (rules.zone(entered.timeZone) !== null) return null;
+  try {
+    periodOf(periodIn(entered), Date.now());
+    return null;
+  } catch (error) {
+    if (!hasCode(error, 'freeze.invalid')) throw error;
+    return error.details['reason'] ?? error.message;
+  }
+}
+
+function bodyOf(entered: Entered): object {
+  const { scope, named, reason } = entered;
+  return {
+    reason: reason.trim(),
+    ...(scope === 'cluster' && { cluster: named.trim() }),
+    ...(scope === 'labels' && { labels: labelsOf(labelTexts(named)) }),
+    ...periodIn(entered),
+  };
+}
+
+function Fields({ done }: { readonly done: (created: Created) => void }): VNode {
   const offered = scopes.filter(([one]) => one !== 'all' || mayUse('operate'));
-  const [scope, setScope] = useState<Scope>(offered[0]?.[0] ?? 'cluster');
-  const [named, setNamed] = useState('');
-  const [reason, setReason] = useState('');
-  const [from, setFrom] = useState('');
-  const [until, setUntil] = useState('');
-  const [timeZone, setTimeZone] = useState(Intl.DateTimeFormat().resolvedOptions().timeZone);
+  const [entered, setEntered] = useState<Entered>({
+    scope: offered[0]?.[0] ?? 'cluster',
+    named: '',
+    reason: '',
+    from: '',
+    until: '',
+    timeZone: freezeZone.peek(),
+  });
+  const [sent, setSent] = useState<Entered | null>(null);
+  const { scope, named, timeZone } = entered;
+  const bound = <Key extends keyof Entered>(key: Key) => ({
+    value: entered[key],
+    set: (value: Entered[Key]) => setEntered((before) => ({ ...before, [key]: value })),
+  });
   const send = useChange();
-  const sending = useTask<Schemas['CreatedFreeze']>();
-  const { data: created } = sending;
+  const sending = useTask();
   const submit = (event: Event): void => {
     event.preventDefault();
     if (sending.isRunning) return;
-    const body = {
-      reason: reason.trim(),
-      ...(scope === 'cluster' && { cluster: named.trim() }),
-      ...(scope === 'labels' && { labels: labelsOf(named) }),
-      ...(from.trim() !== '' && { from }),
-      ...(until.trim() !== '' && { until }),
-      timeZone: timeZone.trim(),
-    };
+    setSent(entered);
     sending.run(async () => {
-      const { result } = await send({ path: '/v1/freezes', body });
-      setReason('');
-      await readFreezes().catch(() => {});
-      return result as Schemas['CreatedFreeze'];
+      const { result } = await send({ path: '/v1/freezes', body: bodyOf(entered) });
+      const created = result as Created;
+      const others = (freezes.value ?? []).filter(({ id }) => id !== created.freeze.id);
+      [freezes.value, freezeZone.value] = [[...others, created.freeze], timeZone.trim()];
+      done(created);
     });
   };
+  const refusal = sent === entered ? sending.refusal : null;
+  // The form has checked the rest by the server's rules.
+  const { code, details } = refusal?.problem ?? {};
+  const ofScope = code === 'freeze.invalid' && scope !== 'all' ? details?.['reason'] : null;
+  const refused = ofScope ?? refusal?.at('/cluster', '/labels') ?? null;
+  const ofFrom = periodProblem({ ...entered, until: '' });
   return (
-    <Panel title="New freeze">
-      <form onSubmit={submit}>
-        <SelectField<Scope> label="Covers" value={scope} set={setScope} options={offered} />
-        {scope === 'cluster' && <TextField label="Cluster" required value={named} set={setNamed} />}
-        {scope === 'labels' && (
-          <TextField
-            label="Labels"
-            hint="Such as env=prod,team=a. A cluster must have all of them."
-            required
-            pattern={labelsPattern}
-            value={named}
-            set={setNamed}
-          />
-        )}
+    <form onSubmit={submit}>
+      <SelectField<Scope> label="Covers" {...bound('scope')} options={offered} />
+      {scope !== 'all' && (
         <TextField
-          key={created?.freeze.id}
-          label="Reason"
+          key={scope}
+          label={scope === 'cluster' ? 'Cluster' : 'Labels'}
+          {...(scope === 'labels' && { hint: labelsHint })}
           required
-          value={reason}
-          set={setReason}
+          problem={(scope === 'cluster' ? rules.name : rules.labels)(named) ?? refused}
+          isRefused={refused !== null}
+          {...bound('named')}
         />
-        <TextField
-          label="From (optional)"
-          hint="Such as 2027-11-25, or 2027-11-25 18:00. By default it begins now."
-          value={from}
-          set={setFrom}
-        />
-        <TextField
-          label="Until (optional)"
-          hint="A date includes that day. By default it lasts until somebody lifts it."
-          value={until}
-          set={setUntil}
-        />
-        <TextField label="Time zone" required value={timeZone} set={setTimeZone} />
-        {sending.refusal !== null && <Refused refusal={sending.refusal} />}
-        <div role="status">
-          {created !== null && (
-            <div class={`callout tone-${created.warnings.length === 0 ? 'done' : 'failed'}`}>
-              {[
-                freezeText(created.freeze),
-                ...createdFreezeTexts(created),
-                ...created.warnings,
-              ].map((text) => (
-                <p key={text}>{text}</p>
-              ))}
-            </div>
-          )}
-        </div>
-        <div class="buttons">
-          <button type="submit" class="main" disabled={sending.isRunning}>
-            {sending.isRunning ? 'Sending …' : 'Freeze'}
-          </button>
-        </div>
-      </form>
-    </Panel>
+      )}
+      <TextField label="Reason" required {...bound('reason')} />
+      <TextField
+        label="From (optional)"
+        hint="Such as 2027-11-25, or 2027-11-25 18:00. By default it begins now."
+        problem={ofFrom}
+        {...bound('from')}
+      />
+      <TextField
+        label="Until (optional)"
+        hint="A date includes that day. By default it lasts until somebody lifts it."
+        problem={ofFrom === null ? periodProblem(entered) : null}
+        {...bound('until')}
+      />
+      <TextField label="Time zone" required problem={rules.zone(timeZone)} {...bound('timeZone')} />
+      {refusal !== null && refused === null && <Refused refusal={refusal} />}
+      <div class="buttons">
+        <button type="submit" class="main" disabled={sending.isRunning}>
+          {sending.isRunning ? 'Sending …' : 'Freeze'}
+        </button>
+      </div>
+    </form>
   );
 }

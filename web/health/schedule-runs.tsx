@@ -15,7 +15,12 @@ export function ScheduleRuns({
 }) {
   const params = { path: { schedule } };
   const ask = () => answered(calls.GET('/v1/schedules/{schedule}/runs', { params }));
-  const { data, refusal } = useAnswer(ask, `${schedule} ${running}`, 30_000);
+  const { data, refusal } = useAnswer(ask, {
+    name: `the runs of ${schedule}`,
+    about: String(running),
+    everyMs: 30_000,
+    isAside: true,
+  });
   if (refusal !== null) return <Refused refusal={refusal} />;
   if (data === null || data.runs.length === 0) return null;
   return (

@@ -14,7 +14,10 @@ export function SizeHistory({
 }) {
   const params = { path: { cluster } };
   const ask = () => answered(calls.GET('/v1/cluster-health/{cluster}/history', { params }));
-  const { data, refusal } = useAnswer(ask, `${cluster} ${checkedMs}`);
+  const { data, refusal } = useAnswer(ask, {
+    name: `the sizes of ${cluster}`,
+    about: String(checkedMs),
+  });
   if (refusal !== null) return <Refused refusal={refusal} />;
   if (data === null) return <Loading />;
   const { sizes, results } = data;

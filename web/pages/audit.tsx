@@ -1,11 +1,13 @@
 /** Who changed what, and whether the log is complete. */
-import { useState } from 'preact/hooks';
+import type { VNode } from 'preact';
+import { useRef, useState } from 'preact/hooks';
 
 import { countText } from '../../core/text/amount-text.ts';
 import { markers } from '../../core/text/frozen-texts.ts';
 import { useAnswer, useTask } from '../answer.ts';
 import { answered, calls, type Schemas } from '../api.ts';
 import { ownTimeZone } from '../clock.ts';
+import { TextField } from '../parts/field.tsx';
 import { rateText } from '../parts/goal.tsx';
 import { Mark } from '../parts/mark.tsx';
 import { Loading } from '../parts/panel.tsx';
@@ -18,24 +20,26 @@ type AuditPage = Schemas['AuditPage'];
 type Line = AuditPage['items'][number];
 
 /** Of a reason, before somebody asks for the rest. */
-const mostCharacters = 100;
+const mostCharacters = 200;
+
+const everyMs = 5_000;
+
+const noFilter = { by: '', action: '', subject: '', since: '', until: '' };
+
+type Filter = typeof noFilter;
+
+function pageOf(filter: Filter, cursor: string | null): Promise<AuditPage> {
+  const given = Object.entries(filter).flatMap(([name, text]) => {
+    const isTime = name === 'since' || name === 'until';
+    return text.trim() === '' ? [] : [[name, isTime ? new Date(text).toISOString() : text.trim()]];
+  });
+  const query = { ...(Object.fromEntries(given) as object), ...(cursor !== null && { cursor }) };
+  return answered(calls.GET('/v1/audit', { params: { query } }));
+}
 
 export function Audit() {
-  const [subject, setSubject] = useState('');
-  const [older, setOlder] = useState<AuditPage | null>(null);
+  const [filter, setFilter] = useState(noFilter);
   const verifying = useTask<Verification>();
-  const pageOf = (cursor: string | null) => {
-    const filter = subject === '' ? {} : { subject };
-    const query = { ...filter, ...(cursor !== null && { cursor }) };
-    return answered(calls.GET('/v1/audit', { params: { query } }));
-  };
-  const { data, refusal } = useAnswer(() => pageOf(null), subject);
-  const next = (older ?? data)?.next ?? null;
-  const more = async (): Promise<void> => {
-    const page = await pageOf(next).catch(() => null);
-    if (page !== null) setOlder({ ...page, items: [...(older?.items ?? []), ...page.items] });
-  };
-  const lines = joined([...(data?.items ?? []), ...(older?.items ?? [])]);
   return (
     <>
       <div class="page-head">
@@ -55,31 +59,73 @@ export function Audit() {
         {verifying.refusal !== null && <Refused refusal={verifying.refusal} />}
         {verifying.data !== null && <Verified {...verifying.data} />}
       </div>
-      <label class="search field">
-        Filter by subject, such as cluster/kv
-        <input
-          type="search"
-          value={subject}
-          onChange={({ currentTarget }) => {
-            setOlder(null);
-            setSubject(currentTarget.value.trim());
-          }}
-        />
-      </label>
-      {refusal !== null && <Refused refusal={refusal} />}
-      {data === null && refusal === null && <Loading />}
-      {data !== null && lines.length === 0 && <p class="calm">There are no lines.</p>}
-      {lines.length > 0 && (
-        <div class="panel">
-          <ol class="log">{lines.map(item)}</ol>
-          {next !== null && (
-            <button type="button" onClick={() => void more()}>
-              Older lines
-            </button>
-          )}
-        </div>
-      )}
+      <Filters apply={setFilter} />
+      <Lines key={JSON.stringify(filter)} filter={filter} />
     </>
+  );
+}
+
+const actions = [
+  ...['start', 'approve', 'pause', 'stop', 'resume', 'rollback', 'complete', 'abandon', 'end'],
+  ...['fleet', 'cluster', 'migration', 'freeze', 'schedule', 'inventory', 'token', 'request'],
+];
+
+function Filters({ apply }: { readonly apply: (filter: Filter) => void }): VNode {
+  const [typed, setTyped] = useState(noFilter);
+  const bound = (key: keyof Filter) => ({
+    value: typed[key],
+    set: (text: string) => setTyped((before) => ({ ...before, [key]: text })),
+  });
+  const submit = (event: Event): void => {
+    event.preventDefault();
+    apply(typed);
+  };
+  return (
+    <form class="panel" role="search" onSubmit={submit}>
+      <div class="fields filters">
+        <TextField label="Person" {...bound('by')} />
+        <TextField label="Action" suggestions={actions} {...bound('action')} />
+        <TextField label="Subject" hint="Such as kv, kv/n1 or prod" {...bound('subject')} />
+        <TextField label="From" type="datetime-local" {...bound('since')} />
+        <TextField label="Until" type="datetime-local" {...bound('until')} />
+      </div>
+      <button type="submit">Filter</button>
+    </form>
+  );
+}
+
+function Lines({ filter }: { readonly filter: Filter }): VNode {
+  const known = useRef<AuditPage>({ items: [], next: null });
+  /** Lines are only added, so the newest page continues those that are shown, if it reaches them. */
+  const ask = async (): Promise<AuditPage> => {
+    const page = await pageOf(filter, null);
+    const { items, next } = known.current;
+    const end = items.findIndex(({ seq }) => seq === page.items.at(-1)?.seq);
+    known.current = end < 0 ? page : { items: [...page.items, ...items.slice(end + 1)], next };
+    return known.current;
+  };
+  const { data, refusal } = useAnswer(ask, { name: 'the audit log', everyMs });
+  const paging = useTask();
+  const more = async (): Promise<void> => {
+    const { next } = known.current;
+    const page = await pageOf(filter, next);
+    if (known.current.next !== next) return;
+    known.current = { ...page, items: [...known.current.items, ...page.items] };
+  };
+  if (refusal !== null) return <Refused refusal={refusal} />;
+  if (data === null) return <Loading />;
+  const { items, next } = known.current;
+  if (items.length === 0) return <p class="calm">There are no lines.</p>;
+  return (
+    <div class="panel">
+      <ol class="log">{joined(items).map(item)}</ol>
+      {paging.refusal !== null && <Refused refusal={paging.refusal} />}
+      {next !== null && (
+        <button type="button" disabled={paging.isRunning} onClick={() => paging.run(more)}>
+          Older lines
+        </button>
+      )}
+    </div>
   );
 }
 

@@ -7,11 +7,12 @@ import { clusterProgress } from '../../core/view/run-progress.ts';
 import { isOpen } from '../../core/view/run-view.ts';
 import { Actions } from '../actions/actions.tsx';
 import { Concerned } from '../actions/concerned.tsx';
+import type { ActionContext } from '../actions/definitions.ts';
+import { runContext } from '../actions/run-context.ts';
 import type { Schemas } from '../api.ts';
 import { useLive } from '../live.ts';
-import { Goal } from '../parts/goal.tsx';
+import { Goal, Uri } from '../parts/goal.tsx';
 import { Mark } from '../parts/mark.tsx';
-import { NotYet } from '../parts/not-yet.tsx';
 import { Panel } from '../parts/panel.tsx';
 import { Bar, Progress } from '../parts/progress.tsx';
 import { RunHead } from '../parts/run-head.tsx';
@@ -25,24 +26,19 @@ type ClusterStatus = Schemas['ClusterStatus'];
 
 export function Cluster({ name }: { readonly name: string }) {
   const path = `/v1/clusters/${encodeURIComponent(name)}/events`;
-  const { state, refusal } = useLive<ClusterRollout>(path);
-  if (state === null) return <NotYet name={`Cluster ${name}`} refusal={refusal} />;
-  const { status, summary, rolloutId } = state;
+  const live = useLive<ClusterRollout>(path, 'this rollout');
+  const { state, refusal } = live;
+  const { status = null, rolloutId: id } = state ?? {};
+  const answered = state !== null && status !== null ? { cluster: state, status } : null;
   return (
     <>
-      <RunHead name={`Cluster ${name}`} id={rolloutId} summary={summary} report={state}>
-        {status === null ? (
-          <Actions
-            subject={{ kind: 'cluster', name }}
-            allowed={summary.actions}
-            next={summary.next}
-            situation={state.situation}
-          />
-        ) : (
-          <ClusterActions cluster={state} status={status} />
-        )}
+      <RunHead name={`Cluster ${name}`} id={id} report={state} refusal={refusal}>
+        <Actions
+          {...runContext({ kind: 'cluster', name, id }, live)}
+          {...(answered && membersContext(answered))}
+        />
       </RunHead>
-      {status !== null && <Status cluster={state} status={status} />}
+      {answered && <Status {...answered} />}
     </>
   );
 }
@@ -52,7 +48,7 @@ interface Answered {
   readonly status: ClusterStatus;
 }
 
-function ClusterActions({ cluster: { cluster, summary, situation }, status }: Answered) {
+function membersContext({ cluster: { summary }, status }: Answered): Partial<ActionContext> {
   const at = (...stages: string[]) =>
     summary.members.filter(({ member }) =>
       status.members.some((one) => one.member === member && stages.includes(one.stage)),
@@ -61,30 +57,28 @@ function ClusterActions({ cluster: { cluster, summary, situation }, status }: An
   const listed = (title: string, members: readonly MemberView[]) => (
     <Concerned title={title} names={members.map(({ member, host }) => `${member} on ${host}`)} />
   );
-  const [begun, soaking] = [at('moving', 'soaking', 'failed'), at('soaking')];
-  return (
-    <Actions
-      subject={{ kind: 'cluster', name: cluster }}
-      allowed={summary.actions.map((one) =>
-        one === 'skip' && status.departed ? 'skip --departed' : one,
-      )}
-      goal={summary}
-      next={summary.next}
-      situation={situation}
-      parts={{
-        skip: names(at('pending', 'failed', 'rolled-back')),
-        'skip --departed': status.departed ?? [],
-        rollback: names(begun),
-      }}
-      loses={`The old storage of ${names(soaking).join(', ')} will no longer be usable.`}
-      concerns={{
-        approve: listed('Members that cut over', at('moving', 'pending', 'failed')),
-        complete: listed('Soaking members', soaking),
-        rollback: listed('Members that roll back', begun),
-        abandon: listed('Members that continue independently', begun),
-      }}
-    />
+  const begun = at('moving', 'soaking', 'failed').filter(
+    (one) => one.headline.state !== 'rolled-back',
   );
+  const soaking = at('soaking');
+  return {
+    allowed: summary.actions.map((one) =>
+      one === 'skip' && status.departed ? 'skip --departed' : one,
+    ),
+    parts: {
+      skip: names(at('pending', 'failed', 'rolled-back')),
+      'skip --departed': status.departed ?? [],
+      rollback: names(begun),
+    },
+    loses: `The old storage of ${names(soaking).join(', ')} will no longer be usable.`,
+    named: { complete: { only: names(soaking) } },
+    concerns: {
+      approve: listed('Members that cut over', at('moving', 'pending', 'failed')),
+      complete: listed('Members that are finalized', soaking),
+      rollback: listed('Members that roll back', begun.toReversed()),
+      abandon: listed('Members that continue independently', begun),
+    },
+  };
 }
 
 function Status({ cluster, status }: Answered) {
@@ -161,7 +155,7 @@ function Member({
   readonly cluster: ClusterRollout;
   readonly isNext: boolean;
 }) {
-  const { member, host, headline, phase, progress, waiting, reason, soakEndsMs } = view;
+  const { member, host, headline, inUse, phase, progress, waiting, reason, soakEndsMs } = view;
   const own = cluster.status?.members.find((one) => one.member === member);
   const { report, size, standing, step, migrationId = null } = own ?? {};
   const attempt = cluster.migrations.find(({ replica }) => replica.member === member)?.attempt;
@@ -177,6 +171,11 @@ function Member({
           {size != null && <span>{bytesText(size.bytes)}</span>}
           {size != null && <span>{modeTexts[size.mode]}</span>}
         </p>
+        {inUse !== null && (
+          <small>
+            Uses <Uri text={inUse} />
+          </small>
+        )}
       </div>
       <div>
         <Mark {...headline} />

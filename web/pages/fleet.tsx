@@ -6,11 +6,12 @@ import { isOpen } from '../../core/view/run-view.ts';
 import { tallyTexts, type Tally } from '../../core/view/wave-view.ts';
 import { Actions } from '../actions/actions.tsx';
 import { Concerned } from '../actions/concerned.tsx';
+import type { ActionContext } from '../actions/definitions.ts';
+import { runContext } from '../actions/run-context.ts';
 import type { Schemas } from '../api.ts';
 import { useLive } from '../live.ts';
 import { Goal } from '../parts/goal.tsx';
 import { Mark, Shape } from '../parts/mark.tsx';
-import { NotYet } from '../parts/not-yet.tsx';
 import { Panel } from '../parts/panel.tsx';
 import { Bar } from '../parts/progress.tsx';
 import { RunHead } from '../parts/run-head.tsx';
@@ -22,54 +23,63 @@ type FleetStatus = Schemas['FleetStatus'];
 
 export function Fleet({ name }: { readonly name: string }) {
   const path = `/v1/fleets/${encodeURIComponent(name)}/events`;
-  const { state, refusal } = useLive<FleetRollout>(path);
-  if (state === null) return <NotYet name={`Fleet ${name}`} refusal={refusal} />;
-  const { status, summary, rolloutId } = state;
+  const live = useLive<FleetRollout>(path, 'this rollout');
+  const { state, refusal } = live;
+  const { status = null, rolloutId: id } = state ?? {};
   return (
     <>
-      <RunHead name={`Fleet ${name}`} id={rolloutId} summary={summary} report={state}>
-        <FleetActions {...state} />
+      <RunHead name={`Fleet ${name}`} id={id} report={state} refusal={refusal}>
+        <Actions
+          {...runContext({ kind: 'fleet', name, id }, live)}
+          {...(state && status && clustersContext(state.summary, status))}
+        />
       </RunHead>
-      {status !== null && <Status summary={summary} status={status} hasEnded={!isOpen(state)} />}
+      {state && status && (
+        <Status summary={state.summary} status={status} hasEnded={!isOpen(state)} />
+      )}
     </>
   );
 }
 
-function FleetActions({ fleet: name, summary, situation }: FleetRollout) {
-  const { waves, counts, total, actions, next } = summary;
+function clustersContext(summary: FleetView, status: FleetStatus): Partial<ActionContext> {
+  const { waves, counts, total } = summary;
   const clusters = waves.flatMap((wave) => wave.clusters);
-  const namesOf = (some: readonly FleetClusterView[]) => some.map(({ cluster }) => cluster);
+  const namesOf = (some: readonly { cluster: string }[]) => some.map(({ cluster }) => cluster);
   const { soaking = 0, moving = 0, failed = 0 } = counts ?? {};
   const open = clusters.filter(({ headline }) => !isSettled(headline.state));
-  const soaked = open.filter(({ moved }) => moved !== null && moved.members === moved.of);
+  const soaked = namesOf(status.clusters.filter(({ stage }) => stage === 'soaking'));
   const wave = waves.find(({ headline }) => headline.state === 'waiting-approval');
   const begun = (title: string) => (
     <Concerned title={title} names={namesOf(open)} count={soaking + moving + failed} />
   );
-  return (
-    <Actions
-      subject={{ kind: 'fleet', name }}
-      allowed={actions}
-      goal={summary}
-      next={next}
-      situation={situation}
-      parts={{ skip: namesOf(clusters.filter(({ canSkip }) => canSkip)) }}
-      hasMoreParts={clusters.length < (waves.at(-1)?.last ?? total)}
-      loses={`The old storage of ${countText(soaking, 'soaking cluster')} will no longer be usable.`}
-      concerns={{
-        approve: wave && (
-          <Concerned
-            title={`Wave ${wave.name} starts these clusters`}
-            names={namesOf(wave.clusters.filter(({ headline }) => headline.state !== 'skipped'))}
-            count={sizeOf(wave) - wave.clusters.filter(isSkipped).length}
-          />
-        ),
-        complete: <Concerned title="Soaking clusters" names={namesOf(soaked)} count={soaking} />,
-        rollback: begun('Clusters that roll back'),
-        abandon: begun('Clusters that continue independently'),
-      }}
-    />
-  );
+  return {
+    parts: { skip: namesOf(clusters.filter(({ canSkip }) => canSkip)) },
+    hasMoreParts: clusters.length < (waves.at(-1)?.last ?? total),
+    loses: `The old storage of ${countText(soaked.length, 'soaking cluster')} will no longer be usable.`,
+    named: { complete: { only: soaked }, ...(wave && { approve: { wave: wave.name } }) },
+    concerns: {
+      approve: wave && (
+        <Concerned
+          title={`Wave ${wave.name} starts these clusters`}
+          names={namesOf(wave.clusters.filter(({ headline }) => headline.state !== 'skipped'))}
+          count={sizeOf(wave) - wave.clusters.filter(isSkipped).length}
+        />
+      ),
+      complete: (
+        <>
+          <Concerned title="Clusters that are finalized" names={soaked} />
+          {soaking > soaked.length && (
+            <p class="soft">
+              The status does not name the other {soaking - soaked.length} soaking clusters, so they
+              stay. Finalize again, or run the command without <code>--only</code>.
+            </p>
+          )}
+        </>
+      ),
+      rollback: begun('Clusters that roll back'),
+      abandon: begun('Clusters that continue independently'),
+    },
+  };
 }
 
 /** It has not begun, or it has ended. */
@@ -173,7 +183,8 @@ function Tile({ view, done }: { readonly view: FleetClusterView; readonly done: 
           {moved.members} of {countText(moved.of, 'member')} {done}
         </small>
       )}
-      {headline.tone !== 'soaking' && reason !== null && <small class="reason">{reason}</small>}
+      {!['soaking', 'waiting-soak', 'waiting-finalize'].includes(headline.state) &&
+        reason !== null && <small class="reason">{reason}</small>}
     </li>
   );
 }

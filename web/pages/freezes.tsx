@@ -2,11 +2,16 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 
-import { isStanding, momentText, scopeText } from '../../core/migration/freezes.ts';
+import {
+  isStanding,
+  momentText,
+  scopeText,
+  zonedMomentText,
+} from '../../core/migration/freezes.ts';
 import { useAnswer, useChange, useTask } from '../answer.ts';
 import type { Schemas } from '../api.ts';
 import { FreezeForm } from '../freezes/freeze-form.tsx';
-import { freezes, readFreezes } from '../freezes/freezes.ts';
+import { freezes, freezeZone, readFreezes } from '../freezes/freezes.ts';
 import { Facts } from '../parts/facts.tsx';
 import { Badge } from '../parts/mark.tsx';
 import { Loading } from '../parts/panel.tsx';
@@ -16,7 +21,7 @@ import { identity, mayUse } from '../session.ts';
 import { personOf } from '../wording.ts';
 
 export function Freezes(): VNode {
-  const { refusal } = useAnswer(readFreezes, 'freezes');
+  const { refusal } = useAnswer(readFreezes, { name: 'the freezes', everyMs: 5_000 });
   const all = freezes.value;
   return (
     <>
@@ -38,6 +43,12 @@ export function Freezes(): VNode {
   );
 }
 
+/** With UTC beside it, which is what the commands and the audit log show. */
+function timeOf(ms: number): string {
+  const zone = freezeZone.value;
+  return zone === 'UTC' ? momentText(ms) : `${zonedMomentText(ms, zone)} (${momentText(ms)})`;
+}
+
 function One({ freeze }: { readonly freeze: Schemas['Freeze'] }): VNode {
   const { id, by, reason, fromMs, createdMs, untilMs } = freeze;
   const [isConfirming, setConfirming] = useState(false);
@@ -48,7 +59,7 @@ function One({ freeze }: { readonly freeze: Schemas['Freeze'] }): VNode {
     lifting.run(async () => {
       await send({ path: `/v1/freezes/${id}`, method: 'DELETE' });
       announce(`Freeze ${id} is lifted.`);
-      await readFreezes();
+      freezes.value = freezes.value?.filter((one) => one.id !== id) ?? null;
     });
   return (
     <section class="panel">
@@ -71,8 +82,8 @@ function One({ freeze }: { readonly freeze: Schemas['Freeze'] }): VNode {
         facts={{
           Covers: scopeText(freeze),
           Reason: reason,
-          From: momentText(fromMs ?? createdMs),
-          Until: untilMs === null ? 'somebody lifts it' : momentText(untilMs),
+          From: timeOf(fromMs ?? createdMs),
+          Until: untilMs === null ? 'somebody lifts it' : timeOf(untilMs),
           'Created by': personOf(by),
         }}
       />

@@ -6,15 +6,18 @@ import { answered, calls } from '../api.ts';
 import { Panel } from '../parts/panel.tsx';
 import { linkTo } from '../route.ts';
 
-const askEveryMs = 30_000;
+const askEveryMs = 10_000;
 
 export function Interrupted() {
   const params = { query: { only: 'rollouts' as const } };
-  const { data } = useAnswer(
-    () => answered(calls.GET('/v1/orphans', { params })),
-    'orphans',
-    askEveryMs,
-  );
+  const { data, refusal } = useAnswer(() => answered(calls.GET('/v1/orphans', { params })), {
+    name: 'the interrupted rollouts',
+    everyMs: askEveryMs,
+    isAside: true,
+  });
+  if (refusal !== null) {
+    return <p class="soft">It is not known whether a rollout is interrupted. {refusal.message}.</p>;
+  }
   const rollouts = data?.rollouts ?? [];
   if (rollouts.length === 0) return null;
   return (

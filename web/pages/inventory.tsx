@@ -20,9 +20,20 @@ type Comparison = NonNullable<Schemas['CompareInventoryOperation']['result']>;
 type Update = NonNullable<Schemas['UpdateInventoryOperation']['result']>;
 
 const shownAtOnce = 30;
+const everyMs = 10_000;
 
 export function Inventory() {
-  const { data, refusal, again } = useAnswer(() => answered(calls.GET('/v1/inventory')), '');
+  // An inventory may have megabytes, so only its revision is asked for again and again.
+  const params = { query: { limit: 1 } };
+  const newest = useAnswer(() => answered(calls.GET('/v1/inventory/revisions', { params })), {
+    name: 'the inventory',
+    everyMs,
+  });
+  const revision = newest.data?.items[0]?.digest ?? '';
+  const { data, refusal, again } = useAnswer(() => answered(calls.GET('/v1/inventory')), {
+    name: 'the inventory',
+    about: revision,
+  });
   const comparing = useTask<Comparison>();
   const compare = async () => {
     const { result } = await change('/v1/inventory/comparisons', { key: newKey(), body: {} });
@@ -36,7 +47,10 @@ export function Inventory() {
   };
   const clusters = data?.inventory.clusters ?? [];
   const byName = new Map(clusters.map((one) => [one.cluster, one]));
-  const health = useAnswer(() => answered(calls.GET('/v1/cluster-health')), '', 10_000);
+  const health = useAnswer(() => answered(calls.GET('/v1/cluster-health')), {
+    name: 'the inventory',
+    everyMs,
+  });
   const rows = health.data?.clusters ?? [];
   return (
     <>

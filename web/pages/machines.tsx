@@ -3,6 +3,7 @@ import { isInTransition } from '../../core/phases.ts';
 import { countText, durationText } from '../../core/text/amount-text.ts';
 import { useAnswer } from '../answer.ts';
 import { answered, calls, type Schemas } from '../api.ts';
+import { now } from '../clock.ts';
 import { Facts } from '../parts/facts.tsx';
 import { Findings } from '../parts/findings.tsx';
 import { FoundList } from '../parts/found-list.tsx';
@@ -17,7 +18,10 @@ type Listed = Schemas['HostList']['items'][number];
 
 /** Each machine that is shown costs two short workflows, this often. */
 const shownAtOnce = 12;
-const everyMs = 20_000;
+const everyMs = 5_000;
+
+/** An agent that is up answers sooner. The server waits longer before it gives up. */
+const silentMs = 3_000;
 
 const shownReplicas = 12;
 
@@ -25,7 +29,10 @@ const shownReplicas = 12;
 const leastSkewMs = 10_000;
 
 export function Machines() {
-  const { data, refusal } = useAnswer(() => answered(calls.GET('/v1/hosts')), '');
+  const { data, refusal } = useAnswer(() => answered(calls.GET('/v1/hosts')), {
+    name: 'the machines',
+    everyMs,
+  });
   const items = data?.items ?? [];
   return (
     <>
@@ -62,13 +69,17 @@ function Machine({ listed }: { readonly listed: Listed }) {
     const found = await answered(calls.GET('/v1/hosts/{host}', { params: { path: { host } } }));
     return { ...found, skewMs: (found.agent?.nowMs ?? Date.now()) - Date.now() };
   };
-  const { data, refusal } = useAnswer(ask, host, everyMs);
+  const { data, refusal, askedMs } = useAnswer(ask, { name: `machine ${host}`, everyMs });
+  const waitedMs = askedMs === null || data?.agent == null ? 0 : now.value - askedMs;
+  const silent = { tone: 'asks', text: `No answer for ${durationText(waitedMs)}` } as const;
   const unknown = { tone: 'waits', text: refusal === null ? 'Asking …' : 'Unknown' } as const;
   return (
     <section class="panel">
       <div class="panel-head">
         <h2>{host}</h2>
-        <Badge {...(data === null ? unknown : stateOf(data, listed))} />
+        <Badge
+          {...(data === null ? unknown : waitedMs >= silentMs ? silent : stateOf(data, listed))}
+        />
       </div>
       {refusal !== null && <Refused refusal={refusal} />}
       {data?.problem != null && <p class="soft">{problemText(data)}</p>}

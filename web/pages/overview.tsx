@@ -19,7 +19,7 @@ import { sameStorage } from '../../core/view/rollout-policy.ts';
 
 type OverviewState = Schemas['Overview'];
 type Run = OverviewState['runs'][number];
-type Wait = OverviewState['waiting'][number];
+type Wait = OverviewState['waiting'][number] & Pick<Run, 'headline'>;
 
 const kinds = [
   { kind: 'fleet', title: 'Fleets' },
@@ -34,7 +34,7 @@ const shownWaiting = 12;
 const mostSeen = 8;
 
 export function Overview() {
-  const { state, refusal } = useLive<OverviewState>('/v1/overview/events');
+  const { state, refusal } = useLive<OverviewState>('/v1/overview/events', 'the runs');
   return (
     <>
       <div class="page-head">
@@ -51,11 +51,20 @@ export function Overview() {
 function Lists({ state }: { readonly state: OverviewState }) {
   const [sought, setSought] = useState('');
   const isEmpty = state.runs.length === 0;
+  const waits = ownWaits(state);
   const wanted = sought.trim().toLowerCase();
   const found = wanted === '' ? state.runs : state.runs.filter((run) => isFound(run, wanted));
   return (
     <>
-      <Waiting waiting={ownWaits(state)} isIdle={isEmpty} />
+      {state.unanswered !== null && (
+        <p class="callout tone-failed" role="alert">
+          <strong>No run can make progress or ask for you,</strong> because {state.unanswered}. What
+          to do: check that "quorumshift control" is running.
+        </p>
+      )}
+      {(state.unanswered === null || waits.length > 0) && (
+        <Waiting waiting={waits} isIdle={isEmpty} />
+      )}
       {state.runs.length > mostSeen && (
         <div class="search">
           <TextField type="search" label="Search by name or state" value={sought} set={setSought} />
@@ -82,14 +91,19 @@ function Lists({ state }: { readonly state: OverviewState }) {
 function ownWaits({ waiting, runs }: OverviewState): Wait[] {
   const fleets = new Set(runs.flatMap(({ kind, name }) => (kind === 'fleet' ? name : [])));
   const theirs = new Set(runs.flatMap(({ name, fleet }) => (fleets.has(fleet ?? '') ? name : [])));
-  return waiting.filter(
-    ({ kind, name, waits }) => !(kind === 'cluster' && waits === 'finalize' && theirs.has(name)),
-  );
+  const headlines = new Map(runs.map(({ kind, name, headline }) => [`${kind}/${name}`, headline]));
+  return waiting
+    .filter(
+      ({ kind, name, waits }) => !(kind === 'cluster' && waits === 'finalize' && theirs.has(name)),
+    )
+    .map((one) => ({
+      ...one,
+      headline: headlines.get(`${one.kind}/${one.name}`) ?? waitHeadline(one.waits),
+    }));
 }
 
-function isFound({ name, id, fleet, state }: Run, wanted: string): boolean {
-  const { text } = headlineOf(state ?? 'running');
-  return [name, id, fleet, text].some((part) => part?.toLowerCase().includes(wanted));
+function isFound({ name, id, fleet, headline }: Run, wanted: string): boolean {
+  return [name, id, fleet, headline.text].some((part) => part?.toLowerCase().includes(wanted));
 }
 
 function Waiting({
@@ -130,8 +144,7 @@ function Waiting({
   );
 }
 
-function waitingItem({ kind, name, waits, reason, remedy, sinceMs }: Wait) {
-  const headline = waitHeadline(waits);
+function waitingItem({ kind, name, headline, reason, remedy, sinceMs }: Wait) {
   return (
     <li key={`${kind}/${name}`} class={`tone-${headline.tone}`}>
       <div class="name">
@@ -147,14 +160,14 @@ function waitingItem({ kind, name, waits, reason, remedy, sinceMs }: Wait) {
   );
 }
 
-function waitingRow({ kind, name, waits, reason }: Wait) {
+function waitingRow({ kind, name, headline, reason }: Wait) {
   return (
     <a class="row" href={linkTo(kind, name)}>
       <span class="name">
         {name}
         <small>{kind}</small>
       </span>
-      <Mark {...waitHeadline(waits)} />
+      <Mark {...headline} />
       <small>{reason}</small>
     </a>
   );
@@ -173,7 +186,7 @@ function Runs({ title, runs }: { readonly title: string; readonly runs: readonly
   );
 }
 
-function runRow({ kind, name, id, state, phase, startedAt, fleet, progress }: Run) {
+function runRow({ kind, name, id, headline, phase, startedAt, fleet, progress }: Run) {
   const to =
     progress?.to == null || progress.to === sameStorage
       ? ''
@@ -184,7 +197,7 @@ function runRow({ kind, name, id, state, phase, startedAt, fleet, progress }: Ru
         {name}
         <small>{fleet === null ? id : `in fleet ${fleet}`}</small>
       </span>
-      <Mark {...headlineOf(state ?? 'running')} />
+      <Mark {...headline} />
       <span class="advance">
         {progress !== null && <Bar parts={progress.parts} />}
         <small>{progress === null ? phase : `${progress.text}${to}`}</small>

@@ -21,7 +21,7 @@ export function Proofs({ replica, step }: Named) {
       answered(
         calls.GET('/v1/migrations/{cluster}/{member}/proofs', { params: { path: replica } }),
       ),
-    `${replica.cluster}/${replica.member} ${step}`,
+    { name: 'the proofs', about: String(step) },
   );
   const [shown, setShown] = useState<{ file: string; text: string } | null>(null);
   const show = async (file: string): Promise<void> => {
@@ -76,8 +76,10 @@ export function Journal({ replica, step }: Named) {
         params: { path: replica, query: before === null ? {} : { before } },
       }),
     );
-  const about = `${replica.cluster}/${replica.member} ${step}`;
-  const { data, refusal } = useAnswer(() => pageOf(null), about);
+  const { data, refusal } = useAnswer(() => pageOf(null), {
+    name: 'the journal',
+    about: String(step),
+  });
   const [older, setOlder] = useState<{ lines: Lines; next: number | null } | null>(null);
   const next = older === null ? (data?.next ?? null) : older.next;
   const more = async (): Promise<void> => {

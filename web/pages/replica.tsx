@@ -3,11 +3,11 @@ import { alarmsIn } from '../../core/migration/host-alarms.ts';
 import { instanceAt, instanceText } from '../../core/text/instance-text.ts';
 import { writerPauses } from '../../core/view/replica-steps.ts';
 import { Actions } from '../actions/actions.tsx';
+import { runContext } from '../actions/run-context.ts';
 import type { Schemas } from '../api.ts';
 import { useLive } from '../live.ts';
 import { Findings } from '../parts/findings.tsx';
 import { Goal, Uri } from '../parts/goal.tsx';
-import { NotYet } from '../parts/not-yet.tsx';
 import { Panel } from '../parts/panel.tsx';
 import { RunHead } from '../parts/run-head.tsx';
 import { Timeline } from '../parts/timeline.tsx';
@@ -29,30 +29,20 @@ export function Replica({
 }) {
   const name = `${cluster}/${member}`;
   const place = `${encodeURIComponent(cluster)}/${encodeURIComponent(member)}`;
-  const { state, refusal } = useLive<Migration>(`/v1/migrations/${place}/events`);
-  if (state === null) return <NotYet name={`Replica ${name}`} refusal={refusal} />;
-  const { status, summary, migrationId } = state;
+  const live = useLive<Migration>(`/v1/migrations/${place}/events`, 'this migration');
+  const { state, refusal } = live;
+  const { status = null, migrationId: id } = state ?? {};
   const source = status === null ? 'The source' : instanceText(status.input.source);
   return (
     <>
-      <RunHead
-        name={`Replica ${name}`}
-        id={migrationId}
-        cluster={status?.coordinator?.split('/')[1]}
-        summary={summary}
-        report={state}
-      >
+      <RunHead name={`Replica ${name}`} id={id} report={state} refusal={refusal}>
         <Actions
-          subject={{ kind: 'replica', name }}
-          allowed={summary.actions}
-          goal={summary}
-          next={summary.next}
-          situation={state.situation}
+          {...runContext({ kind: 'replica', name, id }, live)}
           proof={status?.view?.proof ?? null}
           loses={`${source} will no longer be usable.`}
         />
       </RunHead>
-      {status !== null && <Status migration={state} status={status} />}
+      {state !== null && status !== null && <Status migration={state} status={status} />}
     </>
   );
 }

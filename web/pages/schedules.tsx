@@ -1,7 +1,12 @@
 /** Schedules of fleets' rollouts: when they run next, and which runs were missed. */
-import { freezeText, frozenRunText } from '../../core/migration/freezes.ts';
+import { frozenRunText, zonedFreezeText } from '../../core/migration/freezes.ts';
 import { zonedText } from '../../core/text/zoned-time.ts';
-import { everyText, missedText, scheduledRunText } from '../../core/view/schedule-view.ts';
+import {
+  missedText,
+  scheduledRunText,
+  selectedText,
+  whenText,
+} from '../../core/view/schedule-view.ts';
 import { Actions } from '../actions/actions.tsx';
 import { useAnswer } from '../answer.ts';
 import { answered, calls, type Schemas } from '../api.ts';
@@ -25,7 +30,7 @@ const shownClusters = 20;
 
 export function Schedules() {
   const asked = () => answered(calls.GET('/v1/schedules'));
-  const { data, refusal, again } = useAnswer(asked, '', everyMs);
+  const { data, refusal, again } = useAnswer(asked, { name: 'the schedules', everyMs });
   return (
     <>
       <div class="page-head">
@@ -73,8 +78,9 @@ function One({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
       <Facts
         facts={{
           Fleet: hasRun ? <a href={linkTo('fleet', fleet)}>{fleet}</a> : fleet,
+          Selection: schedule.selection?.labels && selectedText(schedule.selection),
           Clusters: clustersText(schedule),
-          When: whenText(schedule),
+          When: whenText(schedule.when, schedule.timeZone),
           'Next runs': paused
             ? 'none while it is paused'
             : next.length === 0
@@ -82,7 +88,9 @@ function One({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
               : times(next),
           'Last runs': hasRun ? <Lines texts={runs} /> : null,
           Remarks: notes?.length ? <Lines texts={notes} /> : null,
-          Freezes: schedule.freezes && <Lines texts={schedule.freezes.map(freezeText)} />,
+          Freezes: schedule.freezes && (
+            <Lines texts={schedule.freezes.map((one) => zonedFreezeText(one, schedule.timeZone))} />
+          ),
           Missed: missed > 0 ? missedText(name, missed) : null,
           Skipped:
             skipped > 0 ? `${skipped}, because the previous run was still in progress` : null,
@@ -110,10 +118,4 @@ function clustersText({ pinnedClusters: names, followInventory }: Schedule): str
   const more = names.length > shownClusters ? ` and ${names.length - shownClusters} more` : '';
   const follows = followInventory === true ? ' (follows the inventory)' : '';
   return `${names.slice(0, shownClusters).join(', ')}${more}${follows}`;
-}
-
-function whenText({ when, timeZone }: Schedule): string {
-  if ('cron' in when) return `${when.cron.join('; ')} (${timeZone})`;
-  if ('at' in when) return `once, at ${zonedText(when.at, timeZone)}`;
-  return everyText(when);
 }

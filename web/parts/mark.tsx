@@ -1,5 +1,5 @@
 /** A state by its shape, its text and, last, its colour. */
-import { headlineOf, type Tone } from '../../core/view/headlines.ts';
+import { headlineOf, type Headline, type Tone } from '../../core/view/headlines.ts';
 
 const shapes: Readonly<Record<Tone, string>> = {
   moving: 'M3 2.5v9L11 7z',
@@ -44,6 +44,6 @@ export function Badge({ tone, text }: Shown) {
   );
 }
 
-export function waitHeadline(kind: string): Shown {
+export function waitHeadline(kind: string): Headline {
   return headlineOf(`waiting-${kind}`);
 }

@@ -1,83 +1,111 @@
-import type { ComponentChildren } from 'preact';
+import type { ComponentChildren, VNode } from 'preact';
 
 import type { RunView } from '../../core/view/run-view.ts';
-import type { Schemas } from '../api.ts';
+import type { Refusal, Schemas } from '../api.ts';
 import { linkTo } from '../route.ts';
+import { capitalized } from '../wording.ts';
 import { Families } from './goal.tsx';
 import { Badge } from './mark.tsx';
+import { Loading } from './panel.tsx';
+import { Refused } from './refused.tsx';
 import { Time } from './time.tsx';
 import { Waiting } from './waiting.tsx';
 
-/** What a page of a migration or rollout begins with. */
+interface Report extends Pick<Schemas['Migration'], 'startedAt' | 'closedAt' | 'failure'> {
+  readonly summary: RunView;
+  readonly status: { readonly accounts?: readonly { readonly parent?: string | null }[] } | null;
+}
+
+/**
+ * What a page of a migration or rollout begins with. Its actions are there before the first state
+ * too, because an emergency stop must not wait for that.
+ */
 export function RunHead({
   name,
-  id,
-  cluster,
-  summary,
+  id = null,
   report,
+  refusal,
   children,
 }: {
   readonly name: string;
-  readonly id: string | null;
-  /** The cluster whose rollout it belongs to. */
-  readonly cluster?: string | undefined;
-  readonly summary: RunView;
-  readonly report: Pick<Schemas['Migration'], 'startedAt' | 'closedAt' | 'failure'> & {
-    readonly status: unknown;
-  };
+  readonly id: string | null | undefined;
+  /** Null before the first state. */
+  readonly report: Report | null;
+  /** Why there is no state. */
+  readonly refusal: Refusal | null;
   /** Its actions. */
   readonly children?: ComponentChildren;
 }) {
-  const { startedAt, closedAt, failure } = report;
-  const { headline, unanswered, outcome } = summary;
+  const [kind, parent] = report?.status?.accounts?.[0]?.parent?.split('/') ?? [];
   return (
     <>
       <nav class="way" aria-label="Breadcrumb">
         <a href="#/">Overview</a>
-        {cluster !== undefined && <a href={linkTo('cluster', cluster)}>Cluster {cluster}</a>}
+        {(kind === 'fleet' || kind === 'cluster') && parent !== undefined && (
+          <a href={linkTo(kind, parent)}>
+            {capitalized(kind)} {parent}
+          </a>
+        )}
       </nav>
       <div class="page-head">
         <div>
           <div class="title">
             <h1>{name}</h1>
-            <Badge {...headline} />
+            {report !== null && <Badge {...report.summary.headline} />}
           </div>
-          <p class="meta">
-            <Families {...summary} />
-            {id !== null && <span>{id}</span>}
-            <span>
-              started <Time at={startedAt} />
-            </span>
-            {closedAt !== null && (
-              <span>
-                ended <Time at={closedAt} />
-              </span>
-            )}
-          </p>
+          {report !== null && <Meta id={id} {...report} />}
         </div>
         {children}
       </div>
+      {report !== null && <Notes {...report} />}
+      {report === null && (refusal === null ? <Loading /> : <Refused refusal={refusal} />)}
+    </>
+  );
+}
+
+function Meta({
+  id,
+  summary,
+  startedAt,
+  closedAt,
+}: Report & { readonly id: string | null }): VNode {
+  return (
+    <p class="meta">
+      <Families {...summary} />
+      {id !== null && <span>{id}</span>}
+      <span>
+        started <Time at={startedAt} />
+      </span>
+      {closedAt !== null && (
+        <span>
+          ended <Time at={closedAt} />
+        </span>
+      )}
+    </p>
+  );
+}
+
+function Notes({ summary, status, failure }: Report): VNode {
+  const { unanswered, outcome, notes, waiting } = summary;
+  return (
+    <>
       {failure !== null && (
         <p class="callout tone-failed" role="alert">
           {failure}
         </p>
       )}
-      {summary.notes?.map((note) => (
+      {notes?.map((note) => (
         <p key={note} class="callout tone-held">
           {note}
         </p>
       ))}
-      {report.status === null && <Waiting waiting={summary.waiting} />}
-      {unanswered !== null && (
+      {status === null && <Waiting waiting={waiting} />}
+      {status === null && unanswered !== null && (
         <p class={`callout tone-${outcome === null ? 'failed' : 'waits'}`}>
-          {missingText(summary, report.status)}, because {unanswered}.
+          {outcome === null ? 'Its status is' : 'Its details are'} not available, because{' '}
+          {unanswered}.
         </p>
       )}
     </>
   );
-}
-
-function missingText({ outcome }: RunView, status: unknown): string {
-  if (outcome !== null) return 'Its details are not available';
-  return status === null ? 'Its status is not available' : 'This status is old';
 }

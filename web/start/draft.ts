@@ -1,7 +1,7 @@
 /** What the form holds, and the requests that it stands for. The server checks all of it again. */
 import type { Role } from '../../core/roles.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
-import { bytesOf, secondsOf } from '../../core/text/written-amounts.ts';
+import { bareSecondsOf, bytesOf, bytesPerSecondOf } from '../../core/text/written-amounts.ts';
 import type { Schemas } from '../api.ts';
 import { ownTimeZone } from '../clock.ts';
 
@@ -9,6 +9,8 @@ export type Cluster = Schemas['DeclaredInventory']['clusters'][number];
 
 export const kinds = ['replica', 'cluster', 'fleet', 'schedule'] as const;
 export type Kind = (typeof kinds)[number];
+
+export type Approval = 'none' | 'per-cluster' | 'per-wave';
 
 export interface Draft {
   readonly kind: Kind;
@@ -19,6 +21,7 @@ export interface Draft {
   readonly label: string;
   readonly excluded: readonly string[];
   readonly schedule: string;
+  readonly followInventory: boolean;
   readonly cron: string;
   readonly timeZone: string;
   readonly change: 'move' | 'in-place' | 'compact' | 'binary';
@@ -27,7 +30,8 @@ export interface Draft {
   readonly family: string;
   /** Null while it follows the family. */
   readonly target: string | null;
-  readonly approval: 'none' | 'per-cluster' | 'per-wave';
+  /** Null until it is chosen. See {@link approvalOf}. */
+  readonly approval: Approval | null;
   readonly finalize: 'manual' | 'per-cluster';
   readonly onFailure: 'hold' | 'rollback-replica' | 'rollback-cluster';
   readonly soak: string;
@@ -40,28 +44,31 @@ export interface Draft {
   readonly hasWindow: boolean;
   readonly windowFrom: string;
   readonly windowTo: string;
+  readonly reason: string;
 }
 
 /** @param names of the page's address: the kind, a cluster, a member */
 export function firstDraft(names: readonly string[], clusters: readonly Cluster[]): Draft {
   const kind = kinds.find((one) => one === names[0]) ?? 'cluster';
-  const chosen = clusters.find(({ cluster }) => cluster === names[1]) ?? clusters[0];
-  const member = chosen?.members.find((one) => one.member === names[2]) ?? chosen?.members[0];
+  // A name that the inventory lacks stays, and the form says so.
+  const cluster = names[1] || (clusters[0]?.cluster ?? '');
+  const members = clusters.find((one) => one.cluster === cluster)?.members;
   return {
     kind,
-    cluster: chosen?.cluster ?? '',
-    member: member?.member ?? '',
+    cluster,
+    member: names[2] || (members?.[0]?.member ?? ''),
     fleet: '',
     label: '',
     excluded: [],
     schedule: '',
+    followInventory: false,
     cron: '0 22 * * sat',
     timeZone: ownTimeZone,
     change: 'move',
     threshold: 'none',
     family: 'rocksdb',
     target: null,
-    approval: firstApproval(kind),
+    approval: null,
     finalize: 'manual',
     onFailure: 'hold',
     soak: '1h',
@@ -74,11 +81,14 @@ export function firstDraft(names: readonly string[], clusters: readonly Cluster[
     hasWindow: false,
     windowFrom: '22:00',
     windowTo: '04:00',
+    reason: '',
   };
 }
 
-export function firstApproval(kind: Kind): Draft['approval'] {
-  return isOfMany(kind) ? 'per-wave' : 'per-cluster';
+/** The chosen approval, wherever the kind has it. */
+export function approvalOf({ kind, approval }: Draft): Approval {
+  const wanted = approval ?? 'per-wave';
+  return wanted === 'per-wave' && !isOfMany(kind) ? 'per-cluster' : wanted;
 }
 
 export function isOfMany(kind: Kind): boolean {
@@ -99,6 +109,12 @@ export function selectedOf(draft: Draft, clusters: readonly Cluster[]): Cluster[
   return candidatesOf(draft, clusters).filter(({ cluster }) => !draft.excluded.includes(cluster));
 }
 
+export function isInInventory(draft: Draft, clusters: readonly Cluster[]): boolean {
+  const [first] = selectedOf(draft, clusters);
+  const hasMember = first?.members.some(({ member }) => member === draft.member) === true;
+  return draft.kind === 'replica' ? hasMember : first !== undefined;
+}
+
 /** With placeholders; null if the storage keeps its family and path. */
 export function targetOf({ change, family, target }: Draft): string | null {
   if (change === 'in-place') return `${family}://{path}`;
@@ -106,22 +122,23 @@ export function targetOf({ change, family, target }: Draft): string | null {
 }
 
 export function rolloutPolicyOf(draft: Draft) {
-  const { kind, change, approval, finalize, onFailure, deleteSource, timeZone } = draft;
+  const { kind, change, finalize, onFailure, deleteSource } = draft;
+  const [timeZone, threshold] = [draft.timeZone.trim(), draft.threshold.trim()];
   const window = { from: draft.windowFrom, to: draft.windowTo, timeZone };
-  const minReclaimable = draft.threshold.endsWith('%') ? draft.threshold : bytesOf(draft.threshold);
+  const minReclaimable = threshold.endsWith('%') ? threshold : bytesOf(threshold);
   const shareOf = (text: string) => (text.includes('%') ? text.trim() : Number(text));
   return {
     shape: change === 'binary' ? 'binary' : 'storage',
     target: targetOf(draft),
     ...(change === 'compact' && { compact: true }),
     ...(change === 'compact' && minReclaimable !== null && { minReclaimable }),
-    approval,
+    approval: approvalOf(draft),
     finalize,
     onFailure,
-    soakSeconds: secondsOf(draft.soak) ?? 0,
+    soakSeconds: bareSecondsOf(draft.soak.trim()) ?? 0,
     deadlineSeconds: null,
     windows: draft.hasWindow ? [window] : [],
-    replica: { bytesPerSecond: bytesOf(draft.throttle), deleteSource },
+    replica: { bytesPerSecond: bytesPerSecondOf(draft.throttle), deleteSource },
     ...(isOfMany(kind) && {
       waves: draft.waves.split(',').map((text) => ({ clusters: shareOf(text) })),
       failureBudget: shareOf(draft.failureBudget),
@@ -160,6 +177,16 @@ export function migrationOf(draft: Draft, clusters: readonly Cluster[]) {
   };
 }
 
+/** What was chosen, so that a schedule can select again. Only an exclusion needs the names. */
+function selectionOf(draft: Draft, clusters: readonly Cluster[]): object {
+  const [name = '', ...value] = draft.label.split('=');
+  const names = selectedOf(draft, clusters).map(({ cluster }) => cluster);
+  return {
+    ...(names.length < candidatesOf(draft, clusters).length && { clusters: names }),
+    ...(draft.label !== '' && { labels: { [name]: value.join('=') } }),
+  };
+}
+
 export interface StartRequest {
   readonly path: string;
   /** Takes the same body, and changes nothing. */
@@ -170,18 +197,29 @@ export interface StartRequest {
 }
 
 export function requestOf(draft: Draft, clusters: readonly Cluster[]): StartRequest {
-  const { kind, cluster, fleet, schedule, timeZone, approval } = draft;
+  const { kind, cluster, followInventory } = draft;
+  const [fleet, schedule, timeZone] = [draft.fleet, draft.schedule, draft.timeZone].map((text) =>
+    text.trim(),
+  );
   // A fleet's start approves its first wave, and a single upgrade of a program approves itself.
   const isUpgrade = kind === 'replica' && draft.change === 'binary';
-  const role = approval === 'per-cluster' && !isUpgrade ? 'operate' : 'approve';
+  const role = approvalOf(draft) === 'per-cluster' && !isUpgrade ? 'operate' : 'approve';
   const to = (path: string, body: object): StartRequest => {
     return { path, planPath: `${path}?dryRun=true`, body, role };
   };
   if (kind === 'replica') return to('/v1/migrations', migrationOf(draft, clusters));
   const policy = rolloutPolicyOf(draft);
   if (kind === 'cluster') return to('/v1/clusters', { cluster, policy });
-  const selection = { clusters: selectedOf(draft, clusters).map((one) => one.cluster) };
+  const selection = selectionOf(draft, clusters);
   if (kind === 'fleet') return to('/v1/fleets', { fleet, policy, selection });
-  const body = { schedule, fleet, when: { cron: [draft.cron] }, timeZone, policy, selection };
+  const body = {
+    schedule,
+    fleet,
+    when: { cron: [draft.cron] },
+    timeZone,
+    followInventory,
+    policy,
+    selection,
+  };
   return { path: '/v1/schedules', planPath: '/v1/schedule-plans', body, role: 'admin' };
 }

@@ -1,36 +1,30 @@
 /** What to migrate, where to, and how carefully. */
 import { countText } from '../../core/text/amount-text.ts';
-import { sizePattern, timePattern } from '../../core/text/written-amounts.ts';
+import { rules, type Rule } from '../field-rules.ts';
 import { CheckField, ChoiceField, SelectField, TextField } from '../parts/field.tsx';
 import { FoundList } from '../parts/found-list.tsx';
 import { Panel } from '../parts/panel.tsx';
 import { mayUse } from '../session.ts';
 import {
+  approvalOf,
   candidatesOf,
-  firstApproval,
+  isInInventory,
   isOfMany,
   labelsOf,
   selectedOf,
   targetOf,
+  type Approval,
   type Cluster,
   type Draft,
 } from './draft.ts';
+import type { RefusedFields } from './refused-fields.ts';
 
 interface Form {
   readonly draft: Draft;
   readonly clusters: readonly Cluster[];
+  readonly refused: RefusedFields;
   readonly fill: (part: Partial<Draft>) => void;
 }
-
-/** The browser checks these before the form is submitted. */
-const patterns = {
-  name: /(\w|\.|-){1,64}/,
-  count: /[1-9]\d*/,
-  share: /\d+(\.\d+)?%|\d+/,
-  shares: /(\d+(\.\d+)?%|\d+)(, *(\d+(\.\d+)?%|\d+))*/,
-  threshold: new RegExp(`none|\\d{1,2}%|${sizePattern.source}`),
-  rate: new RegExp(`none|${sizePattern.source}`),
-};
 
 const families = ['rocksdb', 'sqlite', 'local', 'wal', 'boltdb'];
 
@@ -48,12 +42,27 @@ function bound<Key extends keyof Draft>({ draft, fill }: Form, key: Key) {
   return { value: draft[key], set: (value: Draft[Key]) => fill({ [key]: value }) };
 }
 
+type TextKey = { [Key in keyof Draft]: string extends Draft[Key] ? Key : never }[keyof Draft];
+
+/** The same for a required text, with what its rule or the server finds wrong. */
+function judged(form: Form, key: TextKey, rule?: Rule) {
+  const [value, refused] = [form.draft[key] ?? '', form.refused[key]];
+  const problem = rule?.(value) ?? refused;
+  return { ...bound(form, key), value, required: true, problem, isRefused: refused !== undefined };
+}
+
+/** The choices of a select. A value that is not among them is shown as a problem. */
+function among(value: string, options: readonly (readonly [string, string])[], problem: string) {
+  if (options.some(([one]) => one === value)) return { options };
+  return { options: [[value, 'Choose one'] as const, ...options], problem, isRefused: true };
+}
+
 export function StartForm({ plan, ...form }: Form & { readonly plan: () => void }) {
   const submit = (event: Event) => {
     event.preventDefault();
     plan();
   };
-  const isEmpty = selectedOf(form.draft, form.clusters).length === 0;
+  const isEmpty = !isInInventory(form.draft, form.clusters);
   return (
     <form class="start" onSubmit={submit}>
       <Subject {...form} />
@@ -67,13 +76,12 @@ export function StartForm({ plan, ...form }: Form & { readonly plan: () => void 
 }
 
 function Subject(form: Form) {
-  const { draft, fill } = form;
+  const { draft } = form;
   return (
     <Panel title="What to migrate">
       <ChoiceField
         label="What to migrate"
-        value={draft.kind}
-        set={(kind) => fill({ kind, approval: firstApproval(kind) })}
+        {...bound(form, 'kind')}
         options={subjects.filter(([kind]) => !isOfMany(kind) || mayUse('operate'))}
       />
       {isOfMany(draft.kind) ? <ManyClusters {...form} /> : <OneCluster {...form} />}
@@ -84,22 +92,30 @@ function Subject(form: Form) {
 function OneCluster(form: Form) {
   const { draft, clusters, fill } = form;
   const membersOf = (name: string) => clusters.find((one) => one.cluster === name)?.members ?? [];
+  const members = membersOf(draft.cluster).map(
+    ({ member, host }) => [member, `${member} on ${host}`] as const,
+  );
   return (
     <div class="fields">
       <SelectField
         label="Cluster"
         value={draft.cluster}
         set={(cluster) => fill({ cluster, member: membersOf(cluster)[0]?.member ?? '' })}
-        options={plain(clusters.map(({ cluster }) => cluster))}
+        {...among(
+          draft.cluster,
+          plain(clusters.map(({ cluster }) => cluster)),
+          `the inventory has no cluster "${draft.cluster}" that you may migrate`,
+        )}
       />
-      {draft.kind === 'replica' && (
+      {draft.kind === 'replica' && members.length > 0 && (
         <SelectField
           label="Member"
           {...bound(form, 'member')}
-          options={membersOf(draft.cluster).map(({ member, host }) => [
-            member,
-            `${member} on ${host}`,
-          ])}
+          {...among(
+            draft.member,
+            members,
+            `cluster ${draft.cluster} has no member "${draft.member}"`,
+          )}
         />
       )}
     </div>
@@ -113,11 +129,10 @@ function ManyClusters(form: Form) {
   const candidates = candidatesOf(draft, clusters).map(({ cluster }) => cluster);
   const choose = (name: string, isChosen: boolean) =>
     fill({ excluded: isChosen ? excluded.filter((one) => one !== name) : [...excluded, name] });
-  const named = { required: true, pattern: patterns.name };
   return (
     <>
       <div class="fields">
-        <TextField label="Fleet name" {...named} {...bound(form, 'fleet')} />
+        <TextField label="Fleet name" {...judged(form, 'fleet', rules.name)} />
         <SelectField<string>
           label="Clusters with the label"
           {...bound(form, 'label')}
@@ -143,15 +158,21 @@ function ManyClusters(form: Form) {
       </fieldset>
       {draft.kind === 'schedule' && (
         <div class="fields">
-          <TextField label="Schedule name" {...named} {...bound(form, 'schedule')} />
+          <TextField label="Schedule name" {...judged(form, 'schedule', rules.name)} />
           <TextField
             label="Cron expression"
             hint="Minute, hour, day, month, weekday"
-            required
-            {...bound(form, 'cron')}
+            {...judged(form, 'cron', rules.cron)}
           />
           <TimeZone {...form} />
         </div>
+      )}
+      {draft.kind === 'schedule' && (
+        <CheckField
+          label="Follow the inventory"
+          hint="Each run selects again from the stored inventory. Otherwise it migrates today’s clusters, even if their labels change."
+          {...bound(form, 'followInventory')}
+        />
       )}
     </>
   );
@@ -159,7 +180,9 @@ function ManyClusters(form: Form) {
 
 function TimeZone(form: Form) {
   const suggestions = Intl.supportedValuesOf('timeZone');
-  return <TextField label="Time zone" required {...bound(form, 'timeZone')} {...{ suggestions }} />;
+  return (
+    <TextField label="Time zone" {...judged(form, 'timeZone', rules.zone)} {...{ suggestions }} />
+  );
 }
 
 function Target(form: Form) {
@@ -182,9 +205,7 @@ function Target(form: Form) {
           <TextField
             label="Least reclaimable space"
             hint="Members below it are not stopped: 500MiB, 30% or none."
-            required
-            pattern={patterns.threshold}
-            {...bound(form, 'threshold')}
+            {...judged(form, 'threshold', rules.threshold)}
           />
         </div>
       )}
@@ -202,9 +223,8 @@ function Target(form: Form) {
             <TextField
               label="Target URI"
               hint="{path} is the source’s directory. You can also use {cluster}, {member} and {host}."
-              required
+              {...judged(form, 'target')}
               value={target}
-              set={(text) => fill({ target: text })}
             />
           )}
         </div>
@@ -216,22 +236,23 @@ function Target(form: Form) {
 function Policy(form: Form) {
   const { kind, hasWindow } = form.draft;
   const isMany = isOfMany(kind);
-  const text = (label: string, key: TextKey, rule: { pattern: RegExp; hint?: string }) => (
-    <TextField label={label} required {...rule} {...bound(form, key)} />
+  const text = (label: string, key: TextKey, rule: Rule, hint?: string) => (
+    <TextField label={label} hint={hint} {...judged(form, key, rule)} />
   );
   return (
     <Panel title="Policy">
       <div class="fields">
-        <SelectField<Draft['approval']>
+        <SelectField<Approval>
           label="Approval"
           {...bound(form, 'approval')}
+          value={approvalOf(form.draft)}
           options={[
             ...(isMany ? [['per-wave', 'For each wave after the first'] as const] : []),
             ['per-cluster', isMany ? 'For each cluster' : 'Before the first cutover'],
             ['none', 'None'],
           ]}
         />
-        {text('Soak', 'soak', { pattern: timePattern, hint: 'Such as 0s, 30m, 12h or 7d' })}
+        {text('Soak', 'soak', rules.seconds, 'Such as 0s, 30m, 1h30m or 7d')}
         <SelectField<Draft['finalize']>
           label="Finalize"
           {...bound(form, 'finalize')}
@@ -240,10 +261,7 @@ function Policy(form: Form) {
             ['per-cluster', 'Automatically after the soak'],
           ]}
         />
-        {text('Throttle', 'throttle', {
-          pattern: patterns.rate,
-          hint: 'Per second: 50MiB, or none',
-        })}
+        {text('Throttle', 'throttle', rules.limit, 'Such as 50MiB/s, or none')}
         {kind !== 'replica' && (
           <SelectField<Draft['onFailure']>
             label="If a member fails"
@@ -257,13 +275,10 @@ function Policy(form: Form) {
         )}
         {isMany && (
           <>
-            {text('Waves', 'waves', {
-              pattern: patterns.shares,
-              hint: 'Clusters started by the end of each',
-            })}
-            {text('Failure budget', 'failureBudget', { pattern: patterns.share })}
-            {text('Clusters at once', 'atOnce', { pattern: patterns.count })}
-            {text('Clusters per machine', 'perMachine', { pattern: patterns.count })}
+            {text('Waves', 'waves', rules.shares, 'Clusters started by the end of each')}
+            {text('Failure budget', 'failureBudget', rules.share)}
+            {text('Clusters at once', 'atOnce', rules.count)}
+            {text('Clusters per machine', 'perMachine', rules.count)}
           </>
         )}
       </div>
@@ -277,13 +292,11 @@ function Policy(form: Form) {
       )}
       {kind !== 'replica' && hasWindow && (
         <div class="fields">
-          <TextField label="From" type="time" required {...bound(form, 'windowFrom')} />
-          <TextField label="Until" type="time" required {...bound(form, 'windowTo')} />
+          <TextField label="From" type="time" {...judged(form, 'windowFrom')} />
+          <TextField label="Until" type="time" {...judged(form, 'windowTo')} />
           {kind !== 'schedule' && <TimeZone {...form} />}
         </div>
       )}
     </Panel>
   );
 }
-
-type TextKey = 'soak' | 'throttle' | 'waves' | 'failureBudget' | 'atOnce' | 'perMachine';

@@ -1,7 +1,8 @@
 /** Asks the server for the plan of a draft. The plans of all kinds get one shape. */
 import { isLeftAlone } from '../../core/migration/compaction.ts';
-import { withFreezes, type WithFreezes } from '../../core/migration/freezes.ts';
+import { standingAt, withFreezes, type WithFreezes } from '../../core/migration/freezes.ts';
 import { isWarning } from '../../core/migration/warnings.ts';
+import type { Tone } from '../../core/view/headlines.ts';
 import { change, newKey, type Schemas } from '../api.ts';
 import { migrationOf, requestOf, rolloutPolicyOf, selectedOf } from './draft.ts';
 import type { Cluster, Draft } from './draft.ts';
@@ -17,6 +18,8 @@ export interface CheckedCluster extends WithFreezes {
   /** About the Raft group. */
   readonly refusals: readonly string[];
   readonly warnings: readonly string[];
+  /** The id of another rollout that has the cluster now. */
+  readonly inTheWay?: string | undefined;
 }
 
 export interface Plan extends WithFreezes {
@@ -25,6 +28,8 @@ export interface Plan extends WithFreezes {
   readonly waves: readonly { readonly name: string; readonly clusters: readonly string[] }[];
   /** Clusters beyond the last wave, which are not migrated. */
   readonly left: readonly string[];
+  /** The id of another run of this name. */
+  readonly inTheWay: string | undefined;
   readonly times: Pick<SchedulePlan, 'next' | 'notes'> | null;
 }
 
@@ -41,13 +46,17 @@ export async function planOf(draft: Draft, clusters: readonly Cluster[]): Promis
   const alone = { waves: [], left: [], times: null };
   if (draft.kind === 'cluster') {
     const checked = await check(draft, draft.cluster);
-    return { ...alone, checked: [checked], ...withFreezes(checked.freezes) };
+    return {
+      ...alone,
+      checked: [checked],
+      inTheWay: checked.inTheWay,
+      ...withFreezes(checked.freezes),
+    };
   }
   if (draft.kind === 'replica') {
-    const { findings, mode, entries, bytes, space, freezes } = await resultOf<Schemas['Plan']>(
-      planPath,
-      body,
-    );
+    const { findings, mode, entries, bytes, space, freezes, inTheWay } = await resultOf<
+      Schemas['Plan']
+    >(planPath, body);
     const { cluster, member } = draft;
     const { host } = migrationOf(draft, clusters);
     const members = [
@@ -61,6 +70,7 @@ export async function planOf(draft: Draft, clusters: readonly Cluster[]): Promis
     ];
     return {
       ...alone,
+      inTheWay,
       checked: [{ cluster, members, refusals: [], warnings: [] }],
       ...withFreezes(freezes),
     };
@@ -77,6 +87,7 @@ export async function planOf(draft: Draft, clusters: readonly Cluster[]): Promis
       clusters: names.slice(plan.waves[i - 1]?.upTo ?? 0, upTo),
     })),
     left: names.slice(migrated.length),
+    inTheWay: plan.inTheWay,
     times: 'next' in plan ? plan : null,
     ...withFreezes(plan.freezes),
   };
@@ -95,6 +106,7 @@ export async function check(draft: Draft, cluster: string): Promise<CheckedClust
     cluster,
     members: members.toSorted((a, b) => order.indexOf(a.member) - order.indexOf(b.member)),
     refusals: refusals.map(textOf),
+    inTheWay: plan.inTheWay,
     ...withFreezes(plan.freezes),
     warnings: warnings.filter(({ reason }) => !shown.has(reason)).map(textOf),
   };
@@ -107,6 +119,46 @@ export function verdictOf(plan: MemberPlan, { kind }: Draft) {
   return problem === null && findings.every(({ ok }) => ok) ? 'ready' : 'refused';
 }
 
-export function isRefused({ members, refusals }: CheckedCluster, draft: Draft): boolean {
+function isRefused({ members, refusals }: CheckedCluster, draft: Draft): boolean {
   return refusals.length > 0 || members.some((member) => verdictOf(member, draft) === 'refused');
+}
+
+export interface Outlook {
+  readonly mayStart: boolean;
+  readonly tone: Tone;
+  readonly text: string;
+}
+
+/** What a start would do now, and why. */
+export function outlookOf(plan: Plan, draft: Draft, nowMs: number): Outlook {
+  const { kind } = draft;
+  const refused = (why: string): Outlook => ({
+    mayStart: false,
+    tone: 'failed',
+    text: `It cannot start${why}`,
+  });
+  const run = kind === 'replica' ? 'migration' : 'rollout';
+  if (plan.inTheWay !== undefined)
+    return refused(
+      `, because ${run} ${plan.inTheWay} of this ${kind} is running. That must end first.`,
+    );
+  const taken = plan.checked.find(({ inTheWay }) => inTheWay !== undefined);
+  const ofTaken = taken && `cluster ${taken.cluster} is in rollout ${taken.inTheWay}`;
+  const failed = plan.checked.find((one) => isRefused(one, draft));
+  if (failed !== undefined && failed === taken)
+    return refused(`, because ${ofTaken}, and its checks fail until that has ended.`);
+  if (failed !== undefined) return refused('. Fix the failed checks, and check again.');
+  // A schedule's runs begin later, and each is marked if it falls into a freeze.
+  const [freeze] = kind === 'schedule' ? [] : standingAt(plan.freezes ?? [], nowMs);
+  if (freeze !== undefined && kind === 'replica')
+    return refused(` during freeze ${freeze.id}, although its checks pass.`);
+  const waits = (text: string): Outlook => ({ mayStart: true, tone: 'held', text });
+  if (freeze !== undefined) {
+    const what = kind === 'cluster' ? 'it then waits' : 'each frozen cluster then waits';
+    return waits(`It can start, but ${what} until freeze ${freeze.id} ends or is lifted.`);
+  }
+  if (taken !== undefined && kind === 'fleet')
+    return waits(`It can start, but ${ofTaken}, and waits until that has ended.`);
+  const text = 'Ready to start. You can roll back until it is finalized.';
+  return { mayStart: true, tone: 'done', text };
 }

@@ -1,7 +1,7 @@
 /** The plan of a draft with its checks, and the button that starts it. */
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect } from 'preact/hooks';
 
-import { freezeText, frozenRunText, standingAt } from '../../core/migration/freezes.ts';
+import { frozenRunText, zonedFreezeText } from '../../core/migration/freezes.ts';
 import { bytesText, countText } from '../../core/text/amount-text.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
 import { zonedText } from '../../core/text/zoned-time.ts';
@@ -10,6 +10,7 @@ import { deletedAtFinalize, soakSetting } from '../../core/view/run-view.ts';
 import { Concerned } from '../actions/concerned.tsx';
 import { useChange, useTask } from '../answer.ts';
 import { answered, calls, type Schemas } from '../api.ts';
+import { ownTimeZone } from '../clock.ts';
 import { Facts, Lines } from '../parts/facts.tsx';
 import { TextField } from '../parts/field.tsx';
 import { Findings } from '../parts/findings.tsx';
@@ -22,12 +23,16 @@ import { linkTo } from '../route.ts';
 import { grantsText, mayUse } from '../session.ts';
 import { isOfMany, migrationOf, requestOf, rolloutPolicyOf, selectedOf } from './draft.ts';
 import type { Cluster, Draft } from './draft.ts';
-import { check, isRefused, planOf, verdictOf, type CheckedCluster, type Plan } from './plan.ts';
+import { check, outlookOf, planOf, verdictOf } from './plan.ts';
+import type { CheckedCluster, Outlook, Plan } from './plan.ts';
+import { refusedFields, type RefusedFields } from './refused-fields.ts';
 
 interface Reviewed {
   readonly draft: Draft;
   readonly stored: Schemas['StoredInventory'];
-  readonly back: () => void;
+  readonly fill: (part: Partial<Draft>) => void;
+  /** Returns to the form, which shows these problems. */
+  readonly back: (refused?: RefusedFields) => void;
 }
 
 export function Review(reviewed: Reviewed) {
@@ -37,24 +42,25 @@ export function Review(reviewed: Reviewed) {
   const { data: plan, refusal } = planning;
   const again = () => planning.run(() => planOf(draft, clusters));
   useEffect(again, []);
+  useEffect(() => {
+    const fields = refusal && refusedFields(refusal, draft);
+    if (fields !== null) reviewed.back(fields);
+  }, [refusal]);
   const all = plan?.waves.flatMap((wave) => wave.clusters) ?? [];
   const unchecked = all.slice(plan?.checked.length);
   const checkNext = (known: Plan, name: string) =>
     planning.run(async () => ({ ...known, checked: [...known.checked, await check(draft, name)] }));
   const [next] = unchecked;
-  const isFrozen =
-    draft.kind === 'replica' && standingAt(plan?.freezes ?? [], Date.now()).length > 0;
-  const isReady = plan !== null && !isFrozen && !plan.checked.some((one) => isRefused(one, draft));
+  const outlook = plan && outlookOf(plan, draft, Date.now());
+  const isReady = outlook?.mayStart === true;
   return (
     <div class="columns">
       <div>
-        <div role="status">
-          {refusal === null && <Verdict isReady={plan === null ? null : isReady} />}
-        </div>
+        <div role="status">{refusal === null && <Verdict {...(outlook ?? checking)} />}</div>
         {refusal !== null && <Refused refusal={refusal} />}
         {plan?.freezes?.map((one) => (
           <p key={one.id} class="callout tone-held">
-            {freezeText(one)}
+            {zonedFreezeText(one, ownTimeZone)}
           </p>
         ))}
         {plan !== null && plan.waves.length > 0 && <Waves plan={plan} draft={draft} />}
@@ -76,14 +82,12 @@ export function Review(reviewed: Reviewed) {
   );
 }
 
-/** @param isReady null while the checks run */
-function Verdict({ isReady }: { readonly isReady: boolean | null }) {
-  const [tone, text] =
-    isReady === null
-      ? (['moving', 'Running the checks. Each member reads its whole log …'] as const)
-      : isReady
-        ? (['done', 'Ready to start. You can roll back until it is finalized.'] as const)
-        : (['failed', 'It cannot start. Fix the failed checks, and check again.'] as const);
+const checking = {
+  tone: 'moving',
+  text: 'Running the checks. Each member reads its whole log …',
+} as const;
+
+function Verdict({ tone, text }: Pick<Outlook, 'tone' | 'text'>) {
   return (
     <p class={`callout tone-${tone}`}>
       <Mark tone={tone} text={text} />
@@ -180,6 +184,7 @@ function Checks({ checked, draft }: { readonly checked: CheckedCluster; readonly
 function Confirm({
   draft,
   stored,
+  fill,
   back,
   isReady,
   again,
@@ -189,7 +194,7 @@ function Confirm({
   const own = isOfMany(draft.kind) ? undefined : selectedOf(draft, clusters)[0]?.labels;
   const mayStart = mayUse(role, own);
   const { title, label, link } = textsOf(draft);
-  const [reason, setReason] = useState('');
+  const { reason } = draft;
   const send = useChange();
   const starting = useTask<'outdated' | 'started'>();
   const start = async () => {
@@ -206,7 +211,7 @@ function Confirm({
   return (
     <Panel title={title}>
       <Goal summary={goalOf(draft, clusters)} />
-      <TextField label="Reason (optional)" value={reason} set={setReason} />
+      <TextField label="Reason (optional)" value={reason} set={(text) => fill({ reason: text })} />
       {!mayStart && (
         <p class="soft">
           With this policy, the start needs the role {role}. Your role is {grantsText()}.
@@ -227,7 +232,7 @@ function Confirm({
         >
           {starting.isRunning ? 'Sending …' : label}
         </button>
-        <button type="button" onClick={back}>
+        <button type="button" onClick={() => back()}>
           Edit
         </button>
         {!isReady && again !== null && (
@@ -251,7 +256,7 @@ function textsOf({ kind, cluster, member, fleet, schedule }: Draft) {
   const [noun, name] = {
     replica: ['Replica', `${cluster}/${member}`] as const,
     cluster: ['Cluster', cluster] as const,
-    fleet: ['Fleet', fleet] as const,
+    fleet: ['Fleet', fleet.trim()] as const,
   }[kind];
   const label = kind === 'replica' ? 'Start the migration' : 'Start the rollout';
   return { title: `${noun} ${name}`, label, link: linkTo(kind, name) };

@@ -201,5 +201,6 @@ export function memberStatus(member: Member): MemberStatus {
   const { size, standing } = member.checked;
   const report = member.report && { ...member.report, ...memberEffect(member) };
   const { member: name, host } = spec;
-  return { member: name, host, stage, step, migrationId, report, size, reason, standing };
+  const moved = member.movedAs !== null && { movedAs: member.movedAs };
+  return { member: name, host, stage, step, migrationId, report, size, reason, standing, ...moved };
 }

@@ -228,13 +228,17 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
     apply: (state, { members }) => requestAmendment(state, members),
   },
   complete: {
-    check: (state) => {
-      if (membersAt(state, 'soaking').length > 0) return;
-      refuseIn(state, 'finalize', 'a member must be soaking', 'none is');
+    check: (state, { only }) => {
+      const soaking = membersAt(state, 'soaking').map(({ spec }) => spec.member);
+      if (soaking.length === 0) refuseIn(state, 'finalize', 'a member must be soaking', 'none is');
+      const other = only?.find((name) => !soaking.includes(name));
+      if (other !== undefined) refuseIn(state, 'finalize', `${other} must be soaking`, 'it is not');
     },
-    apply: (state, { by, isOfWave }) => {
-      for (const member of membersAt(state, 'soaking'))
+    apply: (state, { by, isOfWave, only }) => {
+      for (const member of membersAt(state, 'soaking')) {
+        if (only?.includes(member.spec.member) === false) continue;
         decideFinalize(member, { by, ...(isOfWave && { isOfWave }) });
+      }
       checkAgain(state);
     },
   },

@@ -69,7 +69,7 @@ export interface ClusterRequests {
   /** Replaces the list of members, after the group's membership has changed. */
   amend: { readonly members: readonly RolloutMember[] };
   /** Finalizes all members in their soak. */
-  complete: { readonly isOfWave?: true };
+  complete: { readonly isOfWave?: true; readonly only?: readonly string[] };
   /** Ends the workflow; the members' migrations continue independently. */
   abandon: { readonly reason: string };
 }

@@ -29,6 +29,7 @@ import {
   leaveOut,
   sendOrder,
   waveNumber,
+  wavesOf,
   waveToApprove,
   type FleetRequests,
   type FleetState,
@@ -61,7 +62,10 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
     },
   },
   approve: {
-    check: (state, { signed }) => {
+    check: (state, { signed, waveName }) => {
+      const next = wavesOf(state)[waveToApprove(state)]?.name ?? 'none';
+      if (waveName !== undefined && waveName !== next)
+        refuseIn(state, 'approve', `the next wave must be ${waveName}`, next);
       const isAsked = state.request.policy.approval === 'per-wave';
       require(state, isAsked, 'approve', 'its policy must require approval for each wave');
       // A signed approval may be repeated, to deliver the signed order to machines that missed it.
@@ -148,12 +152,15 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
     },
   },
   complete: {
-    check: (state) => {
-      const isSoaking = countsOf(state).soaking > 0;
-      require(state, isSoaking, 'finalize', 'a cluster must be soaking');
+    check: (state, { only }) => {
+      const soaking = new Set(clustersAt(state, 'soaking', 'soaked').map(({ cluster }) => cluster));
+      require(state, soaking.size > 0, 'finalize', 'a cluster must be soaking');
+      const other = only?.find((name) => !soaking.has(name));
+      if (other !== undefined) refuseIn(state, 'finalize', `${other} must be soaking`, 'not');
     },
-    apply: (state) => {
+    apply: (state, { only }) => {
       for (const member of clustersAt(state, 'soaking', 'soaked')) {
+        if (only?.includes(member.cluster) === false) continue;
         sendOrder(state, member, { order: 'complete' });
       }
     },

@@ -51,6 +51,8 @@ export interface FleetRequests {
     readonly isRepeated?: boolean;
     /** The wave that was waiting. */
     readonly wave?: number;
+    /** The wave that the operator has confirmed. */
+    readonly waveName?: string;
   };
   allow: Allowance;
   throttle: { readonly bytesPerSecond: number | null };
@@ -59,7 +61,7 @@ export interface FleetRequests {
   /** Skips a cluster that has failed, or has not begun. */
   skip: { readonly cluster: string };
   rollback: { readonly reason: string };
-  complete: object;
+  complete: { readonly only?: readonly string[] };
   /** Ends the rollout. Clusters that have begun continue by themselves. */
   abandon: { readonly reason: string };
 }

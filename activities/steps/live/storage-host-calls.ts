@@ -59,7 +59,11 @@ export async function requireServed(
   if (withProcess) return status;
   if (refusal !== '') throw new Error(`it refuses the replica: ${refusal}`);
   if (mirror !== undefined && mirror.logUri !== input.target.log) {
-    throw new Error(`${mirror.logUri} is its mirror; "replica drop" removes it`);
+    const { migration } = (await recordStore(context, input).read()) ?? {};
+    const advice = migration
+      ? `finalize or roll back migration ${migration.id}, which needs it`
+      : '"replica drop" removes it';
+    throw new Error(`${mirror.logUri} is its mirror; ${advice}`);
   }
   if (former !== undefined)
     throw new Error(`${former.logUri} was detached; "replica drop" deletes it`);

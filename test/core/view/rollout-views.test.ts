@@ -40,7 +40,7 @@ describe('the view of a cluster', () => {
         'approve',
       ],
       [
-        'waiting-stopped',
+        'failed',
         (state) =>
           (edit(reports(state, 'n2', { waiting: waiting('failed') }).failure).isHandled = true),
         'pause resume approve skip rollback throttle abandon',
