@@ -171,6 +171,8 @@ function storeOf(rollouts: readonly ClusterRollout[], control: ControlPlane): Co
       withId: async (id: string) => [...kept.values()].filter((one) => one.id === id),
     },
     freezes: {
+      now: async () => Date.now(),
+      count: async () => control.freezes.size,
       open: async () =>
         [...control.freezes.values()].filter(({ untilMs }) => Date.now() < (untilMs ?? Infinity)),
     },
