@@ -51,7 +51,7 @@ export interface Operation extends Signed {
   readonly by: string;
   /** For the audit log. Some requests require it. */
   readonly reason?: string;
-  /** When a hold was requested, if the control store has kept it since. */
+  /** When a hold was first accepted, which is part of its id. */
   readonly atMs?: number;
 }
 
@@ -82,6 +82,8 @@ export interface Accepted extends WithAccounts {
   readonly fresh: boolean;
   /** The workflow is paused, so the request has no effect until it is resumed. */
   readonly paused?: boolean;
+  /** The control store does not have the request yet, so it is lost if the workflow is. */
+  readonly isDurable?: false;
   /** The run that has accepted it. The client adds either id. */
   readonly migrationId?: string;
   readonly rolloutId?: string;
@@ -109,6 +111,9 @@ export interface SentHold {
 
 /** A pause or a stop that the control store keeps. Unlike an update, it waits for a worker. */
 export const keptHoldSignal = defineSignal<[SentHold]>('keptHold');
+
+/** The workflow of this member or cluster was terminated, so its rollout looks for it at once. */
+export const partGoneSignal = defineSignal<[{ readonly part: string }]>('partGone');
 
 /** A repeated start gives a running rollout its order, signed anew. */
 export const signedOrdersSignal = defineSignal<[Signed]>('signedOrders');
@@ -415,6 +420,8 @@ export type ClusterReport = FleetStatus['clusters'][number];
 export interface SentClusterReport extends ClusterReport, OfSlot, WithEffect, WithAccounts {
   /** Only deleted members remain, so an operator can skip it (ROLL-9). */
   readonly isDeleted?: true;
+  /** The rollback with which it has ended. */
+  readonly rollback?: Decision;
   /** It has ended because it was blocked or deleted. */
   readonly hasGivenUp?: true;
   /** The machines of its members; only if it waits for a slot, or its members have changed. */

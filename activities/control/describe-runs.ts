@@ -1,6 +1,7 @@
 /** Tells a fleet which rollouts its clusters have, by Temporal and by the control store. */
 import type { Client } from '@temporalio/client';
 
+import { recallRun } from '../../control/runs/recall-run.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { haveSameMembers, rolloutDifference } from '../../core/migration/input-difference.ts';
 import { runState } from '../../core/temporal/run-state.ts';
@@ -60,7 +61,19 @@ async function describeRun(
   }
   // Temporal may have lost the run, or been restored to a time before it.
   const isBegun = answer.state !== 'running' && kept?.coordinator === of.coordinator;
-  return isBegun ? { ...answer, rolloutId, wasMoving: kept.isMoving } : answer;
+  if (!isBegun) return answer;
+  const { by, reason = '' } =
+    kept.rollback ?? kept.rollbacks.find(({ next }) => next === 'out') ?? {};
+  // A new workflow would continue an unfinished rollback, but migrate again after a finished one.
+  const { past } =
+    by === undefined ? {} : await recallRun(store, { subject: workflowId, id: rolloutId });
+  const isBack = by !== undefined && by !== of.coordinator && past?.endedMs != null;
+  return {
+    ...answer,
+    rolloutId,
+    wasMoving: kept.isMoving,
+    ...(isBack && { rollback: { by, reason } }),
+  };
 }
 
 /** A rollout with other members ignores its fleet's approvals only if it knows that they differ. */

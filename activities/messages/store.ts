@@ -48,6 +48,8 @@ export interface RunAnswer {
   readonly rolloutId: string | null;
   /** The workflow is gone, and had a slot in its fleet. */
   readonly wasMoving?: boolean;
+  /** It has ended after this rollback, which its fleet had not ordered. */
+  readonly rollback?: { readonly by: string; readonly reason: string };
 }
 
 export interface DescribeRunsRequest {

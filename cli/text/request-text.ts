@@ -3,7 +3,7 @@ import { defaultConfigFile } from '../../core/agent-config-file.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import { migrateLauncher } from '../../core/migrate-launcher.ts';
 import { holdText } from '../../core/migration/holds.ts';
-import { resumedTexts } from '../../core/situation/sentences.ts';
+import { notDurableText, resumedTexts } from '../../core/situation/sentences.ts';
 import { oneLine } from '../../core/text/one-line.ts';
 import { printedWord } from '../../core/text/shell-word.ts';
 import { commandName } from '../../core/view/run-view.ts';
@@ -19,11 +19,12 @@ export function pausedText(name: string, kind?: 'cluster' | 'fleet'): string {
 /** The response text for `rollback`. */
 export function rollbackText(
   replica: string,
-  { paused, goes }: Accepted & { readonly goes: 'back' | 'forward again' },
+  { goes, ...accepted }: Accepted & { readonly goes: 'back' | 'forward again' },
 ): string {
-  if (paused !== true) return 'accepted';
+  if (accepted.paused !== true) return acceptedText(accepted);
   const request = goes === 'back' ? 'rollback' : 'cancellation';
-  return `accepted, but the ${request} does not start while ${pausedText(replica)}`;
+  const text = `accepted, but the ${request} does not start while ${pausedText(replica)}`;
+  return withDurability(text, accepted);
 }
 
 /** The requests that are possible now. */
@@ -41,7 +42,15 @@ export function recoverCommand(replica: ReplicaName, config?: string, option = '
 }
 
 /** The answer to a request. A resume says what it has done, and what still stands. */
-export function acceptedText({ continued, resumed, migrationId, rolloutId }: Accepted): string {
+export function acceptedText(accepted: Accepted): string {
+  return withDurability(doneText(accepted), accepted);
+}
+
+function withDurability(text: string, { isDurable }: Accepted): string {
+  return isDurable === false ? `${text}\n${notDurableText}` : text;
+}
+
+function doneText({ continued, resumed, migrationId, rolloutId }: Accepted): string {
   const did = continued
     ? `continued ${continued.name}, which was interrupted (${rolloutId ?? migrationId ?? ''})`
     : 'accepted';

@@ -1,10 +1,11 @@
-/** Repeats the delivery of the holds that were kept while Temporal was down (OPS-20). */
+/** Tells workflows of the holds that were kept for them (OPS-20), and of their terminated parts. */
 import { setTimeout as delay } from 'node:timers/promises';
 
 import { messageOf } from '../../core/errors.ts';
 import { connected, type BackgroundWork } from '../background-work.ts';
 import { TemporalSources } from '../temporal/temporal-sources.ts';
 import { HoldDelivery } from './deliver-holds.ts';
+import { GonePartReports } from './report-gone-parts.ts';
 
 /** The pause between two searches. */
 const holdsMs = 10_000;
@@ -13,17 +14,20 @@ const holdsMs = 10_000;
 export async function keepDeliveringHolds(given: BackgroundWork): Promise<void> {
   const { log, signal } = given;
   const delivery = new HoldDelivery();
+  const gone = new GonePartReports();
   let hasFailed = false;
   while (await delay(holdsMs, true, { signal, ref: false }).catch(() => false)) {
     try {
       await connected(given, async (client, store) => {
         const sources = new TemporalSources({ client });
-        do await delivery.deliver(store, (to, sent) => sources.signalHold(to, sent));
-        while (await delay(holdsMs, true, { signal, ref: false }).catch(() => false));
+        do {
+          await delivery.deliver(store, (to, sent) => sources.signalHold(to, sent));
+          await gone.send(client);
+        } while (await delay(holdsMs, true, { signal, ref: false }).catch(() => false));
       });
     } catch (error) {
       if (!signal.aborted && !hasFailed)
-        log(`kept holds could not be delivered: ${messageOf(error)}`, {}, 'warn');
+        log(`kept holds or terminations could not be delivered: ${messageOf(error)}`, {}, 'warn');
       hasFailed = true;
     }
   }

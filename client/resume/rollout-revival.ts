@@ -1,6 +1,7 @@
 /** Builds the start of the workflow that continues an interrupted rollout (OPS-16). */
 import { fail } from '../../core/errors.ts';
-import { strictTerms } from '../../core/migration/overrides.ts';
+import { strictTerms, type WithSiteTerms } from '../../core/migration/overrides.ts';
+import type { Signed } from '../../core/signed-orders.ts';
 import { subjectText } from '../../core/view/interruption.ts';
 import { clusterRolloutSchema, type ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { MigrateClusterRequest, MigrateFleetRequest } from '../../workflows/messages.ts';
@@ -94,7 +95,7 @@ function ofFleet(
   const { root = null, ...pinned } = recalled?.details?.pinned ?? {};
   const { snapshot, policy, requestedBy } = { ...(state?.request ?? first), ...pinned };
   if (snapshot === undefined || policy === undefined || requestedBy === undefined) return null;
-  const { site = strictTerms, signed } = recalled?.kept ?? state ?? first;
+  const { site = strictTerms, signed }: WithSiteTerms & Signed = recalled?.kept ?? state ?? first;
   const fleet = workflowId.slice('fleet/'.length);
   const request = {
     fleet,

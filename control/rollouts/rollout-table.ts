@@ -120,7 +120,7 @@ export class RolloutTable {
   }: FleetRollout & { readonly clusters: readonly string[] }): ClusterResult[] {
     if (clusters.length === 0) return [];
     const rows = this.#tables.all(
-      `SELECT cluster, outcome, reason FROM cluster_result
+      `SELECT cluster, outcome, reason, freed FROM cluster_result
          WHERE fleet = ? AND rollout_id = ? AND cluster IN (${placeholders(clusters)})`,
       fleet,
       rolloutId,
@@ -130,6 +130,7 @@ export class RolloutTable {
       cluster: text(row, 'cluster'),
       outcome: text(row, 'outcome') as ClusterResult['outcome'],
       reason: textOrNull(row, 'reason'),
+      ...(row['freed'] !== null && { freedBytes: count(row, 'freed') }),
     }));
   }
 }

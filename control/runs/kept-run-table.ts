@@ -1,4 +1,4 @@
-/** Keeps each rollout's input and standing decisions, by its workflow id and its own id. */
+/** Keeps each run's standing decisions and a rollout's input, by its workflow id and its own id. */
 import { keptRunSchema, type KeptRun } from '../../schemas/kept-run.ts';
 import { count, text } from '../store/control-tables.ts';
 import type { Row, StoreDatabase } from '../store/store-database.ts';
@@ -12,7 +12,7 @@ export interface RunName {
 export interface KeptVersion extends RunName {
   /** Increases with each change, also from one workflow to the next. */
   readonly version: number;
-  /** Null if the run was refused, or if the row cannot be read. */
+  /** Null if the run was refused, if a migration has ended, or if the row cannot be read. */
   readonly run: KeptRun | null;
 }
 

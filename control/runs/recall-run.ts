@@ -349,6 +349,7 @@ export interface OpenRollouts {
 export async function openRollouts(store: ControlStore): Promise<OpenRollouts> {
   const subjects: string[] = [];
   for (const subject of await store.runs.subjects()) {
+    if (subject.startsWith('replica/')) continue;
     const past = await pastOf(store, { subject });
     if (past !== null && past.endedMs === null && past.abandonedBy === null) subjects.push(subject);
   }

@@ -21,12 +21,13 @@
 import { runIdOf } from '../../core/ids.ts';
 import {
   authored,
-  isInherited,
-  keepActions,
-  withHold,
   type Authored,
   type Hold,
+  holdTimeOf,
+  isInherited,
+  keepActions,
   type KeptHold,
+  withHold,
 } from '../../core/migration/holds.ts';
 import { markers } from '../../core/text/frozen-texts.ts';
 import type { AuditLine } from '../audit/audit-chain.ts';
@@ -37,7 +38,6 @@ export interface RunPast {
   /** The last start of a workflow for it. */
   readonly startedMs: number;
   readonly startSeq: number;
-  /** Absent from a store worker before 0.13.0, as is every optional field. */
   readonly firstStartedMs?: number;
   readonly firstStartedBy?: string;
   /** A fleet's outcome, which is all that its `end` line says. */
@@ -113,14 +113,17 @@ export function keepsHold({ action }: Pick<AuditLine, 'action'>): boolean {
 }
 
 function keptHoldOf(line: AuditLine): KeptHold {
-  const { action, by, reason, at } = line;
+  const { action, by, reason } = line;
   const kind = action === keepActions.paused ? 'paused' : 'stopped';
   return {
     kind,
     by,
     reason,
-    atMs: Date.parse(at),
-    operationId: partsOfId(line).slice(2).join('/'),
+    atMs: holdTimeOf(line),
+    operationId: partsOfId(line)
+      .slice(2)
+      .join('/')
+      .replace(/^@\d+\//, ''),
   };
 }
 
@@ -189,7 +192,10 @@ function after(line: AuditLine, run: Folded, isOfWorkflow: boolean): Folded {
   }
   // A cluster's `stop` line records a failure.
   if (action === 'stop' && !subject.startsWith('fleet/')) return run;
-  const hold = { kind: action === 'stop' ? 'stopped' : 'paused', ...authored(line, atMs) } as const;
+  const kind = action === 'stop' ? 'stopped' : 'paused';
+  const hold = { kind, ...authored(line, holdTimeOf(line)) } as const;
+  // The API's line follows the workflow's, whose hold has the id that statuses have printed.
+  if (!isOfWorkflow && holds.some((one) => one.kind === kind && one.by === hold.by)) return run;
   return {
     ...run,
     past: held(withHold(holds, hold)),

@@ -63,6 +63,19 @@ export function holdId({ kind, by, reason, atMs }: Authored & { readonly kind: s
   return (hash >>> 0).toString(16).padStart(8, '0');
 }
 
+/**
+ * The end of the id of a hold's audit line. It has the hold's own time, so that the hold keeps its
+ * id when it is read from that line. The operation shows that a kept hold has reached the workflow.
+ */
+export function holdLineKey(given: { operationId: string; atMs?: number | undefined }): string {
+  return `${given.atMs === undefined ? '' : `@${given.atMs}/`}${given.operationId}`;
+}
+
+/** Lines before 0.16.0, and those that no workflow wrote, have only the time of their writing. */
+export function holdTimeOf({ id, at }: { readonly id: string; readonly at: string }): number {
+  return Number(/\/@(\d{1,15})\//.exec(id)?.[1] ?? Date.parse(at));
+}
+
 /** Such as `ann stopped it: error rate is up`. */
 export function holdText(
   { kind, by, reason }: Authored & { readonly kind: string },

@@ -15,8 +15,11 @@ const causeTexts: Readonly<Record<Cause, string>> = {
 const storeTexts = {
   silent: 'the control store does not answer, so a pause or a stop may be missing here',
   restored:
-    'the control store was restored or lacks this run, so it may have forgotten a pause or a stop',
+    'the control store was restored or lacks this run, so it may have forgotten a pause or a stop, an approval, a finalize or the time of a soak',
 } as const;
+
+export const notDurableText =
+  'not yet durable: the control store has not confirmed it, so repeat it if the run is interrupted';
 
 /** Why a member waits although its policy may need no approval. */
 export const withoutRolloutText = 'its rollout is interrupted, and cannot permit the next step';

@@ -42,6 +42,10 @@ export const acceptedSchema = z
     fresh: z.boolean(),
     /** For a rollback: the migration is paused, and does not roll back until it is resumed. */
     paused: z.boolean().exactOptional(),
+    isDurable: z
+      .literal(false)
+      .describe('the control store does not have it yet, so it is lost if the workflow is')
+      .exactOptional(),
     migrationId: z.string().describe('the migration that has accepted it').exactOptional(),
     rolloutId: z.string().describe('the rollout that has accepted it').exactOptional(),
     continued: z

@@ -132,7 +132,7 @@ const refusalSchema = z
   })
   .meta({ id: 'Refusal', description: 'why the group cannot safely lose a member now' });
 
-const memberSizeSchema = z.object({
+export const memberSizeSchema = z.object({
   mode: migrationModeSchema,
   entries: z.string(),
   bytes: count,
@@ -363,6 +363,10 @@ export const fleetStatusSchema = z
         paused: z.boolean().exactOptional(),
         /** The cluster's wave, counted from 0. */
         wave: count.exactOptional(),
+        rolledBackBy: z
+          .string()
+          .describe('who has rolled it back; only a resume that names it migrates it again')
+          .exactOptional(),
         /** It cannot begin and has touched no member, so it may be skipped. */
         isBlocked: z.literal(true).exactOptional(),
         departed: departedSchema,

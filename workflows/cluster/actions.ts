@@ -67,7 +67,8 @@ import {
   type ClusterState,
 } from './state.ts';
 import { nextRound } from './step-downs.ts';
-import { restoreRollback, takeOver, verifyRecord } from './stored-run.ts';
+import { restoreRollback, restoreSoaking } from './stored-members.ts';
+import { takeOver, verifyRecord } from './stored-run.ts';
 
 /** A permission expires after this time. The member then asks again, and the group is rechecked. */
 const permitMs = 60_000;
@@ -173,6 +174,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
       const earlier = memberAttemptOf(migrationId, rolloutId);
       const isNamed = isOpen(member) && binding?.migrationId === member.migrationId;
       if (isNamed) noteRecorded(member, 'yes');
+      if (isNamed) restoreSoaking(state, member, binding);
       if (member.report !== null || isOpen(member) || member.removal.isSkippedByOperator) continue;
       if (earlier !== null) {
         adoptMigration(member, { ...earlier, migrationId, stage: 'moving' });
@@ -186,6 +188,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
             binding.rollingBack ? binding.phase !== 'rollback-stop' : isSoaking(binding),
           );
           if (binding.rollingBack) restoreRollback(state, member);
+          restoreSoaking(state, member, binding);
         }
         // If its run fails, a retry must read the outcome again, and not begin the migration anew.
         if (contact.awaitsOutcome) noteRecorded(member, 'maybe');
@@ -269,10 +272,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     if (!(await log.permits(line))) return;
     const nowMs = Date.now();
     const expiresMs = Math.min(nowMs + permitMs, nextFreezeMs(state, decidedMs));
-    const by =
-      state.controls.approvedBy ??
-      state.takeover.decisions.approvedBy ??
-      rolloutOf(state).requestedBy;
+    const by = state.controls.approvedBy ?? rolloutOf(state).requestedBy;
     noteRecorded(member, 'maybe');
     grantPermission(member, proof?.digest ?? '', nowMs);
     if (proof === null) {

@@ -4,6 +4,7 @@
  */
 import type { AuditEntry, ProofName } from '../../activities/contract.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
+import { holdLineKey } from '../../core/migration/holds.ts';
 import { memberInput, memberMigrationId } from '../../core/migration/member-input.ts';
 import { rolloutText } from '../../core/migration/rollout-input-text.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
@@ -82,9 +83,7 @@ export function requestLine(
     reason: reasonOf(state, request),
     key,
   });
-  // A pause's line includes the operation id, by which the store sees that a pause that it kept has
-  // reached the workflow.
-  return action === 'pause' ? { ...line, id: `${line.id}/${key}` } : line;
+  return action === 'pause' ? { ...line, id: `${line.id}/${holdLineKey(request.given)}` } : line;
 }
 
 function reasonOf(state: ClusterState, request: Parameters<typeof requestLine>[1]): string {

@@ -1,5 +1,5 @@
 /** A rollout's view of its members, each from the newest report of its migration. Pure. */
-import { totalEffect, type WithEffect } from '../../core/migration/compaction.ts';
+import { type Effect, totalEffect, type WithEffect } from '../../core/migration/compaction.ts';
 import { pausedLocally } from '../../core/migration/machine-notes.ts';
 import { isInherited } from '../../core/migration/holds.ts';
 import { isNodeDown } from '../../core/phases.ts';
@@ -43,6 +43,8 @@ export class Member {
   /** The downtime of its migrations that were rolled back, by their ids. */
   readonly downtimes?: Readonly<Record<string, number>> | undefined;
 
+  /** What its migration had reported to an interrupted workflow. */
+  readonly earlierEffect?: Effect | undefined;
   readonly contact: Readonly<Contact> = new Contact();
   readonly checked: Readonly<Checked> = new Checked();
   readonly record: Readonly<KnownRecord> = new KnownRecord();
@@ -186,14 +188,24 @@ export function isSoaking({ phase }: Pick<MemberReport, 'phase'>): boolean {
 }
 
 /** The effect of its last migration, with the downtime of every attempt. */
-export function memberEffect({ report, downtimes = {} }: Member): WithEffect {
-  const { downtimeMs: last } = report?.effect ?? {};
+export function memberEffect(member: Member): WithEffect {
+  const { report, downtimes = {} } = member;
+  const effect = migrationEffect(member);
+  const { downtimeMs: last } = effect;
   const all = Object.values({
     ...downtimes,
     ...(report && last && { [report.migrationId]: last }),
   });
   const downtimeMs = all.reduce((sum, one) => sum + one, 0);
-  return totalEffect([report, all.length > 0 ? { effect: { downtimeMs } } : null]);
+  return totalEffect([{ effect }, all.length > 0 ? { effect: { downtimeMs } } : null]);
+}
+
+/** A new workflow of the migration lacks the results of the steps that an earlier one has run. */
+export function migrationEffect({ report, earlierEffect = {} }: Member): Effect {
+  const { pendingBytes, ...lasting } = earlierEffect;
+  const { effect = {}, rollingBack, outcome } = report ?? {};
+  const isGone = rollingBack === true || outcome === 'rolled-back' || 'freedBytes' in effect;
+  return { ...lasting, ...(pendingBytes !== undefined && !isGone && { pendingBytes }), ...effect };
 }
 
 export function memberStatus(member: Member): MemberStatus {

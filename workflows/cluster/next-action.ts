@@ -402,9 +402,7 @@ function toCutOver(state: ClusterState, member: Member, nowMs: number): ClusterA
     whileFrozenAndUp(state, member, nowMs);
   if (held !== null) return held;
   const needsApproval = proof !== null || isApprovedAtStop(state, member);
-  // The member was stopped under an interrupted workflow's approval, which covers its cutover.
-  const wasApproved = awaitsCutoverDown(member) && state.takeover.decisions.approvedBy != null;
-  if (needsApproval && state.controls.approvedBy === null && !wasApproved)
+  if (needsApproval && state.controls.approvedBy === null)
     return toRestartUnapproved(state, member, nowMs) ?? untilApproved(state);
   const permit = { do: 'permit', member: member.spec.member, proof } as const;
   // The cutover is a stopped member's way back into a group, which may need it (AVAIL-2).

@@ -9,7 +9,7 @@ import { attentionOf, hasPause } from './attention.ts';
 import { isBlocked } from './blocked.ts';
 import { departedOf, isGroupDeleted } from './departure-advice.ts';
 import { noteReported, noteUnfollowed } from './parts/fleet-link.ts';
-import { endReasonOf, isOver, outcomeOf } from './parts/stages.ts';
+import { endReasonOf, isOver, outcomeOf, rollbackOf } from './parts/stages.ts';
 import {
   membersAt,
   movedCount,
@@ -44,7 +44,8 @@ export function reportToFleet(state: ClusterState, outbox: Outbox): () => boolea
   const hasNews = () => state.rollout !== null || state.log.missing !== undefined || isOver(state);
   const canReport = () => fleet.coordinator !== null && hasNews();
   return keepSent({
-    value: () => (canReport() && !isAboutToRetry(state) ? fingerprint() : null),
+    value: () =>
+      canReport() && !isAboutToRetry(state) && !isAboutToFinalize(state) ? fingerprint() : null,
     send: async () => {
       if (fleet.coordinator === null) return;
       const report = clusterReport(state, fleet.reports + 1, Date.now());
@@ -65,6 +66,12 @@ function isAboutToRetry(state: ClusterState): boolean {
   const isResumed = state.log.lines.some(({ request }) => request?.name === 'resume');
   if (!isResumed) return false;
   return stageOf(state, Date.now()) === 'failed' || state.waiting?.kind === 'failed';
+}
+
+/** The fleet would mistake an earlier refusal for the answer to its order. */
+function isAboutToFinalize({ log, finalizing }: ClusterState): boolean {
+  const isOrdered = log.lines.some(({ request }) => request?.name === 'complete');
+  return isOrdered && finalizing.refusal !== undefined;
 }
 
 /**
@@ -94,6 +101,7 @@ function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClu
   // A resumed fleet would otherwise keep an account for every member of thousands of clusters.
   const { lifecycle } = state.stages;
   const isBriefSearch = lifecycle.is === 'finding' && lifecycle.away.length === 0;
+  const rollback = rollbackOf(state);
   const namesHosts = waitsForSlot(state, nowMs) || state.fleet.isAmended;
   return {
     cluster,
@@ -113,6 +121,7 @@ function clusterReport(state: ClusterState, seq: number, nowMs: number): SentClu
     accounts: forFleet(isBriefSearch ? clusterAccounts(state) : shownAccounts(state)),
     ...attentionOf(state),
     ...clusterEffect(state),
+    ...(outcomeOf(state) !== null && rollback && { rollback }),
     ...(isBlocked(state) && { isBlocked: true }),
     ...(state.earlyEnd.reason !== undefined && { hasGivenUp: true }),
     ...(isGroupDeleted(state) && { isDeleted: true }),

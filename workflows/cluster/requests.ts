@@ -5,13 +5,14 @@ import { authored } from '../../core/migration/holds.ts';
 import { isInherited } from '../../core/migration/holds.ts';
 import { isStanding } from '../../core/migration/overrides.ts';
 import {
+  type ClusterOrder,
   clusterOrderSignal,
   clusterStatusQuery,
   coordinateClusterSignal,
   memberReportSignal,
+  partGoneSignal,
   signedOrdersSignal,
   unfollowedSignal,
-  type ClusterOrder,
 } from '../messages.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
 import { isSelective, requireNamed } from '../shared/holds.ts';
@@ -23,12 +24,13 @@ import {
   type RequestTable,
 } from '../shared/requests.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
-import { untilRequestStored } from '../shared/stored-run.ts';
+import { untilDurable } from '../shared/stored-run.ts';
 import { clusterAccounts } from './accounts.ts';
 import { unfinishedBesides } from './amendment.ts';
 import { requestLine } from './audit-lines.ts';
 import { deletedOf } from './departure-advice.ts';
 import { askGroup, forgetRefusal, whyKept, whyNotRebuilt } from './departures.ts';
+import { askAtOnce } from './member/contact.ts';
 import { decideFinalize, withdrawFinalize } from './member/ordered.ts';
 import { continueMember, restartIfLost, skipForOperator } from './member/progress.ts';
 import { giveUpAsGone, noteRebuilt } from './member/removal.ts';
@@ -63,7 +65,14 @@ import {
   oweReport,
   requireSlot,
 } from './parts/fleet-link.ts';
-import { isOver, queueUntilRead, repeatPreflight, requirePreflight } from './parts/stages.ts';
+import {
+  isOver,
+  queueUntilRead,
+  repeatPreflight,
+  requirePreflight,
+  rollsBackAll,
+} from './parts/stages.ts';
+import { retryStored } from './parts/takeover.ts';
 import { receiveSent } from './results.ts';
 import { rollBack } from './rollbacks.ts';
 import {
@@ -109,6 +118,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       const keepsPauses = isSelective(given) || given.keepsMemberPauses === true;
       const only = keepsPauses && ({ liftsOnlyOwn: true } as const);
       if (takesSlot) grantSlot(state);
+      if (!rollsBackAll(state)) retryStored(state);
       endHold(state);
       repeatPreflight(state);
       if (state.waiting?.kind === 'failed') showWait(state, null);
@@ -258,6 +268,11 @@ export function serveCluster(state: ClusterState, log: ClusterLog, isStored = ()
   setHandler(unfollowedSignal, ({ rolloutId }) => {
     if (rolloutId === state.rollout?.rolloutId) noteUnfollowed(state);
   });
+  setHandler(partGoneSignal, ({ part }) => {
+    const member = memberNamed(state, part);
+    if (member !== undefined && isOpen(member)) askAtOnce(member.contact);
+    state.news += 1;
+  });
   setHandler(signedOrdersSignal, (given) => takeSigned(state, given));
   setHandler(clusterOrderSignal, (order) => {
     takeOrder(state, log, order);
@@ -280,7 +295,7 @@ export function serveCluster(state: ClusterState, log: ClusterLog, isStored = ()
     },
     isPaused: () => state.controls.paused,
     accounts: () => clusterAccounts(state),
-    settle: (name) => untilRequestStored(state, name, isStored),
+    untilDurable: () => untilDurable(state.log, isStored),
   });
 }
 
@@ -359,7 +374,7 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   else if (order.order === 'abandon') accept(state, log, { name: 'abandon', given: order });
   else if (order.order === 'resume' && wasPausedSince(state, order.requestedMs))
     accept(state, log, { name: 'resume', given: { ...order, liftsOnlyOwn: true } });
-  else accept(state, log, { name: order.order, given: order });
+  else accept(state, log, { name: order.order, given: { atMs: Date.now(), ...order } });
 }
 
 function wasPausedSince(

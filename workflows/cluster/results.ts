@@ -32,17 +32,18 @@ import {
   rolloutOf,
   type ClusterState,
 } from './state.ts';
+import { staysBack } from './stored-members.ts';
 import { beforeAnyPause, continueDecisions } from './stored-run.ts';
 
 /**
  * Ends the search for earlier migrations. Called when all members' states from an earlier run are
- * known. Members that it rolled back are retried.
+ * known. A member that has rolled back begins anew, unless it was waiting for an operator.
  */
 export function allFound(state: ClusterState): void {
   becomeMigrating(state);
   for (const member of state.members) {
     const wasBack = member.stage === 'rolled-back' || member.report?.outcome === 'rolled-back';
-    if (wasBack) beginAnew(member);
+    if (!staysBack(state, member) && wasBack) beginAnew(member);
   }
   if (state.members.some(({ step }) => step === 'binary')) beginSecondStep(state);
   const { direction } = state.stages;

@@ -8,7 +8,8 @@ import type { Recalled } from '../../activities/contract.ts';
 import { haveSameMembers, rolloutDifference } from '../../core/migration/input-difference.ts';
 import { recordDifference } from '../../core/migration/member-input.ts';
 import { addOverrides, isStanding } from '../../core/migration/overrides.ts';
-import type { KeptCluster } from '../../schemas/kept-run.ts';
+import type { ClusterRollout, RolloutMember } from '../../schemas/cluster-rollout.ts';
+import type { KeptCluster, KeptRun } from '../../schemas/kept-run.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { untilStored } from '../shared/audit-log.ts';
 import { readRecord } from '../shared/read-record.ts';
@@ -17,8 +18,9 @@ import { storeCalls } from '../shared/store-calls.ts';
 import { noteRead, wasRequested } from '../shared/stored-run.ts';
 import { lastingAccounts } from './accounts.ts';
 import { amend } from './amendment.ts';
-import { noteOrdered, suspectPause } from './member/ordered.ts';
-import { acceptRollback, restoreDowntimes, skipForOperator } from './member/progress.ts';
+import { noteSize } from './member/checked.ts';
+import { suspectPause } from './member/ordered.ts';
+import { restoreDowntimes, skipForOperator } from './member/progress.ts';
 import { giveUpAsGone } from './member/removal.ts';
 import {
   canBeSkipped,
@@ -30,12 +32,14 @@ import {
   type Member,
 } from './members.ts';
 import { sendOrder } from './orders.ts';
-import { allowOverrides, restorePause, throttleTo } from './parts/controls.ts';
+import { addApproval, allowOverrides, restorePause, throttleTo } from './parts/controls.ts';
+import { allowUnhealthy } from './parts/finalizing.ts';
 import { noteAmended } from './parts/fleet-link.ts';
 import { areFound, rollbackOf, rollsBackAll } from './parts/stages.ts';
 import { dropAnswer, noteAnswer, noteConflict, noteDecisions } from './parts/takeover.ts';
 import { rollBack } from './rollbacks.ts';
 import { deadlineMsOf, memberNamed, rolloutOf, stageOf, type ClusterState } from './state.ts';
+import { restoreMembers, storedMember, storedRollbackOf } from './stored-members.ts';
 
 /** A pause count below every real one, so that any pause delays the rollback. */
 export const beforeAnyPause = -1;
@@ -45,12 +49,12 @@ export function storedCluster(
   state: ClusterState,
 ): { id: string; run: KeptCluster | null } | undefined {
   const { rollout: input, request, members, signed } = state;
-  const { conflict, decisions } = state.takeover;
+  const { conflict, rollbacks } = state.takeover;
+  const { approvedBy, amendment, pauses } = state.controls;
   if (input === null || conflict?.of === 'store') return undefined;
   if (conflict !== undefined) return { id: input.rolloutId, run: null };
   const site = addOverrides(state.controls);
   const deadlineMs = deadlineMsOf(state);
-  const isUsed = members.some(({ ordered }) => ordered.granted !== null);
   const accounts = lastingAccounts(state);
   const downtimes = members.flatMap(({ spec, downtimes: own }) =>
     own ? [[spec.member, own] as const] : [],
@@ -61,7 +65,7 @@ export function storedCluster(
     site: { ...site, allow: site.allow.filter(isStanding) },
     bytesPerSecond: state.controls.bytesPerSecond,
     rollback: rollsBackAll(state) ? rollbackOf(state) : null,
-    input: { ...input, members: [...(state.controls.amendment ?? input.members)] },
+    input: { ...input, members: [...(amendment ?? input.members)] },
     snapshot: request.rollout.kind === 'snapshot' ? request.rollout.snapshot : null,
     coordinator: state.fleet.coordinator,
     deadlineAtMs: deadlineMs === Infinity ? null : deadlineMs,
@@ -74,14 +78,27 @@ export function storedCluster(
     accounts,
     downtimes: Object.fromEntries(downtimes),
     hasAbandon: accounts.some(({ abandon }) => abandon),
-    approvedBy: (isUsed ? state.controls.approvedBy : null) ?? decisions.approvedBy,
+    approvedBy: hasJoined(amendment ?? [], input) ? null : approvedBy,
+    members: Object.fromEntries(members.map((one) => [one.spec.member, storedMember(state, one)])),
+    mayBeUnhealthy: state.finalizing.mayBeUnhealthy,
+    wasHeld: pauses > 0 || state.storing.wasHeld === true,
     skipped: members.flatMap(({ spec: { member }, removal }) => {
       const givenUp = removal.givenUpAsGone ?? null;
       return removal.isSkippedByOperator || givenUp !== null ? { member, givenUp } : [];
     }),
-    rollbacks: areFound(state) ? members.flatMap(ownRollbackOf) : decisions.rollbacks,
+    rollbacks: [
+      ...(areFound(state)
+        ? []
+        : rollbacks.filter(({ member }) => !memberNamed(state, member)?.back)),
+      ...members.flatMap(ownRollbackOf),
+    ],
   };
   return { id: input.rolloutId, run };
+}
+
+/** Whether an approval for the rollout's members would not cover these. */
+function hasJoined(specs: readonly RolloutMember[], { members }: ClusterRollout): boolean {
+  return specs.some((spec) => members.every(({ member }) => member !== spec.member));
 }
 
 function mayBeOutOfService({ stage, record, report }: Member): boolean {
@@ -93,7 +110,8 @@ function mayBeOutOfService({ stage, record, report }: Member): boolean {
 
 function ownRollbackOf(member: Member): KeptCluster['rollbacks'] {
   const { spec, back, migrationId, report } = member;
-  if (back === null || migrationId === null || report?.outcome === 'rolled-back') return [];
+  const isOver = report?.outcome === 'rolled-back' && back?.next !== 'out';
+  if (back === null || migrationId === null || isOver) return [];
   return [{ member: spec.member, migrationId, by: back.by, reason: back.reason, next: back.next }];
 }
 
@@ -121,7 +139,7 @@ export function takeOver(state: ClusterState, recalled: Recalled): string | null
   dropAnswer(state);
   noteRead(state, {
     version,
-    wasHeld: hold !== null || fleet?.wasHeld === true,
+    wasHeld: hold !== null || fleet?.wasHeld === true || (isOpenRun && wasHeld(stored)),
     firstStartedMs: isOpenRun ? past.firstStartedMs : undefined,
   });
   // A fleet's pinned configuration replaces an input that somebody has stored under its id.
@@ -142,6 +160,10 @@ export function takeOver(state: ClusterState, recalled: Recalled): string | null
   return isOfFleet && !state.controls.paused ? state.fleet.coordinator : null;
 }
 
+function wasHeld(stored: KeptRun | null): boolean {
+  return stored?.kind === 'cluster' && stored.wasHeld === true;
+}
+
 function takeDecisions(state: ClusterState, stored: KeptCluster, isByFleet: boolean): void {
   const { request } = state;
   const input = rolloutOf(state);
@@ -159,8 +181,15 @@ function takeDecisions(state: ClusterState, stored: KeptCluster, isByFleet: bool
     amend(state, stored.input.members);
     if (state.fleet.coordinator !== null) noteAmended(state);
   }
-  for (const member of state.members)
-    restoreDowntimes(member, stored.downtimes?.[member.spec.member]);
+  const { approvedBy } = stored;
+  const present = state.controls.amendment ?? rolloutOf(state).members;
+  if (approvedBy !== null && !hasJoined(present, stored.input)) addApproval(state, approvedBy);
+  if (stored.mayBeUnhealthy === true) allowUnhealthy(state);
+  for (const member of state.members) {
+    const { member: name } = member.spec;
+    restoreDowntimes(member, stored.downtimes?.[name]);
+    noteSize(member, member.checked.size ?? stored.members?.[name]?.size ?? null);
+  }
   for (const { member: name, givenUp } of stored.skipped) {
     const member = memberNamed(state, name);
     if (member === undefined) continue;
@@ -183,23 +212,9 @@ export async function verifyRecord(state: ClusterState, { spec }: Member): Promi
   if (difference) noteConflict(state, 'record', difference);
 }
 
-/** Notes that a rollback which the member's record shows was the rollout's own order. */
-export function restoreRollback(state: ClusterState, member: Member): void {
-  const back = storedRollbackOf(state, member);
-  if (back === undefined) return;
-  acceptRollback(member, back);
-  noteOrdered(member, 'rollback');
-}
-
-function storedRollbackOf(state: ClusterState, { spec, migrationId }: Member) {
-  const found = state.takeover.decisions.rollbacks.find(
-    (one) => one.member === spec.member && one.migrationId === migrationId,
-  );
-  return found && { by: found.by, reason: found.reason, next: found.next, sentMs: Date.now() };
-}
-
 /** Applies the stored decisions that concern members, once their migrations are known. */
 export function continueDecisions(state: ClusterState): void {
+  restoreMembers(state);
   for (const member of state.members.filter(isOpen)) {
     const back = storedRollbackOf(state, member);
     if (back?.next === 'out' && canGoBack(member) && !rollsBackAll(state))

@@ -57,14 +57,14 @@ function clusterAccounts(member: FleetCluster, retry = member.retry): Account[] 
     accounts.find((one) => one.subject === subject) ?? {};
   const isAbandoned = absent && report?.outcome === 'abandoned';
   const isKnown = absent
-    ? report?.outcome === 'rolled-back'
+    ? report?.outcome === 'rolled-back' || member.rolledBack !== undefined
     : standing !== 'failed' || member.accounts;
   const own: Account = {
     subject,
     // A cluster's pause ends with its workflow.
     ...(isKnown && { holds: absent ? [] : holds }),
     ...(isAbandoned && { abandon }),
-    ...(standing === 'failed' && !retry && { hasFailed: true }),
+    ...(standing === 'failed' && !retry && !member.rolledBack && { hasFailed: true }),
   };
   // A failure whose retry only waits for a slot needs no further resume.
   const parts = accounts

@@ -1,6 +1,7 @@
 /** Carries out what a fleet's rollout does next. */
 import type { ClusterResult, RunAnswer } from '../../activities/contract.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
+import { totalEffect } from '../../core/migration/compaction.ts';
 import { freezeText } from '../../core/migration/freezes.ts';
 import { listText } from '../../core/situation/sentences.ts';
 import type { ActionTable } from '../shared/actions.ts';
@@ -13,7 +14,7 @@ import { FleetCluster } from './clusters.ts';
 import { readStored } from './stored-run.ts';
 import type { FleetActions } from './next-action.ts';
 import { takeKeptHold, type FleetLog } from './requests.ts';
-import { countEnded, endCluster, skipBlocked, startAgain } from './results.ts';
+import { countEnded, endCluster, noteRolledBack, skipBlocked, startAgain } from './results.ts';
 import type { ClusterRollouts } from './rollouts.ts';
 import {
   clusterNamed,
@@ -81,13 +82,18 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
   async 'adopt-lost'({ state, rollouts }, { from }) {
     const { clusters, next } = await readPage(state, from);
     const runs = await rollouts.describe(clusters);
-    const moving = runs.filter(({ wasMoving }) => wasMoving).map(({ workflowId }) => workflowId);
     for (const one of begunAmong(state, clusters, runs)) {
       if (state.skip.includes(one.cluster)) continue;
       const member = add(state, one);
+      const run = runs.find(({ workflowId }) => workflowId === clusterWorkflowId(one.cluster));
+      if (run?.rollback !== undefined && !member.isRetried) {
+        Object.assign(member, { absent: true, standing: 'failed', counts: true });
+        noteRolledBack(member, run.rollback);
+        continue;
+      }
       startAgain(state, member);
       member.reason = 'its workflow is gone, and starts again when the fleet continues';
-      if (!moving.includes(clusterWorkflowId(one.cluster))) continue;
+      if (run?.wasMoving !== true) continue;
       // An operator has already resumed after this loss, so the next loss is restarted
       // automatically.
       Object.assign(member, { lost: 0, mayBeDown: true });
@@ -176,9 +182,11 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
   /** Resumes the clusters, or starts those whose workflows do not run. */
   async retry({ state, rollouts }, { clusters }) {
     const retryOne = async (member: FleetCluster) => {
+      const { absent, isRetried } = member;
       Object.assign(member, { retry: false, standing: 'under-way' });
-      if (member.absent) return rollouts.start(member);
-      resumeInSlot(state, member);
+      if (absent) await rollouts.start(member);
+      // A new workflow leaves a member that has rolled back as it is, until it is resumed.
+      if (!absent || isRetried) resumeInSlot(state, member);
     };
     await Promise.all(clustersNamed(state, clusters).map(retryOne));
   },
@@ -190,7 +198,10 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
         rollingBack: false,
         standing: 'under-way',
       });
-      if (member.absent) return rollouts.start(member, { needsSlot: true });
+      const { absent, isRetried } = member;
+      if (absent) await rollouts.start(member, { needsSlot: true });
+      if (absent && !isRetried) return;
+      member.isRetried = undefined;
       // No slot is given. The new slot id only distinguishes later reports from those of the
       // failure.
       nameSlot(member);
@@ -253,6 +264,7 @@ function nameSlot(member: FleetCluster): void {
 }
 
 function resumeInSlot(state: FleetState, member: FleetCluster): void {
+  member.isRetried = undefined;
   nameSlot(member);
   sendOrder(state, member, { order: 'resume' });
 }
@@ -285,7 +297,9 @@ async function readPage(
     passPosition(state, position);
     countEnded(state, result.outcome);
     noteEnded(state, position, result);
-    if (result.outcome !== 'skipped') state.lacksDowntimes = true;
+    const { freedBytes } = result;
+    if (freedBytes !== undefined)
+      Object.assign(state, totalEffect([state, { effect: { freedBytes } }]));
     return false;
   });
   return { clusters, next: page.next };
@@ -312,6 +326,8 @@ function add(state: FleetState, { cluster, hosts, position }: Candidate): FleetC
   // A cluster that was rolling back continues before any other, as if it had begun last.
   const begun = state.begun + (state.stored?.rollingBack.includes(cluster) ? state.total : 0);
   const member = new FleetCluster({ cluster, hosts, position, begun }, Date.now());
+  if (state.stored?.finalizing?.includes(cluster)) member.finalize = 'unsent';
+  if (state.stored?.retried?.includes(cluster)) member.isRetried = true;
   state.clusters = [...state.clusters, member];
   return member;
 }

@@ -11,6 +11,7 @@ import type { Attention, RolloutWaiting } from '../messages.ts';
 import { adviceFor } from '../shared/problems.ts';
 import { holdAdvice } from './accounts.ts';
 import { isPaused, isUnread, type FleetCluster, type Stall } from './clusters.ts';
+import { rolledBackRemedy } from './results.ts';
 import { clustersAt, deadlineMsOf, isHeld, isResumed, notify, type FleetState } from './state.ts';
 
 export function attentionOf(state: FleetState, member: FleetCluster): Attention | undefined {
@@ -26,6 +27,11 @@ export function attentionOf(state: FleetState, member: FleetCluster): Attention 
   if (report?.departed !== undefined) return report.attention;
   if (standing === 'failed') {
     if (retry || (state.rollback !== null && !member.rollingBack)) return undefined;
+    if (member.rolledBack !== undefined) {
+      const next = `quorumshift fleet skip ${fleet} ${cluster}`;
+      const remedy = rolledBackRemedy(state, member);
+      return { kind: 'stopped', reason: member.reason ?? '', remedy, next, sinceMs: heardMs };
+    }
     return {
       kind: 'failed',
       reason: member.reason ?? report?.reason ?? report?.waiting?.reason ?? 'a member failed',

@@ -3,7 +3,13 @@
  * new hands them over in compact form, since thousands may be in their soak.
  */
 import type { Account } from '../../core/situation/answers.ts';
-import type { ClusterOrder, ClusterReport, ClusterStage, SentClusterReport } from '../messages.ts';
+import type {
+  ClusterOrder,
+  ClusterReport,
+  ClusterStage,
+  Decision,
+  SentClusterReport,
+} from '../messages.ts';
 import type { Unsigned } from '../shared/children.ts';
 
 export type Standing =
@@ -53,6 +59,12 @@ export class FleetCluster {
   rollingBack = false;
   /** Ordered to finalize, with its wave. */
   finalizes = false;
+  /** An operator has asked to finalize it, and whether its present workflow was sent the order. */
+  finalize?: 'unsent' | 'sent' | undefined;
+  /** An operator has resumed it after a failure, and it has not been sent the order. */
+  isRetried?: true | undefined;
+  /** A person has rolled it back, so only a resume that names it migrates it again. */
+  rolledBack?: Decision | undefined;
   /** Its members have refused that order (CUT-19). */
   hasRefused?: true | undefined;
   /** The id (a time) of its slot. Orders carry it, and later reports echo it. Absent if none. */
@@ -112,7 +124,8 @@ export function pack(member: FleetCluster, letters: number, isNeedy = false): Pa
       attention && { attention: { ...attention, reason: cut(attention.reason, 1_000) } };
     return { ...kept, report: { ...shortened(plain, letters), ...need } };
   }
-  const isIdle = (standing === 'soaking' || standing === 'soaked') && !member.isUnapproved;
+  const isIdle =
+    (standing === 'soaking' || standing === 'soaked') && !member.isUnapproved && !member.finalize;
   return isIdle &&
     !rollingBack &&
     !finalizes &&
@@ -197,6 +210,7 @@ export function takeReport(member: FleetCluster, sent: SentClusterReport, nowMs:
     isDeleted,
     accounts,
     hasGivenUp: _given,
+    rollback: _rollback,
     ...report
   } = sent;
   const { seq } = report;

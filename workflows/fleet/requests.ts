@@ -2,13 +2,12 @@
 import { setHandler } from '@temporalio/workflow';
 
 import type { FleetPage } from '../../activities/messages/store.ts';
-import { authored, type Hold, type KeptHold } from '../../core/migration/holds.ts';
+import { authored, type Hold, holdLineKey, type KeptHold } from '../../core/migration/holds.ts';
 import { addOverrides, isStanding } from '../../core/migration/overrides.ts';
-import { clusterReportSignal, fleetStatusQuery } from '../messages.ts';
+import { clusterReportSignal, fleetStatusQuery, partGoneSignal } from '../messages.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
 import { addHold, isSelective, liftHolds, requireNamed } from '../shared/holds.ts';
 import { serveKeptHolds } from '../shared/kept-holds.ts';
-import { untilRequestStored } from '../shared/stored-run.ts';
 import {
   isNew,
   refuse,
@@ -17,10 +16,11 @@ import {
   type RequestTable,
 } from '../shared/requests.ts';
 import { storeCalls } from '../shared/store-calls.ts';
+import { untilDurable } from '../shared/stored-run.ts';
 import { fleetAccounts, ownAccount } from './accounts.ts';
 import { fleetLine } from './audit-lines.ts';
 import { isPaused, isUnread, type FleetCluster } from './clusters.ts';
-import { endCluster, isUnfollowed, receiveReport } from './results.ts';
+import { endCluster, isUnfollowed, receiveReport, requestFinalize } from './results.ts';
 import {
   clusterNamed,
   clustersAt,
@@ -45,19 +45,28 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
   pause: { apply: (state, given) => hold(state, { reason: '', ...given, kind: 'paused' }) },
   stop: { apply: (state, given) => hold(state, { ...given, kind: 'stopped' }) },
   resume: {
-    check: (state, given) => requireNamed(ownAccount(state), given),
+    check: (state, given) => {
+      requireNamed(ownAccount(state), given);
+      const other = given.clusters?.find((name) => !clusterNamed(state, name)?.rolledBack);
+      if (other === undefined && (state.rollback === null || !given.clusters?.length)) return;
+      const required = 'a person must have rolled that cluster back, and not the whole fleet';
+      refuseIn(state, `migrate ${other ?? 'a cluster'} again in`, required, 'not so');
+    },
     apply: (state, given) => {
       const { pauses = state.pauses } = given;
       if (state.pauses !== pauses || !liftHolds(state, given)) return;
       state.liftsAll = !isSelective(given);
       state.resumedMs = Date.now();
+      state.isLifting = true;
+      for (const member of state.clusters)
+        if (given.clusters?.includes(member.cluster)) member.rolledBack = undefined;
       resume(state);
     },
   },
   continuePart: {
     apply: (state, { part }) => {
       const member = clusterNamed(state, part);
-      if (member?.standing !== 'failed' || !member.absent) return;
+      if (member?.standing !== 'failed' || !member.absent || member.rolledBack) return;
       member.retry ||= state.rollback === null || member.rollingBack;
     },
   },
@@ -128,7 +137,9 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
       }
       if (isIdle(member) || isUnread(member)) {
         if (isUnread(member)) sendOrder(state, member, { order: 'abandon', reason });
-        endCluster(state, member, { outcome: 'skipped', reason });
+        const back =
+          member.rolledBack && ({ outcome: 'rolled-back', reason: member.reason } as const);
+        endCluster(state, member, back ?? { outcome: 'skipped', reason });
       }
     },
   },
@@ -143,6 +154,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
       if (state.rollback !== null) return;
       state.rollback = { by, reason };
       state.rollbackMs = Date.now();
+      for (const member of state.clusters) member.finalize = undefined;
       state.liftsAll = true;
       delete state.resumedMs;
       if (isHeld(state)) return;
@@ -159,10 +171,8 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
       if (other !== undefined) refuseIn(state, 'finalize', `${other} must be soaking`, 'not');
     },
     apply: (state, { only }) => {
-      for (const member of clustersAt(state, 'soaking', 'soaked')) {
-        if (only?.includes(member.cluster) === false) continue;
-        sendOrder(state, member, { order: 'complete' });
-      }
+      for (const member of clustersAt(state, 'soaking', 'soaked'))
+        if (only?.includes(member.cluster) !== false) requestFinalize(state, member);
     },
   },
   abandon: {
@@ -188,6 +198,11 @@ export function serveFleet(state: FleetState, log: FleetLog, isStored = () => tr
     }
     receiveReport(state, report, Date.now());
   });
+  setHandler(partGoneSignal, ({ part }) => {
+    const member = clusterNamed(state, part);
+    if (member !== undefined) member.heardMs = 0;
+    state.news += 1;
+  });
   serveKeptHolds(
     () => state.request.rolloutId,
     (kept) => takeKeptHold(state, log, kept),
@@ -204,7 +219,7 @@ export function serveFleet(state: FleetState, log: FleetLog, isStored = () => tr
     accept: (request) => accept(state, log, request),
     isPaused: () => state.paused,
     accounts: () => fleetAccounts(state),
-    settle: (name) => untilRequestStored(state, name, isStored),
+    untilDurable: () => untilDurable(state.log, isStored),
   });
 }
 
@@ -214,7 +229,7 @@ function accept(state: FleetState, log: FleetLog, request: PendingRequest<FleetR
     by: given.by,
     action: name === 'continuePart' ? 'continue-part' : name,
     reason: reasonOf(request),
-    key: given.operationId,
+    key: name === 'pause' || name === 'stop' ? holdLineKey(given) : given.operationId,
   });
   log.accept(line, withArrivalState(state, request), { isAtOnce: atOnce.includes(name) });
 }
@@ -270,6 +285,7 @@ function reasonOf({ name, given }: PendingRequest<FleetRequests>): string {
   if (name === 'allow') return given.allow.join(', ');
   if (name === 'skip') return given.cluster;
   if (name === 'continuePart') return given.part;
+  if (name === 'resume') return given.clusters?.join(', ') ?? '';
   return ['pause', 'stop', 'rollback', 'abandon'].includes(name) ? (given.reason ?? '') : '';
 }
 
@@ -297,8 +313,9 @@ function resume(state: FleetState): void {
     const mayContinue = state.rollback === null || member.rollingBack;
     const needsResume = wasHeld || isPaused(member);
     member.lost = 0;
-    if (member.standing === 'failed') member.retry ||= mayContinue;
-    else if (needsResume && mayContinue) sendOrder(state, member, { order: 'resume' });
+    if (!mayContinue || (member.rolledBack && !member.rollingBack)) continue;
+    if (member.standing === 'failed') Object.assign(member, { retry: true, isRetried: true });
+    else if (needsResume) sendOrder(state, member, { order: 'resume' });
   }
 }
 

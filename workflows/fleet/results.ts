@@ -1,13 +1,21 @@
 /** Applies the news from a fleet's clusters to the rollout's state. */
 import { fleetWorkflowId } from '../../core/ids.ts';
+import { holdText, isInherited } from '../../core/migration/holds.ts';
 import { answerCommand } from '../../core/situation/commands.ts';
 import type { ClusterResult } from '../../activities/contract.ts';
 import { totalEffect } from '../../core/migration/compaction.ts';
 import { allowsNoFailure } from '../../core/migration/fleet-plan.ts';
 import { withoutOutput } from '../../core/text/without-output.ts';
-import type { SentClusterReport } from '../messages.ts';
+import type { ClusterReport, Decision, SentClusterReport } from '../messages.ts';
 import { takeReport, type FleetCluster } from './clusters.ts';
-import { clusterNamed, deadlineMsOf, noteEnded, notify, type FleetState } from './state.ts';
+import {
+  clusterNamed,
+  deadlineMsOf,
+  type FleetState,
+  noteEnded,
+  notify,
+  sendOrder,
+} from './state.ts';
 
 /** Ends the cluster for this rollout, and queues its result for the store. */
 export function endCluster(
@@ -43,7 +51,7 @@ export function countEnded(state: FleetState, outcome: ClusterResult['outcome'])
 /** Halts the cluster until an operator has decided, and notifies. */
 export function failCluster(state: FleetState, member: FleetCluster, reason: string): void {
   const counts = !member.rollingBack;
-  Object.assign(member, { standing: 'failed', counts, retry: false, reason });
+  Object.assign(member, { standing: 'failed', counts, retry: false, isRetried: undefined, reason });
   notifyOfFailure(state, member, reason);
   state.news += 1;
 }
@@ -80,6 +88,7 @@ export function receiveReport(state: FleetState, report: SentClusterReport, nowM
   const hadFailed = member.standing === 'failed';
   if (!takeReport(member, report, nowMs)) return;
   state.news += 1;
+  continueRequests(state, member, report);
   // An operator has cancelled the rollback, and resumed the cluster. Only an order reverses that.
   const goesForward = report.stage === 'moving' || report.stage === 'soaking';
   if (hadFailed && member.rollingBack && goesForward)
@@ -92,6 +101,54 @@ export function receiveReport(state: FleetState, report: SentClusterReport, nowM
   if (member.isDeleted) state.hasSeenDeletion = true;
   else if (hasSoaked && report.moved > 0) state.hasSoaked = true;
   if (report.outcome !== null) receiveEnd(state, member, report, nowMs);
+}
+
+/** Sends the requests that an interrupted workflow had not sent, and forgets those that are over. */
+function continueRequests(state: FleetState, member: FleetCluster, report: ClusterReport): void {
+  const { standing, finalize, hasRefused } = member;
+  const isSoaking = standing === 'soaking' || standing === 'soaked';
+  if (standing === 'failed' && member.isRetried) member.retry = true;
+  else if (isSoaking) member.isRetried = undefined;
+  if (finalize === 'unsent' && isSoaking) requestFinalize(state, member);
+  // A new workflow of the cluster reports no soak until it has found its members.
+  const isFinding = standing === 'under-way' && report.waiting === null;
+  const isOver = isSoaking ? finalize === 'sent' && hasRefused : !isFinding;
+  if (isOver) member.finalize = undefined;
+}
+
+export function requestFinalize(state: FleetState, member: FleetCluster): void {
+  member.finalize = 'sent';
+  sendOrder(state, member, { order: 'complete' });
+}
+
+/** Halts a cluster that has rolled back without the fleet's order. */
+export function endUnasked(state: FleetState, member: FleetCluster, rollback: Decision): void {
+  Object.assign(member, { absent: true, standing: 'failed', counts: true, retry: false });
+  const reason = noteRolledBack(member, rollback);
+  if (member.rolledBack === undefined) return failCluster(state, member, reason);
+  notify(
+    state,
+    'waiting',
+    `${member.cluster}: ${reason}. To go on, ${rolledBackRemedy(state, member)}.`,
+  );
+  state.news += 1;
+}
+
+/** @returns the cluster's new reason */
+export function noteRolledBack(member: FleetCluster, rollback: Decision): string {
+  const isByPerson = rollback.by !== 'quorumshift' && !isInherited(rollback);
+  member.rolledBack = isByPerson ? rollback : undefined;
+  member.reason = isByPerson
+    ? holdText({ ...rollback, kind: 'rolled' }, 'it back')
+    : `it ended rolled-back: ${rollback.reason}`;
+  return member.reason;
+}
+
+export function rolledBackRemedy(
+  { request: { fleet } }: FleetState,
+  { cluster }: FleetCluster,
+): string {
+  return `leave it so with "quorumshift fleet skip ${fleet} ${cluster}", or migrate it again with "quorumshift fleet resume ${fleet} --lift none --cluster ${cluster}"`;
 }
 
 /** Whether the report is of a running cluster whose failures this rollout will never notify. */
@@ -130,6 +187,8 @@ function receiveEnd(
     Object.assign(state, totalEffect([state, report]));
     return;
   }
+  if (outcome === 'rolled-back' && report.rollback)
+    return endUnasked(state, member, report.rollback);
   member.absent = true;
   if (outcome === 'abandoned') member.mayBeDown = true;
   failCluster(state, member, `it ended ${outcome}: ${reason ?? 'by an operator'}`);

@@ -19,7 +19,7 @@ import { Children } from '../shared/children.ts';
 import { signedFor, signedOf, takeSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import type { FleetCluster, Order } from './clusters.ts';
-import { loseCluster, startAgain } from './results.ts';
+import { endUnasked, loseCluster, startAgain } from './results.ts';
 import {
   clusterNamed,
   deadlineMsOf,
@@ -47,7 +47,8 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     const deadlineMs = deadlineMsOf(state);
     const wave = wavesOf(state).find(({ to }) => position < to)?.name ?? '';
     const anew = { absent: false, reason: null, heardMs: Date.now(), namedSlotMs: undefined };
-    Object.assign(member, anew, { mayBeDown: undefined });
+    Object.assign(member, anew, { mayBeDown: undefined, rolledBack: undefined });
+    member.finalize &&= 'unsent';
     this.#starts.set(member, (this.#starts.get(member) ?? 0) + 1);
     const workflowId = clusterWorkflowId(cluster);
     const start = () =>
@@ -149,13 +150,14 @@ export class ClusterRollouts extends Children<Order, FleetState> {
   async ask(members: readonly FleetCluster[]): Promise<void> {
     const { state } = this;
     const silent: FleetCluster[] = [];
-    for (const { workflowId, state: run, rolloutId } of await this.describe(members)) {
+    for (const { workflowId, state: run, rolloutId, rollback } of await this.describe(members)) {
       const member = members.find(({ cluster }) => clusterWorkflowId(cluster) === workflowId);
       if (member === undefined || member.standing === 'ended') continue;
       member.heardMs = Date.now();
       const isOurs = rolloutId === state.request.rolloutId;
       if (run !== 'running') {
         if (member.standing === 'foreign') startAgain(state, member);
+        else if (rollback && state.rollback === null) endUnasked(state, member, rollback);
         else loseCluster(state, member, 'its workflow is gone, without a report');
       } else if (isOurs && member.standing === 'under-way') silent.push(member);
     }

@@ -42,6 +42,8 @@ export interface FleetRequests {
   resume: Lifting & {
     /** The pause count at the time of the request. A later pause takes precedence. */
     readonly pauses?: number;
+    /** Migrates these clusters again, although a person has rolled them back. */
+    readonly clusters?: readonly string[];
   };
   /** Starts the workflow of this cluster again, if it has none. It lifts no pause. */
   continuePart: { readonly part: string };
@@ -93,7 +95,7 @@ export class FleetState {
   startedMs: number;
   /** Its exchange with the control store, and what it has taken from there (stored-run.ts). */
   readonly storing: Storing = { stage: 'reading', version: 0 };
-  stored?: Pick<KeptFleet, 'begunWaves' | 'rollingBack'>;
+  stored?: Pick<KeptFleet, 'begunWaves' | 'rollingBack' | 'finalizing' | 'retried'>;
   opening: Opening = { is: 'unopened' };
   /** The number of clusters in the pinned configuration; 0 until it is read. */
   total = 0;
@@ -133,7 +135,7 @@ export class FleetState {
   wasFinalizeRefused?: true;
   /** The total effect (freed space, downtime) of the clusters. */
   effect?: Effect;
-  /** Clusters have ended under an earlier workflow, and the store does not keep their downtime. */
+  /** Clusters have ended under an earlier release, which did not store their downtime. */
   lacksDowntimes?: true;
   /** Skipped by name before they began. */
   skip: readonly string[] = [];
@@ -148,6 +150,8 @@ export class FleetState {
   liftsAll?: boolean;
   /** When that resume took effect. It may reach a cluster hours later, and lifts no newer pause. */
   resumedMs?: number;
+  /** That resume's orders have not all arrived. */
+  isLifting = false;
   /** Raised by each pause and stop. */
   pauses = 0;
   stall?: Stall | undefined;
@@ -341,14 +345,15 @@ export function hasSpentBudget(state: FleetState): boolean {
 export function countsOf(state: FleetState): FleetCounts {
   const { total, cursor, ahead, ended } = state;
   const of = (...standings: Standing[]) => clustersAt(state, ...standings).length;
+  const rolledBack = clustersAt(state, 'failed').filter((one) => one.rolledBack).length;
   return {
     total,
     begun: cursor + ahead.length,
     moving: of('under-way', 'between-steps', 'foreign'),
     soaking: of('soaking', 'soaked'),
     finalized: ended.finalized,
-    rolledBack: ended.rolledBack,
-    failed: of('failed'),
+    rolledBack: ended.rolledBack + rolledBack,
+    failed: of('failed') - rolledBack,
     skipped: ended.skipped,
   };
 }

@@ -13,6 +13,7 @@ import { fleetAccounts, holdAdvice } from './accounts.ts';
 import { attentionOf } from './attention.ts';
 import { isPaused, isUnread, reportOf, type FleetCluster, type Standing } from './clusters.ts';
 import { freezeFinder, passedOver } from './frozen.ts';
+import { rolledBackRemedy } from './results.ts';
 import {
   clustersAt,
   countsOf,
@@ -68,7 +69,9 @@ export function fleetStatus(state: FleetState, nowMs: number): FleetStatus {
 function shownReport(state: FleetState, member: FleetCluster): ClusterReport {
   const { attention: _, ...report } = reportOf(member, state.request.rolloutId);
   const attention = attentionOf(state, member);
-  return { ...report, ...(attention && { attention }) };
+  const { by } = member.rolledBack ?? {};
+  const back = by !== undefined && ({ outcome: 'rolled-back', rolledBackBy: by } as const);
+  return { ...report, ...back, ...(attention && { attention }) };
 }
 
 /** Ranks a cluster for the status. Clusters that need an operator come first. */
@@ -100,16 +103,18 @@ function waveCounts(state: FleetState, { from, to }: PlannedWave, number: number
   const at = (...standings: Standing[]) =>
     clustersAt(state, ...standings).filter(({ position }) => isIn(position)).length;
   const ahead = state.ahead.filter(isIn).length;
+  const ended = state.endedByWave?.[number] ?? {};
+  const back = clustersAt(state, 'failed').filter((one) => one.rolledBack && isIn(one.position));
   return {
     pending: Math.max(0, to - Math.max(from, state.cursor)) - ahead,
     moving: at('under-way', 'between-steps', 'foreign'),
     soaking: at('soaking', 'soaked'),
-    failed: at('failed'),
+    failed: at('failed') - back.length,
     finalized: 0,
     partly: 0,
-    rolledBack: 0,
     skipped: 0,
-    ...state.endedByWave?.[number],
+    ...ended,
+    rolledBack: (ended.rolledBack ?? 0) + back.length,
   };
 }
 
@@ -144,7 +149,14 @@ function reasonOf(state: FleetState, nowMs: number): Reason | null {
   if (rollback !== null) return ofRollback(state);
   const failed = clustersAt(state, 'failed').map(({ cluster }) => cluster);
   const remedy = 'fix the cause and resume, skip the cluster, or roll back';
+  const isLeftBack = clustersAt(state, 'failed').every(({ rolledBack }) => rolledBack);
+  const [back] = isLeftBack ? clustersAt(state, 'failed') : [];
+  const ofBack = back && {
+    reason: `${back.cluster}: ${back.reason ?? ''}`,
+    remedy: rolledBackRemedy(state, back),
+  };
   if (hasSpentBudget(state)) {
+    if (ofBack) return { kind: 'budget', ...ofBack };
     // The failed clusters are being retried, and the others wait for the outcome.
     if (failed.length === 0) return null;
     const { failureBudget } = state.request.policy;
@@ -156,6 +168,7 @@ function reasonOf(state: FleetState, nowMs: number): Reason | null {
   if (next !== undefined) return next;
   const { moving } = countsOf(state);
   if (moving > 0) return null;
+  if (ofBack) return { kind: 'failed', ...ofBack };
   if (failed.length > 0) return { kind: 'failed', reason: `failed: ${listText(failed)}`, remedy };
   return ofSoak(state);
 }
@@ -283,7 +296,8 @@ function resumeRemedy(state: FleetState): string | null {
 
 function actionsOf(state: FleetState): string[] {
   if (state.outcome !== null) return [];
-  const { failed, soaking } = countsOf(state);
+  const { soaking } = countsOf(state);
+  const failed = clustersAt(state, 'failed').length;
   const wave = waveToApprove(state);
   const asks = state.request.policy.approval === 'per-wave' && state.approvedWaves <= wave;
   // It may also have been paused by an earlier run of the rollout, which was terminated.

@@ -46,6 +46,8 @@ async function untilEnd(run: FleetRun): Promise<RolloutOutcome> {
   const freezeCheck = new FreezeCheck(state);
   void freezeCheck.watchForLift();
   for (;;) {
+    if (rollouts.areDelivered && state.opening.is !== 'unopened' && state.opening.is !== 'adopting')
+      state.isLifting = false;
     noteStalls(state, Date.now());
     noteFrozenWave(state, Date.now());
     const action = nextAction(state, Date.now());

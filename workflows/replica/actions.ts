@@ -51,6 +51,7 @@ import {
   type ReplicaState,
 } from './state.ts';
 import { addresseeOf, nextStepRequest } from './step-request.ts';
+import { continueStored } from './stored-run.ts';
 import { hasJustEnded, noteBeginning, noteEnd } from './timeline.ts';
 
 /** An agent that responds within this time was not down, so something else is wrong there. */
@@ -240,7 +241,8 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     const { state, calls } = run;
     const { input, inputDigest, machine } = state;
     run.claims += 1;
-    const isNew = foundRecord(machine)?.migrationId !== input.migrationId;
+    const found = foundRecord(machine);
+    const isNew = found?.migrationId !== input.migrationId;
     const answer = await calls.change.own({
       agentId: addresseeOf(state).agentId,
       ...(machine.computer !== undefined && { computer: machine.computer }),
@@ -271,6 +273,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       if (answer.declinesRescue) delete state.rescues;
       if (answer.isRescued && state.rescues) state.isRescued = true;
       afterOwn(state, answer, Date.now());
+      continueStored(state, found);
       return expectAlarms(state);
     }
     afterEnd(state, answer.result);
@@ -281,8 +284,8 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
   },
 
   async 'change-direction'({ state, calls }, { to }) {
-    const decision = state[to] ?? { by: '', reason: '' };
-    const request = { ...nextStepRequest(state), ...decision, ...signedOf(state) };
+    const { by, reason } = state[to] ?? { by: '', reason: '' };
+    const request = { ...nextStepRequest(state), by, reason, ...signedOf(state) };
     if (to === 'rollback') {
       afterStep(state, await calls.change.decideRollback(request), Date.now());
       return;

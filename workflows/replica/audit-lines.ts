@@ -6,6 +6,7 @@
 import { condition, workflowInfo } from '@temporalio/workflow';
 
 import { replicaWorkflowId } from '../../core/ids.ts';
+import { holdLineKey } from '../../core/migration/holds.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { markers } from '../../core/text/frozen-texts.ts';
 import type { Operation } from '../messages.ts';
@@ -58,7 +59,8 @@ export class MigrationLog {
   }
 
   requested(name: string, given: Asked): void {
-    const { by, operationId: key, loss, digest, bytesPerSecond } = given;
+    const { by, loss, digest, bytesPerSecond } = given;
+    const key = name === 'pause' ? holdLineKey(given) : given.operationId;
     const said =
       name === 'throttle'
         ? [bytesPerSecond ?? 'no limit']
@@ -106,8 +108,7 @@ export class MigrationLog {
     const subject = replicaWorkflowId(input.replica);
     const digests = [inputDigest, ...more];
     const said = sha256Text(canonicalJson([by, action, reason, digests, key])).slice(0, 32);
-    // The store reads the machine from the id of a `start` line. From the id of a `pause` line, it
-    // sees that a pause that it kept has reached the workflow.
+    // The store reads the machine from the id of a `start` line. For a pause, see `holdLineKey`.
     const suffix = { start: `/${input.host}`, pause: `/${key}` }[action] ?? '';
     const id = `${subject}/${input.migrationId}/${said}${suffix}`;
     this.#log.add({ id, by, action, subject, reason, digests });

@@ -25,8 +25,8 @@ export function begin(request: MigrateReplicaRequest | { readonly state: Replica
   if (isAudited) state.log = { lines: [], problem: null };
   const log = new MigrationLog(state);
   if (isAudited) log.started(request.resumedBy);
-  serveReplica(state, log);
   const kept = new KeptHolds(state, log, 'input' in request && request.notifies === true);
+  serveReplica(state, log, () => kept.untilRequestsStored());
   CancellationScope.current().cancelRequested.catch(() => cancelReplica(state));
   return { state, log, kept };
 }

@@ -7,10 +7,11 @@ import { condition, uuid4 } from '@temporalio/workflow';
 
 import { replicaWorkflowId, runIdOf } from '../../core/ids.ts';
 import {
+  type Hold,
   holdId,
+  holdLineKey,
   isInherited,
   keepActions,
-  type Hold,
   type KeptHold,
 } from '../../core/migration/holds.ts';
 import { AuditLog } from '../shared/audit-log.ts';
@@ -18,9 +19,11 @@ import { holdsOf } from '../shared/holds.ts';
 import { serveKeptHolds } from '../shared/kept-holds.ts';
 import { applyRequest, isNew } from '../shared/requests.ts';
 import { storeCalls } from '../shared/store-calls.ts';
+import { keepStored, untilDurable } from '../shared/stored-run.ts';
 import type { MigrationLog } from './audit-lines.ts';
 import { replicaRequests } from './requests.ts';
 import type { KeptPauses, ReplicaState } from './state.ts';
+import { storedMigration, takeStored } from './stored-run.ts';
 
 /** A new workflow waits this long for the store, and then continues while it keeps asking. */
 const answerMs = 5_000;
@@ -28,16 +31,12 @@ const answerMs = 5_000;
 /** How long an ended run waits for the store. The replica's next run cannot start meanwhile. */
 const lastLinesMs = 30_000;
 
-/** The store and the machine have different times for the same pause. */
-function timelessId(hold: Hold): string {
-  return holdId({ ...hold, atMs: 0 });
-}
-
 export class KeptHolds {
   readonly #state: ReplicaState;
   readonly #kept: KeptPauses;
   readonly #migrationLog: MigrationLog;
   readonly #memberLog: AuditLog<never>;
+  readonly #isStored: () => boolean;
 
   /** @param mustRead the workflow has just started, and there is a store */
   constructor(state: ReplicaState, log: MigrationLog, mustRead: boolean) {
@@ -47,6 +46,7 @@ export class KeptHolds {
     this.#kept = state.kept;
     this.#migrationLog = log;
     this.#memberLog = new AuditLog<never>({ news: 0, log: state.kept.log }, () => {});
+    this.#isStored = keepStored(state, () => storedMigration(state));
     const runId = (): string => runIdOf(this.#run);
     serveKeptHolds(runId, (hold) => this.#take(hold));
   }
@@ -66,8 +66,32 @@ export class KeptHolds {
   }
 
   get isWritten(): boolean {
-    return this.#memberLog.isWritten;
+    return this.#memberLog.isWritten && this.#isStored();
   }
+
+  /** Null if there is no store. @returns whether it has every request */
+  untilRequestsStored(): Promise<boolean> | null {
+    const state = this.#state;
+    if (state.notified === undefined) return null;
+    const isStored = (): boolean =>
+      state.storing.stage !== 'reading' && this.isWritten && this.#isHoldRecorded();
+    return untilDurable(state.log ?? this.#kept.log, isStored);
+  }
+
+  /** Whether the log has been given a member's own pauses, and the end of the lifted ones. */
+  #isHoldRecorded(): boolean {
+    if (this.#state.log !== undefined) return true;
+    const own = this.#ownHolds();
+    return own.length === 0 ? this.#kept.standing === null : !own.some(this.#isUnrecorded);
+  }
+
+  #ownHolds(): Hold[] {
+    const state = this.#state;
+    return holdsOf(state, state.rollout.coordinator).filter((hold) => !isInherited(hold));
+  }
+
+  readonly #isUnrecorded = (hold: Hold): boolean =>
+    this.#kept.recorded?.includes(holdId(hold)) !== true;
 
   async untilWritten(): Promise<void> {
     const isUnkept = (): boolean =>
@@ -79,12 +103,13 @@ export class KeptHolds {
 
   async #read(): Promise<void> {
     // If the store refuses the request, it logs the reason itself.
-    const { keptHolds = [] } = await storeCalls()
-      .recallRun({ ...this.#run, onlyHolds: true })
-      .catch(() => ({ keptHolds: [] }));
+    const answer = await storeCalls()
+      .recallRun(this.#run)
+      .catch(() => null);
+    if (answer !== null) takeStored(this.#state, answer);
     const lifted = this.#kept.liftedUnread ?? [];
     // An operator may already have lifted a kept pause, because the machine showed it too.
-    for (const hold of keptHolds) this.#take(hold, lifted.includes(holdId(hold)));
+    for (const hold of answer?.keptHolds ?? []) this.#take(hold, lifted.includes(holdId(hold)));
     this.#kept.liftedUnread = null;
     this.#state.news += 1;
   }
@@ -102,27 +127,23 @@ export class KeptHolds {
     }
     this.#addLine({ action: 'pause', by: hold.by, reason: hold.reason }, hold.operationId);
     this.#kept.standing = hold.operationId;
-    this.#kept.recorded = [...(this.#kept.recorded ?? []), timelessId(hold)];
+    this.#kept.recorded = [...(this.#kept.recorded ?? []), holdId(hold)];
   }
 
   async #recordPauses(): Promise<void> {
     const [state, kept] = [this.#state, this.#kept];
     if (state.log !== undefined || state.notified === undefined) return;
-    const ownHolds = (): Hold[] =>
-      holdsOf(state, state.rollout.coordinator).filter((hold) => !isInherited(hold));
-    const isUnrecorded = (hold: Hold): boolean =>
-      kept.recorded?.includes(timelessId(hold)) !== true;
     const { subject } = this.#run;
     for (;;) {
-      await condition(() => ownHolds().some(isUnrecorded));
-      for (const { by, reason, kind } of ownHolds().filter(isUnrecorded)) {
+      await condition(() => this.#ownHolds().some(this.#isUnrecorded));
+      for (const { by, reason, kind, atMs } of this.#ownHolds().filter(this.#isUnrecorded)) {
         const operationId = uuid4();
-        const id = `${subject}/${runIdOf(this.#run)}/kept/${operationId}`;
+        const id = `${subject}/${runIdOf(this.#run)}/kept/${holdLineKey({ operationId, atMs })}`;
         this.#memberLog.add({ id, subject, action: keepActions[kind], by, reason, digests: [] });
         this.#addLine({ action: 'pause', by, reason }, operationId);
         kept.standing = operationId;
       }
-      kept.recorded = ownHolds().map(timelessId);
+      kept.recorded = this.#ownHolds().map(holdId);
     }
   }
 

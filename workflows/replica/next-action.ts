@@ -334,7 +334,8 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
   const but = problem === null ? '' : `; but: ${problem}`;
   if (nowMs < endsMs) {
     const longer = soak.unwatchedMs === undefined ? '' : ', not counting the time without probes';
-    const reason = `the replica runs on the target for ${durationText(policy.soakSeconds * 1000)}${longer}${alarms}${but}`;
+    const anew = soak.isCountedAnew ? ', counted anew because its earlier time was not stored' : '';
+    const reason = `the replica runs on the target for ${durationText(policy.soakSeconds * 1000)}${anew}${longer}${alarms}${but}`;
     return waitFor({ kind: 'soak', reason, remedy: 'wait, finalize or roll back' }, untilMs);
   }
   if (mayAutoFinalize)

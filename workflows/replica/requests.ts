@@ -34,6 +34,7 @@ import type { MigrationLog } from './audit-lines.ts';
 import { continueReverted, isReverted } from './reversion.ts';
 import { askAgentsAgain } from './second-agent.ts';
 import {
+  type Approval,
   canGoForward,
   canRollBack,
   canRollBackUnowned,
@@ -44,9 +45,9 @@ import {
   offeredLosses,
   phaseOf,
   positionOf,
-  requestedDirection,
-  type Approval,
   type ReplicaState,
+  type Requested,
+  requestedDirection,
 } from './state.ts';
 import { endedByResume, replicaStatus } from './status.ts';
 
@@ -107,6 +108,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
     apply: (state, { bytesPerSecond }) => {
       state.bytesPerSecond = bytesPerSecond;
       state.isRequested.limit = true;
+      state.throttledMs = Date.now();
       state.controlVersion += 1;
     },
   },
@@ -169,9 +171,9 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
   complete: {
     check: (state) =>
       require(state, isSoaking(state) && !isReverted(state), 'finalize', 'it must be soaking'),
-    apply: (state, { by }) => {
+    apply: (state, given) => {
       if (isRollbackHeld(state)) state.rollback = null;
-      state.complete = { by, reason: '' };
+      state.complete = decisionOf({ ...given, reason: '' });
       endOperatorWait(state);
       state.cancelled = false;
     },
@@ -183,13 +185,19 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
   },
 };
 
-export function serveReplica(state: ReplicaState, log?: MigrationLog): void {
+/** @param untilDurable null if there is no store */
+export function serveReplica(
+  state: ReplicaState,
+  log: MigrationLog,
+  untilDurable: () => Promise<boolean> | null,
+): void {
   setHandler(statusQuery, () => replicaStatus(state));
   serveUpdates(state, replicaRequests, {
     isPaused: () => state.paused,
     accounts: () => [replicaAccount(state)],
+    untilDurable,
     accept: (request) => {
-      log?.requested(request.name, request.given);
+      log.requested(request.name, request.given);
       applyRequest(state, replicaRequests, request);
     },
   });
@@ -366,6 +374,6 @@ function require(state: ReplicaState, holds: boolean, action: string, required: 
   refuse('migration.illegal-action', { action, replica, required, actual });
 }
 
-function decisionOf({ by, reason }: Operation & Decision): Decision {
-  return { by, reason };
+function decisionOf(given: Operation & Decision): Requested {
+  return { by: given.by, reason: given.reason, ...('order' in given && { isOrdered: true }) };
 }

@@ -85,6 +85,8 @@ export function afterOwn(
   state.lastSeen = lastSeen;
   state.stage = 'running';
   takeView(state, view, nowMs);
+  if (isFirst && isSoaking(state) && !wasReverted) state.soak.isCountedAnew = true;
+  if (wasReverted) delete state.earlier;
   // Drop a finalize that was requested before the phase was known, unless the replica soaks and was
   // not reverted.
   if (isFirst && (!isSoaking(state) || wasReverted)) state.complete = null;

@@ -5,6 +5,7 @@
  * Time is counted in stretches, each from one answered probe to the next. A stretch is lost as a
  * whole if its next probe, or the soak's end, is noticed too late. Pure.
  */
+import type { KeptProgress } from '../../schemas/kept-run.ts';
 import { isSoaking, type ReplicaState } from './state.ts';
 
 /** A busy control plane may be this late, and a probe may take this long. */
@@ -41,6 +42,42 @@ export function noteProbed(state: ReplicaState, askedMs: number, nowMs: number):
   const isCounting = soak.watchedMs !== undefined && soak.isOver !== true;
   if (lostMs > 0 && isCounting) soak.unwatchedMs = (soak.unwatchedMs ?? 0) + lostMs;
   noteWatched(state, nowMs);
+}
+
+/** The time is stored in this many steps, because a write for each probe would load the store. */
+const storedSteps = 20;
+
+/** The soak as the store keeps it, which changes only once in a twentieth of its length. */
+export function countedSoak(state: ReplicaState): KeptProgress['soak'] {
+  const { startedMs, watchedMs, unwatchedMs = 0, isOver } = state.soak;
+  if (startedMs === null || !isSoaking(state)) return undefined;
+  const wholeMs = state.input.policy.soakSeconds * 1000;
+  const stepMs = Math.max(1, Math.ceil(wholeMs / storedSteps));
+  const countedMs = isOver ? wholeMs : (watchedMs ?? startedMs) - startedMs - unwatchedMs;
+  const storedMs = countedMs >= wholeMs ? wholeMs : Math.floor(countedMs / stepMs) * stepMs;
+  return { startedMs, watchedMs: startedMs + storedMs, unwatchedMs: 0 };
+}
+
+/** Adds the time that an earlier workflow has counted to the soak that this one has begun. */
+export function restoreSoak(
+  state: ReplicaState,
+  earlier: {
+    readonly startedMs: number;
+    readonly watchedMs: number;
+    readonly unwatchedMs?: number;
+  },
+): void {
+  const { soak, input, timeline = [] } = state;
+  const { startedMs, watchedMs, unwatchedMs = 0 } = earlier;
+  if (soak.isCountedAnew !== true || soak.startedMs === null) return;
+  const lostMs = unwatchedMs + Math.max(0, soak.startedMs - watchedMs);
+  if (input.policy.probeEverySeconds !== null && input.policy.soakSeconds > 0) {
+    soak.watchedMs ??= soak.startedMs;
+    soak.unwatchedMs = (soak.unwatchedMs ?? 0) + lostMs;
+  }
+  soak.startedMs = startedMs;
+  delete soak.isCountedAnew;
+  state.timeline = timeline.map((step) => (step.phase === 'soak' ? { ...step, startedMs } : step));
 }
 
 /** Begins a stretch. The time of a comparison counts as a whole, and no probe runs during it. */

@@ -29,6 +29,7 @@ import type { StopVerdict } from '../../core/raft/stop-verdict.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
 import type { TimedStep } from '../../core/view/replica-steps.ts';
 import type { StepResult } from '../../schemas/binding-record.ts';
+import type { KeptProgress } from '../../schemas/kept-run.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type {
   Decision,
@@ -41,6 +42,7 @@ import type {
 import type { LogState } from '../shared/audit-log.ts';
 import type { Notified } from '../shared/notices.ts';
 import type { Told } from '../shared/problems.ts';
+import type { Storing } from '../shared/stored-run.ts';
 import { foundRecord, type Ownership } from './ownership.ts';
 
 /** A time that never comes. Unlike Infinity, it survives JSON. */
@@ -118,8 +120,13 @@ export class ReplicaState {
   localPause?: { readonly pause: LocalPause; readonly sinceMs: number; readonly readMs: number };
   /** An operator has lifted a pause, which the machine may still have. */
   hasLifted?: true;
-  /** Absent before 0.14.0. */
   kept?: KeptPauses;
+  /** Its exchange with the control store (stored-run.ts). */
+  readonly storing: Storing = { stage: 'reading', version: 0 };
+  /** What the store has of an interrupted workflow, until this one owns the replica. */
+  earlier?: KeptProgress;
+  /** When this workflow was last throttled by a request. */
+  throttledMs?: number;
   /** The store's last answer about these clusters (freezes.ts). Absent until it is first asked. */
   declare freezes?: {
     readonly known: readonly Freeze[];
@@ -143,11 +150,11 @@ export class ReplicaState {
   approval: Approval | null = null;
   /** Why the last approval expired unused. */
   expired: string | null = null;
-  rollback: Decision | null;
+  rollback: Requested | null;
   forward: Decision | null = null;
   /** The loss that an operator has accepted, until the machine has recorded it. */
   acceptance?: Acceptance;
-  complete: Decision | null = null;
+  complete: Requested | null = null;
   abandon: Decision | null = null;
   /** The workflow was cancelled after the cutover. */
   cancelled = false;
@@ -278,6 +285,11 @@ interface Reversion {
   readonly isAllowed: boolean;
 }
 
+export interface Requested extends Decision {
+  /** It is an order of the rollout, which stores it. */
+  readonly isOrdered?: true;
+}
+
 export interface Acceptance extends Decision {
   readonly loss: Loss;
 }
@@ -313,6 +325,8 @@ export class SoakState {
   unwatchedMs?: number;
   /** The soak stands still until a probe is answered. */
   isUnwatched?: true;
+  /** An earlier workflow began it, and its time is unknown. */
+  isCountedAnew?: true;
   /** Its whole time has been counted. */
   isOver?: true;
 }

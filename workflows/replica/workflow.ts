@@ -5,7 +5,13 @@
  * where operators, the policy or the Raft group require that (next-action.ts). Nothing depends on
  * this run, because a new run reads the record and continues.
  */
-import { CancellationScope, condition, continueAsNew, workflowInfo } from '@temporalio/workflow';
+import {
+  allHandlersFinished,
+  CancellationScope,
+  condition,
+  continueAsNew,
+  workflowInfo,
+} from '@temporalio/workflow';
 
 import { isInTransition } from '../../core/phases.ts';
 import type { MigrateReplicaResult } from '../messages.ts';
@@ -63,7 +69,7 @@ async function migrate(
     if (action.do === 'end')
       Object.assign(state, { outcome: action.outcome, reason: action.reason });
     else if (workflowInfo().continueAsNewSuggested) {
-      await condition(() => outbox.isEmpty);
+      await condition(() => outbox.isEmpty && allHandlersFinished());
       return continueAsNew<typeof migrateReplica>({ state });
     } else refusal = await attempt(run, action);
     auditOutcome();
@@ -80,7 +86,7 @@ async function migrate(
   if (!log.isWritten) await log.untilWritten();
   if (!kept.isWritten) await kept.untilWritten();
   await lastNotice();
-  await condition(() => outbox.isEmpty && isReported() && isShown());
+  await condition(() => outbox.isEmpty && isReported() && isShown() && allHandlersFinished());
   if (state.outcome === null) throw refusal;
   return { outcome: state.outcome, reason: state.reason };
 }

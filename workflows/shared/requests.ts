@@ -53,8 +53,8 @@ export interface Serving<Requests> {
   readonly accept?: (request: PendingRequest<Requests>) => void;
   /** The run's accounts. The answer to a resume includes them as they were before the resume. */
   readonly accounts?: () => readonly Account[];
-  /** Delays the answer to a request that has been accepted; null to answer at once. */
-  readonly settle?: (name: string) => Promise<unknown> | null;
+  /** Waits briefly until the store has every request. @returns whether it has; null without one */
+  readonly untilDurable: () => Promise<boolean> | null;
 }
 
 /** Serves every row as an update. */
@@ -65,7 +65,7 @@ export function serveUpdates<State extends Requestable, Requests>(
     isPaused,
     check,
     verify,
-    settle,
+    untilDurable,
     accounts,
     accept = (request) => applyRequest(state, table, request),
   }: Serving<Requests>,
@@ -73,16 +73,23 @@ export function serveUpdates<State extends Requestable, Requests>(
   type Given = Requests[keyof Requests & string] & Operation;
   const serve = (name: keyof Requests & string) => {
     const update = defineUpdate<Accepted, [Given]>(name);
-    const take = (given: Given): Accepted | Promise<Accepted> => {
+    const take = (given: Given): Accepted => {
       if (!isNew(state, given)) return { fresh: false };
       takeSigned(state, given);
       const before = name === 'resume' && accounts && { accounts: accounts() };
-      accept({ name, given });
-      const accepted = { fresh: true, paused: isPaused() && name !== 'resume', ...before };
-      return settle?.(name)?.then(() => accepted) ?? accepted;
+      accept({ name, given: { atMs: Date.now(), ...given } });
+      return { fresh: true, paused: isPaused() && name !== 'resume', ...before };
+    };
+    const answer = (given: Given): Accepted | Promise<Accepted> => {
+      const accepted = take(given);
+      const durable = untilDurable();
+      return (
+        durable?.then((isDurable) => (isDurable ? accepted : { ...accepted, isDurable })) ??
+        accepted
+      );
     };
     const handler = (given: Given) =>
-      verify?.({ name, given })?.then(() => take(given)) ?? take(given);
+      verify?.({ name, given })?.then(() => answer(given)) ?? answer(given);
     const validator = (given: Given) => {
       check?.(name);
       // Temporal recognizes a retry only within one run. A retry skips the check, which could fail

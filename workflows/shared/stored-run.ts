@@ -1,7 +1,7 @@
 /**
- * How a rollout outlives its workflow (OPS-16). A new workflow first reads what the control store
- * has for its id, and then keeps the store informed of its own decisions. Until both have happened
- * once, it writes no audit line, so nothing moves forward and no resume takes effect.
+ * How a run outlives its workflow (OPS-16). A new workflow first reads what the control store has
+ * for its id, and then keeps the store informed of its own decisions. Until both have happened
+ * once, a rollout writes no audit line, so nothing moves forward and no resume takes effect.
  */
 import { CancellationScope, condition, sleep, workflowInfo } from '@temporalio/workflow';
 
@@ -27,14 +27,13 @@ export interface Storing {
 
 export interface Stored {
   readonly storing: Storing;
-  readonly log: LogState<unknown>;
 }
 
 /** A store that has refused the run is asked again after this time. */
 const refusedMs = 30_000;
 
 /** An accepted request is answered after this time, even if the store is down. */
-const answerMs = 2_000;
+const answerMs = 5_000;
 
 export function noteRead({ storing }: Stored, answer: Omit<Storing, 'stage'>): void {
   Object.assign(storing, answer, { stage: 'read' });
@@ -48,7 +47,10 @@ export function wasStored({ storing }: Stored): boolean {
  * Whether the run has accepted this request. Only unwritten audit lines are searched, so the result
  * is reliable only until the store has answered.
  */
-export function wasRequested({ log }: Stored, action: string): boolean {
+export function wasRequested(
+  { log }: { readonly log: LogState<unknown> },
+  action: string,
+): boolean {
   return log.lines.some(({ entry }) => entry.action === action);
 }
 
@@ -87,15 +89,11 @@ export function keepStored(
   return () => isSent();
 }
 
-/** Requests that are not stored, or whose effect is over before a workflow could be replaced. */
-const unstored: readonly string[] = ['resume', 'continuePart', 'approve', 'complete', 'abandon'];
-
-/** Delays the answer to a request that is already in force until the store has it too. */
-export function untilRequestStored(
-  state: Stored,
-  name: string,
-  isStored: () => boolean,
-): Promise<unknown> | null {
-  if (state.log.problem !== null || unstored.includes(name)) return null;
-  return condition(() => state.log.lines.length === 0 && isStored(), answerMs);
+/**
+ * Delays the answer to a request until its audit line and its effect are in the store.
+ * @returns whether they are
+ */
+export function untilDurable(log: LogState<unknown>, isStored: () => boolean): Promise<boolean> {
+  const isDurable = (): boolean => log.lines.length === 0 && isStored();
+  return log.problem !== null ? Promise.resolve(isDurable()) : condition(isDurable, answerMs);
 }

@@ -1,4 +1,5 @@
 /** The rollout's orders to a member's migration that are still in force. */
+import type { KeptMember } from '../../../schemas/kept-run.ts';
 import type { MemberOrder } from '../../messages.ts';
 
 export class Ordered {
@@ -64,6 +65,12 @@ export function isAutomaticFinalize(final: NonNullable<Ordered['final']>): boole
 
 export function noteFinalizeSent({ ordered }: Whole, by: string): void {
   ordered.final = { by, sentMs: Date.now() };
+}
+
+/** One that was sent has passed the check of all members, and is only sent again. */
+export function restoreFinalize({ ordered }: Whole, final: NonNullable<KeptMember['final']>): void {
+  const { isSent, ...how } = final;
+  ordered.final ??= { ...how, sentMs: isSent ? 0 : null };
 }
 
 export function withdrawFinalize({ ordered }: Whole): void {

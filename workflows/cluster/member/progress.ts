@@ -11,6 +11,7 @@
  * (`skipAsGone`), if a rollback of all has nothing to undo (`leaveBehind`), and at the deadline or
  * the rollout's early end (`becomeSkipped`).
  */
+import type { Effect } from '../../../core/migration/compaction.ts';
 import { memberMigrationId } from '../../../core/migration/member-input.ts';
 import type { MemberReport } from '../../messages.ts';
 import {
@@ -21,6 +22,7 @@ import {
   isSoaking,
   isSpent,
   Member,
+  migrationEffect,
   needsOperator,
   type Rollback,
 } from '../members.ts';
@@ -54,6 +56,25 @@ export function adoptMigration(
 
 export function restoreDowntimes(member: Own, stored: Member['downtimes']): void {
   if (stored !== undefined) member.downtimes = { ...stored, ...member.downtimes };
+}
+
+/** Its record says that it soaks, which a new workflow of its migration reports only later. */
+export function findSoaking(member: Own, position: number): void {
+  if (member.stage === 'moving' && member.report?.phase == null) member.stage = 'soaking';
+  if (member.stage === 'soaking') member.movedAs ??= position;
+}
+export function restoreEffect(member: Own, effect: Effect | undefined): void {
+  member.earlierEffect = effect;
+}
+
+export function moveAs(member: Own, position: number): void {
+  member.movedAs = position;
+}
+
+/** It stays failed, as an interrupted workflow has left it. */
+export function restoreFailure(member: Own, reason: string, isHandled: boolean): void {
+  Object.assign(member, { stage: 'failed', reason });
+  markHandled(member, isHandled);
 }
 
 /** Applies a report to the member. @param moved members that have been cut over so far */
@@ -131,10 +152,11 @@ export function withoutResumedFailure(member: Member, report: MemberReport): Mem
 export function beginAnew(member: Own): void {
   const { spec, step, attempt, checked, migrationId, report } = member;
   const isNext = migrationId !== null && isSpent(report);
-  const { downtimeMs } = report?.effect ?? {};
+  const { downtimeMs } = migrationEffect(member);
   const downtimes =
     isNext && downtimeMs ? { ...member.downtimes, [migrationId]: downtimeMs } : member.downtimes;
   Object.assign(member, new Member(spec, step), {
+    earlierEffect: undefined,
     downtimes,
     attempt: attempt + (isNext ? 1 : 0),
   });

@@ -1,15 +1,15 @@
 /** What the rollout takes over from an interrupted workflow with its id (stored-run.ts). */
 import type { Recalled } from '../../../activities/contract.ts';
-import type { KeptCluster } from '../../../schemas/kept-run.ts';
+import type { KeptCluster, KeptMember } from '../../../schemas/kept-run.ts';
 
 export class Takeover {
   /** The store's answer, until the loop has applied it. */
   answer?: Recalled;
   /** The stored decisions that concern single members. */
-  decisions: Readonly<Pick<KeptCluster, 'approvedBy' | 'rollbacks'>> = {
-    approvedBy: null,
-    rollbacks: [],
-  };
+  rollbacks: KeptCluster['rollbacks'] = [];
+  members: Readonly<Record<string, KeptMember>> = {};
+  /** A resume has come before the members were found, so those that have rolled back begin anew. */
+  isRetried = false;
   /** This workflow or an interrupted one has compared the input with the machines' records. */
   isVerified = false;
   /** The id belongs to another input, so the workflow fails without changing anything. */
@@ -28,7 +28,12 @@ export function dropAnswer({ takeover }: Whole): void {
 
 export function noteDecisions({ takeover }: Whole, stored: KeptCluster): void {
   takeover.isVerified = stored.isVerified;
-  takeover.decisions = { approvedBy: stored.approvedBy, rollbacks: stored.rollbacks };
+  takeover.rollbacks = stored.rollbacks;
+  takeover.members = stored.members ?? {};
+}
+
+export function retryStored({ takeover }: Whole): void {
+  takeover.isRetried = true;
 }
 
 export function noteVerified({ takeover }: Whole): void {

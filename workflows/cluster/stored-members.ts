@@ -1,0 +1,102 @@
+/** What a rollout stores about each member, and how a later workflow takes it over (OPS-16). */
+import type { BindingView } from '../../activities/messages/migration.ts';
+import { totalEffect } from '../../core/migration/compaction.ts';
+import type { KeptMember } from '../../schemas/kept-run.ts';
+import { isAutomaticFinalize, noteOrdered, restoreFinalize } from './member/ordered.ts';
+import {
+  acceptRollback,
+  findSoaking,
+  moveAs,
+  restoreEffect,
+  restoreFailure,
+} from './member/progress.ts';
+import { isOpen, isSoaking, Member, migrationEffect, type Rollback } from './members.ts';
+import { areFound, rollsBackAll } from './parts/stages.ts';
+import { rollBack } from './rollbacks.ts';
+import { ClusterState, lastCutover } from './state.ts';
+
+export function storedMember(state: ClusterState, member: Member): KeptMember {
+  const { spec, migrationId, movedAs, stage, reason, report, ordered, failure } = member;
+  const { final: decided } = ordered;
+  // The policy decides its own finalize again, unless some members may have been finalized.
+  const isLasting =
+    decided && (decided.sentMs !== null || !decided.isAutomatic || decided.isRequested);
+  const final = isLasting && {
+    final: {
+      by: decided.by,
+      isSent: decided.sentMs !== null,
+      ...(isAutomaticFinalize(decided) && { isOfWave: true as const }),
+    },
+  };
+  const earlier = areFound(state) ? undefined : state.takeover.members[spec.member];
+  if (earlier !== undefined) return { ...earlier, ...final };
+  const isLeft = stage === 'failed' && report?.outcome === 'rolled-back';
+  return {
+    size: member.checked.size,
+    migrationId,
+    movedAs,
+    ...totalEffect([{ effect: migrationEffect(member) }]),
+    ...final,
+    ...(isLeft && { failure: { reason: reason ?? '', isHandled: failure.isHandled } }),
+  };
+}
+
+/** Undefined unless the store has something about the member's present migration. */
+function keptOf({ takeover }: ClusterState, { spec, migrationId }: Member): KeptMember | undefined {
+  const kept = takeover.members[spec.member];
+  return migrationId !== null && kept?.migrationId === migrationId ? kept : undefined;
+}
+
+/** Otherwise a deadline or a window's end would roll the member back, as one in progress. */
+export function restoreSoaking(state: ClusterState, member: Member, record: BindingView): void {
+  if (isSoaking(record) && !record.rollingBack) findSoaking(member, lastCutover(state) + 1);
+}
+
+/** Applies the stored effects, order of cutovers and finalizes, once the members are found. */
+export function restoreMembers(state: ClusterState): void {
+  const moved = state.members.filter(({ movedAs }) => Boolean(movedAs));
+  const earlier = (one: Member): number => keptOf(state, one)?.movedAs ?? Number.MAX_SAFE_INTEGER;
+  const inOrder = moved.toSorted((a, b) => earlier(a) - earlier(b));
+  for (const [n, member] of inOrder.entries()) moveAs(member, n + 1);
+  for (const member of state.members) {
+    const { effect, final } = keptOf(state, member) ?? {};
+    restoreEffect(member, effect);
+    const isDue = member.stage === 'soaking' && member.back === null && !rollsBackAll(state);
+    if (final !== undefined && isDue) restoreFinalize(member, final);
+  }
+}
+
+/**
+ * Leaves a member that has rolled back to the operator for whom it was waiting.
+ * @returns whether it was waiting
+ */
+export function staysBack(state: ClusterState, member: Member): boolean {
+  const { migrationId, report, spec } = member;
+  if (state.takeover.isRetried || rollsBackAll(state) || isOpen(member)) return false;
+  // A migration that had changed nothing has left no record.
+  const isBack =
+    report?.outcome === 'rolled-back' || (migrationId === null && member.stage === 'pending');
+  const back = state.takeover.rollbacks.find(
+    (one) => one.member === spec.member && one.migrationId === (migrationId ?? one.migrationId),
+  );
+  const { failure } = keptOf(state, member) ?? {};
+  if (isBack && back?.next === 'out') rollBack(state, spec.member, back);
+  else if (isBack && failure) restoreFailure(member, failure.reason, failure.isHandled);
+  else return false;
+  return true;
+}
+
+/** Notes that a rollback which the member's record shows was the rollout's own order. */
+export function restoreRollback(state: ClusterState, member: Member): void {
+  const back = storedRollbackOf(state, member);
+  if (back === undefined) return;
+  acceptRollback(member, back);
+  noteOrdered(member, 'rollback');
+}
+
+export function storedRollbackOf(state: ClusterState, member: Member): Rollback | undefined {
+  const found = state.takeover.rollbacks.find(
+    (one) => one.member === member.spec.member && one.migrationId === member.migrationId,
+  );
+  return found && { by: found.by, reason: found.reason, next: found.next, sentMs: Date.now() };
+}
