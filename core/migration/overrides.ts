@@ -26,6 +26,7 @@ export const standingNames = [
   'missing-unit',
   'reboots-machine',
   'stops-dns',
+  'unknown-freezes',
 ] as const;
 
 /** Each answers one situation that the operator has seen, and is used up by it (OPS-10). */

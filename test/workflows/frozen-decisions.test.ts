@@ -3,7 +3,6 @@ import { expect, test } from 'vitest';
 
 import type { Freeze } from '../../core/migration/freezes.ts';
 import { nextAction as nextOfCluster } from '../../workflows/cluster/next-action.ts';
-import { noteFreezes } from '../../workflows/cluster/parts/freezes.ts';
 import { nextAction as nextOfReplica } from '../../workflows/replica/next-action.ts';
 import { ReplicaState } from '../../workflows/replica/state.ts';
 import { asksToCutOver, reports } from './cluster-rows.ts';
@@ -28,9 +27,15 @@ test.for([
 ] as const)('a %s member asks to cut over (%#)', ([mode, known, action]) => {
   const state = cluster({ approval: 'none' }, (one) => {
     edit(reports(one, 'n2', asksToCutOver).checked).mode = mode;
-    noteFreezes(one, [known]);
+    edit(one.freezes).known = [known];
   });
   expect(nextOfCluster(state, nowMs)).toMatchObject(action);
+});
+
+test('a freeze ends by the store’s clock', () => {
+  const state = cluster({}, (one) => Object.assign(one.freezes, { known: [freeze], skewMs: 400 }));
+  expect(nextOfCluster(state, nowMs)).toMatchObject({ ...waits, untilMs: nowMs + 600 });
+  expect(nextOfCluster(state, nowMs + 600)).toMatchObject({ do: 'begin' });
 });
 
 const lock = { group: 'kv', requestId: 'r', requestedMs: nowMs, isGranted: true, reason: null };
@@ -44,7 +49,7 @@ test.for([
   ['a live copy', 'live', 'copy', seen(false), { do: 'step' }],
   ['a stopped node’s cutover', 'stopped', 'swap', seen(false), { do: 'step' }],
   ['a repeated stop of an unseen node', 'stopped', 'stop', {}, { do: 'check-stop' }],
-  ['one that was up before', 'stopped', 'stop', seen(false, 1), { do: 'check-stop' }],
+  ['one that was up before', 'stopped', 'stop', seen(false, 5_000), { do: 'check-stop' }],
   ['one that is up', 'stopped', 'stop', { ...seen(false), held: [] }, waits],
   ['one that is down', 'stopped', 'stop', seen(true, 1), { do: 'step' }],
   ['one that was down long ago', 'stopped', 'stop', seen(true, 60_000), { do: 'check-stop' }],
@@ -57,7 +62,7 @@ test.for([
     view: view(phase, { mode }),
     node: { hasAdapter: false, ...node },
     locks: { groups: ['kv'], held, stale: [], requests: 1 },
-    freezes: { known: [freeze], clusters: ['kv'], readMs: nowMs },
+    freezes: { known: [freeze], askedMs: nowMs, skewMs: 0 },
   });
   Object.assign(state.machine, { ownership: { is: 'owned' }, mode });
   expect(nextOfReplica(state, nowMs)).toMatchObject(action);

@@ -3,7 +3,7 @@ import { CancellationScope, workflowInfo } from '@temporalio/workflow';
 
 import type { MigrateClusterRequest } from '../messages.ts';
 import { AuditLog } from '../shared/audit-log.ts';
-import { serveKeptHolds } from '../shared/kept-holds.ts';
+import { serveKeptHolds } from '../shared/hold-check.ts';
 import { applyRequest } from '../shared/requests.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
 import { keepStored, wasStored } from '../shared/stored-run.ts';

@@ -5,8 +5,14 @@ import { isUntouched } from './blocked.ts';
 import { checkGroup, type GroupCheck } from './check-group.ts';
 import { noteHealth, noteMode } from './member/checked.ts';
 import { candidateOf } from './members.ts';
-import { noteCheck, noteGroup, noteOrder, noteRefusals, noteUnsealed } from './parts/checks.ts';
-import { noteSharing } from './parts/freezes.ts';
+import {
+  noteCheck,
+  noteGroup,
+  noteOrder,
+  noteRefusals,
+  noteSharing,
+  noteUnsealed,
+} from './parts/checks.ts';
 import {
   givenUpOf,
   goingBack,

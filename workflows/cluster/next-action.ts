@@ -27,12 +27,8 @@
  * These are the main actions and the usual stages; `stageOf` (state.ts) derives the stage. Before a
  * member is put at risk, group-risk.ts adds `check-group` and `transfer`.
  *
- * During a pause, no member begins or cuts over, no rule after `toMove` is reached, and a rollback
- * that was decided before it waits. The failure policy still applies, and so do the rollbacks at a
- * deadline or a window's end (`toCutOver`). Every rollback waits for a member's own pause.
- *
- * During a freeze (frozen.ts), `toMove` begins and permits nothing unless the member is down, and
- * only an operator's finalize is carried out. Every other rule applies as usual.
+ * The rules ask held.ts whether a pause, a freeze or a closed window delays their action. The
+ * failure policy applies under any of them, and so do the rollbacks at a deadline or a window's end.
  *
  * Two things are decided outside this loop: departures.ts finds the members that are gone, and
  * replaced-members.ts gives up those that were replaced. After a workflow was lost, a resume or the
@@ -41,11 +37,18 @@
 import { isSpared } from '../../core/migration/compaction.ts';
 import type { RolloutPolicy } from '../../schemas/rollout-policy.ts';
 import { waitFor } from '../shared/actions.ts';
-import { windowWaiting } from '../shared/windows.ts';
 import { memberWait, paused, sendAgainMs, withoutSlot, type ClusterAction } from './action.ts';
 import { giveUpMs, toGiveUp } from './blocked.ts';
 import { afterRefusedFinalize } from './finalize-check.ts';
-import { whileFinalizeIsFrozen, whileFrozen, whileFrozenAndUp } from './frozen.ts';
+import {
+  finalizeOf,
+  isPausedFor,
+  permissionOf,
+  whileClosed,
+  whileFrozen,
+  whileFrozenAndUp,
+  whilePaused,
+} from './held.ts';
 import { atRisk, checkAgainMs, freshCheck, unlessFoundDown } from './group-risk.ts';
 import { lowSpaceText, untilRoom } from './low-space.ts';
 import { isGone } from './member/removal.ts';
@@ -160,7 +163,7 @@ function toMigrate(state: ClusterState, nowMs: number): ClusterAction {
     toStop(state, nowMs) ??
     toMove(state, nowMs) ??
     untilUnsealed(state, nowMs) ??
-    whileFinalizeIsFrozen(state, nowMs) ??
+    whileFrozen(state, finalizeOf(state), nowMs) ??
     afterRefusedFinalize(state, nowMs) ??
     toSoak(state, nowMs)
   );
@@ -245,7 +248,7 @@ function toEnd(state: ClusterState): ClusterAction | null {
 /** Cuts over or rolls back a member that is down, without waiting for the others (AVAIL-5). */
 function toBringBack(state: ClusterState, nowMs: number): ClusterAction | null {
   const member = membersAt(state, 'moving').find(awaitsCutoverDown);
-  if (member?.back !== null || state.controls.paused) return null;
+  if (member?.back !== null || isPausedFor(state, 'bring-back')) return null;
   const isStopped = membersAt(state, 'failed', 'rolled-back').length + goingBack(state).length > 0;
   if (!isStopped) return toCutOver(state, member, nowMs);
   return goBack(
@@ -257,11 +260,13 @@ function toBringBack(state: ClusterState, nowMs: number): ClusterAction | null {
 
 function toFinalize(state: ClusterState, nowMs: number): ClusterAction | null {
   const final = membersAt(state, 'soaking').filter((one) => one.ordered.final !== null);
-  if (final.length === 0 || whileFinalizeIsFrozen(state, nowMs) !== null) return null;
+  const action = finalizeOf(state);
+  if (final.length === 0 || (whilePaused(state, action) ?? whileFrozen(state, action, nowMs)))
+    return null;
   const untilMs = Math.min(...final.map((one) => (one.ordered.final?.sentMs ?? 0) + silenceMs));
   // The checks may take long, and a stopped member would wait for them (AVAIL-5).
   const isOneDown =
-    !state.controls.paused &&
+    !isPausedFor(state, 'bring-back') &&
     membersAt(state, 'moving').some((one) => isDown(one) || mayBeDown(one, nowMs));
   if (nowMs >= untilMs) return isOneDown ? null : { do: 'finalize' };
   const standing = untilResumed(state, final);
@@ -317,8 +322,8 @@ function toMove(state: ClusterState, nowMs: number): ClusterAction | null {
   const moving =
     all.find(({ report }) => isContested && report?.waiting?.kind !== 'lease') ?? all[0];
   if (moving !== undefined) return toCutOver(state, moving, nowMs);
-  if (state.controls.paused) return paused;
-  if (membersAt(state, 'pending').length === 0) return null;
+  if (membersAt(state, 'pending').length === 0) return whilePaused(state, 'auto-finalize');
+  if (isPausedFor(state, 'begin')) return paused;
   if (nowMs >= deadlineMsOf(state)) return { do: 'leave-out', reason: 'its deadline has passed' };
   const held = whileLeaderIsDue(state);
   if (held !== null) return held;
@@ -327,7 +332,8 @@ function toMove(state: ClusterState, nowMs: number): ClusterAction | null {
     const reason = 'it reads its part of the fleet’s signed order';
     return waitFor({ kind: 'member', reason, remedy: 'wait' });
   }
-  const closed = whileFrozen(state, nowMs) ?? untilRoom(state) ?? untilOpen(state, nowMs);
+  const closed =
+    whileFrozen(state, 'begin', nowMs) ?? untilRoom(state) ?? whileClosed(state, 'begin', nowMs);
   if (closed !== null) return closed;
   const checked = freshCheck(state, nowMs);
   const next = memberNamed(state, state.checks.order[0] ?? '');
@@ -395,7 +401,8 @@ function toCutOver(state: ClusterState, member: Member, nowMs: number): ClusterA
   if (isGranted && nowMs < granted.atMs + sendAgainMs) {
     return memberWait(member, 'has been approved', granted.atMs + sendAgainMs);
   }
-  if (state.controls.paused) return paused;
+  const permission = permissionOf(member);
+  if (isPausedFor(state, permission)) return paused;
   const needsSlot = lacksSlot(state, nowMs) && !awaitsCutoverDown(member);
   const held =
     (needsSlot ? whileUp(state, member, withoutSlot, nowMs) : null) ??
@@ -407,7 +414,11 @@ function toCutOver(state: ClusterState, member: Member, nowMs: number): ClusterA
   const permit = { do: 'permit', member: member.spec.member, proof } as const;
   // The cutover is a stopped member's way back into a group, which may need it (AVAIL-2).
   const isWayBack = awaitsCutoverDown(member);
-  return untilOpen(state, nowMs) ?? (isWayBack ? null : atRisk(state, member, { nowMs })) ?? permit;
+  return (
+    whileClosed(state, permission, nowMs) ??
+    (isWayBack ? null : atRisk(state, member, { nowMs })) ??
+    permit
+  );
 }
 
 /** Null instead of a wait for a slot or a person, if the member's node is down (AVAIL-5). */
@@ -454,7 +465,7 @@ function toSoak(state: ClusterState, nowMs: number): ClusterAction {
   const unwell = soaking.filter(({ report }) => report?.soakProblem != null);
   const byFleet = finalize === 'per-wave' && state.fleet.coordinator !== null;
   if (finalize !== 'manual' && !byFleet && unwell.length === 0)
-    return whileFrozen(state, nowMs) ?? { do: 'end-soak' };
+    return whileFrozen(state, 'auto-finalize', nowMs) ?? { do: 'end-soak' };
   const reason = `all members have soaked; the sources are kept until finalize${soakProblemsText(unwell)}${lowSpaceText(state)}`;
   return waitFor({ kind: 'finalize', reason, remedy: 'finalize or roll back' });
 }
@@ -473,15 +484,6 @@ function untilResumed(state: ClusterState, members: readonly Member[]): ClusterA
   if (names.length === 0) return null;
   const reason = `an operator paused the migration of ${names.join(', ')}`;
   return waitFor({ kind: 'paused', reason, remedy: 'resume' });
-}
-
-/** Waits for a maintenance window. Null while a window is open, or none is needed. */
-function untilOpen(state: ClusterState, nowMs: number): ClusterAction | null {
-  const { window } = state;
-  if (rolloutOf(state).policy.windows.length === 0) return null;
-  if (window === null || nowMs >= window.untilMs) return { do: 'read-window' };
-  if (window.isOpen) return null;
-  return waitFor(windowWaiting(window), window.untilMs);
 }
 
 function untilApproved({ rollout, fleet }: ClusterState): ClusterAction {

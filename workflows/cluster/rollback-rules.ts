@@ -5,6 +5,7 @@ import { stopVerdict } from '../../core/raft/stop-verdict.ts';
 import { waitFor } from '../shared/actions.ts';
 import { memberWait, paused, sendAgainMs, withoutSlot, type ClusterAction } from './action.ts';
 import { atRisk, checkAgainMs, freshCheck } from './group-risk.ts';
+import { isPausedFor } from './held.ts';
 import {
   candidateOf,
   isGoingBack,
@@ -67,7 +68,10 @@ function outOfTurn(
 }
 
 function isPaused(state: ClusterState, { back }: Member): boolean {
-  return state.controls.paused && state.controls.pauses > (back?.pauses ?? 0);
+  return isPausedFor(
+    state,
+    state.controls.pauses > (back?.pauses ?? 0) ? 'earlier-rollback' : 'rollback',
+  );
 }
 
 function inTurn(

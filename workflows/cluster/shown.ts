@@ -6,12 +6,12 @@ import { withoutOutput } from '../../core/text/without-output.ts';
 import { whileDown } from '../../core/view/run-view.ts';
 import { waitingSince } from '../shared/actions.ts';
 import { keepShown } from '../shared/attributes.ts';
+import { standingFreezes } from '../shared/hold-check.ts';
 import { keepNotifying, waitEvent, type NoticeEvent } from '../shared/notices.ts';
 import type { ClusterAction } from './action.ts';
 import { attentionOf, isFollowed, needBehindWait, ownWaits } from './attention.ts';
 import { isDown, memberStatus } from './members.ts';
 import { forgetObstacle, noteWait } from './parts/early-end.ts';
-import { standingFreeze } from './parts/freezes.ts';
 import { endReasonOf, outcomeOf } from './parts/stages.ts';
 import { reportProblems } from './problems.ts';
 import { showWait, stageOf, unreadRollout, type ClusterState } from './state.ts';
@@ -22,7 +22,7 @@ import { whileLeaderIsDue } from './step-downs.ts';
 export function show(state: ClusterState, action: ClusterAction, nowMs: number): void {
   // Other actions leave the last wait on display, so that it does not vanish during each check.
   if (!('waiting' in action)) {
-    if (state.waiting?.kind === 'frozen' && standingFreeze(state, nowMs) === undefined) {
+    if (state.waiting?.kind === 'frozen' && standingFreezes(state, nowMs).length === 0) {
       forgetObstacle(state);
       showWait(state, null);
     }

@@ -17,6 +17,7 @@ import type {
 } from '../messages.ts';
 import type { LogState } from '../shared/audit-log.ts';
 import type { Unsigned } from '../shared/children.ts';
+import { Freezes } from '../shared/hold-check.ts';
 import type { Notified } from '../shared/notices.ts';
 import type { Told } from '../shared/problems.ts';
 import type { PendingRequest } from '../shared/requests.ts';
@@ -30,7 +31,6 @@ import { Departed } from './parts/departed.ts';
 import { EarlyEnd } from './parts/early-end.ts';
 import { Finalizing } from './parts/finalizing.ts';
 import { FleetLink } from './parts/fleet-link.ts';
-import { Freezes } from './parts/freezes.ts';
 import { Rescues } from './parts/rescues.ts';
 import { areFound, becomeFinding, isOver, rollsBackAll, Stages } from './parts/stages.ts';
 import { Takeover } from './parts/takeover.ts';
@@ -99,11 +99,11 @@ export class ClusterState {
   readonly takeover: Readonly<Takeover> = new Takeover();
   readonly rescues: Readonly<Rescues> = new Rescues();
   readonly fleet: Readonly<FleetLink>;
-  readonly freezes: Readonly<Freezes> = new Freezes();
 
   // Changed in shared/, as in a fleet.
   readonly storing: Readonly<Storing> = { stage: 'reading', version: 0 };
   readonly log: Readonly<LogState<PendingRequest<ClusterRequests>>> = { lines: [], problem: null };
+  readonly freezes: Readonly<Freezes> = new Freezes();
   /** What has been notified. */
   readonly notices: { readonly events: Readonly<Notified>; readonly problem: Readonly<Told> } = {
     events: {},

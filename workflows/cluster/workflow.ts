@@ -19,6 +19,7 @@ import {
   type RolloutOutcome,
 } from '../messages.ts';
 import { carryOut } from '../shared/actions.ts';
+import { HoldCheck } from '../shared/hold-check.ts';
 import { Outbox } from '../shared/outbox.ts';
 import { refuse } from '../shared/requests.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
@@ -26,7 +27,7 @@ import { clusterActions } from './actions.ts';
 import { clusterLine } from './audit-lines.ts';
 import { begin } from './beginning.ts';
 import { watchDepartures } from './departures.ts';
-import { HoldCheck } from './kept-holds.ts';
+import { heldActionOf, holdQuestion } from './kept-holds.ts';
 import { askAtOnce } from './member/contact.ts';
 import { isGone } from './member/removal.ts';
 import { isOpen } from './members.ts';
@@ -56,14 +57,13 @@ async function migrate(
   const outbox = new Outbox();
   const migrations = new MemberMigrations(state, outbox);
   const run = { state, migrations, log, isReadingWindow: false };
-  const holdCheck = new HoldCheck(state, log);
+  const holdCheck = new HoldCheck(state, holdQuestion(state, log));
   const isReported = reportToFleet(state, outbox);
   const isShown = showCluster(state);
   const isNotified = notifyAbout(state);
   void readStored(state);
   void readMembership(state);
   void watchDepartures(state, log);
-  void holdCheck.watchForLift();
   const { firstExecutionRunId: runId } = workflowInfo();
   // Only the run that started a migration is notified of its termination, so ask each one now.
   for (const member of state.members.filter(isOpen)) askAtOnce(member.contact);
@@ -81,7 +81,8 @@ async function migrate(
     else if (workflowInfo().continueAsNewSuggested) {
       await condition(() => migrations.areDelivered && allHandlersFinished());
       return continueAsNew<typeof migrateCluster>({ state });
-    } else if (holdCheck.delays(action)) await untilNews(state, alarmMs(state, Date.now()));
+    } else if (holdCheck.delays(heldActionOf(state, action)))
+      await untilNews(state, alarmMs(state, Date.now()));
     else await carryOut(clusterActions, run, action);
   }
 

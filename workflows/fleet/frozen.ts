@@ -1,5 +1,7 @@
 /** Which clusters of a fleet a freeze keeps from beginning, and for how long (OPS-21). Pure. */
-import { standingAt, type RunFreeze } from '../../core/migration/freezes.ts';
+import type { RunFreeze } from '../../core/migration/freezes.ts';
+import { holdsBack } from '../../core/migration/hold-table.ts';
+import { freezeEndMs, type HoldQuestion, standingFreezes } from '../shared/hold-check.ts';
 import {
   clustersAt,
   deadlineMsOf,
@@ -18,10 +20,11 @@ export interface PassedOver {
 
 /** @returns a function that finds the standing freeze of the cluster at a position */
 export function freezeFinder(
-  { freezes = [] }: FleetState,
+  state: FleetState,
   nowMs: number,
 ): (cluster: { readonly position: number }) => RunFreeze | undefined {
-  const standing = standingAt(freezes, nowMs).map((freeze) => ({
+  const freezes = holdsBack('freeze', 'begin') ? standingFreezes(state, nowMs) : [];
+  const standing = freezes.map((freeze) => ({
     freeze,
     covered: freeze.positions && new Set(freeze.positions),
   }));
@@ -30,7 +33,7 @@ export function freezeFinder(
 
 /** The clusters that are due to begin in the present wave, but are frozen. */
 export function passedOver(state: FleetState, nowMs: number): PassedOver[] {
-  if (state.freezes === undefined) return [];
+  if (state.freezes.known.length === 0) return [];
   const number = waveNumber(state);
   const wave = wavesOf(state)[number];
   const isDue = state.approvedWaves > number && nowMs < deadlineMsOf(state);
@@ -44,8 +47,8 @@ export function passedOver(state: FleetState, nowMs: number): PassedOver[] {
 }
 
 /** Whether only a lift or the end of a freeze lets some cluster begin or take its second step. */
-export function waitsForLift(state: FleetState, nowMs: number): boolean {
-  if (state.freezes === undefined) return false;
+function waitsForLift(state: FleetState, nowMs: number): boolean {
+  if (state.freezes.known.length === 0) return false;
   const freezeOf = freezeFinder(state, nowMs);
   return [...state.candidates, ...clustersAt(state, 'between-steps')].some(freezeOf);
 }
@@ -58,7 +61,7 @@ export function noteFrozenWave(state: FleetState, nowMs: number): void {
   const before = state.frozenWave?.wave === wave ? state.frozenWave.sinceMs : {};
   const ids = new Set(passedOver(state, nowMs).map(({ freeze }) => freeze.id));
   const isReading = (state.nextPage ?? Infinity) < (wavesOf(state)[wave]?.to ?? 0);
-  const unread = standingAt(state.freezes ?? [], nowMs).filter(({ id }) => id in before);
+  const unread = standingFreezes(state, nowMs).filter(({ id }) => id in before);
   for (const { id } of isReading && !isHeld(state) ? unread : []) ids.add(id);
   const sinceMs = Object.fromEntries([...ids].map((id) => [id, before[id] ?? nowMs]));
   if (ids.size === 0) delete state.frozenWave;
@@ -73,8 +76,22 @@ export function skipFrozenMs({ request, frozenWave }: FleetState, id: string): n
 
 /** The times at which a known freeze ends, or its clusters are skipped. */
 export function freezeTimes(state: FleetState): number[] {
-  return (state.freezes ?? []).flatMap(({ id, untilMs }) => [
-    untilMs ?? Infinity,
-    skipFrozenMs(state, id),
+  return state.freezes.known.flatMap((one) => [
+    freezeEndMs(state, one),
+    skipFrozenMs(state, one.id),
   ]);
+}
+
+/**
+ * Before a fleet gives a cluster a slot, it asks the store which clusters are frozen. Each cluster
+ * asks again before it touches a member, so this only keeps the slots free.
+ */
+export function holdQuestion(state: FleetState): HoldQuestion {
+  const { rolloutId: id, snapshot } = state.request;
+  return {
+    request: () => ({ id, freezesOf: { snapshot } }),
+    isFrozen: () => waitsForLift(state, Date.now()),
+    // One question serves all clusters that have not begun, so a fleet can afford to ask often.
+    longestPollMs: 60_000,
+  };
 }

@@ -28,23 +28,24 @@
  * A frozen cluster gets no slot for its first or second step (frozen.ts).
  */
 import { Slots, whoBegins, type PlannedWave } from '../../core/migration/fleet-plan.ts';
+import { holdsBack } from '../../core/migration/hold-table.ts';
 import type { RolloutOutcome } from '../messages.ts';
 import type { ActionOf } from '../shared/actions.ts';
 import { skipMs, stallTimes } from './attention.ts';
 import { silenceMs, type FleetCluster } from './clusters.ts';
 import { freezeFinder, freezeTimes, passedOver, skipFrozenMs, type PassedOver } from './frozen.ts';
 import {
+  type Candidate,
   clustersAt,
   countsOf,
   deadlineMsOf,
+  type FleetState,
   hasSpentBudget,
-  isHeld,
+  isHeldFor,
   isWaveApproved,
   lacksCanary,
   waveNumber,
   wavesOf,
-  type Candidate,
-  type FleetState,
 } from './state.ts';
 
 /** See actions.ts. */
@@ -103,7 +104,9 @@ export function nextAction(state: FleetState, nowMs: number): FleetAction {
     toAdoptLost(state) ??
     toEnd(state, nowMs) ??
     toAsk(state, nowMs) ??
-    (isHeld(state) ? null : toGoOn(state, nowMs)) ?? { do: 'wait', untilMs: alarmMs(state, nowMs) }
+    (isHeldFor(state, state.rollback === null ? 'begin' : 'earlier-rollback')
+      ? null
+      : toGoOn(state, nowMs)) ?? { do: 'wait', untilMs: alarmMs(state, nowMs) }
   );
 }
 
@@ -161,7 +164,7 @@ function toGoOn(state: FleetState, nowMs: number): FleetAction | null {
   // A failed cluster may have a member out of service, which rolls back when it is resumed.
   if (nowMs >= deadlineMsOf(state)) return toRetry(state);
   const { window, request } = state;
-  if (request.policy.windows.length > 0) {
+  if (request.policy.windows.length > 0 && holdsBack('closed-window', 'begin')) {
     if (window === null || nowMs >= window.untilMs) return { do: 'read-window' };
     // A cluster checks the window itself before it stops a member.
     if (!window.isOpen) return toRetry(state);

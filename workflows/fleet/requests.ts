@@ -6,8 +6,8 @@ import { authored, type Hold, holdLineKey, type KeptHold } from '../../core/migr
 import { addOverrides, isStanding } from '../../core/migration/overrides.ts';
 import { clusterReportSignal, fleetStatusQuery, partGoneSignal } from '../messages.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
+import { serveKeptHolds } from '../shared/hold-check.ts';
 import { addHold, isSelective, liftHolds, requireNamed } from '../shared/holds.ts';
-import { serveKeptHolds } from '../shared/kept-holds.ts';
 import {
   isNew,
   refuse,

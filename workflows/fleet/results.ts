@@ -129,7 +129,7 @@ export function endUnasked(state: FleetState, member: FleetCluster, rollback: De
   notify(
     state,
     'waiting',
-    `${member.cluster}: ${reason}. To go on, ${rolledBackRemedy(state, member)}.`,
+    `The fleet ${state.request.fleet} waits: ${member.cluster}: ${withoutOutput(reason)} (${rolledBackRemedy(state, member)})`,
   );
   state.news += 1;
 }

@@ -5,7 +5,7 @@
 import type { ClusterResult, FleetCluster as Listed, Notice } from '../../activities/contract.ts';
 import type { Effect } from '../../core/migration/compaction.ts';
 import { isBudgetSpent, planWaves, type PlannedWave } from '../../core/migration/fleet-plan.ts';
-import type { RunFreeze } from '../../core/migration/freezes.ts';
+import { type HeldAction, holdsBack } from '../../core/migration/hold-table.ts';
 import type { Hold } from '../../core/migration/holds.ts';
 import { addOverrides, type SiteTerms } from '../../core/migration/overrides.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
@@ -21,6 +21,7 @@ import type {
   RolloutWaiting,
 } from '../messages.ts';
 import type { LogState } from '../shared/audit-log.ts';
+import { Freezes } from '../shared/hold-check.ts';
 import type { PendingRequest } from '../shared/requests.ts';
 import type { Storing } from '../shared/stored-run.ts';
 import type { WindowState } from '../shared/windows.ts';
@@ -164,10 +165,9 @@ export class FleetState {
   /** An operator has removed the limit. Otherwise null above means the limit of the policy. */
   isLimitRemoved?: boolean;
   window: WindowState | null = null;
-  /** The store's last answer (freeze-check.ts). Absent while no freeze is known. */
-  declare freezes?: readonly RunFreeze[];
+  readonly freezes = new Freezes();
   /** Since when each freeze, by its id, has kept clusters of this wave from beginning. */
-  declare frozenWave?: {
+  frozenWave?: {
     readonly wave: number;
     readonly sinceMs: Readonly<Record<string, number>>;
   };
@@ -243,6 +243,11 @@ export function isResumed({ opening }: FleetState): boolean {
 /** Returns whether the fleet is paused or stopped, so that nothing is to move or begin. */
 export function isHeld({ paused, stopped }: FleetState): boolean {
   return paused || stopped !== null;
+}
+
+/** Whether the fleet's stop or pause delays the action in all its clusters. */
+export function isHeldFor({ paused, stopped }: FleetState, action: HeldAction): boolean {
+  return (stopped !== null && holdsBack('stop', action)) || (paused && holdsBack('pause', action));
 }
 
 export function wavesOf({ request, total }: FleetState): readonly PlannedWave[] {

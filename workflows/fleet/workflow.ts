@@ -18,14 +18,14 @@ import { totalEffectText } from '../../core/migration/compaction.ts';
 import { signedOrdersSignal, type MigrateFleetResult, type RolloutOutcome } from '../messages.ts';
 import { carryOut } from '../shared/actions.ts';
 import { unlessAbandoned } from '../shared/audit-log.ts';
+import { HoldCheck } from '../shared/hold-check.ts';
 import { Outbox } from '../shared/outbox.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
 import { fleetActions, type FleetRun } from './actions.ts';
 import { noteStalls } from './attention.ts';
 import { fleetLine } from './audit-lines.ts';
 import { begin } from './beginning.ts';
-import { FreezeCheck } from './freeze-check.ts';
-import { noteFrozenWave } from './frozen.ts';
+import { holdQuestion, noteFrozenWave } from './frozen.ts';
 import { alarmMs, nextAction } from './next-action.ts';
 import type { FleetLog } from './requests.ts';
 import { ClusterRollouts } from './rollouts.ts';
@@ -43,8 +43,7 @@ export async function migrateFleet(
 
 async function untilEnd(run: FleetRun): Promise<RolloutOutcome> {
   const { state, rollouts, log } = run;
-  const freezeCheck = new FreezeCheck(state);
-  void freezeCheck.watchForLift();
+  const holdCheck = new HoldCheck(state, holdQuestion(state));
   for (;;) {
     if (rollouts.areDelivered && state.opening.is !== 'unopened' && state.opening.is !== 'adopting')
       state.isLifting = false;
@@ -60,7 +59,9 @@ async function untilEnd(run: FleetRun): Promise<RolloutOutcome> {
       if (state.abandon !== undefined) return 'abandoned';
       return continueAsNew<typeof migrateFleet>({ state: packFleet(state) });
     }
-    if (freezeCheck.delays(action)) await untilNews(state, alarmMs(state, Date.now()));
+    const givesSlot = ['begin', 'begin-second-step', 'skip-frozen'].includes(action.do);
+    if (holdCheck.delays(givesSlot ? 'begin' : null))
+      await untilNews(state, alarmMs(state, Date.now()));
     else await carryOut(fleetActions, run, action);
   }
 }

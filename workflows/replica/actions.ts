@@ -16,10 +16,10 @@ import {
   requirePassed,
   type Failure,
 } from '../shared/failures.ts';
+import { HoldCheck } from '../shared/hold-check.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
 import { probeUnlessSkipped } from './excused-probe.ts';
-import { refreshFreezes } from './freezes.ts';
 import { findGroups, releaseLocks, requestLock, type LockRun } from './group-locks.ts';
 import { expectAlarms, noteAlarms, noteAlarmsOfStep } from './host-alarms.ts';
 import { noteLocalPause, noteRefusedStep } from './local-pause.ts';
@@ -62,6 +62,7 @@ const retryMs = 10_000;
 export interface ReplicaRun extends LockRun {
   /** How often this run has claimed the replica. The count is part of each claim's name. */
   claims: number;
+  readonly holdCheck: HoldCheck;
 }
 
 /**
@@ -191,7 +192,10 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     machine.checkedMs = Date.now();
   },
 
-  'read-freezes': refreshFreezes,
+  'read-freezes'({ state, holdCheck }) {
+    void holdCheck.ask();
+    return untilNews(state);
+  },
   'check-stop': checkStop,
   'read-node': (run) => readNode(run),
 

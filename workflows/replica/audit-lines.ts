@@ -3,7 +3,7 @@
  * migration must not depend on the store, and the machine's journal is written first anyway. A
  * member's migration writes none, because its rollout does.
  */
-import { condition, workflowInfo } from '@temporalio/workflow';
+import { workflowInfo } from '@temporalio/workflow';
 
 import { replicaWorkflowId } from '../../core/ids.ts';
 import { holdLineKey } from '../../core/migration/holds.ts';
@@ -14,9 +14,6 @@ import { AuditLog } from '../shared/audit-log.ts';
 import { sha256Text } from '../shared/sha256-text.ts';
 import type { ReplicaAction } from './next-action.ts';
 import type { ReplicaState } from './state.ts';
-
-/** How long an ended run waits for the store. The replica's next run cannot start meanwhile. */
-const lastLinesMs = 30_000;
 
 interface Line {
   /** Defaults to the migration itself. */
@@ -40,13 +37,11 @@ interface Asked extends Operation {
 
 export class MigrationLog {
   readonly #state: ReplicaState;
-  /** Null if the migration is not audited. */
-  readonly #log: AuditLog<never> | null;
+  readonly #log: AuditLog<never>;
 
-  constructor(state: ReplicaState) {
-    const { log } = state;
+  constructor(state: ReplicaState, log: AuditLog<never>) {
     this.#state = state;
-    this.#log = log === undefined ? null : new AuditLog<never>({ news: 0, log }, () => {});
+    this.#log = log;
   }
 
   started(resumedBy?: string): void {
@@ -78,7 +73,7 @@ export class MigrationLog {
     const state = this.#state;
     const line = lineOf(state, action);
     const isDecision = line !== null || action.do === 'change-direction' || action.do === 'accept';
-    if (!isDecision || this.#log === null) return () => {};
+    if (!isDecision) return () => {};
     const before = state.results.at(-1);
     return () => {
       const result = state.results.at(-1);
@@ -94,16 +89,8 @@ export class MigrationLog {
     this.#add({ action: 'end', reason, key: workflowInfo().firstExecutionRunId });
   }
 
-  get isWritten(): boolean {
-    return this.#log?.isWritten ?? true;
-  }
-
-  async untilWritten(): Promise<void> {
-    await condition(() => this.isWritten, lastLinesMs);
-  }
-
   #add({ by = 'quorumshift', action, reason, digests: more = [], key }: Line): void {
-    if (this.#log === null) return;
+    if (!this.#state.isAudited) return;
     const { input, inputDigest } = this.#state;
     const subject = replicaWorkflowId(input.replica);
     const digests = [inputDigest, ...more];

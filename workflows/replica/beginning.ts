@@ -2,6 +2,7 @@
 import { CancellationScope } from '@temporalio/workflow';
 
 import type { MigrateReplicaRequest } from '../messages.ts';
+import { AuditLog } from '../shared/audit-log.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
 import { MigrationLog } from './audit-lines.ts';
 import { KeptHolds } from './kept-holds.ts';
@@ -20,12 +21,10 @@ export function begin(request: MigrateReplicaRequest | { readonly state: Replica
     state.isRequested.pause = true;
   }
   if ('input' in request && request.rescues === true) state.rescues = true;
-  const isSingle = 'input' in request && request.coordinator === undefined;
-  const isAudited = isSingle && request.notifies === true;
-  if (isAudited) state.log = { lines: [], problem: null };
-  const log = new MigrationLog(state);
-  if (isAudited) log.started(request.resumedBy);
-  const kept = new KeptHolds(state, log, 'input' in request && request.notifies === true);
+  const lines = new AuditLog<never>(state, () => {});
+  const log = new MigrationLog(state, lines);
+  if ('input' in request) log.started(request.resumedBy);
+  const kept = new KeptHolds(state, log, lines);
   serveReplica(state, log, () => kept.untilRequestsStored());
   CancellationScope.current().cancelRequested.catch(() => cancelReplica(state));
   return { state, log, kept };

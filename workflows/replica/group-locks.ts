@@ -39,6 +39,10 @@ export async function findGroups({ state, calls }: LockRun): Promise<void> {
   if (hasAdapter !== undefined) state.node.hasAdapter = hasAdapter;
   const others = sharesProcessWith.map(({ cluster }) => cluster);
   locks.groups = [...new Set([replica.cluster, ...others])].toSorted();
+  // The store's last answer does not cover a group that is new.
+  if (locks.groups.some((one) => !(locks.known ?? [replica.cluster]).includes(one)))
+    state.freezes.askedMs = 0;
+  locks.known = locks.groups;
 }
 
 export async function requestLock(

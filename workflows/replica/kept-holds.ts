@@ -15,8 +15,8 @@ import {
   type KeptHold,
 } from '../../core/migration/holds.ts';
 import { AuditLog } from '../shared/audit-log.ts';
+import { serveKeptHolds } from '../shared/hold-check.ts';
 import { holdsOf } from '../shared/holds.ts';
-import { serveKeptHolds } from '../shared/kept-holds.ts';
 import { applyRequest, isNew } from '../shared/requests.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import { keepStored, untilDurable } from '../shared/stored-run.ts';
@@ -38,14 +38,11 @@ export class KeptHolds {
   readonly #memberLog: AuditLog<never>;
   readonly #isStored: () => boolean;
 
-  /** @param mustRead the workflow has just started, and there is a store */
-  constructor(state: ReplicaState, log: MigrationLog, mustRead: boolean) {
-    const liftedUnread = mustRead ? [] : null;
-    state.kept ??= { liftedUnread, standing: null, log: { lines: [], problem: null } };
+  constructor(state: ReplicaState, log: MigrationLog, lines: AuditLog<never>) {
     this.#state = state;
     this.#kept = state.kept;
     this.#migrationLog = log;
-    this.#memberLog = new AuditLog<never>({ news: 0, log: state.kept.log }, () => {});
+    this.#memberLog = lines;
     this.#isStored = keepStored(state, () => storedMigration(state));
     const runId = (): string => runIdOf(this.#run);
     serveKeptHolds(runId, (hold) => this.#take(hold));
@@ -72,15 +69,15 @@ export class KeptHolds {
   /** Null if there is no store. @returns whether it has every request */
   untilRequestsStored(): Promise<boolean> | null {
     const state = this.#state;
-    if (state.notified === undefined) return null;
+    if (!state.hasStore) return null;
     const isStored = (): boolean =>
       state.storing.stage !== 'reading' && this.isWritten && this.#isHoldRecorded();
-    return untilDurable(state.log ?? this.#kept.log, isStored);
+    return untilDurable(state.log, isStored);
   }
 
   /** Whether the log has been given a member's own pauses, and the end of the lifted ones. */
   #isHoldRecorded(): boolean {
-    if (this.#state.log !== undefined) return true;
+    if (this.#state.isAudited) return true;
     const own = this.#ownHolds();
     return own.length === 0 ? this.#kept.standing === null : !own.some(this.#isUnrecorded);
   }
@@ -90,12 +87,11 @@ export class KeptHolds {
     return holdsOf(state, state.rollout.coordinator).filter((hold) => !isInherited(hold));
   }
 
-  readonly #isUnrecorded = (hold: Hold): boolean =>
-    this.#kept.recorded?.includes(holdId(hold)) !== true;
+  readonly #isUnrecorded = (hold: Hold): boolean => !this.#kept.recorded.includes(holdId(hold));
 
   async untilWritten(): Promise<void> {
     const isUnkept = (): boolean =>
-      this.#kept.log.lines.some(({ entry }) => entry.action === keepActions.paused);
+      this.#state.log.lines.some(({ entry }) => entry.action === keepActions.paused);
     // Without that line the retry would stop the node, and it needs the store anyway.
     if (isUnkept()) await condition(() => !isUnkept());
     await condition(() => this.isWritten, lastLinesMs);
@@ -121,18 +117,18 @@ export class KeptHolds {
     if (isFresh && !isLifted) applyRequest(state, replicaRequests, { name: 'pause', given: hold });
     // An inherited pause is recorded and lifted by the rollout that it belongs to.
     if (isInherited(hold)) return;
-    if (state.log !== undefined && !isLifted) {
+    if (state.isAudited && !isLifted) {
       if (isFresh) this.#migrationLog.requested('pause', hold);
       return;
     }
     this.#addLine({ action: 'pause', by: hold.by, reason: hold.reason }, hold.operationId);
     this.#kept.standing = hold.operationId;
-    this.#kept.recorded = [...(this.#kept.recorded ?? []), holdId(hold)];
+    this.#kept.recorded = [...this.#kept.recorded, holdId(hold)];
   }
 
   async #recordPauses(): Promise<void> {
     const [state, kept] = [this.#state, this.#kept];
-    if (state.log !== undefined || state.notified === undefined) return;
+    if (state.isAudited || !state.hasStore) return;
     const { subject } = this.#run;
     for (;;) {
       await condition(() => this.#ownHolds().some(this.#isUnrecorded));
@@ -155,7 +151,7 @@ export class KeptHolds {
       const line = { action: 'resume', by: 'quorumshift', reason: 'its kept pause was lifted' };
       this.#addLine(line, kept.standing ?? '');
       kept.standing = null;
-      delete kept.recorded;
+      kept.recorded = [];
     }
   }
 

@@ -38,13 +38,12 @@ import {
 import { waitFor, waitingSince } from '../shared/actions.ts';
 import type { ReplicaAction } from './action.ts';
 import {
-  isHeldByFreeze,
-  standingFreeze,
+  heldActionOf,
   untilFreezesRead,
   whileFrozen,
   whileFrozenBefore,
-} from './freezes.ts';
-import { whilePausedLocally } from './local-pause.ts';
+  whilePaused,
+} from './held.ts';
 import type { ReadRecord } from './ownership.ts';
 import { whileReverted } from './reversion.ts';
 import { soakEndsMs } from './soak-time.ts';
@@ -145,7 +144,7 @@ function toOwn(
   }
   if (state.rollback !== null) return { do: 'end', outcome: 'rolled-back' };
   if (!machine.isChecked) return { do: 'preflight' };
-  const frozen = whileFrozenBefore(state, 'own', nowMs);
+  const frozen = whileFrozenBefore(state, 'begin', nowMs);
   if (frozen !== null) return frozen;
   const locking =
     machine.mode === 'live'
@@ -154,7 +153,9 @@ function toOwn(
   return (
     locking ??
     untilAllowed(state, machine.mode, nowMs) ??
-    (isPreflightOld(state, nowMs) ? { do: 'preflight' } : untilFreezesRead(state, nowMs)) ?? {
+    (isPreflightOld(state, nowMs)
+      ? { do: 'preflight' }
+      : untilFreezesRead(state, 'begin', nowMs)) ?? {
       do: 'own',
     }
   );
@@ -198,7 +199,7 @@ function untilAllowed(
   const isAlone = coordinator === null && !isMember;
   // The store may have the pause of an earlier attempt.
   const isUnread =
-    state.kept?.liftedUnread != null && coordinator !== null && phaseOf(state) === null;
+    state.kept.liftedUnread !== null && coordinator !== null && phaseOf(state) === null;
   if (mode === 'live' || isAlone || (nowMs < mayStopUntilMs && !isUnread)) return null;
   if (coordinator === null) {
     const reason = 'its rollout was abandoned before this migration started';
@@ -222,20 +223,17 @@ function toMove(state: ReplicaState, view: BindingView, nowMs: number): ReplicaA
   if (state.acceptance !== undefined) return { do: 'accept', acceptance: state.acceptance };
   const to = requestedDirection(state);
   if (to !== null) return toTurn(state, to, nowMs);
-  if (state.paused) {
-    return waitFor({ kind: 'paused', reason: 'an operator paused it', remedy: 'resume' });
-  }
-  const local = whilePausedLocally(state, nowMs);
-  if (local !== null) return local;
+  const action = heldActionOf(state, phase, nowMs);
+  const paused = whilePaused(state, action, nowMs);
+  if (paused !== null) return paused;
   if (isSoaking(state)) return toSoak(state, nowMs);
   if (!isStepPhase(phase)) throw new Error(`no step is called ${phase}`);
-  const obeysFreeze = isHeldByFreeze(state, phase, nowMs);
   return (
-    (obeysFreeze && whileFrozenBefore(state, phase, nowMs)) ||
+    whileFrozenBefore(state, action, nowMs) ||
     (phase === 'stop' && untilAllowed(state, view.mode ?? 'stopped', nowMs)) ||
     (phase === 'swap' && untilApproved(state, nowMs)) ||
     (isInTransition(phase) && untilSafe(state, phase, nowMs)) ||
-    (obeysFreeze && untilFreezesRead(state, nowMs)) || { do: 'step', phase }
+    untilFreezesRead(state, action, nowMs) || { do: 'step', phase }
   );
 }
 
@@ -320,7 +318,7 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
   // end is enough to finalize.
   const mayAutoFinalize =
     policy.finalize === 'auto' && soak.failures === 0 && state.node.seal === undefined;
-  const isDue = mayAutoFinalize && nowMs >= endsMs && standingFreeze(state, nowMs) === undefined;
+  const isDue = mayAutoFinalize && nowMs >= endsMs && !whileFrozen(state, 'auto-finalize', nowMs);
   const isProbed = isDue && (soak.probedMs ?? 0) >= endsMs;
   if (nowMs >= probeMs && !isProbed) return { do: 'probe' };
   const untilMs = Math.min(
@@ -340,7 +338,10 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
   }
   if (mayAutoFinalize)
     return (
-      whileFrozen(state, nowMs, untilMs) ?? sealed ?? untilFreezesRead(state, nowMs) ?? finalize
+      whileFrozen(state, 'auto-finalize', nowMs, untilMs) ??
+      sealed ??
+      untilFreezesRead(state, 'auto-finalize', nowMs) ??
+      finalize
     );
   const reason = `the soak has ended${alarms || '; the source is kept until finalize'}${but}`;
   return waitFor({ kind: 'finalize', reason, remedy: 'finalize or roll back' }, untilMs);

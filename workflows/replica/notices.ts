@@ -36,7 +36,7 @@ const lastNoticeMs = 30_000;
 /** @returns a function that waits for the last notification */
 export function notifyAbout(state: ReplicaState): () => Promise<unknown> {
   const { notified } = state;
-  if (notified === undefined) return async () => {};
+  if (!state.hasStore) return async () => {};
   const subject = replicaWorkflowId(state.input.replica);
   const common = { subject, defers: () => true };
   keepNotifying(notified, { ...common, topic: 'downtime', event: () => downtimeEvent(state) });
@@ -51,7 +51,7 @@ export function notifyAbout(state: ReplicaState): () => Promise<unknown> {
     subject,
     event: () => alarmEvent(state),
   });
-  void keepReporting((state.told ??= { members: [], remedy: '', atMs: 0 }), {
+  void keepReporting(state.told, {
     problem: () => problemOf(state),
     isUndecided: () => notified['run'] !== undefined && notified['run'] !== '',
     progress: () => `${isNodeStopped(modeOf(state), phaseOf(state))}`,
@@ -181,7 +181,7 @@ const endedSoak = {
 /** Whether the wait for finalize was notified, and only a periodic comparison interrupts it. */
 function isComparingAfterSoak(state: ReplicaState): boolean {
   const isUndecided = isSoaking(state) && state.rollback === null && state.complete === null;
-  return isUndecided && state.notified?.['run'] === 'finalize';
+  return isUndecided && state.notified['run'] === 'finalize';
 }
 
 function downtimeEvent(state: ReplicaState): NoticeEvent | null {

@@ -11,7 +11,6 @@ import type {
   ProofName,
 } from '../../activities/contract.ts';
 import type { Downtime } from '../../core/migration/downtime.ts';
-import type { Freeze } from '../../core/migration/freezes.ts';
 import type { Hold } from '../../core/migration/holds.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import type { LocalPause } from '../../core/migration/machine-notes.ts';
@@ -40,6 +39,7 @@ import type {
   Waiting,
 } from '../messages.ts';
 import type { LogState } from '../shared/audit-log.ts';
+import { Freezes } from '../shared/hold-check.ts';
 import type { Notified } from '../shared/notices.ts';
 import type { Told } from '../shared/problems.ts';
 import type { Storing } from '../shared/stored-run.ts';
@@ -68,9 +68,13 @@ export class ReplicaState {
   /** The wait that the status shows. */
   waiting: Waiting | null = null;
   news = 0;
-  /** The events that were notified last. Absent if the migration sends no notifications. */
-  notified?: Notified;
-  told?: Told;
+  /** Whether the installation has a control store. Without one, nothing is audited or notified. */
+  readonly hasStore: boolean;
+  /** It writes each request and decision to the audit log. A member's rollout does that. */
+  readonly isAudited: boolean;
+  /** The events that were notified last. */
+  readonly notified: Notified = {};
+  readonly told: Told = { members: [], remedy: '', atMs: 0 };
 
   machine = new MachineState();
   /** The record, once this migration owns the replica. */
@@ -120,19 +124,14 @@ export class ReplicaState {
   localPause?: { readonly pause: LocalPause; readonly sinceMs: number; readonly readMs: number };
   /** An operator has lifted a pause, which the machine may still have. */
   hasLifted?: true;
-  kept?: KeptPauses;
+  readonly kept: KeptPauses;
   /** Its exchange with the control store (stored-run.ts). */
   readonly storing: Storing = { stage: 'reading', version: 0 };
   /** What the store has of an interrupted workflow, until this one owns the replica. */
   earlier?: KeptProgress;
   /** When this workflow was last throttled by a request. */
   throttledMs?: number;
-  /** The store's last answer about these clusters (freezes.ts). Absent until it is first asked. */
-  declare freezes?: {
-    readonly known: readonly Freeze[];
-    readonly clusters: readonly string[];
-    readonly readMs: number;
-  };
+  readonly freezes = new Freezes();
   /** When the migration first began. Absent before 0.13.0. */
   startedMs?: number;
   /** The downtime in the machine's journal when this workflow last took the replica over. */
@@ -159,8 +158,8 @@ export class ReplicaState {
   /** The workflow was cancelled after the cutover. */
   cancelled = false;
 
-  /** The pending audit lines, if the migration writes to the audit log (audit-lines.ts). */
-  log?: LogState<never>;
+  /** The pending audit lines, and whether the store answers. */
+  readonly log: LogState<never> = { lines: [], problem: null };
 
   node: NodeState = {};
   soak = new SoakState();
@@ -188,7 +187,9 @@ export class ReplicaState {
     this.rollback = rollback;
     if (request.resume !== undefined) this.operationIds = [request.resume.operationId];
     if (request.roster !== undefined) this.node.roster = request.roster;
-    if (request.notifies === true) this.notified = {};
+    this.hasStore = request.notifies === true;
+    this.isAudited = this.hasStore && coordinator === null;
+    this.kept = { liftedUnread: this.hasStore ? [] : null, standing: null, recorded: [] };
     this.rollout = new RolloutLink(coordinator, nowMs);
   }
 }
@@ -200,8 +201,7 @@ export interface KeptPauses {
   /** The operation of a member's last kept pause, until its lifting is recorded. */
   standing: string | null;
   /** The ids of a member's pauses that the store has, or is about to get. */
-  recorded?: readonly string[];
-  readonly log: LogState<never>;
+  recorded: readonly string[];
 }
 
 export class MachineState {
@@ -341,6 +341,8 @@ interface WatchedSpace extends TightSpace {
 export class LockState {
   /** Groups in the replica's process; null if unknown. */
   groups: readonly string[] | null = null;
+  /** The last of those, whose freezes count also while no lock is held. */
+  known?: readonly string[];
   held: readonly GroupLock[] = [];
   /** The locks of an earlier run, which was terminated before it released them. */
   stale: readonly Pick<GroupLock, 'group' | 'requestId'>[] = [];

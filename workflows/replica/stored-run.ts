@@ -62,7 +62,7 @@ function ownRequests(state: ReplicaState): Omit<KeptProgress, 'record' | 'soak'>
 /** Applies the store's answer. This workflow's own requests are newer, and take precedence. */
 export function takeStored(state: ReplicaState, { kept, past, version }: Recalled): void {
   noteRead(state, { version });
-  const holds = state.log === undefined || state.hasLifted ? [] : (past?.holds ?? []);
+  const holds = !state.isAudited || state.hasLifted ? [] : (past?.holds ?? []);
   if (holds.length > 0) {
     restoreHolds(state, holds);
     state.paused = true;

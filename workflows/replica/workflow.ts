@@ -17,12 +17,14 @@ import { isInTransition } from '../../core/phases.ts';
 import type { MigrateReplicaResult } from '../messages.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { failureOf } from '../shared/failures.ts';
+import { HoldCheck } from '../shared/hold-check.ts';
 import { Outbox } from '../shared/outbox.ts';
 import { attempt } from './actions.ts';
 import type { MigrationLog } from './audit-lines.ts';
 import { begin } from './beginning.ts';
 import { keepControlled } from './control.ts';
 import { keepLocks, releaseLocks } from './group-locks.ts';
+import { holdQuestion } from './held.ts';
 import { keepAlarmsRead } from './host-alarms.ts';
 import { keepAlive, mayBeRescued, tellOfAbandon } from './keep-alive.ts';
 import type { KeptHolds } from './kept-holds.ts';
@@ -49,7 +51,8 @@ async function migrate(
   kept: KeptHolds,
 ): Promise<MigrateReplicaResult> {
   const outbox = new Outbox();
-  const run = { state, outbox, calls: agentCalls(state.input.host), claims: 0 };
+  const holdCheck = new HoldCheck(state, holdQuestion(state));
+  const run = { state, outbox, holdCheck, calls: agentCalls(state.input.host), claims: 0 };
   const isReported = reportToRollout(state, outbox);
   const isShown = showReplica(state);
   const lastNotice = notifyAbout(state);
@@ -83,8 +86,7 @@ async function migrate(
   // A replica in transition keeps its locks. The lock's workflow checks this machine when another
   // migration requests one.
   if (state.outcome !== 'superseded' && !isInTransition(phaseOf(state))) await releaseLocks(run);
-  if (!log.isWritten) await log.untilWritten();
-  if (!kept.isWritten) await kept.untilWritten();
+  await kept.untilWritten();
   await lastNotice();
   await condition(() => outbox.isEmpty && isReported() && isShown() && allHandlersFinished());
   if (state.outcome === null) throw refusal;

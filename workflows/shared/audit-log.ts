@@ -166,7 +166,9 @@ export function unlessAbandoned<Result>(
 }
 
 /** Returns the wait for the control store, as a status shows it. */
-export function storeWaiting(reason: string): Omit<RolloutWaiting, 'sinceMs'> {
+export function storeWaiting(
+  reason: string,
+): Pick<RolloutWaiting, 'reason' | 'remedy'> & { readonly kind: 'host-unreachable' } {
   return {
     kind: 'host-unreachable',
     reason: `waiting for the control plane’s store: ${reason}`,

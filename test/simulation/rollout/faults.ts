@@ -213,6 +213,8 @@ export class Faults {
     world.note('fault', `${kind} (${node.name}${lasts})`);
     world.reached.add(`fault ${kind}`);
     if (/terminated|Temporal/.test(kind)) this.interruptedMs ??= world.nowMs;
+    if (/fails|is down|steers the member|cancels|outage/.test(kind) && !kind.startsWith('store'))
+      this.#targets.operator.answers.mayRefuse = true;
     if (kind.includes('fails')) this.#targets.model.broken();
     if (kind === 'operator stops the fleet') this.holdUntilMs = untilMs + 60_000;
     if (/^operator (pauses|holds)/.test(kind)) this.holdUntilMs = untilMs + 400_000;

@@ -72,12 +72,9 @@ export class Freezing {
     this.lift(id);
   }
 
-  /** @param isAlone the member's rollout has no workflow, or has left it */
-  beforeTask(node: RaftNode, { name, scheduledMs }: ActivityTask, isAlone = false): void {
+  beforeTask(node: RaftNode, { name, scheduledMs }: ActivityTask): void {
     if ((name !== 'stop' && name !== 'swap') || node.isStopped) return;
     if (name === 'stop' && scheduledMs < node.downUntilMs + foundDownMs) return;
-    // A migration that asks for itself does not depend on the store.
-    if (isAlone && scheduledMs < this.#control.storeDownUntilMs + freezeTakesEffectMs) return;
     const isAgainst = [...this.#promised.values()].some(
       ({ cluster, fromMs, untilMs }) =>
         (cluster ?? node.cluster) === node.cluster && fromMs < scheduledMs && scheduledMs < untilMs,

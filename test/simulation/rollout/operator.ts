@@ -3,10 +3,16 @@ import { ApplicationFailure } from '@temporalio/common';
 
 import { messageOf } from '../../../core/errors.ts';
 import { waitOf } from '../../../core/view/run-view.ts';
-import type { ClusterStatus, FleetStatus, MigrationStatus } from '../../../workflows/messages.ts';
+import type {
+  Accepted,
+  ClusterStatus,
+  FleetStatus,
+  MigrationStatus,
+} from '../../../workflows/messages.ts';
 import { checkNextSteps } from '../next-steps.ts';
 import type { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
+import { AnsweredRequests } from './answered-requests.ts';
 import type { Model } from './model.ts';
 import type { Resuming } from './resuming.ts';
 
@@ -41,6 +47,7 @@ export class Operator {
   /** With it, the operator resumes as the status prints it. */
   client: Resuming | null = null;
   onRequest: (workflowId: string, action: string, isSelective?: boolean) => void = () => {};
+  readonly answers: AnsweredRequests;
   readonly #server: Server;
   readonly #world: World;
   readonly #model: Judge;
@@ -50,6 +57,7 @@ export class Operator {
     this.#server = server;
     this.#world = server.world;
     this.#model = model;
+    this.answers = new AnsweredRequests(server);
   }
 
   /** Returns the workflow's status, or undefined unless it is running and has read its rollout. */
@@ -72,7 +80,7 @@ export class Operator {
   async request(
     workflowId: string,
     action: string,
-    subject: { cluster?: string; member: string | null } = { member: null },
+    subject: { cluster?: string; clusters?: string[]; member: string | null } = { member: null },
   ): Promise<boolean> {
     const status = this.status(workflowId);
     if (status?.actions.includes(action) !== true) return false;
@@ -85,13 +93,16 @@ export class Operator {
     this.#world.reached.add(`${kindOf(workflowId)} request: ${action}`);
     this.#model.requested(workflowId, action);
     this.onRequest(workflowId, action);
+    const number = this.answers.requested(action);
     try {
-      await this.#server.update(workflowId, { name, given });
+      const answer = (await this.#server.update(workflowId, { name, given })) as Accepted;
       if (action === 'skip' && 'waves' in status) this.#model.leftOut(subject.cluster ?? '');
+      if (answer.isDurable !== false)
+        this.answers.answered(workflowId, { action, number, member: subject.member }, status);
       return true;
     } catch (error) {
       // The status offers these if they are possible for some member or cluster.
-      const isNamed = action === 'skip' || subject.member !== null;
+      const isNamed = action === 'skip' || subject.member !== null || 'clusters' in subject;
       const isOffered = this.status(workflowId)?.actions.includes(action) === true;
       if (error instanceof ApplicationFailure && isOffered && !isNamed) {
         this.#world.violate('an offered action is refused', `${action}: ${messageOf(error)}`);
@@ -105,6 +116,7 @@ export class Operator {
     for (const workflowId of this.#server.runningIds()) {
       const kind = kindOf(workflowId);
       const status = kind === 'group' ? undefined : this.status(workflowId);
+      if (status !== undefined) this.answers.look(workflowId, status);
       if (status?.waiting == null) continue;
       checkNextSteps(this.#server, workflowId, status);
       const { waiting } = status;
@@ -124,6 +136,13 @@ export class Operator {
     if (status === undefined) return;
     if (this.client !== null && (await this.#runPrinted(this.client, workflowId))) return;
     const remedy = remedyOf(status);
+    if (remedy !== 'resume' && this.answers.isInDoubt(workflowId)) return;
+    const back = 'waves' in status && status.clusters.find(({ rolledBackBy }) => rolledBackBy);
+    if (back && status.stage !== 'rolling-back') {
+      const { cluster } = back;
+      if (this.#world.oneIn(2)) await this.request(workflowId, 'skip', { cluster, member: null });
+      else await this.request(workflowId, 'resume', { clusters: [cluster], member: null });
+    }
     // A cluster answers each order with a report, which then crosses the next order.
     if (remedy === 'resume' && 'waves' in status && this.#world.oneIn(2)) {
       await this.request(workflowId, 'throttle');
@@ -148,6 +167,7 @@ export class Operator {
     world.note('operator', command);
     this.#model.requested(subject, lift === undefined ? 'approve' : 'resume', true);
     if (lift?.length) this.onRequest(subject, 'resume', true);
+    if (lift !== undefined) this.answers.requested('resume');
     // Another hold or an interruption may have overtaken it.
     const send = () =>
       client

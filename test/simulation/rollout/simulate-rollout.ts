@@ -59,6 +59,7 @@ class RolloutSimulation implements AgentObserver {
     this.#control = control;
     this.#resuming = new Resuming(server, control);
     model.isStoreUp = () => world.nowMs >= control.storeDownUntilMs;
+    operator.answers.isStoreUp = model.isStoreUp;
     const lost = new Map<RaftNode, number>();
     agents.losesKeepAlive = (node) => {
       const { losesKeepAliveOneIn: oneIn } = plan;
@@ -147,8 +148,9 @@ class RolloutSimulation implements AgentObserver {
     const { name } = task;
     this.#model.beforeTask(node, task);
     this.#model.downtimes.began(node, task);
-    if (name !== 'swap')
-      this.#freezing.beforeTask(node, task, this.#model.isBypassed(node.cluster));
+    if (name === 'stop' && !this.#model.isBypassed(node.cluster))
+      this.#operator.answers.beforeStop(node, task.scheduledMs);
+    if (name !== 'swap') this.#freezing.beforeTask(node, task);
     if (isForward(name) && !name.endsWith('-again')) this.#faults.reach('step', node);
     else if (isRollback(name)) this.#faults.reach('rollback step', node);
     else if (name === 'finalize') this.#faults.reach('finalize', node);
@@ -158,8 +160,7 @@ class RolloutSimulation implements AgentObserver {
     const { name } = task;
     this.#model.afterTask(node, task, answer);
     // A workflow does not know of a rescue until the agent has refused its cutover.
-    if (name === 'swap' && answer !== null)
-      this.#freezing.beforeTask(node, task, this.#model.isBypassed(node.cluster));
+    if (name === 'swap' && answer !== null) this.#freezing.beforeTask(node, task);
     // Without a worker, the answer does not reach the workflow.
     if (name === 'own' && answer !== null && this.#server.hasWorker)
       this.#model.downtimes.owned(node);

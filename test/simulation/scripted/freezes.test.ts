@@ -211,8 +211,34 @@ describe('a single migration', () => {
     fleet.migrate('c1/n1', { finalize: 'manual' });
     await fleet.waits(member, 'frozen');
     fleet.control.storeDownUntilMs = Infinity;
-    await fleet.pass(hourMs - minuteMs);
+    await fleet.pass(2 * hourMs);
     expect(fleet.steps).toEqual([]);
+    fleet.control.storeDownUntilMs = 0;
     await fleet.after('c1/n1 start');
+  });
+
+  test('stops no node while it cannot tell, unless an operator allows that [OPS-25]', async () => {
+    const fleet = await openFleet();
+    fleet.control.storeDownUntilMs = Infinity;
+    fleet.migrate('c1/n1');
+    const reason = await fleet.waits(member, 'host-unreachable');
+    expect(reason).toContain('it cannot tell whether the cluster is frozen');
+    await fleet.pass(hourMs);
+    expect(fleet.steps).toEqual([]);
+    await fleet.request(member, 'allow', { allow: ['unknown-freezes'] });
+    await fleet.waits(member, 'soak');
+    fleet.control.storeDownUntilMs = 0;
+    await fleet.pass(minuteMs);
+    expect(fleet.audited(member)).toContain('allow');
+  });
+
+  test('rolls back while it cannot tell, but does not finalize by itself [OPS-25]', async () => {
+    const fleet = await openFleet();
+    await fleet.waits(fleet.migrate('c1/n1', { finalize: 'auto' }), 'soak');
+    fleet.control.storeDownUntilMs = Infinity;
+    await fleet.pass(hourMs);
+    expect(fleet.did('finalize')).toEqual([]);
+    await fleet.request(member, 'rollback');
+    await fleet.after('c1/n1 probe-back');
   });
 });

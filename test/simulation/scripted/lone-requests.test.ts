@@ -7,7 +7,8 @@ import { openRollout } from './open-rollout.ts';
 
 const { clusterActions } = await import('../../../workflows/cluster/actions.ts');
 const { amend } = await import('../../../workflows/cluster/amendment.ts');
-const { HoldCheck, takeKeptHold } = await import('../../../workflows/cluster/kept-holds.ts');
+const { holdQuestion, takeKeptHold } = await import('../../../workflows/cluster/kept-holds.ts');
+const { HoldCheck } = await import('../../../workflows/shared/hold-check.ts');
 const { cancelCluster, clusterRequests, takeOrder } =
   await import('../../../workflows/cluster/requests.ts');
 const { rollBack } = await import('../../../workflows/cluster/rollbacks.ts');
@@ -190,11 +191,13 @@ describe('a cluster of a fleet', () => {
       clusterRequests.resume.apply(state, operation);
       return { keptHolds: [hold] };
     };
-    const begin = { do: 'begin', member: 'n2' } as const;
-    const check = await rollout.does(state, ({ log }) => new HoldCheck(state, log));
-    await rollout.inside(() => check.delays(begin));
+    const check = await rollout.does(
+      state,
+      ({ log }) => new HoldCheck(state, holdQuestion(state, log)),
+    );
+    await rollout.inside(() => check.delays('begin'));
     expect(state.controls.paused).toBe(false);
-    expect(await rollout.inside(() => check.delays(begin))).toBe(true);
+    expect(await rollout.inside(() => check.delays('begin'))).toBe(true);
   });
 });
 

@@ -80,8 +80,11 @@ test('only the approval of the present proof cuts over, and each decision is aud
     'throttle',
     'abandon',
   ]);
+  fleet.break('agent m1');
   await fleet.request(run, 'complete');
+  await fleet.waits(run, 'host-unreachable');
   expect(fleet.status(run)).toMatchObject({ requested: 'finalize' });
+  fleet.repair();
   expect(await fleet.ends(run)).toBe('finalized');
   expect(fleet.status(run)).toMatchObject({ actions: [], waiting: null, requested: null });
   expect(fleet.audited(run)).toBe('start approve cutover complete finalize end');

@@ -65,7 +65,7 @@ describe('an interrupted cluster [OPS-16]', () => {
     expect(await fleet.resume(run)).toBeNull();
   });
 
-  test('keeps its throttle, standing overrides and skips, but no unused approval', async () => {
+  test('keeps its throttle, standing overrides, skips and unused approval', async () => {
     const fleet = await openFleet({ ...quick, approval: 'per-cluster' });
     const run = fleet.rollOut('cluster');
     await fleet.waits(run, 'approval');
@@ -78,8 +78,6 @@ describe('an interrupted cluster [OPS-16]', () => {
     await fleet.resume(run);
     await fleet.pass(1_000);
     await fleet.request(run, 'resume');
-    await fleet.waits(run, 'approval');
-    await fleet.request(run, 'approve');
     expect(await fleet.ends(run)).toBe('partly');
     expect(fleet.did('stop')).toEqual(['c1/n2', 'c1/n3']);
     expect(fleet.status('replica/c1/n2')).toMatchObject({ bytesPerSecond: 5_000 });
@@ -98,8 +96,8 @@ describe('an interrupted cluster [OPS-16]', () => {
     expect(await fleet.interruption(run)).toMatchObject(down);
     expect(await fleet.interruption('replica/c1/n1')).toMatchObject(down);
     expect(await fleet.resume('replica/c1/n1')).toBe(run);
-    await fleet.waits(run, 'approval');
-    expect([fleet.did('probe'), fleet.did('stop')]).toEqual([['c1/n1'], ['c1/n1']]);
+    await fleet.waits(run, 'finalize');
+    expect([fleet.did('probe'), fleet.did('stop')]).toEqual([members, members]);
   });
 
   test.each([

@@ -165,10 +165,10 @@ export class ScriptedFleet implements AgentObserver {
   }
 
   /** Sends an update. @throws if the workflow refuses it */
-  async request(workflowId: string, name: string, more: object = {}): Promise<void> {
+  async request(workflowId: string, name: string, more: object = {}): Promise<unknown> {
     const usual = { operationId: this.server.newId(), by: 'operator', reason: 'a test' };
     const given = { ...usual, member: null, ...more };
-    await this.during(this.server.update(workflowId, { name, given }));
+    return this.during(this.server.update(workflowId, { name, given }));
   }
 
   /** Runs until the workflow shows this wait. @returns its reason */

@@ -17,6 +17,8 @@ export class Checks {
   order: readonly string[] = [];
   /** Only with `smallGroup`: the most voters that a check has seen. */
   voters?: number;
+  /** The other clusters that the agents have reported as sharing a member's process. */
+  sharing: readonly string[] = [];
   /** The voters that the group had before the first member began. */
   firstVoters = 0;
   /**
@@ -38,6 +40,10 @@ export function noteCheck({ checks }: Whole, check: LastCheck, isUntouched: bool
   checks.group = check;
   const voters = check.members.map(({ raft }) => raft?.members.filter(({ voter }) => voter).length);
   if (isUntouched) checks.firstVoters = Math.max(...voters.map((count) => count ?? 0));
+}
+
+export function noteSharing({ checks }: Whole, clusters: readonly string[]): void {
+  checks.sharing = [...new Set([...checks.sharing, ...clusters])];
 }
 
 export function noteUnsealed({ checks }: Whole, soaking: string): void {

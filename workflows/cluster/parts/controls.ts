@@ -14,7 +14,7 @@ export class Controls {
   /** Raised by each pause: a resume that was requested before one does not end it. */
   pauses = 0;
   /** Raised by each resume, so that an answer of the store from before it is not used. */
-  resumes?: number;
+  resumes = 0;
   bytesPerSecond: number | null;
   /** The last throttle was an operator's, and not its fleet's. */
   isThrottledAlone = false;
@@ -60,7 +60,7 @@ export function liftPause(
   given: Lifting & { readonly pauses?: number },
 ): boolean {
   const { pauses = controls.pauses } = given;
-  controls.resumes = (controls.resumes ?? 0) + 1;
+  controls.resumes += 1;
   if (controls.pauses !== pauses || !liftHolds(controls, given, fleet.coordinator)) return false;
   controls.paused = false;
   delete controls.heldBy;

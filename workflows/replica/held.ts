@@ -1,0 +1,119 @@
+/**
+ * The rules of next-action.ts for a migration's holds, by core/migration/hold-table.ts. A rollout
+ * asks the store for its members, so only a migration without one asks for freezes itself. Pure.
+ */
+import { replicaText } from '../../core/ids.ts';
+import { frozenWaiting } from '../../core/migration/freezes.ts';
+import { type HeldAction, holdsBack, whyHeld } from '../../core/migration/hold-table.ts';
+import { addOverrides } from '../../core/migration/overrides.ts';
+import type { Phase } from '../../core/phases.ts';
+import { waitFor, waitingSince } from '../shared/actions.ts';
+import { storeWaiting } from '../shared/audit-log.ts';
+import {
+  areHoldsFresh,
+  freezeEndMs,
+  type HoldQuestion,
+  pollAfterMs,
+  standingFreezes,
+} from '../shared/hold-check.ts';
+import type { ReplicaAction } from './action.ts';
+import { whilePausedLocally } from './local-pause.ts';
+import { isOwned } from './ownership.ts';
+import { isSoaking, modeOf, phaseOf, type Problem, ReplicaState } from './state.ts';
+
+/** How long a node that was found down counts as down. */
+const downMs = 60_000;
+
+/** What the step is to the table. A node that was just found down is only brought back. */
+export function heldActionOf(state: ReplicaState, phase: Phase, nowMs: number): HeldAction {
+  const { view, node } = state;
+  if (isSoaking(state)) return state.complete === null ? 'soak' : 'finalize';
+  const isDown = node.verdict?.isAbsent === true && nowMs < node.verdict.atMs + downMs;
+  if (phase === 'stop') return isDown ? 'bring-back' : 'begin';
+  if (view?.direction !== 'forward' || view.rollingBack) return 'rollback';
+  return phase === 'swap' && modeOf(state) === 'live' ? 'cut-over-live' : 'bring-back';
+}
+
+/** Null unless the migration is paused, by a request or on its machine. */
+export function whilePaused(
+  state: ReplicaState,
+  action: HeldAction,
+  nowMs: number,
+): ReplicaAction | null {
+  if (state.paused && holdsBack('member-pause', action))
+    return waitFor({ kind: 'paused', reason: 'an operator paused it', remedy: 'resume' });
+  return holdsBack('local-pause', action) ? whilePausedLocally(state, nowMs) : null;
+}
+
+function asksItself({ rollout, hasStore }: ReplicaState): boolean {
+  return hasStore && (rollout.coordinator === null || rollout.isGone);
+}
+
+/** Whether it goes by the last answer, because an operator has allowed that for a silent store. */
+function goesWithoutStore(state: ReplicaState): boolean {
+  const terms = addOverrides(state, state.input.policy.allow);
+  return state.log.problem !== null && terms.allow.includes('unknown-freezes');
+}
+
+/** Null unless a freeze may stand. @param alarmMs when to decide again in any case */
+export function whileFrozen(
+  state: ReplicaState,
+  action: HeldAction,
+  nowMs: number,
+  alarmMs = Infinity,
+): ReturnType<typeof waitFor<Problem>> | null {
+  if (!asksItself(state)) return null;
+  const [freeze] = standingFreezes(state, nowMs);
+  if (freeze !== undefined && holdsBack('freeze', action))
+    return waitFor(frozenWaiting(freeze), Math.min(alarmMs, freezeEndMs(state, freeze)));
+  const { problem } = state.log;
+  const isUnknown = problem !== null && !areHoldsFresh(state, nowMs) && !goesWithoutStore(state);
+  const why = whyHeld(isUnknown ? ['unknown'] : [], action);
+  if (problem === null || why === null) return null;
+  const { kind, reason, remedy } = storeWaiting(problem.reason);
+  const allow = `quorumshift resume ${replicaText(state.input.replica)} --lift none --allow unknown-freezes`;
+  const advice = `${remedy}; if you know that it is not frozen, run "${allow}"`;
+  return waitFor({ kind, reason: `${why}; ${reason}`, remedy: advice }, alarmMs);
+}
+
+/** As {@link whileFrozen}, before a step that puts the member at risk. */
+export function whileFrozenBefore(
+  state: ReplicaState,
+  action: HeldAction,
+  nowMs: number,
+): ReplicaAction | null {
+  const frozen = whileFrozen(state, action, nowMs);
+  if (frozen === null) return null;
+  const { machine, node, locks } = state;
+  // An interrupted `stop` step may end the node at any time, so the node is looked at meanwhile.
+  const mayStop = isOwned(machine) && phaseOf(state) === 'stop' && machine.isUntouched !== true;
+  const { atMs = 0, isAbsent = false } = node.verdict ?? {};
+  const waitedMs = atMs - waitingSince(state.waiting, frozen.waiting, nowMs);
+  const lookMs = mayStop ? atMs + pollAfterMs(waitedMs) : Infinity;
+  if (mayStop && (isAbsent || nowMs >= lookMs)) return { do: 'check-stop', isRollback: false };
+  // Another member may need the group's lock for its rollback.
+  if (locks.held.length > 0) return { do: 'release-locks' };
+  return { ...frozen, untilMs: Math.min(frozen.untilMs, lookMs) };
+}
+
+/** Null once the store has been asked recently, or if no freeze concerns the action. */
+export function untilFreezesRead(
+  state: ReplicaState,
+  action: HeldAction,
+  nowMs: number,
+): ReplicaAction | null {
+  const isKnown = areHoldsFresh(state, nowMs) || goesWithoutStore(state);
+  return asksItself(state) && holdsBack('unknown', action) && !isKnown
+    ? { do: 'read-freezes' }
+    : null;
+}
+
+export function holdQuestion(state: ReplicaState): HoldQuestion {
+  const { replica, migrationId: id } = state.input;
+  return {
+    request: () => ({ id, freezesOf: { clusters: state.locks.known ?? [replica.cluster] } }),
+    // A store that refuses audit lines may still answer this question.
+    isFrozen: () =>
+      state.waiting?.kind === (state.log.problem === null ? 'frozen' : 'host-unreachable'),
+  };
+}

@@ -1,0 +1,139 @@
+/**
+ * How every workflow learns of the holds that only the control store has: its freezes (OPS-21), and
+ * the pauses and stops that were kept for it (OPS-20). While the store does not answer, the run's
+ * `log.problem` says so, and the hold is `unknown`.
+ */
+import { condition, setHandler, workflowInfo } from '@temporalio/workflow';
+import type { RecallRequest } from '../../control/runs/recall-run.ts';
+import {
+  comingAfter,
+  type Freeze,
+  freezesFreshMs,
+  type RunFreeze,
+  standingAt,
+} from '../../core/migration/freezes.ts';
+import { type HeldAction, holdsBack } from '../../core/migration/hold-table.ts';
+import type { KeptHold } from '../../core/migration/holds.ts';
+import { keptHoldSignal } from '../messages.ts';
+import { type LogState, untilStored } from './audit-log.ts';
+import { storeCalls } from './store-calls.ts';
+
+/** The store's last answer. */
+export class Freezes {
+  known: readonly RunFreeze[] = [];
+  /** When it was requested, since the request may have waited for a worker. */
+  askedMs = 0;
+  /** How far the store's clock, which decides a freeze's times, is ahead of the workflow's. */
+  skewMs = 0;
+}
+
+interface Checking {
+  news: number;
+  readonly freezes: Freezes;
+  readonly log: LogState<unknown>;
+}
+
+type Known = { readonly freezes: Readonly<Freezes> };
+
+/** The one that ends last comes first. */
+export function standingFreezes({ freezes }: Known, nowMs: number): RunFreeze[] {
+  return standingAt(freezes.known, nowMs + freezes.skewMs);
+}
+
+/** Infinity if it lasts until it is lifted. */
+export function freezeEndMs({ freezes }: Known, { untilMs }: Freeze): number {
+  return (untilMs ?? Infinity) - freezes.skewMs;
+}
+
+/** When the next freeze begins; Infinity if none is known. */
+export function nextFreezeMs({ freezes: { known, skewMs } }: Known, nowMs: number): number {
+  return (comingAfter(known, nowMs + skewMs)[0]?.fromMs ?? Infinity) - skewMs;
+}
+
+export function areHoldsFresh({ freezes }: Known, nowMs: number): boolean {
+  return nowMs < freezes.askedMs + freezesFreshMs;
+}
+
+const firstPollMs = 5_000;
+/** 2,000 clusters that have waited for long then ask seven times a second. */
+const longestPollMs = 5 * 60_000;
+
+/** The pause between two questions, which is a fifth of the wait so far. */
+export function pollAfterMs(waitedMs: number, longestMs = longestPollMs): number {
+  return Math.min(longestMs, Math.max(firstPollMs, Math.round(waitedMs / 5)));
+}
+
+export interface HoldQuestion {
+  readonly request: () => Pick<RecallRequest, 'id' | 'fleet' | 'freezesOf'>;
+  /** Whether the run waits for a freeze, so that the store is asked again and again. */
+  readonly isFrozen: () => boolean;
+  readonly longestPollMs?: number;
+  /** Takes a kept hold. Absent if the run gets those only at its start and by signals. */
+  readonly take?: (hold: KeptHold) => void;
+  /** Counts the resumes, each of which outdates an answer; null while one is being stored. */
+  readonly resumes?: () => number | null;
+}
+
+export class HoldCheck {
+  readonly #state: Checking;
+  readonly #question: HoldQuestion;
+  #isAsking = false;
+
+  constructor(state: Checking, question: HoldQuestion) {
+    this.#state = state;
+    this.#question = question;
+    void this.#pollForLift();
+  }
+
+  /**
+   * Whether the action has to wait for the store's answer, which raises `news`. The store is asked
+   * outside the loop, so that a node that is down does not wait for it.
+   * @param action null if no hold concerns it
+   */
+  delays(action: HeldAction | null): boolean {
+    if (action === null || areHoldsFresh(this.#state, Date.now())) return false;
+    void this.ask();
+    return this.#state.log.problem === null || holdsBack('unknown', action);
+  }
+
+  async ask(): Promise<void> {
+    if (this.#isAsking) return;
+    this.#isAsking = true;
+    const state = this.#state;
+    const { request, take, resumes = () => 0 } = this.#question;
+    await condition(() => resumes() !== null);
+    const [askedMs, before] = [Date.now(), resumes()];
+    const asked = { subject: workflowInfo().workflowId, onlyHolds: true, ...request() };
+    const answer = await untilStored(state, () => storeCalls().recallRun(asked));
+    const { keptHolds = [], freezes = [], nowMs = askedMs } = answer;
+    // The store has read its clock at some time between the question and the answer.
+    const skewMs = nowMs - Math.min(Date.now(), Math.max(askedMs, nowMs));
+    Object.assign(state.freezes, { known: freezes, skewMs });
+    if (resumes() === before) {
+      for (const hold of keptHolds) take?.(hold);
+      state.freezes.askedMs = askedMs;
+    }
+    this.#isAsking = false;
+    state.news += 1;
+  }
+
+  async #pollForLift(): Promise<never> {
+    const { isFrozen, longestPollMs: longestMs } = this.#question;
+    for (;;) {
+      await condition(isFrozen);
+      const sinceMs = Date.now();
+      while (!(await condition(() => !isFrozen(), pollAfterMs(Date.now() - sinceMs, longestMs))))
+        await this.ask();
+    }
+  }
+}
+
+/**
+ * A client sends the signal after it has stored the hold, and so does the store worker.
+ * @param runId a signal for another run of the same name is ignored
+ */
+export function serveKeptHolds(runId: () => string, take: (hold: KeptHold) => void): void {
+  setHandler(keptHoldSignal, ({ id, hold }) => {
+    if (id === runId()) take(hold);
+  });
+}
