@@ -205,7 +205,9 @@ export function migrationEffect({ report, earlierEffect = {} }: Member): Effect 
   const { pendingBytes, ...lasting } = earlierEffect;
   const { effect = {}, rollingBack, outcome } = report ?? {};
   const isGone = rollingBack === true || outcome === 'rolled-back' || 'freedBytes' in effect;
-  return { ...lasting, ...(pendingBytes !== undefined && !isGone && { pendingBytes }), ...effect };
+  const downtimeMs = Math.max(lasting.downtimeMs ?? 0, effect.downtimeMs ?? 0);
+  const pending = pendingBytes !== undefined && !isGone && { pendingBytes };
+  return { ...lasting, ...pending, ...effect, ...(downtimeMs > 0 && { downtimeMs }) };
 }
 
 export function memberStatus(member: Member): MemberStatus {
