@@ -60,9 +60,9 @@ export interface HostActivities extends StepActivities {
     request: Addressee & PreflightScope & { readonly input: MigrationInput },
   ): Promise<PreflightAnswer>;
   checkSoak(request: SoakRequest): Promise<SoakAnswer>;
-  /** Called only after the agent has reported a tight disk, because earlier releases lack it. */
+  /** Called only after the agent has reported a tight disk. */
   watchSpace(request: SpaceRequest): Promise<SpaceAnswer>;
-  /** Fails as `finalize` would. Agents before 0.8.0 do not have it. */
+  /** Fails as `finalize` would. */
   checkFinalize(request: FinalizeCheckRequest): Promise<void>;
   own(request: OwnActivityRequest): Promise<OwnAnswer & Marked>;
   decideRollback(request: DecisionRequest): Promise<StepAnswer>;

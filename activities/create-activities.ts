@@ -26,6 +26,7 @@ import { own, readBinding } from './control/take-replica.ts';
 import { checkSoak } from './members/check-soak.ts';
 import { PromptAbsence } from './members/prompt-absence.ts';
 import { readMember, transferLeadership } from './members/read-member.ts';
+import { packageVersion } from './package-version.ts';
 import { preflight } from './preflight/preflight.ts';
 import { listJournal, readLatency } from './queries/observe-replica.ts';
 import { listProofs, readProofPart } from './queries/proof-files.ts';
@@ -103,7 +104,7 @@ export function createHostActivities(context: AgentContext): HostActivities {
           const { plannedStopSeconds } = context.config;
           const answer = await preflight(context, request);
           const planned = plannedStopSeconds !== undefined && { plannedStopSeconds };
-          return { ...answer, ...planned, hasDefaultRescue: true as const };
+          return { ...answer, ...planned };
         },
         ({ findings }) => {
           const failed = findings.filter(({ ok }) => !ok).map(({ check }) => check);
@@ -145,6 +146,7 @@ export function createControlActivities(context: AgentContext): ControlActivitie
     ping: async () => ({
       agentId: context.agentId,
       ...context.runsOn,
+      version: packageVersion(),
       contractVersions: { min: contractVersion, max: contractVersion },
     }),
     readMachine: () => readMachine(context),

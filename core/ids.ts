@@ -80,14 +80,37 @@ export function groupLeaseWorkflowId(cluster: string): string {
   return `group/${cluster}`;
 }
 
+/**
+ * The generation of the workflow code. A release raises it if its code cannot replay the previous
+ * release's histories. Each has its own task queues, so an earlier worker gets none of its work.
+ */
+const generation = 3;
+
+/** The oldest release whose agents, storage hosts and commands work with this one. */
+export const previousRelease = '0.15.0';
+const previousGeneration = 2;
+
+function controlQueueOf(number: number): string {
+  return number === 1 ? 'quorumshift-control' : `quorumshift-control-${number}`;
+}
+
+function storeQueueOf(number: number): string {
+  return number <= 2 ? 'quorumshift-store' : `quorumshift-store-${number}`;
+}
+
+/** Task queue of control workers, which run the code in `workflows/`. */
+export const controlTaskQueue = controlQueueOf(generation);
+
 /** Task queue of the process that holds the control plane's own store. */
-export const storeTaskQueue = 'quorumshift-store';
+export const storeTaskQueue = storeQueueOf(generation);
 
-/** Task queue of control workers: every run begins here, and runs the code in `workflows/`. */
-export const controlTaskQueue = 'quorumshift-control-2';
+export const previousTaskQueue = controlQueueOf(previousGeneration);
+export const previousStoreTaskQueue = storeQueueOf(previousGeneration);
 
-/** Task queue on which earlier releases began their runs. These finish with their original code. */
-export const releasedTaskQueue = 'quorumshift-control';
+/** The open runs on these task queues are handed over (worker/control/handover/). */
+export const earlierTaskQueues: readonly string[] = Array.from({ length: generation - 1 }, (_, i) =>
+  controlQueueOf(i + 1),
+);
 
 /** Task queue of one machine's agent, for the activities that do the work. */
 export function hostTaskQueue(host: string): string {

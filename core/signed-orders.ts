@@ -5,7 +5,7 @@
  */
 export type SignedOrders = Readonly<Record<string, string>>;
 
-/** A message that may carry orders. Workers of earlier releases ignore them. */
+/** A message that may carry orders. */
 export interface Signed {
   readonly signed?: SignedOrders;
 }

@@ -2,6 +2,7 @@
  * The entry `quorumshift/http`, and the package `quorumshift-client`. Neither its code nor its
  * types may reach Temporal or a native module, which scripts/http-bundle.mjs checks.
  */
+export type { ResultOptions } from '../client/awaited-resume.ts';
 export type { ScheduleChange, ScheduleGiven } from '../client/control-plane.ts';
 export type {
   CreatedFreeze,

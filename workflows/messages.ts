@@ -9,13 +9,15 @@ import type { Marked, ProofName } from '../activities/contract.ts';
 import type { ReplicaName } from '../core/ids.ts';
 import type { WithEffect } from '../core/migration/compaction.ts';
 import type { Hold, KeptHold } from '../core/migration/holds.ts';
+import type { Loss } from '../core/migration/losses.ts';
 import type { Override, WithSiteTerms } from '../core/migration/overrides.ts';
+import type { Phase } from '../core/phases.ts';
 import type { Signed } from '../core/signed-orders.ts';
 import type { Account } from '../core/situation/answers.ts';
 import type { ResumeForm } from '../core/situation/commands.ts';
 import type { Resumed } from '../core/situation/situation.ts';
 import type { ClusterRollout, RolloutMember } from '../schemas/cluster-rollout.ts';
-import type { MigrationStatus } from '../schemas/http/migration.ts';
+import type { MigrationStatus, Waiting } from '../schemas/http/migration.ts';
 import type {
   ClusterStatus,
   FleetStatus,
@@ -103,6 +105,39 @@ export interface Resuming {
   readonly resume?: Pick<Operation, 'operationId' | 'by'>;
 }
 
+/** A request that an earlier release's workflow has accepted, by the name of its update. */
+interface HandedOverRequest {
+  readonly name: string;
+  readonly given: Operation;
+}
+
+/** What only the history of an earlier release's migration has (worker/control/handover/). */
+export interface HandedOverMigration {
+  /** Those that have not reached the machine. */
+  readonly requests: readonly HandedOverRequest[];
+  readonly failure?: {
+    readonly phase: Phase;
+    readonly problem: Pick<Waiting, 'kind' | 'reason' | 'remedy' | 'code'>;
+    readonly choices: readonly Loss[];
+  };
+  readonly soak?: {
+    readonly startedMs: number;
+    readonly watchedMs: number;
+    readonly unwatchedMs?: number;
+  };
+}
+
+/** The same for a cluster or a fleet. */
+export interface HandedOverRollout {
+  /** Those that the control store lacks. */
+  readonly requests: readonly (HandedOverRequest & { readonly isLogged: boolean })[];
+  /** By member or cluster, the failures that wait for an operator. */
+  readonly failed: Readonly<Record<string, string>>;
+  /** Why a cluster's preflight has failed. */
+  readonly preflight?: string;
+  readonly approvedWaves?: number;
+}
+
 export interface SentHold {
   /** The id of the run; for a member, that of its rollout. */
   readonly id: string;
@@ -134,6 +169,7 @@ export interface GroupRoster {
 
 export interface MigrateReplicaRequest extends Signed, Marked, WithSiteTerms, Resuming {
   readonly input: MigrationInput;
+  readonly handedOver?: HandedOverMigration;
   readonly inputDigest: string;
   /** Who has started this run from the machine's record. The input names the first requester. */
   readonly resumedBy?: string;
@@ -274,11 +310,14 @@ export interface GroupLeaseRequest {
   readonly group: string;
   /** An earlier run was terminated, or failed: who holds the lock is not known. */
   readonly isUnsure?: boolean;
+  /** Those of an earlier release's workflow. */
+  readonly handedOver?: Pick<LeaseStatus, 'holders' | 'queue'>;
 }
 
 /* A cluster's rollout: `cluster/<name>`. */
 
 export interface MigrateClusterRequest extends Signed, WithSiteTerms, Resuming {
+  readonly handedOver?: HandedOverRollout;
   /** The whole rollout, or a reference into a fleet's pinned configuration. */
   readonly rollout:
     | { readonly kind: 'given'; readonly input: ClusterRollout }
@@ -431,6 +470,7 @@ export interface SentClusterReport extends ClusterReport, OfSlot, WithEffect, Wi
 export const clusterReportSignal = defineSignal<[SentClusterReport]>('clusterReport');
 
 export interface MigrateFleetRequest extends Signed, WithSiteTerms, Resuming {
+  readonly handedOver?: HandedOverRollout;
   readonly fleet: string;
   readonly rolloutId: string;
   /** The digest of the pinned configuration (inventory and policy). */
@@ -464,6 +504,8 @@ export interface ScheduledFleetRequest extends Signed {
   /** The id derived from the scheduled time, which a waiting run hands to the next. */
   readonly rolloutId?: string;
   readonly isTriggeredInPause?: boolean | undefined;
+  /** The id of the rollout that an earlier release's workflow has started for this run. */
+  readonly beganAs?: string;
 }
 
 export type ScheduledFleetResult = {
@@ -487,6 +529,7 @@ export interface WatchScheduleRequest {
   readonly told?: number;
   /** Runs that the server has started too late, and that have counted themselves as missed. */
   readonly late?: number;
+  readonly runs?: readonly RunNews[];
 }
 
 export const lateRunSignal = defineSignal('lateRun');

@@ -1,4 +1,4 @@
-/** Activities on `quorumshift-store`, through which workflows read and write the control store. */
+/** The activities through which workflows read and write the control store. */
 import { Context } from '@temporalio/activity';
 import { ScheduleNotFoundError, type Client, type ScheduleDescription } from '@temporalio/client';
 
@@ -13,6 +13,7 @@ import { dueMsOf, scheduledRolloutId } from '../../core/ids.ts';
 import type { Notice, ScheduleAnswer, StoreActivities } from '../contract.ts';
 import { asActivity } from '../temporal-attempt.ts';
 import { askTimeoutMs, describeRuns } from './describe-runs.ts';
+import { fleetResult } from './fleet-result.ts';
 import { membershipReader } from './read-membership.ts';
 
 export interface StoreContext {
@@ -55,6 +56,7 @@ export function createStoreActivities(context: StoreContext): StoreActivities {
       };
     }),
     describeRuns: asActivity((request) => describeRuns(context, request)),
+    fleetResult: asActivity((request) => fleetResult(client, request)),
     recallRun: asActivity((request) => recallRun(store, request)),
     keepRun: asActivity((request) => store.runs.put(request)),
     keepHold: asActivity((request) => keepHold(store, request)),

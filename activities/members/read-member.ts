@@ -75,7 +75,6 @@ export async function transferLeadership(
     const actual = 'its adapter has no "transferLeadership"';
     throw fail('member.no-adapter', { action, replica, actual });
   }
-  // Rollouts that an earlier release began may still choose one.
   if (isWitnessId(to)) {
     const reason = 'it is a witness, which keeps no data. Transfer it to a data member yourself';
     throw fail('member.transfer-failed', { replica, to, reason });

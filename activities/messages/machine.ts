@@ -37,11 +37,11 @@ export interface ListReplicasRequest {
    */
   readonly after: string | null;
   readonly limit: number;
-  /** Adds the input of each open migration. Older agents ignore it. */
+  /** Adds the input of each open migration. */
   readonly withInputs?: boolean;
-  /** Lists the storage host's replicas in `discovered` instead. Older agents ignore it. */
+  /** Lists the storage host's replicas in `discovered` instead. */
   readonly discover?: { readonly challenge: string };
-  /** Adds the `processes` of these replicas. Agents before 0.11.0 ignore it. */
+  /** Adds the `processes` of these replicas. */
   readonly processesOf?: readonly ReplicaName[];
 }
 

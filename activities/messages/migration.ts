@@ -37,6 +37,8 @@ export interface Addressee extends Marked {
 }
 
 export interface PingAnswer extends AnsweringAgent {
+  /** The agent's release. Absent before 0.16.0. */
+  readonly version?: string;
   readonly contractVersions: { readonly min: number; readonly max: number };
 }
 
@@ -59,7 +61,7 @@ export interface Finding extends CheckCodes {
   readonly expiresMs?: number;
 }
 
-/** What else a preflight checks. Agents of earlier releases ignore it. */
+/** What else a preflight checks. */
 export interface PreflightScope extends Signed, WithSiteTerms {
   /** The member is part of a rollout, which transfers the leadership. */
   readonly rollout?: { readonly stopLeader: boolean };
@@ -92,8 +94,6 @@ export interface PreflightAnswer {
   readonly mode: MigrationMode;
   /** As in the agent's configuration. Absent from earlier releases. */
   readonly plannedStopSeconds?: number;
-  /** Absent from agents before 0.13.0, which rescue only under `rescueAfterSeconds`. */
-  readonly hasDefaultRescue?: true;
 }
 
 export interface OwnActivityRequest extends Signed, Marked, WithSiteTerms {
@@ -151,9 +151,9 @@ export interface BindingView {
 
 export interface BindingRequest extends Addressee {
   readonly withAlarms?: true;
-  /** Agents before 0.12.0 ignore it. */
+  /** */
   readonly withInput?: true;
-  /** Adds `holds` and `startedMs`. Agents before 0.13.0 ignore it. */
+  /** Adds `holds` and `startedMs`. */
   readonly withHolds?: true;
 }
 
@@ -291,7 +291,7 @@ export interface AcceptRequest extends DecisionRequest {
 }
 
 export interface ControlRequest extends Addressee {
-  /** The authors of the pause. Agents before 0.13.0 ignore them. */
+  /** The authors of the pause. */
   readonly heldBy?: readonly Hold[];
   /** The order of requests: the later one counts, even if it arrives first. */
   readonly order: { readonly lease: number; readonly version: number };

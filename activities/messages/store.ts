@@ -79,7 +79,7 @@ export interface ScheduleAnswer {
   readonly obstacle?: ScheduleObstacle;
 }
 
-/** Activities on `quorumshift-store`, which run on the machine that has the control store. */
+/** Activities on the store's task queue, which run on the machine that has the control store. */
 export interface StoreActivities {
   /** Reads a page of the pinned configuration with this digest. */
   readFleetPage(request: {
@@ -144,6 +144,11 @@ export interface StoreActivities {
     };
   }): Promise<ScheduleAnswer>;
   describeRuns(request: DescribeRunsRequest): Promise<RunAnswer[]>;
+  /** Waits some seconds for the result of the fleet's rollout; null if it is still running. */
+  fleetResult(request: {
+    readonly fleet: string;
+    readonly rolloutId: string;
+  }): Promise<object | null>;
   /** Reads what earlier workflows of a run have left (OPS-16). */
   recallRun(request: RecallRequest): Promise<Recalled>;
   /** Durably stores a rollout's input and decisions, unless a later version is stored. */

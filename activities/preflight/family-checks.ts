@@ -73,9 +73,7 @@ async function storageHostSchemes({
   try {
     // The whole report of a machine must arrive within a few seconds.
     const signal = AbortSignal.timeout(2_000);
-    const schemes = await AdminClient.use({ socket, signal }, (client) => client.schemes());
-    // A storage host of an earlier release does not report them.
-    return schemes.length > 0 ? schemes : defaultFamilies().schemes;
+    return await AdminClient.use({ socket, signal }, (client) => client.schemes());
   } catch (error) {
     const isLate = error instanceof Error && error.name === 'TimeoutError';
     if (isLate || hasCode(error, 'host.unreachable')) return null;

@@ -15,7 +15,7 @@ export function ownerAfterwards(
 ): string | Warning {
   if (process === undefined) {
     return withProcess
-      ? 'unknown, because its process is stopped or the storage host is of an earlier release'
+      ? 'unknown, because its process is stopped'
       : `unless its process opens ${name} when it restarts, ${cost}`;
   }
   if (process.families.includes(name)) {

@@ -24,6 +24,7 @@ import { checkAddressee, checkRoots, type AgentContext } from '../agent-context.
 import type { PreflightAnswer, PreflightScope } from '../contract.ts';
 import { hooksOf } from '../hooks/hook-step.ts';
 import { checkSourceRoom } from '../space/source-room.ts';
+import { requireRelease } from '../steps/live/host-release.ts';
 import {
   modeOf,
   requireHostedSnapshots,
@@ -156,7 +157,9 @@ async function checkMigration(
     let entries = 0n;
     const limit = 'it serves the replica, which has no mirror';
     const serves = await check('storage host', limit, async () => {
-      const { primary, firstIndex, lastIndex, withProcess } = await requireServed(context, input);
+      const status = await requireServed(context, input);
+      requireRelease(status);
+      const { primary, firstIndex, lastIndex, withProcess } = status;
       entries = withProcess
         ? await runningEntries(context, input.source)
         : lastIndex - firstIndex + 1n;

@@ -42,6 +42,7 @@ import { fence, fenceTarget } from '../steps/fence.ts';
 import { finalize, thenNameSurvivor } from '../steps/finalize.ts';
 import { forwardDigest, forwardRestore } from '../steps/forward-digest-and-restore.ts';
 import { unlessTargetIsFull } from '../steps/live/full-target.ts';
+import { ifHostIsRecent } from '../steps/live/host-release.ts';
 import { reportingPauses } from '../steps/live/host-reports.ts';
 import { thenDeleteMirror } from '../steps/live/live-removal.ts';
 import {
@@ -85,9 +86,9 @@ interface Row {
 type Table = Readonly<Partial<Record<StepPhase, Row>>>;
 
 const live: Table = {
-  mirror: { before: [reportingPauses], run: startMirror },
-  validate: { before: [reportingPauses], run: validateMirror },
-  swap: { before: [reportingPauses], run: cutOver },
+  mirror: { before: [ifHostIsRecent, reportingPauses], run: startMirror },
+  validate: { before: [ifHostIsRecent, reportingPauses], run: validateMirror },
+  swap: { before: [ifHostIsRecent, reportingPauses], run: cutOver },
   probe: { run: hookOn('probe', 'new'), after: [thenMeasureRoom] },
   'soak-validate': { before: [reportingPauses], run: validateInSoak },
   finalize: { before: [reportingPauses], run: finalizeLive, after: [thenNameSurvivor] },

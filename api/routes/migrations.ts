@@ -20,7 +20,7 @@ import {
 import { dryRunSchema } from '../../schemas/http/paging.ts';
 import { migrationQuerySchema } from '../../schemas/http/result.ts';
 import { inputDigest } from '../../schemas/input-digest.ts';
-import { migrationInputSchema, type MigrationInput } from '../../schemas/migration.ts';
+import type { MigrationInput } from '../../schemas/migration.ts';
 import { answer, reader, type ApiApp, type ApiContext } from '../context.ts';
 import type { Asker, Change, Deed } from '../requests/idempotent-changes.ts';
 import { migrationIdOf, migrationInput } from '../requests/migration-input.ts';
@@ -132,15 +132,11 @@ function addReads(app: ApiApp, context: ApiContext): void {
   });
 }
 
-/**
- * Adds the summary to a report, and the input fields that a workflow of an earlier release lacks.
- */
+/** Adds the summary to a report. */
 export function shownMigration(
   report: MigrationReport,
 ): MigrationReport & { readonly summary: ReplicaView } {
-  const { status: given } = report;
-  const status = given && { ...given, input: migrationInputSchema.parse(given.input) };
-  return { ...report, status, summary: replicaView(report) };
+  return { ...report, summary: replicaView(report) };
 }
 
 function addStarts(app: ApiApp, context: ApiContext): void {

@@ -113,6 +113,7 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
       ['backup', 'write the control store to a file', copies],
       ['restore', 'fill an empty control store from a backup', copies],
       ['move-store', 'move the control store from SQLite to PostgreSQL', copies],
+      ['downgrade', 'prepare going back to the previous release', () => import('./downgrade.ts')],
       ['host', 'run the storage host, for live migrations', () => import('./host.ts')],
       ['replica', 'manage the replicas that the storage host serves', () => import('./replica.ts')],
       [

@@ -5,7 +5,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 
 import { fail, type ErrorCode } from '../../core/errors.ts';
-import { codeOfWait } from '../../core/text/frozen-texts.ts';
 import type { Waiting } from '../../workflows/messages.ts';
 
 /** An agent that runs decides well within this time. Any later refusal is in the status. */
@@ -25,7 +24,7 @@ const refusals: readonly ErrorCode[] = [
   'record.reverted',
 ];
 
-const isRefusal = (wait: Waiting): boolean => refusals.some((code) => code === codeOfWait(wait));
+const isRefusal = (wait: Waiting): boolean => refusals.some((code) => code === wait.code);
 
 export interface Seen {
   /** The waits of the migrations that the decision concerns. */

@@ -55,8 +55,7 @@ async function askMachine(
     };
     const { answer, problem } = await machines.replicaPage(request, waitMs);
     if (answer === null) return problem;
-    if (answer.discovered === undefined)
-      return 'its agent, or a control worker, is of a release before 0.8.0: upgrade it';
+    if (answer.discovered === undefined) return 'its agent is too old: upgrade it';
     const doubt = keyDir === undefined ? null : await verifyPage(keyDir, { host, request, answer });
     if (doubt !== null) return doubt;
     for (const replica of answer.discovered) found.push({ ...replica, host });

@@ -1,4 +1,5 @@
 /** Plans, starts, watches and steers clusters' rollouts through the HTTP API. */
+import type { ResultOptions } from '../awaited-resume.ts';
 import type { Override } from '../../core/migration/overrides.ts';
 import { formOf, type ResumeForm } from '../../core/situation/commands.ts';
 import type { ClusterPlan } from '../../workflows/cluster/plan-cluster.ts';
@@ -67,7 +68,7 @@ export class HttpClusterClient {
   }
 
   /** Waits for the end of the run. @throws `run.failed`, `run.interrupted`, `run.not-found` */
-  result(run: ClusterRun, options?: CallOptions): Promise<MigrateClusterResult> {
+  result(run: ClusterRun, options?: ResultOptions): Promise<MigrateClusterResult> {
     return this.#runs.result(clusterSubject(run), options);
   }
 

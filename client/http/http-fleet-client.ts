@@ -1,6 +1,7 @@
 /** Starts, watches and steers fleets' rollouts through the HTTP API. */
 import type { z } from 'zod';
 
+import type { ResultOptions } from '../awaited-resume.ts';
 import type { Override } from '../../core/migration/overrides.ts';
 import { formOf, type ResumeForm } from '../../core/situation/commands.ts';
 import type { startFleetSchema } from '../../schemas/http/rollout.ts';
@@ -55,7 +56,7 @@ export class HttpFleetClient {
   }
 
   /** Waits for the end of the run. @throws `run.failed`, `run.interrupted`, `run.not-found` */
-  result(run: FleetRun, options?: CallOptions): Promise<MigrateFleetResult> {
+  result(run: FleetRun, options?: ResultOptions): Promise<MigrateFleetResult> {
     return this.#runs.result(fleetSubject(run), options);
   }
 

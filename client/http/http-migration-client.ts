@@ -1,4 +1,5 @@
 /** Starts, watches and steers migrations through the HTTP API. */
+import type { ResultOptions } from '../awaited-resume.ts';
 import type { ProofName } from '../../activities/contract.ts';
 import type { ReplicaName } from '../../core/ids.ts';
 import type { Override } from '../../core/migration/overrides.ts';
@@ -81,7 +82,7 @@ export class HttpMigrationClient implements Migrations {
   }
 
   /** Waits for the end of the run. @throws `run.failed`, `run.interrupted`, `run.not-found` */
-  result(run: MigrationRun, options?: CallOptions): Promise<MigrateReplicaResult> {
+  result(run: MigrationRun, options?: ResultOptions): Promise<MigrateReplicaResult> {
     return this.#runs.result(migrationSubject(run), options);
   }
 

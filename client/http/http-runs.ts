@@ -1,4 +1,12 @@
 /** Reads, watches and awaits one run through the HTTP API, the same for each kind (OPS-15). */
+import { setTimeout as delay } from 'node:timers/promises';
+
+import {
+  awaitedResult,
+  awaitsResume,
+  interruptedLookMs,
+  type ResultOptions,
+} from '../awaited-resume.ts';
 import { idIn, type CallOptions, type RunSubject } from '../run-names.ts';
 import type { RunReport } from '../temporal/workflow-calls.ts';
 import { idQuery, type ApiConnection, type ReadOptions } from './api-connection.ts';
@@ -30,7 +38,24 @@ export class HttpRuns<Report extends AnyReport, Result> {
     return report as Report;
   }
 
-  async *watch(given: RunSubject, { signal, ...first }: ReadOptions = {}): AsyncGenerator<Report> {
+  /** The API ends a stream at an interruption, so another is opened to wait for the resume. */
+  async *watch(
+    given: RunSubject,
+    { waitForResume = false, ...options }: ReadOptions & ResultOptions = {},
+  ): AsyncGenerator<Report> {
+    const { signal } = options;
+    for (let subject = given, isInterrupted = false; ;) {
+      for await (const seen of this.#stream(subject, options)) {
+        subject = { ...subject, id: idIn(seen) };
+        if (!(isInterrupted && awaitsResume(seen))) yield seen;
+        isInterrupted = awaitsResume(seen);
+      }
+      if (!waitForResume || !isInterrupted) return;
+      if (!(await delay(interruptedLookMs, true, { signal }).catch(() => false))) return;
+    }
+  }
+
+  async *#stream(given: RunSubject, { signal, ...first }: ReadOptions): AsyncGenerator<Report> {
     const subject = { ...given };
     const names = subject.path as Readonly<Record<string, string>>;
     const route = this.#route.replaceAll(/\{(\w+)\}/g, (_whole, name: string) =>
@@ -53,7 +78,15 @@ export class HttpRuns<Report extends AnyReport, Result> {
     }
   }
 
-  async result(given: RunSubject, options?: CallOptions): Promise<Result> {
+  result(given: RunSubject, options: ResultOptions = {}): Promise<Result> {
+    const call = { signal: options.signal };
+    return awaitedResult(given, options, {
+      result: (subject) => this.#result(subject, call),
+      latest: () => this.status({ ...given, id: null }, call),
+    });
+  }
+
+  async #result(given: RunSubject, options?: CallOptions): Promise<Result> {
     const subject = { ...given };
     const result: unknown = await this.#api.awaited(async ({ GET }, header, signal) => {
       const params = { ...paramsOf(subject), header };

@@ -110,7 +110,7 @@ export function mayHaveStoppedNode({
 function pauseOf({ replica, host, record }: PlacedRecord, hold: KeptHold): MachinePause[] {
   if (record == null) return [];
   const { lease, holds = [], input } = record;
-  // An agent before 0.14.0 does not report its throttle.
+  // The machine has no throttle until a workflow has sent one.
   const { bytesPerSecond = input?.policy.bytesPerSecond ?? null } = record;
   return [{ replica, host, lease, holds: withHold(holds, shownHold(hold)), bytesPerSecond }];
 }

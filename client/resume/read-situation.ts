@@ -6,7 +6,6 @@ import pLimit from 'p-limit';
 
 import type { PlacedReplica, Recalled } from '../../activities/contract.ts';
 import { clusterWorkflowId, parseReplica, replicaWorkflowId, rolloutIdOf } from '../../core/ids.ts';
-import { unknownAuthor } from '../../core/migration/holds.ts';
 import type { Account, DescribedWorkflow, RunAnswers } from '../../core/situation/answers.ts';
 import { subjectText } from '../../core/situation/commands.ts';
 import { situationOf, type Answers, type Situation } from '../../core/situation/situation.ts';
@@ -98,12 +97,11 @@ function addInterrupted(runs: Runs, { answers, recalled }: InterruptedRun): void
 }
 
 function addStored(runs: Runs, subject: string, answer: Recalled | null): void {
-  const { parts, keptParts = [], hasAbandonedPart = false } = answer?.details ?? {};
-  const unnamed = { subject: `replica/${subject.split('/')[1]}/<member>`, abandon: unknownAuthor };
+  const { parts = [], keptParts = [] } = answer?.details ?? {};
   add(runs, { subject, stored: storedFacts(answer), kept: ownKeptHolds(answer) });
   for (const part of keptParts.filter(({ holds }) => holds.length > 0))
     add(runs, { subject: part.subject, kept: part.holds.map(shownHold) });
-  addReported(runs, parts ?? (hasAbandonedPart ? [unnamed] : []));
+  addReported(runs, parts);
 }
 
 async function readStored(

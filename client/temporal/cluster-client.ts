@@ -19,6 +19,7 @@ import type {
   ClusterStatus,
   MigrateClusterResult,
 } from '../../workflows/messages.ts';
+import { awaitedResult, type ResultOptions } from '../awaited-resume.ts';
 import type { MigrationReport } from '../migrations.ts';
 import { resumeRunning } from '../resume/resume-run.ts';
 import { inputConflict, requireSameCluster } from '../resume/same-input.ts';
@@ -351,8 +352,12 @@ export class ClusterClient {
   }
 
   /** Waits for the end of the rollout. @throws `run.failed`, `run.interrupted` */
-  result(cluster: ClusterRun, options?: CallOptions): Promise<MigrateClusterResult> {
-    return runResult(this.#client, clusterSubject(cluster), options);
+  result(cluster: ClusterRun, options: ResultOptions = {}): Promise<MigrateClusterResult> {
+    const subject = clusterSubject(cluster);
+    return awaitedResult(subject, options, {
+      result: (run) => runResult(this.#client, run, options),
+      latest: () => this.status(subject.path.cluster, options),
+    });
   }
 
   /** @throws `hold.kept`, `hold.not-on-machine` if only the control store has it so far */

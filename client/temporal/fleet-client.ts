@@ -12,6 +12,7 @@ import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { rolloutIdSchema } from '../../schemas/names.ts';
 import type { migrateFleet } from '../../workflows/fleet/workflow.ts';
 import type { Accepted, FleetStatus, MigrateFleetResult } from '../../workflows/messages.ts';
+import { awaitedResult, type ResultOptions } from '../awaited-resume.ts';
 import { resumeRunning } from '../resume/resume-run.ts';
 import { requireSameFleet } from '../resume/same-input.ts';
 import type { FleetStart } from '../rollout-request.ts';
@@ -166,8 +167,12 @@ export class FleetClient {
   }
 
   /** Waits for the end of the rollout. @throws `run.failed`, `run.interrupted` */
-  result(fleet: FleetRun, options?: CallOptions): Promise<MigrateFleetResult> {
-    return runResult(this.#client, fleetSubject(fleet), options);
+  result(fleet: FleetRun, options: ResultOptions = {}): Promise<MigrateFleetResult> {
+    const subject = fleetSubject(fleet);
+    return awaitedResult(subject, options, {
+      result: (run) => runResult(this.#client, run, options),
+      latest: () => this.status(subject.path.fleet, options),
+    });
   }
 
   /** @throws `hold.kept`, `hold.not-on-machine` if only the control store has it so far */

@@ -11,7 +11,8 @@ import { hasCode, messageOf } from '../../core/errors.ts';
 import {
   contractVersion,
   controlTaskQueue,
-  releasedTaskQueue,
+  earlierTaskQueues,
+  previousRelease,
   releaseOfPoller,
   scheduleId,
   storeTaskQueue,
@@ -20,6 +21,7 @@ import { agentsText } from '../../core/migration/clone-detection.ts';
 import { checkStatus, type CheckCodes } from '../../core/migration/warnings.ts';
 import { searchAttributeNames } from '../../core/temporal/search-attributes.ts';
 import { isOlder } from '../../core/text/versions.ts';
+import { strandedRuns, strandedText } from '../../worker/control/handover/stranded-runs.ts';
 import { schedulesOf } from '../../worker/control/move-schedules.ts';
 import { scheduleKeyProblem, scheduleKeyRemedy } from '../../worker/control/schedule-key.ts';
 import type { Asked } from '../../workflows/questions/read-machines.ts';
@@ -87,7 +89,7 @@ export class HealthChecks {
       { id: 'search-attributes', ...(await this.#searchAttributes()) },
       { id: 'control-workers', ...control },
       store,
-      earlier,
+      ...earlier,
     ];
     checks.push(...(await this.#controlReleases()), ...(await this.#scheduleKeys()));
     if (machines.length === 0 || !control.ok) return checks;
@@ -187,12 +189,14 @@ export class HealthChecks {
 
   /** One failed check if a control worker runs an earlier release. The earliest ones name none. */
   async #controlReleases(): Promise<HealthCheck[]> {
-    const queue = { name: controlTaskQueue, kind: 'workflow' } as const;
-    const seen = await this.#ask(() => recentPollers(this.#client, queue));
-    const others =
-      typeof seen === 'string'
-        ? []
-        : seen.filter((one) => isOlder(releaseOfPoller(one) ?? '0', this.#version));
+    const seen = await Promise.all(
+      [controlTaskQueue, ...earlierTaskQueues].map((name) =>
+        this.#ask(() => recentPollers(this.#client, { name, kind: 'workflow' })),
+      ),
+    );
+    const others = [
+      ...new Set(seen.flatMap((some) => (typeof some === 'string' ? [] : some))),
+    ].filter((one) => isOlder(releaseOfPoller(one) ?? '0', this.#version));
     if (others.length === 0) return [];
     const remedy = 'Upgrade and restart them. Temporal lists a stopped worker for 90 s.';
     return [
@@ -200,25 +204,20 @@ export class HealthChecks {
     ];
   }
 
-  /**
-   * Counts the runs that use the workflow code of an earlier release. These runs are not a problem.
-   * Their count shows whether the code of earlier releases is still needed.
-   */
-  async #earlierRuns(): Promise<HealthCheck> {
+  /** A control worker hands them over within seconds of its start. */
+  async #earlierRuns(): Promise<HealthCheck[]> {
     const check = 'runs of earlier releases';
-    const query = `TaskQueue = "${releasedTaskQueue}" AND ExecutionStatus = "Running"`;
-    const found = await this.#ask(() => this.#client.workflow.count(query));
-    if (typeof found === 'string') {
-      return bad(
-        check,
-        found,
-        'Ask the server’s administrator. Migrations do not depend on this check.',
-      );
+    const found = await this.#ask(() => strandedRuns(this.#client));
+    if (typeof found === 'string') return [bad(check, found, 'Run this command again.')];
+    const checks: HealthCheck[] = [];
+    for (const run of found.stranded) {
+      const { problem, remedy } = await strandedText(this.#client, run);
+      checks.push(bad(check, problem, remedy));
     }
-    if (found.count === 0) {
-      return good(check, 'none, so their workflow code is no longer needed');
-    }
-    return good(check, `${found.count} in progress, with the workflow code that they started with`);
+    const left = found.open - checks.length;
+    const remedy = 'Start a control worker of this release, or see its log.';
+    if (left > 0) checks.push(bad(check, `${left} are not handed over yet`, remedy));
+    return checks.length > 0 ? checks : [good(check, 'none is open')];
   }
 
   async #machines(machines: readonly ExpectedMachine[]): Promise<HealthCheck[]> {
@@ -270,8 +269,7 @@ export class HealthChecks {
       holds(answer.version === this.#version, {
         check: `release of ${host}`,
         measured: `${answer.version}, here ${this.#version}`,
-        remedy:
-          'Upgrade the older of the two. Releases with the same contract version work together.',
+        remedy: `Upgrade the older of the two. An agent before ${previousRelease} begins no migration.`,
       }),
       clockCheck(host, answer.nowMs, between),
       ...schemes.map((scheme) => schemeCheck(host, scheme, answer)),

@@ -11,6 +11,7 @@ import { replicaText, replicaWorkflowId, type ReplicaName } from '../../core/ids
 import type { Override } from '../../core/migration/overrides.ts';
 import type { Accepted, MigrateReplicaResult, MigrationStatus } from '../../workflows/messages.ts';
 import type { PlanAnswer, planReplica } from '../../workflows/replica/plan-replica.ts';
+import { awaitedResult, type ResultOptions } from '../awaited-resume.ts';
 import type { MigrationRequest } from '../migration-request.ts';
 import type {
   AcceptedLoss,
@@ -164,8 +165,12 @@ export class MigrationClient implements Migrations {
   }
 
   /** Waits for the end of the migration. @throws `run.failed`, `run.interrupted` */
-  result(replica: MigrationRun, options?: CallOptions): Promise<MigrateReplicaResult> {
-    return runResult(this.#client, migrationSubject(replica), options);
+  result(replica: MigrationRun, options: ResultOptions = {}): Promise<MigrateReplicaResult> {
+    const subject = migrationSubject(replica);
+    return awaitedResult(subject, options, {
+      result: (run) => runResult(this.#client, run, options),
+      latest: () => this.status(subject.path, options),
+    });
   }
 
   /** @throws `hold.kept`, `hold.not-on-machine` if only the control store has it so far */

@@ -12,7 +12,7 @@ import { controlTimeoutMs } from './workflow-calls.ts';
 
 /**
  * Refuses a digest that the control store does not have. A schedule may be created while the
- * control workers are down or of an earlier release, and then only the digest's form is checked.
+ * control workers are down, and then only the digest's form is checked.
  * @throws `usage.invalid`
  */
 export async function requirePinned(client: Client, snapshot: string): Promise<void> {

@@ -4,27 +4,17 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { status as grpcStatus } from '@grpc/grpc-js';
 import { isGrpcServiceError, type Client } from '@temporalio/client';
 
-import { describeWorkflow } from '../../activities/control/describe-workflow.ts';
 import { messageOf } from '../../core/errors.ts';
-import { markers } from '../../core/text/frozen-texts.ts';
 import type { Unanswered } from '../../core/view/run-view.ts';
 
 /**
  * How often a query may fail. A query that failed is sent again, because its run may have been
- * starting or ending.
+ * starting or ending, or worker/temporal/early-queries.ts has failed it.
  */
 const mostFailures = 3;
 
 /** The pause before a query is repeated. */
 const pauseMs = 100;
-
-/** Tells a control worker before 0.14.0 that the run's last events will never get a task. */
-export const runIsClosed = 'run-is-closed';
-
-/** Whether worker/temporal/early-queries.ts has failed the query, so that it should be repeated. */
-export function isEarlyQuery(message: string): boolean {
-  return message.includes(markers.earlyQuery);
-}
 
 export type QueryAnswer<Status> =
   | { readonly status: Status; readonly unanswered: null }
@@ -43,12 +33,10 @@ export async function queryRun<Status>(
   { workflowId, runId, name, withinMs }: RunQuery,
 ): Promise<QueryAnswer<Status>> {
   const untilMs = Date.now() + withinMs;
-  let closedRunId: string | undefined;
   for (let failures = 0; Date.now() < untilMs; await delay(pauseMs)) {
-    const handle = client.workflow.getHandle(workflowId, closedRunId ?? runId);
-    const args = closedRunId === undefined ? [] : [runIsClosed];
+    const handle = client.workflow.getHandle(workflowId, runId);
     try {
-      const ask = () => handle.query<Status, string[]>(name, ...args);
+      const ask = () => handle.query<Status>(name);
       return { status: await client.withDeadline(untilMs, ask), unanswered: null };
     } catch (error) {
       const cause = error instanceof Error && isGrpcServiceError(error.cause) ? error.cause : null;
@@ -59,9 +47,6 @@ export async function queryRun<Status>(
       if (cause?.code === grpcStatus.RESOURCE_EXHAUSTED || isLate(said)) continue;
       failures += 1;
       if (failures >= mostFailures) return unanswered('failed', `its status query failed: ${said}`);
-      if (!isEarlyQuery(said)) continue;
-      const run = await describeWorkflow(client, workflowId, runId);
-      if (run?.closeTime !== undefined) closedRunId = run.runId;
     }
   }
   return timedOut(withinMs);

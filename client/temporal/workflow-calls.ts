@@ -21,6 +21,7 @@ import { ApplicationFailure } from '@temporalio/common';
 import { describeWorkflow, isUndecodable } from '../../activities/control/describe-workflow.ts';
 import { OrderSigner, type Decided } from '../../control/signing/order-signer.ts';
 import { fail, isErrorCode, QuorumshiftError } from '../../core/errors.ts';
+import { earlierTaskQueues } from '../../core/ids.ts';
 import type { WithFreezes } from '../../core/migration/freezes.ts';
 import { isExplicit, type Override } from '../../core/migration/overrides.ts';
 import type { Signed, SignedOrders } from '../../core/signed-orders.ts';
@@ -124,7 +125,7 @@ export interface RunReport<Status> extends WithFreezes {
   readonly failure: string | null;
   /** Present if the run has no workflow, and a resume continues it. */
   readonly interruption?: Interruption;
-  /** Absent if the run has ended or has not answered, or if its workflow is from before 0.13.0. */
+  /** Absent if the run has ended or has not answered. */
   readonly situation?: Situation;
 }
 
@@ -278,9 +279,15 @@ export class WorkflowCalls {
   }
 
   async #status<Status>(
-    { workflowId, runId, taskQueue }: WorkflowExecutionDescription,
+    { workflowId, runId, taskQueue, closeTime }: WorkflowExecutionDescription,
     name: string,
   ): Promise<QueryAnswer<Status>> {
+    if (earlierTaskQueues.includes(taskQueue)) {
+      const reason = closeTime
+        ? 'an earlier release has run it, and the audit log and the journals have its details'
+        : 'an earlier release has begun it, and no control worker has taken it over yet';
+      return unanswered(closeTime ? 'failed' : 'no-worker', reason);
+    }
     const ask = (withinMs: number) =>
       queryRun<Status>(this.client, { workflowId, runId, name, withinMs });
     const first = await ask(queryTimeoutMs);

@@ -122,6 +122,11 @@ export const hostErrors = {
     message: 'Cannot reach the storage host at {socket}: {reason}',
     remedy: 'Start it ("quorumshift host"), or name its admin socket with --socket.',
   },
+  'host.too-old': {
+    ...refused,
+    message: 'The storage host is older than release {oldest}, and must be upgraded',
+    remedy: 'Upgrade and restart it, and then resume. A rollback works without that.',
+  },
   'host.foreign-files': {
     ...refused,
     message:

@@ -252,6 +252,18 @@ export const migrationErrors = {
     remedy:
       'Its machines keep their records. Continue it with "resume --if-interrupted", which "cluster" and "fleet" have too.',
   },
+  'release.too-old': {
+    ...refused,
+    message:
+      'The control workers have release {release}, and serve no command or client before {oldest}',
+    remedy: 'Upgrade this command or client, and repeat the request. Nothing was changed.',
+  },
+  'release.runs-open': {
+    ...refused,
+    message: 'Cannot hand back to the previous release, because these workflows are open: {runs}',
+    remedy:
+      'Start the control worker, and end or abandon those runs. If this release cannot do that, end each workflow with "temporal workflow terminate", and run "quorumshift orphans --resume" after the downgrade.',
+  },
   'run.not-found': {
     ...refused,
     httpStatus: 404,

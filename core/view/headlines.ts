@@ -32,6 +32,7 @@ const headlines: Readonly<Record<string, readonly [Tone, string]>> = {
   'waiting-paused': ['held', 'Paused'],
   'waiting-frozen': ['held', 'Frozen'],
   'waiting-cancelled': ['held', 'Cancelled'],
+  'waiting-upgrade': ['failed', 'Agent is too old'],
   'waiting-host-unreachable': ['failed', 'Machine unreachable'],
   'waiting-interrupted': ['failed', 'Interrupted'],
   'waiting-lease': ['waits', 'Waiting for its group'],

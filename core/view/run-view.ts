@@ -50,10 +50,7 @@ export interface Wait {
   readonly kind: string;
   readonly reason: string;
   readonly remedy: string;
-  /**
-   * The code of the error that caused the wait. Read it with `codeOfWait`, which also knows the
-   * waits of earlier releases.
-   */
+  /** The code of the error that caused the wait. */
   readonly code?: string;
   /** The start of the wait. Null if the workflow does not record when it began. */
   readonly sinceMs: number | null;
@@ -169,7 +166,15 @@ function hasOwnHold(
 }
 
 /** Waits that an operator must see even while the run is paused or rolls back. */
-const troubles = ['failed', 'held', 'cancelled', 'host-unreachable', 'stopped', 'budget'];
+const troubles = [
+  'failed',
+  'held',
+  'cancelled',
+  'host-unreachable',
+  'upgrade',
+  'stopped',
+  'budget',
+];
 
 const pause: Wait = {
   kind: 'paused',

@@ -13,7 +13,7 @@ export function withSituation<View extends Pick<RunView, 'headline' | 'waiting' 
   { situation, status }: Known,
 ): View {
   if (situation === undefined) {
-    // A workflow before 0.13.0 has no accounts.
+    // A workflow that has not answered has no accounts.
     const next = status?.accounts?.[0] === undefined ? view.next : withoutLifting(view.next);
     return { ...view, next: unlessRefused(next, view, status) };
   }
@@ -86,7 +86,7 @@ function unlessRefused(
   return isHeld || status?.accounts?.[0]?.subject.startsWith('cluster/') ? null : next;
 }
 
-/** A view's own resume is plain, because a workflow before 0.13.0 knows no other. */
+/** Makes a view's own resume one that lifts no hold. */
 function withoutLifting(command: string | null): string | null {
   const [, kind = 'replica', name] =
     /^quorumshift (?:(\w+) )?resume (\S+)$/.exec(command ?? '') ?? [];

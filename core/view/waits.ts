@@ -27,6 +27,7 @@ export const waitRules = {
   cancelled: { person: 'at-once', deadline: 'nothing', answer: 'resume' },
   paused: { person: 'if-it-lasts', deadline: 'nothing', answer: 'resume' },
   'host-unreachable': { person: 'if-it-lasts', deadline: 'skips-untouched' },
+  upgrade: { person: 'if-it-lasts', deadline: 'ends' },
   health: { person: 'if-it-lasts', deadline: 'skips-untouched' },
   lease: { person: 'if-it-lasts', deadline: 'ends' },
   slot: { person: 'without-fleet', deadline: 'ends', answer: 'resume' },

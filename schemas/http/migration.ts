@@ -201,6 +201,7 @@ export const waitingKinds = [
   'held',
   'cancelled',
   'frozen',
+  'upgrade',
 ] as const;
 
 export const waitingFields = {

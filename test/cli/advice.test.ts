@@ -52,11 +52,6 @@ describe('a user of migrate', () => {
     expect(advice.filter((text) => /"quorumshift |--cancel|abandon|^$/.test(text))).toEqual([]);
   });
 
-  test('gets that for a wait of an earlier release too', () => {
-    const remedy = 'Fix that, then resume. To stay on the target instead, run "rollback --cancel".';
-    expect(adviceFor({ ...wait, remedy })).toBe('Fix that, then resume.');
-  });
-
   test('is offered a loss through recover, and what was found is not rewritten', () => {
     vi.stubEnv(launcherVariable, '/agent.json');
     onTestFinished(() => void vi.unstubAllEnvs());

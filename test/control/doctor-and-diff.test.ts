@@ -7,7 +7,6 @@ import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vit
 
 import { packageVersion } from '../../cli/package-version.ts';
 import { HealthChecks } from '../../client/temporal/health-checks.ts';
-import { groupLeaseWorkflowId, releasedTaskQueue } from '../../core/ids.ts';
 import { searchAttributeNames } from '../../core/temporal/search-attributes.ts';
 import { MigrationEnvironment, eventually } from '../e2e/support/migration-environment.ts';
 import { ReadyProcesses } from '../e2e/support/ready-processes.ts';
@@ -186,24 +185,6 @@ describe.skipIf(missing('temporal'))('a machine and its inventory', () => {
     const of = (name: string) => said.checks.find(({ check }) => check === name);
     expect(of(`families loaded of ${host}`)).toMatchObject({ ok: true });
     expect(of(`family "lmdb" on ${host}`)).toMatchObject({ ok: false });
-  });
-
-  test('doctor: how many runs need the workflow code of earlier releases, and that none does', async () => {
-    const says = (text: string) =>
-      eventually(text, async () => {
-        const { said } = await ask('doctor');
-        const found = said.checks.find(({ check }) => check === 'runs of earlier releases');
-        return found?.ok === true && found.measured.startsWith(text);
-      });
-    await says('none');
-    const run = await environment.temporal.workflow.start('groupLease', {
-      workflowId: groupLeaseWorkflowId(`doctor-${process.pid}`),
-      taskQueue: releasedTaskQueue,
-      args: [{ group: 'doctor' }],
-    });
-    await says('1 in progress');
-    await run.terminate();
-    await says('none');
   });
 
   test('doctor: a namespace that is not there is named with the command that makes it', async () => {

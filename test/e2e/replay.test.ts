@@ -1,32 +1,34 @@
 /**
- * Histories of finished migrations, replayed by the workflow code that their runs have: a change
- * that breaks running workflows fails here. `test/histories/` is for the code of today: with
- * `QUORUMSHIFT_UPDATE_GOLDEN=1` the migrations run anew and their histories are written.
- * `test/histories/released/` is for the code of earlier releases, which stays as it is.
+ * Replays the histories of this generation of the workflow code, so that a change which breaks
+ * running workflows fails here. `npm run histories` records them again.
  */
 import { readdirSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import { hostname } from 'node:os';
-import { basename, dirname, join, resolve } from 'node:path';
+import { basename, join, resolve } from 'node:path';
 import { gunzipSync, gzipSync } from 'node:zlib';
 
 import type { Client } from '@temporalio/client';
 import { Worker } from '@temporalio/worker';
 import { describe, expect, test } from 'vitest';
 
-import { clusterWorkflowId, groupLeaseWorkflowId, replicaWorkflowId } from '../../core/ids.ts';
+import {
+  clusterWorkflowId,
+  controlTaskQueue,
+  groupLeaseWorkflowId,
+  previousTaskQueue,
+  replicaWorkflowId,
+} from '../../core/ids.ts';
 import { quiet } from '../../core/log.ts';
 import type { MigrationState } from '../../schemas/binding-record.ts';
 import { urisNow } from '../../storage/binding/fences/parking.ts';
 import { batchOf, EntryType } from '../../storage/entry-batch.ts';
 import { defaultFamilies } from '../../storage/families/registry.ts';
 import { nodeFileLayer } from '../../storage/files/node-file-layer.ts';
-import { releasedWorkflows } from '../../worker/control/released-workflows.ts';
 import { workflowBundle } from '../../worker/control/workflow-bundle.ts';
 import { installRuntime } from '../../worker/temporal/temporal-runtime.ts';
 import * as workflows from '../../workflows/index.ts';
 import type { ClusterStatus } from '../../workflows/messages.ts';
-import { isExhaustive } from '../setup/sampling.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { timeLimits } from '../setup/time-limits.ts';
 import { missing } from '../setup/toolchain.ts';
@@ -35,7 +37,6 @@ import { ClusterEnvironment } from './cluster/cluster-environment.ts';
 import { FleetEnvironment } from './fleet/fleet-environment.ts';
 import { enforceSigning, recordSigned, signedRuns } from './signing/signing-fleet.ts';
 import { eventually, MigrationEnvironment } from './support/migration-environment.ts';
-import { patchIdsIn, patchIdsOfToday, racesWithoutHistory } from './support/patch-ids.ts';
 import { armBarrier } from './support/phase-barrier.ts';
 import {
   othersByType,
@@ -46,41 +47,10 @@ import {
 } from './support/recorded-fleets.ts';
 
 const histories = resolve('test/histories');
-const releasedHistories = join(histories, 'released');
-/** The commits whose histories today's code must replay. Each has a folder. */
-const releases = [
-  // Not a release, but the last commit without the rules of 0.2.0: 0.1.0 has its own code.
-  '32adf55',
-  '0beaf28',
-  '59b67bd',
-  'ea5db9a',
-  'c969efc',
-  '0764423',
-  'c10f6d8',
-  '8c2715e',
-  '3cb28c4',
-  '30e71aa',
-  'ed9a809',
-  '6556c2c',
-  'dda4e0a',
-  'c980ecb',
-  // It also has runs that are still open.
-  '952c719',
-];
-/** How many workflow types a folder has, if not 14. Before 0.5.0, only rollouts were recorded. */
-const typesRecorded: Readonly<Record<string, number>> = {
-  '32adf55': 1,
-  '0beaf28': 2,
-  '59b67bd': 2,
-  ea5db9a: 2,
-  '3cb28c4': 15,
-  '30e71aa': 15,
-  ed9a809: 17,
-  '6556c2c': 17,
-  dda4e0a: 19,
-  c980ecb: 19,
-  '952c719': 19,
-};
+const advice =
+  controlTaskQueue === previousTaskQueue
+    ? 'runs of the previous release would not replay, so raise `generation` in core/ids.ts, and run "npm run histories"'
+    : 'no release has this generation yet, so run "npm run histories"';
 const update = process.env['QUORUMSHIFT_UPDATE_GOLDEN'] === '1' && !missing('temporal');
 
 /** How each recorded migration goes. */
@@ -262,32 +232,6 @@ describe('the workflow of today', () => {
     // Whoever adds a workflow records a run of it.
     expect(types).toEqual(new Set(Object.keys(workflows)));
   });
-
-  test.each(releases)('replays the histories that %s wrote', async (release) => {
-    const types = await replay(historiesIn(join(histories, release)), await workflowBundle());
-    expect(types.size).toBe(typesRecorded[release] ?? 14);
-  });
-
-  test('replays a choice of rollback with all its reasons and remedies reworded', async () => {
-    const { code } = await workflowBundle();
-    const reworded = code.replaceAll(/\b(?:reason|remedy)(?::| =) ['`](?=[\w$])/g, '$&Well, ');
-    expect(reworded).toContain('Well, Find the cause');
-    const file = join(histories, '0764423', 'cluster-dependent-down.json.gz');
-    await replay(isExhaustive ? historiesIn(dirname(file)) : [file], { code: reworded });
-  });
-
-  test('has a history for each patch id, except for the named races', async () => {
-    const files = ['.', ...releases].flatMap((folder) => historiesIn(join(histories, folder)));
-    const recorded = new Set((await Promise.all(files.map(textOf))).flatMap(patchIdsIn));
-    const ids = patchIdsOfToday();
-    expect(ids).toEqual(expect.arrayContaining([...recorded]));
-    expect(ids.filter((id) => !recorded.has(id))).toEqual(racesWithoutHistory);
-  });
-});
-
-test('the workflow of earlier releases replays the histories of its runs', async () => {
-  const types = await replay(historiesIn(releasedHistories), await releasedWorkflows());
-  expect(types.size).toBe(12);
 });
 
 function historiesIn(directory: string): string[] {
@@ -316,7 +260,7 @@ async function replay(
   installRuntime(quiet);
   const replayed: string[] = [];
   for await (const result of Worker.runReplayHistories({ workflowBundle: bundle }, stored)) {
-    expect(result.error, result.workflowId).toBeUndefined();
+    expect(result.error, `${result.workflowId}: ${advice}`).toBeUndefined();
     replayed.push(result.workflowId);
   }
   expect(replayed).toHaveLength(stored.length);

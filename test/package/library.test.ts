@@ -66,14 +66,6 @@ describe('an installed package', () => {
     expect(isLoaded).toBe(nativePart !== null);
   });
 
-  test('has the workflow code of earlier releases', async () => {
-    const program = `
-      import { releasedWorkflows } from '${installed.directory}/dist/worker/control/released-workflows.js';
-      console.log((await releasedWorkflows()).code.includes('migrateReplica'));`;
-    await writeFile(join(installed.root, 'released.js'), program);
-    expect(await installed.run(['released.js'])).toEqual({ code: 0, output: 'true\n' });
-  });
-
   test('compares storage as docs/integrate/library.md shows it', async () => {
     const directory = join(installed.root, 'a');
     await mkdir(directory);

@@ -1,6 +1,4 @@
-/**
- * The release whose runs and agents today's must work with, built from this repository's history.
- */
+/** Earlier releases, built from this repository's history. */
 import { execFile } from 'node:child_process';
 import { mkdir } from 'node:fs/promises';
 import { join } from 'node:path';
@@ -11,6 +9,17 @@ import { registryEnvironment } from './process-environment.ts';
 
 const run = promisify(execFile);
 
+/** By commit, the releases whose open runs are handed over in tests. The previous one is first. */
+export const releases = {
+  '952c719': '0.15.0',
+  c980ecb: '0.14.1',
+  '30e71aa': '0.11.0',
+  '0764423': '0.6.0',
+  d4c7126: '0.1.0',
+} as const;
+
+export type Release = keyof typeof releases;
+
 /** Takes a commit and its directory. A build writes the workflow bundle after the compiled code. */
 const buildOnce = `
   if [ -e "$2/dist/workflow-bundle.json" ]; then exit; fi
@@ -20,7 +29,7 @@ const buildOnce = `
   npm run build`;
 
 /** @returns its command, `quorumshift`; builds it the first time, which takes minutes */
-export async function earlierRelease(commit = 'd4c7126'): Promise<string> {
+export async function earlierRelease(commit: string): Promise<string> {
   const directory = join(productCache(process.env), 'releases', commit);
   await mkdir(directory, { recursive: true });
   // Test files that run side by side need the same releases.

@@ -81,8 +81,8 @@ export const gateAndAll: readonly string[] = [
   'e2e/failures/recover.test.ts',
   'e2e/fleet/schedules.test.ts',
   'control/fleet-health.test.ts',
+  'e2e/fleet/upgrade-obstacles.test.ts',
   'e2e/fleet/upgrade.test.ts',
-  'e2e/fleet/upgraded-schedules.test.ts',
   'e2e/hashicorp/signed-fleet.test.ts',
   'e2e/in-place/verify-proof.test.ts',
   'e2e/machines/migrate.test.ts',
@@ -272,7 +272,6 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'control/store-copies restores the store, and package/examples resumes from a record',
   'e2e/fleet/lost-namespace.test.ts':
     'Waits the minute for which the SDK repeats a refused poll. e2e/failures/process-start starts the workers',
-  'e2e/fleet/mixed-releases.test.ts': 'Needs QUORUMSHIFT_LONG=1, and builds an earlier release',
   'e2e/fleet/production-temporal.test.ts': 'Needs QUORUMSHIFT_LONG=1, and builds a Temporal server',
   'e2e/fleet/request-timing.test.ts':
     'workflows/early-events and simulation/rollout send requests at such moments',
@@ -344,8 +343,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'e2e/fleet/schedules has real schedules, and simulation/scripted/schedule the rules',
   'e2e/signing/changed-rollouts.test.ts':
     'workflows/cluster-amendment and worker/signed-orders have the rules',
-  'e2e/signing/rescue.test.ts':
-    'Waits five minutes, and builds an earlier release. simulation/scripted/rescue has the rules',
+  'e2e/signing/rescue.test.ts': 'Waits five minutes. simulation/scripted/rescue has the rules',
   'e2e/signing/resume.test.ts':
     'simulation/scripted/resume has the rules, and package/examples resumes through the API',
   'e2e/signing/second-agent.test.ts':

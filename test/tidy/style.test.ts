@@ -67,8 +67,7 @@ describe('source files', () => {
       /^(activities|workflows|storage\/binding\/migration)\//.test(path),
     );
     expect(linesWhere(source, (line) => /\binfo\[/.test(line))).toEqual([]);
-    const deciding = source.filter(({ path }) => basename(path) !== 'rules.ts');
-    expect(linesWhere(deciding, (line) => /\bpatched\(|\bruleSets\[/.test(line))).toEqual([]);
+    expect(linesWhere(source, (line) => /\bpatched\(/.test(line))).toEqual([]);
   });
 
   test('silence neither compiler nor linter without a reason', () => {

@@ -9,7 +9,6 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { queryRun } from '../../client/temporal/run-query.ts';
 import { replicaWorkflowId } from '../../core/ids.ts';
 import { quiet } from '../../core/log.ts';
-import { releasedWorkflows } from '../../worker/control/released-workflows.ts';
 import { workflowBundle } from '../../worker/control/workflow-bundle.ts';
 import { createWorker } from '../../worker/temporal/create-worker.ts';
 import { connectClient } from '../../worker/temporal/temporal-connection.ts';
@@ -94,11 +93,8 @@ async function idleLock(bundle: { readonly code: string }) {
 }
 
 describe.skipIf(missing('temporal'))('a query that brings a signal before its task', () => {
-  test.each([
-    ['today', workflowBundle],
-    ['earlier releases', releasedWorkflows],
-  ])('is repeated, and the code of %s sees the time that a replay sees', async (_, bundle) => {
-    const { overtakeQuery, status, grantedMs } = await idleLock(await bundle());
+  test('is repeated, and the code sees the time that a replay sees', async () => {
+    const { overtakeQuery, status, grantedMs } = await idleLock(await workflowBundle());
     const [answer] = await Promise.all([status(), overtakeQuery()]);
     expect(answer.unanswered).toBeNull();
     expect(answer.status?.holders.map(({ sinceMs }) => sinceMs)).toEqual([await grantedMs()]);

@@ -1,7 +1,6 @@
 /**
- * The control worker: runs workflows, touches no machine. Any number of them may run. Each serves
- * two task queues: new runs have the code in `workflows/`, and runs that an earlier release began
- * have the code that they began with.
+ * The control worker: runs workflows, touches no machine. Any number of them may run. Each also
+ * hands the runs of earlier releases over to this release's code.
  */
 import { hostname } from 'node:os';
 
@@ -12,14 +11,13 @@ import { packageVersion } from '../../activities/package-version.ts';
 import { createSignalActivities } from '../../activities/control/send-signals.ts';
 import { createAnswerActivities } from '../../activities/members/signed-answers.ts';
 import { readTrustedKeys } from '../../control/signing/key-directory.ts';
-import { controlPoller, controlTaskQueue, releasedTaskQueue } from '../../core/ids.ts';
+import { controlPoller, controlTaskQueue, earlierTaskQueues } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import { createWorker } from '../temporal/create-worker.ts';
 import { drain } from '../temporal/drain.ts';
 import { connectClient } from '../temporal/temporal-connection.ts';
-import { runWorkers } from '../temporal/worker-connection.ts';
-import { moveSchedules } from './move-schedules.ts';
-import { releasedWorkflows } from './released-workflows.ts';
+import { runWorker } from '../temporal/worker-connection.ts';
+import { Handover } from './handover/hand-over.ts';
 import { workflowBundle } from './workflow-bundle.ts';
 
 /**
@@ -34,12 +32,6 @@ const shutdownGraceMs = 5_000;
 /** Each cached workflow holds some 100 kB. */
 const maxCachedWorkflows = 500;
 
-/** The number of released runs only decreases. An uncached run is replayed from its history. */
-const maxCachedReleased = 100;
-
-/** The fewest that the SDK allows: one for new tasks, one for those of cached workflows. */
-const releasedPollers = { type: 'simple-maximum', maximum: 2 } as const;
-
 /** Batches of signals that are sent at once: more would only wait in the server. */
 const signalBatches = 8;
 
@@ -52,6 +44,8 @@ const signalPollers = { type: 'simple-maximum', maximum: 2 } as const;
 export interface ControlWorker {
   /** Resolves when it has drained; rejects when it failed. */
   run(): Promise<void>;
+  /** Resolves once it has tried to hand over the runs that were open at its start. */
+  readonly handedOver: Promise<void>;
   shutdown(): void;
 }
 
@@ -61,7 +55,7 @@ export async function createControlWorker(options: {
   readonly log: Log;
   /**
    * The server's address. Without it, signals share the workers' connection, which retries too
-   * long.
+   * long, and no run is handed over.
    */
   readonly address?: string;
   /** Has the machines' public keys. Without them, a signed rollout waits. */
@@ -70,46 +64,44 @@ export async function createControlWorker(options: {
   const { connection, namespace, address, keyDir } = options;
   if (keyDir !== undefined) await readTrustedKeys(keyDir);
   const client = address === undefined ? null : await connectClient({ address, namespace });
-  const shared = {
+  const identity = controlPoller(packageVersion(), { pid: process.pid, hostname: hostname() });
+  const worker = await createWorker({
     connection,
     namespace,
-    identity: controlPoller(packageVersion(), { pid: process.pid, hostname: hostname() }),
+    identity,
     stickyQueueScheduleToStartTimeout: stickyTimeoutMs,
     shutdownGraceTime: shutdownGraceMs,
-  };
-  const workers = await Promise.all([
-    createWorker({
-      ...shared,
-      taskQueue: controlTaskQueue,
-      workflowBundle: await workflowBundle(),
-      maxCachedWorkflows,
-      activities: {
-        ...createSignalActivities(client ?? new Client({ connection, namespace })),
-        ...createAnswerActivities(keyDir),
-      },
-      activityTaskPollerBehavior: signalPollers,
-      maxConcurrentActivityTaskExecutions: signalBatches,
-    }),
-    createWorker({
-      ...shared,
-      taskQueue: releasedTaskQueue,
-      workflowBundle: await releasedWorkflows(),
-      maxCachedWorkflows: maxCachedReleased,
-      workflowTaskPollerBehavior: releasedPollers,
-    }),
-  ]);
-  const shutdown = () => workers.forEach(drain);
+    taskQueue: controlTaskQueue,
+    workflowBundle: await workflowBundle(),
+    maxCachedWorkflows,
+    activities: {
+      ...createSignalActivities(client ?? new Client({ connection, namespace })),
+      ...createAnswerActivities(keyDir),
+    },
+    activityTaskPollerBehavior: signalPollers,
+    maxConcurrentActivityTaskExecutions: signalBatches,
+  });
+  let onRound = (): void => {};
+  const handedOver = new Promise<void>((resolve) => (onRound = resolve));
+  const stopped = new AbortController();
+  const route = client && { client, identity, from: earlierTaskQueues, to: controlTaskQueue };
+  const handover = route && new Handover(route, { log: options.log, signal: stopped.signal });
   return {
+    handedOver,
     run: async () => {
-      const running = runWorkers(workers);
-      const stopMoving = moveSchedules(options);
+      const handing = handover && Promise.all([handover.poll(), handover.keepUp(onRound)]);
+      if (handing === null) onRound();
       try {
-        await running;
+        await runWorker(worker);
       } finally {
-        stopMoving();
+        stopped.abort();
+        await handing;
         await client?.connection.close();
       }
     },
-    shutdown,
+    shutdown: () => {
+      stopped.abort();
+      drain(worker);
+    },
   };
 }

@@ -15,6 +15,7 @@ import { createWorker } from '../temporal/create-worker.ts';
 import { drain } from '../temporal/drain.ts';
 import { connectClient } from '../temporal/temporal-connection.ts';
 import { runWorker } from '../temporal/worker-connection.ts';
+import { notifyOfStranded, showStore } from './handover/earlier-store.ts';
 import { keepSchedules } from './keep-schedules.ts';
 
 /** Most wait for the disk, one after the other; some call the server. */
@@ -78,11 +79,13 @@ export async function createStoreWorker(options: {
           signal,
           keyDir: config.keyDir,
         });
+        const showing = options.taskQueue === undefined && showStore(client, signal);
+        const notifying = notify !== null && notifyOfStranded(client, store, signal);
         try {
           await runWorker(worker);
         } finally {
           stopped.abort();
-          await Promise.all([sender?.stop(), keeping]);
+          await Promise.all([sender?.stop(), keeping, showing, notifying]);
           await close();
         }
       },

@@ -123,6 +123,8 @@ async function startWorkers(server: RunningServer, options: DevOptions): Promise
   const endedOrFailed = Promise.race([ended, server.failed]);
   // Its user may have something else to start first.
   endedOrFailed.catch(() => {});
+  // `migrate` reads its rollout's status next, which a run of an earlier release cannot report.
+  await Promise.race([control.handedOver, endedOrFailed.catch(() => {})]);
   return {
     address,
     namespace,

@@ -17,8 +17,6 @@ import proto from '@temporalio/proto';
 import { Worker } from '@temporalio/worker';
 import pTimeout from 'p-timeout';
 
-import { markers } from '../../core/text/frozen-texts.ts';
-
 const { WorkflowActivationCompletion } = proto.coresdk.workflow_completion;
 
 /** The SDK gives this id to a query that came in a task of its own. */
@@ -27,7 +25,7 @@ const ownTask = 'legacy_query';
 /** The run's next task waits meanwhile, and has 10 s. */
 const askWithinMs = 3_000;
 
-const message = `The query brought events ${markers.earlyQuery}. Query again.`;
+const message = 'The query brought events before their workflow task. Query again.';
 
 type Handler = Worker['handleActivation'];
 

@@ -30,6 +30,7 @@ import { checkMembers, checkNext } from './check-members.ts';
 import { dropMember, giveUpDeleted } from './departures.ts';
 import { checkBeforeFinalize } from './finalize-check.ts';
 import { checkAgainMs } from './group-risk.ts';
+import { repeatRequests, restoreFailures } from './handed-over.ts';
 import { takeKeptHold } from './kept-holds.ts';
 import { askAtOnce, awaitOnlyOutcome, stopAsking } from './member/contact.ts';
 import { markHandled } from './member/failure.ts';
@@ -126,7 +127,9 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     const key = workflowInfo().firstExecutionRunId;
     if (by !== null) log.add(clusterLine(state, { by, action: 'resume', reason: '', key }));
     const { keptHolds = [], difference } = recalled;
-    if (difference === null) for (const hold of keptHolds) takeKeptHold(state, log, hold);
+    if (difference !== null) return;
+    repeatRequests(state, log, false);
+    for (const hold of keptHolds) takeKeptHold(state, log, hold);
   },
 
   amend({ state }, { members }) {
@@ -142,7 +145,11 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
 
   'give-up-deleted': ({ state }, { by }) => giveUpDeleted(state, by),
 
-  'go-on': ({ state }) => allFound(state),
+  'go-on'({ state, log }) {
+    allFound(state);
+    restoreFailures(state);
+    repeatRequests(state, log, true);
+  },
 
   /**
    * Finds the migrations of an earlier run. Records name the migrations that have begun; others may

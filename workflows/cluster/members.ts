@@ -4,7 +4,6 @@ import { pausedLocally } from '../../core/migration/machine-notes.ts';
 import { isInherited } from '../../core/migration/holds.ts';
 import { isNodeDown } from '../../core/phases.ts';
 import type { Candidate } from '../../core/raft/quorum.ts';
-import { codeOfWait } from '../../core/text/frozen-texts.ts';
 import type { RolloutMember } from '../../schemas/cluster-rollout.ts';
 import type { MemberReport, MemberStage, MemberStatus } from '../messages.ts';
 import { Checked } from './member/checked.ts';
@@ -126,7 +125,7 @@ export function hasFailedToStart({ report, ordered }: Member): boolean {
   const isStarting = report?.phase === 'start' || report?.phase === 'probe';
   if (!isStarting || report.waiting?.kind !== 'failed' || ordered.isBack) return false;
   // If only a dependent is down, the node serves, and a rollback would stop both again.
-  return codeOfWait(report.waiting) !== 'site.dependent-down';
+  return report.waiting.code !== 'site.dependent-down';
 }
 
 /** Whether it is tried again as soon as it has rolled back, and needs no operator for that. */

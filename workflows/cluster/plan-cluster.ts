@@ -25,8 +25,6 @@ export interface MemberPlan {
   readonly problem: string | null;
   /** Why the member is skipped: a compaction would reclaim too little space. */
   readonly skipped?: string;
-  /** Its agent is older than 0.13.0. */
-  readonly lacksDefaultRescue?: true;
 }
 
 export interface ClusterPlan extends WithFreezes {
@@ -72,7 +70,6 @@ export async function planCluster(
   const warnings = [
     ...warningsOf(group.members, members),
     ...heldDown(rollout, left),
-    ...unrescued(rollout, left),
     ...policyWarnings(rollout),
   ];
   const surveyed = scope.survey && surveyOf(group);
@@ -111,18 +108,6 @@ export function heldDown(
   return plans
     .filter(({ size }) => size?.mode === 'stopped')
     .map(({ member }) => ({ member, reason }));
-}
-
-function unrescued(
-  { policy }: ClusterRollout,
-  plans: readonly MemberPlan[],
-): NonNullable<ClusterPlan['warnings']> {
-  if (policy.rescue === false || policy.replica.rescueAfterSeconds !== undefined) return [];
-  const reason =
-    'its agent is older than 0.13.0, so the node stays down if Temporal fails while it is stopped: upgrade the agent, or set "replica.rescueAfterSeconds"';
-  return plans.flatMap(({ member, lacksDefaultRescue }) =>
-    lacksDefaultRescue ? { member, reason } : [],
-  );
 }
 
 /** Settings that are valid, but probably not meant. They are given once, with the first member. */
@@ -200,7 +185,6 @@ export async function planMember(
       problem: null,
       isAway,
       ...(skipped !== null && { skipped }),
-      ...(mode !== 'live' && !answer.hasDefaultRescue && { lacksDefaultRescue: true as const }),
       ...(isSurveyed && { isSurveyed, usage }),
     };
     if (isAway || rollout.policy.shape !== 'staged' || step === 'binary') {

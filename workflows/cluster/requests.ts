@@ -329,7 +329,7 @@ export function takeOrder(state: ClusterState, log: ClusterLog, order: ClusterOr
   else queueUntilRead(state, order);
 }
 
-function accept(
+export function accept(
   state: ClusterState,
   log: ClusterLog,
   request: PendingRequest<ClusterRequests>,

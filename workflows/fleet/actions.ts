@@ -11,6 +11,7 @@ import { untilNews } from '../shared/wait-for-event.ts';
 import { readWindow } from '../shared/windows.ts';
 import { fleetLine } from './audit-lines.ts';
 import { FleetCluster } from './clusters.ts';
+import { repeatRequests, restoreFailure } from './handed-over.ts';
 import { readStored } from './stored-run.ts';
 import type { FleetActions } from './next-action.ts';
 import { takeKeptHold, type FleetLog } from './requests.ts';
@@ -59,6 +60,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
     state.opening = fresh ? { is: 'fresh' } : { is: 'adopting', from: 0 };
     state.startedMs = startedMs;
     log.add(fleetLine(state, { by: resume?.by ?? requestedBy, action: 'start', reason: '' }));
+    repeatRequests(state, log);
   },
 
   /**
@@ -93,6 +95,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
       }
       startAgain(state, member);
       member.reason = 'its workflow is gone, and starts again when the fleet continues';
+      restoreFailure(state, member);
       if (run?.wasMoving !== true) continue;
       // An operator has already resumed after this loss, so the next loss is restarted
       // automatically.

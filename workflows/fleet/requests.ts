@@ -223,7 +223,11 @@ export function serveFleet(state: FleetState, log: FleetLog, isStored = () => tr
   });
 }
 
-function accept(state: FleetState, log: FleetLog, request: PendingRequest<FleetRequests>): void {
+export function accept(
+  state: FleetState,
+  log: FleetLog,
+  request: PendingRequest<FleetRequests>,
+): void {
   const { name, given } = request;
   const line = fleetLine(state, {
     by: given.by,

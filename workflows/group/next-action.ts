@@ -14,11 +14,9 @@ import type { GroupLeaseRequest, LeaseRequest, LeaseStatus } from '../messages.t
 export type Holder = LeaseStatus['holders'][number];
 
 export class GroupState {
-  /** Raised by any change that a running workflow could not read. */
-  readonly version = 1;
   readonly group: string;
-  holders: readonly Holder[] = [];
-  queue: readonly LeaseRequest[] = [];
+  holders: readonly Holder[];
+  queue: readonly LeaseRequest[];
   /** An earlier run was lost, so until this time the lock only learns who already holds it. */
   readonly sureAtMs: number;
   /** Why the first of the queue waits; null if the queue is empty. */
@@ -30,13 +28,15 @@ export class GroupState {
   /** Since when nobody has held or requested the lock; null while somebody does. */
   idleSinceMs: number | null;
   /** The requests of holders whose members have left the group. */
-  departed?: readonly string[];
+  departed: readonly string[] = [];
   news = 0;
 
-  constructor({ group, isUnsure = false }: GroupLeaseRequest, nowMs: number) {
+  constructor({ group, isUnsure = false, handedOver }: GroupLeaseRequest, nowMs: number) {
     this.group = group;
     this.sureAtMs = isUnsure ? nowMs + unsureMs : 0;
-    this.idleSinceMs = nowMs;
+    this.holders = handedOver?.holders ?? [];
+    this.queue = handedOver?.queue ?? [];
+    this.idleSinceMs = this.holders.length + this.queue.length === 0 ? nowMs : null;
   }
 }
 
@@ -138,7 +138,7 @@ export function takeRelease(
  * whatever its machine says.
  */
 export function takeDeparture(state: GroupState, holder: string): void {
-  const { departed = [] } = state;
+  const { departed } = state;
   state.departed = state.holders
     .filter((one) => one.holder === holder || departed.includes(one.requestId))
     .map(({ requestId }) => requestId);

@@ -32,7 +32,6 @@ import {
   type GroupAction,
   type Holder,
 } from './next-action.ts';
-import { rules } from './rules.ts';
 
 /** Holders are checked when another requests the lock, then again after this, doubled each time. */
 const firstCheckMs = 15_000;
@@ -60,15 +59,12 @@ export async function groupLease(
   });
   setHandler(acquireLeaseSignal, (asked) => {
     if (asked.isRejoining !== true) takeRequest(state, asked);
-    else if (rules.awaitsRejoining()) takeRejoining(state, asked, Date.now());
-    else takeRequest(state, { ...asked, isRejoining: false });
+    else takeRejoining(state, asked, Date.now());
   });
   setHandler(releaseLeaseSignal, (released) => {
     takeRelease(state, released, Date.now());
   });
-  setHandler(holderLeftSignal, ({ holder }) => {
-    if (rules.releasesDeparted()) takeDeparture(state, holder);
-  });
+  setHandler(holderLeftSignal, ({ holder }) => takeDeparture(state, holder));
   for (;;) {
     const action = nextAction(state, Date.now());
     if (action.do === 'end') return;
@@ -141,16 +137,14 @@ async function whyHeld(state: GroupState, holder: Holder): Promise<string | null
   const name = replicaText(holder.replica);
   if (await answer(state, holder, { granted: true, reason: '' }))
     return `${name} is being migrated`;
-  if (state.departed?.includes(holder.requestId)) return null;
+  if (state.departed.includes(holder.requestId)) return null;
   const { host, agentId, replica } = holder;
   const gone = `${name}, whose workflow is gone,`;
   try {
     const view = await agentCalls(host).ask.readBinding({ contractVersion, agentId, replica });
     if (view === null || view.migrationId === null || !isInTransition(view.phase)) return null;
-    const command = rules.advisesOrphans()
-      ? `"${resumeOrphansCommand(replica.cluster, [{ ...replica, host }])}"`
-      : '--from-record';
-    return `${gone} is in transition, in phase ${view.phase ?? ''}: resume it with ${command}`;
+    const command = resumeOrphansCommand(replica.cluster, [{ ...replica, host }]);
+    return `${gone} is in transition, in phase ${view.phase ?? ''}: resume it with "${command}"`;
   } catch {
     return `${gone} cannot be checked, because machine ${host} does not answer`;
   }

@@ -13,6 +13,8 @@ export interface ReplicaActions {
   /** Finds out whether one agent answers for the machine, or two. */
   'roll-call': object;
   'read-record': object;
+  /** Finds out whether the agent has been upgraded. */
+  'read-release': object;
   preflight: object;
   'find-groups': object;
   /** Asks whether the node may be stopped now. */

@@ -19,8 +19,10 @@ import {
 import { HoldCheck } from '../shared/hold-check.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
+import { noteRelease } from './earlier-agent.ts';
 import { probeUnlessSkipped } from './excused-probe.ts';
 import { findGroups, releaseLocks, requestLock, type LockRun } from './group-locks.ts';
+import { continueHandedOver } from './handed-over.ts';
 import { expectAlarms, noteAlarms, noteAlarmsOfStep } from './host-alarms.ts';
 import { noteLocalPause, noteRefusedStep } from './local-pause.ts';
 import { nextAction, type ReplicaAction, type ReplicaActions } from './next-action.ts';
@@ -165,9 +167,13 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     afterRollCall(state, await askAgents(calls), Date.now());
   },
 
-  async 'read-record'({ state, calls }) {
+  'read-release': async (run) => noteRelease(run, (await run.calls.ask.ping()).version),
+
+  async 'read-record'(run) {
+    const { state, calls } = run;
     const { machine, input } = state;
-    const { agentId, computer } = await calls.ask.ping();
+    const { agentId, computer, version } = await calls.ask.ping();
+    await noteRelease(run, version);
     machine.agentId ??= agentId;
     if (computer !== undefined) machine.computer ??= computer;
     const found = await calls.ask.readBinding(addresseeOf(state));
@@ -278,6 +284,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       if (answer.isRescued && state.rescues) state.isRescued = true;
       afterOwn(state, answer, Date.now());
       continueStored(state, found);
+      continueHandedOver(state);
       return expectAlarms(state);
     }
     afterEnd(state, answer.result);

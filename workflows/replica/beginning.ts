@@ -5,6 +5,7 @@ import type { MigrateReplicaRequest } from '../messages.ts';
 import { AuditLog } from '../shared/audit-log.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
 import { MigrationLog } from './audit-lines.ts';
+import { takeHandedOver } from './handed-over.ts';
 import { KeptHolds } from './kept-holds.ts';
 import { cancelReplica, serveReplica } from './requests.ts';
 import { ReplicaState } from './state.ts';
@@ -21,6 +22,7 @@ export function begin(request: MigrateReplicaRequest | { readonly state: Replica
     state.isRequested.pause = true;
   }
   if ('input' in request && request.rescues === true) state.rescues = true;
+  if ('input' in request && request.handedOver) takeHandedOver(state, request.handedOver);
   const lines = new AuditLog<never>(state, () => {});
   const log = new MigrationLog(state, lines);
   if ('input' in request) log.started(request.resumedBy);

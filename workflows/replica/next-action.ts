@@ -5,7 +5,7 @@
  * rule           applies when                          action              operators see
  * -------------  ------------------------------------  ------------------  ----------------
  * whileReverted  the machine went back in time         wait                a failure
- * nextAction     it has ended, or is abandoned         end                 the outcome
+ * dueAction      it has ended, or is abandoned         end                 the outcome
  * untilRepaired  a step has failed                     wait, repeat-start  a failure
  * whileAway      the agent or storage host is silent   wait-for-agent      host-unreachable
  * whileInDoubt   another agent has answered            roll-call           that wait
@@ -37,6 +37,7 @@ import {
 } from '../../core/phases.ts';
 import { waitFor, waitingSince } from '../shared/actions.ts';
 import type { ReplicaAction } from './action.ts';
+import { unlessOutdated } from './earlier-agent.ts';
 import {
   heldActionOf,
   untilFreezesRead,
@@ -71,6 +72,10 @@ const recoveryEveryMs = 10_000;
 const preflightMs = 60_000;
 
 export function nextAction(state: ReplicaState, nowMs: number): ReplicaAction {
+  return unlessOutdated(state, dueAction(state, nowMs), nowMs);
+}
+
+function dueAction(state: ReplicaState, nowMs: number): ReplicaAction {
   if (state.outcome !== null) return { do: 'end', outcome: state.outcome };
   const reverted = whileReverted(state);
   if (reverted !== null) return reverted;

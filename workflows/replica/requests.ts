@@ -56,7 +56,7 @@ interface Because {
 }
 
 /** The payload of each update apart from its requester, by update name. */
-interface ReplicaRequests {
+export interface ReplicaRequests {
   pause: object;
   resume: Lifting;
   allow: Allowance;

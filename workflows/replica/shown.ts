@@ -11,6 +11,7 @@ const queries: readonly ReplicaAction['do'][] = [
   'watch-space',
   'request-lock',
   'read-record',
+  'read-release',
   'roll-call',
   'check-stop',
   'read-node',

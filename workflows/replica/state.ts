@@ -33,6 +33,7 @@ import type { MigrationInput } from '../../schemas/migration.ts';
 import type {
   Decision,
   GroupRoster,
+  HandedOverMigration,
   MigrateReplicaRequest,
   MigrationOutcome,
   MigrationStatus,
@@ -75,6 +76,9 @@ export class ReplicaState {
   /** The events that were notified last. */
   readonly notified: Notified = {};
   readonly told: Told = { members: [], remedy: '', atMs: 0 };
+
+  /** Until the replica is owned (handed-over.ts). */
+  handedOver?: Omit<HandedOverMigration, 'requests'> & { readonly resumes: number };
 
   machine = new MachineState();
   /** The record, once this migration owns the replica. */
@@ -209,6 +213,8 @@ export class MachineState {
   agentId: string | null = null;
   /** The agent's computer; absent if the agent, or the run, is of an earlier release. */
   computer?: string;
+  /** The agent is older than the previous release (earlier-agent.ts). */
+  outdated?: { readonly release: string; readonly sinceMs: number; readonly readMs: number };
   /** Another computer has answered for the machine (second-agent.ts). */
   doubt?: {
     /** The wait to show. Null until the first roll call has ended. */

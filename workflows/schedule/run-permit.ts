@@ -14,7 +14,6 @@ import {
   type ScheduledFleetResult,
 } from '../messages.ts';
 import { storeCalls } from '../shared/store-calls.ts';
-import { rules } from './rules.ts';
 
 export class RunPermit {
   stop: ScheduleStop | null = null;
@@ -42,15 +41,12 @@ export class RunPermit {
   /** Null if the run may begin now. */
   async refusal(rolloutId: string): Promise<ScheduleStop['how'] | null> {
     const { workflowId, startTime, lastResult } = workflowInfo();
-    const run = rules.separatesRuns() && {
-      run: { fleet: this.#fleet, rolloutId, snapshot: this.#snapshot },
-    };
     const found = await storeCalls().describeSchedule({
       schedule: scheduleId(this.#schedule),
-      ...run,
+      run: { fleet: this.#fleet, rolloutId, snapshot: this.#snapshot },
     });
     this.freeRolloutId = found.freeRolloutId;
-    this.obstacle = found.obstacle && rules.obeysStore() ? found.obstacle : undefined;
+    this.obstacle = found.obstacle;
     if (this.stop !== null) return this.stop.how;
     const { exists, paused = false, createdMs = 0, triggeredAtMs } = found;
     if (!exists || createdMs > startTime.getTime()) return 'deleted';
@@ -58,7 +54,7 @@ export class RunPermit {
     const { stoppedAtMs = 0 } = (lastResult ?? {}) as Partial<ScheduledFleetResult>;
     const isFirstReading = this.isTriggeredInPause === undefined;
     const isBeforePause = (triggeredAtMs?.[workflowId] ?? dueMsOf(rolloutId)) < stoppedAtMs;
-    if (isFirstReading && isBeforePause && rules.separatesRuns()) return 'paused';
+    if (isFirstReading && isBeforePause) return 'paused';
     this.isTriggeredInPause ??= (triggeredAtMs?.[workflowId] ?? 0) > stoppedAtMs;
     this.isTriggeredInPause &&= paused;
     return paused && !this.isTriggeredInPause ? 'paused' : null;

@@ -6,7 +6,6 @@ import { defineSearchAttributeKey, WorkflowExecutionAlreadyStartedError } from '
 import {
   condition,
   continueAsNew,
-  sleep,
   startChild,
   workflowInfo,
   type ChildWorkflowHandle,
@@ -28,6 +27,7 @@ import type { migrateFleet } from '../fleet/workflow.ts';
 import {
   lateRunSignal,
   runNewsSignal,
+  type MigrateFleetResult,
   type RunNews,
   type ScheduledFleetRequest,
   type ScheduledFleetResult,
@@ -36,7 +36,6 @@ import { attributePairs } from '../shared/attributes.ts';
 import { signalTo } from '../shared/outbox.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
-import { rules } from './rules.ts';
 import { RunPermit } from './run-permit.ts';
 
 /** The interval between checks of a rollout of the fleet that somebody else has started. */
@@ -53,8 +52,24 @@ export async function scheduledFleet(
   request: ScheduledFleetRequest,
 ): Promise<ScheduledFleetResult> {
   const permit = new RunPermit(request);
-  const result = await runUnlessMissed(request, permit);
+  const { beganAs } = request;
+  const result = await (beganAs === undefined
+    ? runUnlessMissed(request, permit)
+    : untilEnded(request, beganAs));
   return { ...result, ...(permit.stop && { stoppedAtMs: permit.stop.atMs }) };
+}
+
+/** A run that was handed over is not the parent of its rollout, so it asks for the result. */
+async function untilEnded(
+  request: ScheduledFleetRequest,
+  rolloutId: string,
+): Promise<ScheduledFleetResult> {
+  for (;;) {
+    const result = await storeCalls().fleetResult({ fleet: request.fleet, rolloutId });
+    if (result !== null)
+      return { ...(result as MigrateFleetResult), rolloutId, busyUntilMs: Date.now() };
+    if (workflowInfo().continueAsNewSuggested) await continueAsNew<typeof scheduledFleet>(request);
+  }
 }
 
 interface Run extends ScheduledFleetRequest {
@@ -73,18 +88,12 @@ async function runUnlessMissed(
   const hasWaited = busyUntilMs >= at.getTime() || lastFailure !== undefined;
   const isFirst = request.rolloutId === undefined;
   const isStartedLate = startTime.getTime() - at.getTime() > lateMs;
-  let dueMs: number | undefined;
-  let isMissed: boolean;
-  if (isFirst && rules.countsFromDueTime()) {
-    const isBuffered =
-      overlap !== 'skip' && (busyUntilMs >= at.getTime() || (hasWaited && isStartedLate));
-    dueMs = isBuffered || (await isTriggered(schedule)) ? undefined : at.getTime();
-    const deadlineMs = (request.policy.deadlineSeconds ?? Infinity) * 1000;
-    isMissed = dueMs !== undefined && Date.now() - dueMs > Math.min(lateMs, deadlineMs);
-  } else {
-    isMissed =
-      overlap !== 'skip' && isFirst && isStartedLate && !hasWaited && rules.missesLateRuns();
-  }
+  const isBuffered =
+    overlap !== 'skip' && (busyUntilMs >= at.getTime() || (hasWaited && isStartedLate));
+  const isDue = isFirst && !isBuffered && !(await isTriggered(schedule));
+  const dueMs = isDue ? at.getTime() : undefined;
+  const deadlineMs = (request.policy.deadlineSeconds ?? Infinity) * 1000;
+  const isMissed = dueMs !== undefined && Date.now() - dueMs > Math.min(lateMs, deadlineMs);
   if (!isMissed) return runInTurn(run, permit, dueMs);
   await signalTo(scheduleWatchWorkflowId(schedule), lateRunSignal);
   const why = `was missed, because Temporal or the control worker did not start it in time. ${triggerRemedy(schedule)}`;
@@ -99,7 +108,7 @@ async function runInTurn(
 ): Promise<ScheduledFleetResult> {
   const { fleet, schedule, overlap, rolloutId } = run;
   for (let hasWaited = false; ; hasWaited = true) {
-    const refusal = rules.followsSchedule() ? await permit.refusal(rolloutId) : null;
+    const refusal = await permit.refusal(rolloutId);
     if (refusal !== null) {
       const remedy = refusal === 'paused' ? ` ${triggerRemedy(schedule)}` : '';
       const why = `did not begin, because schedule ${schedule} was ${refusal}.${remedy}`;
@@ -116,16 +125,14 @@ async function runInTurn(
     }
     const [other] = await storeCalls().describeRuns({ workflowIds: [fleetWorkflowId(fleet)] });
     if (obstacle !== undefined && other?.state !== 'running') return skipFor(run, obstacle);
-    const isAnother = other?.rolloutId !== rolloutId || rules.separatesRuns();
-    if (other?.state === 'running' && overlap === 'skip' && isAnother) {
+    if (other?.state === 'running' && overlap === 'skip') {
       const why = `was skipped, because rollout ${other.rolloutId ?? '?'} of fleet ${fleet} is in progress`;
       return giveUp(run, 'skipped', why);
     }
     if (!hasWaited) await report(run, 'waiting');
-    const isStopped = (): boolean => permit.stop !== null && rules.followsSchedule();
-    await (rules.followsSchedule() ? condition(() => permit.stop !== null, lookMs) : sleep(lookMs));
+    await condition(() => permit.stop !== null, lookMs);
     // A rollout that soaks for a week keeps this run waiting for a week.
-    if (workflowInfo().continueAsNewSuggested && !isStopped()) {
+    if (workflowInfo().continueAsNewSuggested && permit.stop === null) {
       const { isTriggeredInPause } = permit;
       await continueAsNew<typeof scheduledFleet>({ ...run, isTriggeredInPause });
     }
@@ -149,7 +156,6 @@ async function report(
   state: RunNews['state'],
   beganAs = rolloutId,
 ): Promise<void> {
-  if (!rules.followsSchedule()) return;
   const news = { rolloutId, state, atMs: Date.now(), ...(beganAs !== rolloutId && { beganAs }) };
   await signalTo(scheduleWatchWorkflowId(schedule), runNewsSignal, news);
 }

@@ -11,14 +11,8 @@ import { continueAsNew, setHandler, sleep, upsertMemo, workflowInfo } from '@tem
 
 import { scheduleId, scheduleWatchWorkflowId } from '../../core/ids.ts';
 import { triggerRemedy } from '../../core/view/schedule-view.ts';
-import {
-  lateRunSignal,
-  runNewsSignal,
-  type RunNews,
-  type WatchScheduleRequest,
-} from '../messages.ts';
+import { lateRunSignal, runNewsSignal, type WatchScheduleRequest } from '../messages.ts';
 import { storeCalls } from '../shared/store-calls.ts';
-import { rules } from './rules.ts';
 
 /** After the catch-up window of a minute it is known whether a run has begun. */
 const afterRunMs = 90_000;
@@ -29,21 +23,17 @@ const longestSleepMs = 24 * 60 * 60_000;
 /** The memo keeps as many recent runs as Temporal lists for a schedule. */
 const recentRuns = 10;
 
-export async function watchSchedule(
-  request: WatchScheduleRequest & { readonly runs?: readonly RunNews[] },
-): Promise<void> {
+export async function watchSchedule(request: WatchScheduleRequest): Promise<void> {
   const { schedule } = request;
   const store = storeCalls();
   let { told: known = 0, late = 0, runs = [] } = request;
   if (late > 0) upsertMemo({ late });
   setHandler(lateRunSignal, () => {
-    if (!rules.countsLateRuns()) return;
     late += 1;
     upsertMemo({ late });
   });
-  if (runs.length > 0 && rules.keepsRunNews()) upsertMemo({ runs });
+  if (runs.length > 0) upsertMemo({ runs });
   setHandler(runNewsSignal, (news) => {
-    if (!rules.keepsRunNews()) return;
     runs = [...runs.filter((one) => one.rolloutId !== news.rolloutId), news].slice(-recentRuns);
     upsertMemo({ runs });
   });

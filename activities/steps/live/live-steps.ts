@@ -10,7 +10,6 @@ import { join } from 'node:path';
 
 import { hasCode, messageOf } from '../../../core/errors.ts';
 import type { StepFacts } from '../../../core/migration/step-facts.ts';
-import { withFreshCuts } from '../../../host/mirror/overtaken-cuts.ts';
 import type { Proof } from '../../../host/proto/gen/storage_host_admin.ts';
 import type { BindingRecord, MigrationState } from '../../../schemas/binding-record.ts';
 import { isSame } from '../../../storage/binding/fences/parking.ts';
@@ -181,11 +180,8 @@ function proofAge({ guard }: Step): number | null {
  * @param readWithinSeconds as in the admin protocol; null uses the storage host's setting
  */
 function prove(step: Step, readWithinSeconds: number | null): Promise<Proof> {
-  // A storage host before 0.9.0 does not take another cut by itself.
-  return withFreshCuts(step.guard.record.primary.uris.log, () =>
-    askForBulk(step, (client, asked, onProgress) =>
-      client.prove({ ...asked, readWithinSeconds }, onProgress),
-    ),
+  return askForBulk(step, (client, asked, onProgress) =>
+    client.prove({ ...asked, readWithinSeconds }, onProgress),
   );
 }
 

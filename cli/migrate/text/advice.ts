@@ -3,7 +3,6 @@ import { errorRegistry, remedyFor } from '../../../core/error-registry.ts';
 import { isErrorCode } from '../../../core/errors.ts';
 import { launcherVariable } from '../../../core/migrate-launcher.ts';
 import type { Occasion } from '../../../core/text/advice.ts';
-import { codeOfWait } from '../../../core/text/frozen-texts.ts';
 import type { Wait } from '../../../core/view/run-view.ts';
 
 /** The agent's configuration, if this is the command line that `migrate` has put on a server. */
@@ -12,7 +11,7 @@ export function launcherConfig(): string | undefined {
 }
 
 export function adviceFor(wait: Wait, occasion?: Occasion): string {
-  const code = codeOfWait(wait);
+  const { code } = wait;
   if (code === undefined) return wait.remedy;
   return isErrorCode(code)
     ? remedyFor(errorRegistry[code], 'migrate', occasion)

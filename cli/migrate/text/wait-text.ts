@@ -5,7 +5,6 @@
 import type { ClusterReportSeen } from '../../../client/temporal/cluster-client.ts';
 import { isWarning } from '../../../core/migration/warnings.ts';
 import type { Refusal } from '../../../core/raft/quorum.ts';
-import { codeOfWait, reworded } from '../../../core/text/frozen-texts.ts';
 import { clusterView } from '../../../core/view/cluster-view.ts';
 import type { Wait } from '../../../core/view/run-view.ts';
 import { isHeldForRoom } from '../space/low-disks.ts';
@@ -85,7 +84,7 @@ export function failureLines({ status, failure, migrations }: ClusterReportSeen)
   const { members, waiting, finalizeRefusal: refusal } = status;
   const failed = members.filter(({ stage }) => stage === 'failed');
   const ofMembers = failed.flatMap(({ member, reason, report }) => [
-    `${member} failed: ${isEarlier(report?.waiting) ? reworded(reason ?? '') : (reason ?? '')}`,
+    `${member} failed: ${reason ?? ''}`,
     ...(report?.waiting?.kind === 'failed' || report?.waiting?.kind === 'held'
       ? adviceLines(report.waiting)
       : []),
@@ -102,14 +101,6 @@ export function failureLines({ status, failure, migrations }: ClusterReportSeen)
     ...(refusal ? refusalLines({ ...refusal, kind: 'failed', sinceMs: null }) : []),
     ...(isOwn ? [`stopped: ${waiting.reason}`, ...adviceLines(waiting)] : []),
   ];
-}
-
-/**
- * Tells whether an earlier release reported the wait. A rollout keeps the last report of a member
- * that an earlier release ran.
- */
-function isEarlier(wait: Wait | null = null): boolean {
-  return wait !== null && codeOfWait(wait) !== wait.code;
 }
 
 function refusalLines(refusal: Wait): string[] {

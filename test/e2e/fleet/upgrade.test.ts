@@ -1,174 +1,291 @@
 /**
- * An upgrade while migrations are under way: what an earlier release began ends with its workflow
- * code, under the control worker and the agents of today, beside what begins today.
+ * Real builds of earlier releases leave runs open in every kind of wait, and today's control workers
+ * take them over. The gate has the previous release, and `--all` the others too.
  */
+import { join } from 'node:path';
+import { pathToFileURL } from 'node:url';
+
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { ClusterClient } from '../../../client/temporal/cluster-client.ts';
-import { FleetClient } from '../../../client/temporal/fleet-client.ts';
-import { MigrationClient } from '../../../client/temporal/migration-client.ts';
-import { readInventory, readPolicy } from '../../../control/inventory/inventory-file.ts';
-import { clusterRollouts } from '../../../control/rollouts/rollout-input.ts';
+import { ScheduleClient } from '../../../client/temporal/schedule-client.ts';
 import {
-  clusterWorkflowId,
   controlTaskQueue,
-  fleetWorkflowId,
-  groupLeaseWorkflowId,
-  releasedTaskQueue,
-  replicaWorkflowId,
+  earlierTaskQueues,
+  previousRelease,
+  previousTaskQueue,
+  scheduleId,
 } from '../../../core/ids.ts';
-import type { ClusterRollout } from '../../../schemas/cluster-rollout.ts';
-import { defaultFamilies } from '../../../storage/families/registry.ts';
-import type { MigrationStatus } from '../../../workflows/messages.ts';
-import { storeSnapshot } from '../../setup/stored-snapshot.ts';
+import type { HttpControlPlane } from '../../../library/http.ts';
+import { openRuns } from '../../../worker/control/handover/open-runs.ts';
+import { releases, type Release } from '../../setup/earlier-release.ts';
+import { isLong } from '../../setup/long.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
-import { earlierClient } from './earlier-client.ts';
-import { FleetEnvironment } from './fleet-environment.ts';
+import { eventually } from '../support/eventually.ts';
+import { storeless } from './fleet-environment.ts';
+import { UpgradedSite, waitsFor } from './upgraded-site.ts';
 
-const long = { timeout: timeLimits.journey };
+/** The earlier release may have to be built first. */
+const long = { timeout: timeLimits.longJourney };
 
-describe.skipIf(missing('temporal'))('after an upgrade', () => {
-  let environment: FleetEnvironment;
-  /** Each release's client begins its runs with its own workflow code. */
-  let migrations: Readonly<Record<Release, MigrationClient>>;
+const tried = (Object.keys(releases) as Release[]).filter(
+  (release) => isLong || releases[release] === previousRelease,
+);
+
+const machines = ['m1', 'm2'];
+const alone = ['soaking', 'unapproved', 'paused', 'failed', 'undone', 'back', 'frozen'];
+const withOneLeft = [...alone, 'single', 'wave1', 'wave2', 'scheduled', 'later', 'last'];
+
+describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', (release) => {
+  const isPrevious = releases[release] === previousRelease;
+  let site: UpgradedSite;
+  let stops: { release(): Promise<void> }[];
+  let upgradedMs: number;
+  let overHttp: Promise<unknown> | undefined;
+  let freeze = '';
 
   beforeAll(async () => {
-    const clusters = ['single', 'rollout', 'in-fleet', 'earlier', 'today'];
-    environment = await FleetEnvironment.create({ machines: 3, clusters });
-    migrations = {
-      earlier: new MigrationClient({ client: earlierClient(environment.temporal) }),
-      today: new MigrationClient({ client: environment.temporal }),
+    site = await UpgradedSite.create(release, {
+      machines: machines.length,
+      clusters: [...withOneLeft, 'moving', 'locked'],
+      withOneLeft,
+      withPrograms: ['moving', 'back'],
+    });
+  }, long.timeout);
+
+  afterAll(() => site.fleet.close());
+
+  async function start(cluster: string, policy: Readonly<Record<string, unknown>>): Promise<void> {
+    const files = await site.fleet.files({ finalize: 'manual', ...policy });
+    await site.before('cluster', 'start', cluster, ...files, '--id', `r-${cluster}`);
+  }
+
+  /** The first releases have no `finalize`, and the later ones ask before it. */
+  const update = (workflowId: string, name: string, given: object = {}) =>
+    site.fleet
+      .workflow(workflowId)
+      .executeUpdate(name, { args: [{ operationId: `${name}-1`, by: 'ann', ...given }] });
+
+  test('the earlier release leaves runs open', long, async () => {
+    const { fleet } = site;
+    await fleet.run([...fleet.processes, ...(isPrevious ? ['api'] : [])]);
+    await Promise.all(['failed', 'single'].map((cluster) => fleet.breakProbe(cluster)));
+    await start('soaking', { soakSeconds: 3600 });
+    await start('unapproved', { approval: 'per-cluster', finalize: 'per-cluster' });
+    for (const cluster of ['paused', 'failed', 'undone', 'back']) await start(cluster, {});
+    await start('moving', { approval: 'per-cluster', finalize: 'per-cluster' });
+    const waves = { waves: [{ clusters: 1 }, { clusters: '100%' }], approval: 'per-wave' };
+    const inWaves = await fleet.files({ ...waves, finalize: 'per-cluster' });
+    await site.before('fleet', 'start', 'f', ...inWaves, '--clusters', 'wave1', 'wave2');
+    const yearly = ['--fleet', 'g', '--clusters', 'scheduled', '--cron', '0 3 1 1 *'];
+    await site.before(
+      'schedule',
+      'create',
+      'yearly',
+      ...(await fleet.files({ finalize: 'manual' })),
+      ...yearly,
+    );
+    await site.before('schedule', 'trigger', 'yearly');
+    const single = (name: string, approval: string) => {
+      const [cluster = '', member = ''] = name.split('/');
+      const policy = ['--approval', approval, '--finalize', 'auto', '--soak', '0s'];
+      return site.before('start', name, ...site.placeOf(cluster, member), ...policy);
     };
-    await environment.run();
+    await single('single/n2', 'none');
+    await single('locked/n2', 'manual');
+    await site.untilMigration('locked/n2', waitsFor('approval'));
+    await single('locked/n3', 'none');
+
+    await site.untilCluster('paused', waitsFor('finalize'));
+    await update('replica/paused/n2', 'pause', { reason: 'a repair' });
+    await site.untilMigration('paused/n2', waitsFor('paused'));
+    await site.before('cluster', 'pause', 'paused');
+    if (site.has('0.6.0')) await site.before('cluster', 'finalize', 'paused', '--yes');
+    else await update('cluster/paused', 'complete');
+    await site.untilCluster('undone', waitsFor('finalize'));
+    await site.migrations.rollback({ cluster: 'undone', member: 'n2' }, 'a doubt');
+    await site.untilMigration('undone/n2', ({ outcome }) => outcome);
+    await site.untilCluster('undone', waitsFor('stopped'));
+    await site.untilFleet('f', waitsFor('wave-approval'));
+    await site.fleets.stop('f', 'an incident');
+    await site.untilFleet('g', waitsFor('finalize'));
+    await site.untilCluster('soaking', waitsFor('soak'));
+    await site.untilCluster('unapproved', waitsFor('approval'));
+    await site.untilCluster('failed', waitsFor('stopped'));
+    await site.untilMigration('single/n2', waitsFor('failed'));
+    await site.untilMigration('locked/n3', waitsFor('lease'));
+    if (site.has('0.15.0')) {
+      await site.before('inventory', 'put', fleet.path('inventory.yaml'));
+      const given = ['--cluster', 'frozen', '--reason', 'a sale', '-o', 'json'];
+      freeze = /"id": ?"([^"]+)"/.exec(await site.before('freeze', 'create', ...given))?.[1] ?? '';
+      await start('frozen', { finalize: 'per-cluster' });
+      await site.untilCluster('frozen', waitsFor('frozen'));
+    }
+
+    // Two nodes are in the middle of their stop, one of them for a rollback.
+    await site.untilCluster('back', waitsFor('finalize'));
+    await site.untilCluster('moving', waitsFor('approval'));
+    const back = await fleet.holdStop('back');
+    await site.clusters.rollback('back', { member: null, reason: 'a doubt' });
+    await back.reached();
+    // The first releases stop a member before they ask, and the next one after the approval.
+    const moving = await fleet.holdStop('moving');
+    await site.clusters.approve('moving');
+    await moving.reached();
+    stops = [back, moving];
+    // A retry would now succeed.
+    await Promise.all(['failed', 'single'].map((cluster) => fleet.mend(cluster)));
   });
 
-  afterAll(async () => environment.close());
+  test.runIf(isPrevious)('its program waits for a result over HTTP', async () => {
+    const entry = pathToFileURL(join(site.earlier, '../../dist/library/http.js')).href;
+    const earlier: { HttpControlPlane: typeof HttpControlPlane } = await import(entry);
+    const created = await site.before('token', 'create', 'program', '--role', 'view', '-o', 'json');
+    const { secret: token } = JSON.parse(created) as { secret: string };
+    const { clusters } = new earlier.HttpControlPlane({ url: site.fleet.apiUrl, token });
+    expect(await clusters.status('unapproved')).toMatchObject({ rolloutId: 'r-unapproved' });
+    overHttp = clusters.result('unapproved').catch((error: unknown) => error);
+  });
 
-  async function rolloutsOf(
-    clusters: readonly string[],
-    policy: Readonly<Record<string, unknown>>,
-  ): Promise<ClusterRollout[]> {
-    await environment.files(policy);
-    const families = defaultFamilies();
-    return clusterRollouts(families, {
-      inventory: await readInventory(families, environment.path('inventory.yaml')),
-      policy: await readPolicy(families, environment.path('policy.yaml')),
-      selection: { clusters },
-      name: { rolloutId: 'r', requestedBy: 'test' },
-    });
-  }
+  test('two control workers hand everything over, although they are killed', long, async () => {
+    const { fleet } = site;
+    await fleet.kill('control');
+    upgradedMs = Date.now();
+    site.upgraded.add('control').add(storeless);
+    if (isPrevious) await site.upgrade(['api']);
+    for (const kind of ['replica', 'cluster', 'fleet']) {
+      await fleet.run(['control']);
+      await fleet.untilPrinted(new RegExp(`${kind}/\\S+ was handed over`));
+      await fleet.kill('control');
+    }
+    await fleet.run(['control', storeless]);
+    const left = () => openRuns(fleet.temporal, earlierTaskQueues);
+    await eventually('no run is left', async () => (await left()).length === 0);
+    for (const stop of stops) await stop.release();
+    const { action } = await fleet.temporal.schedule.getHandle(scheduleId('yearly')).describe();
+    expect(action.taskQueue).toBe(controlTaskQueue);
+  });
 
-  /** Starts a member's migration with this release. Its cutover waits for approval. */
-  async function startMember(release: Release, cluster: string, member: string): Promise<void> {
-    const [rollout] = await rolloutsOf([cluster], {});
-    const found = rollout?.members.find((one) => one.member === member);
-    if (found?.target == null) throw new Error(`${cluster}/${member} has no target`);
-    const { host, source, target } = found;
-    const policy = { approval: 'manual', finalize: 'auto' } as const;
-    await migrations[release].start({
-      replica: { cluster, member },
-      host,
-      source,
-      target,
-      policy,
-    });
-  }
-
-  const untilWaits = (cluster: string, member: string, kind: string): Promise<MigrationStatus> =>
-    environment.untilReplica({ cluster, member }, `it waits: ${kind}`, ({ waiting }) => {
-      return waiting?.kind === kind;
-    });
-
-  async function approve(cluster: string, member: string): Promise<void> {
-    const { view } = await untilWaits(cluster, member, 'approval');
-    const proof = view?.proof ?? { digest: '', generation: 0 };
-    await migrations.today.approve({ cluster, member }, proof);
-  }
-
-  const queueOf = async (workflowId: string) =>
-    (await environment.workflow(workflowId).describe()).taskQueue;
-
-  test(
-    'a migration, a cluster and a fleet that were under way end as they began',
+  test.runIf(!isPrevious)(
+    'its agents bring their nodes back, and get no new step',
     long,
     async () => {
-      const { temporal, clusters, client: fleets } = environment;
-      const single = { cluster: 'single', member: 'n1' };
-      const earlier = { client: earlierClient(temporal), identity: 'test' };
-      await startMember('earlier', 'single', 'n1');
-      const [rollout] = await rolloutsOf(['rollout'], {
-        approval: 'per-cluster',
-        finalize: 'per-cluster',
-      });
-      if (rollout === undefined) throw new Error('the inventory has it');
-      await new ClusterClient(earlier).start(rollout);
-      const rollouts = await rolloutsOf(['in-fleet'], {
-        approval: 'per-cluster',
-        finalize: 'per-cluster',
-      });
-      await new FleetClient(earlier).start({
-        fleet: 'fleet',
-        rolloutId: 'r',
-        snapshot: await storeSnapshot(environment.controlDir, rollouts),
-        policy: rollouts[0]?.policy ?? {},
-      });
-
-      await untilWaits('single', 'n1', 'approval');
-      await migrations.today.pause(single);
-      for (const cluster of ['rollout', 'in-fleet']) {
-        await environment.untilCluster(cluster, 'it waits', ({ waiting }) => {
-          return waiting?.kind === 'approval';
-        });
-      }
-      await fleets.pause('fleet');
-      const killed = ['control', 'm1'];
-      for (const name of killed) await environment.kill(name);
-      await environment.run(killed);
-      await untilWaits('single', 'n1', 'paused');
-      await migrations.today.resume(single);
-      await approve('single', 'n1');
-      await clusters.approve('rollout');
-      await fleets.resume('fleet');
-      await clusters.approve('in-fleet');
-
-      expect(await migrations.today.result(single)).toMatchObject({ outcome: 'finalized' });
-      expect(await clusters.result('rollout')).toMatchObject({ outcome: 'finalized' });
-      expect(await environment.outcome('fleet')).toBe('finalized');
-      for (const cluster of ['rollout', 'in-fleet']) {
-        expect(await environment.primaries(cluster)).toEqual(environment.targets(cluster));
-      }
-      for (const id of [
-        replicaWorkflowId(single),
-        clusterWorkflowId('rollout'),
-        replicaWorkflowId({ cluster: 'rollout', member: 'n1' }),
-        fleetWorkflowId('fleet'),
-        clusterWorkflowId('in-fleet'),
-      ]) {
-        expect([id, await queueOf(id)]).toEqual([id, releasedTaskQueue]);
-      }
+      await site.untilMigration('back/n2', ({ outcome }) => outcome === 'rolled-back');
+      await site.untilCluster('moving', ({ members }) =>
+        members.some(({ stage }) => stage === 'soaking'),
+      );
+      await site.untilCluster('moving', ({ waiting }) => /upgrade/.test(JSON.stringify(waiting)));
+      await site.upgrade(machines);
     },
   );
 
-  test.each([
-    { holder: 'earlier', asker: 'today', queue: releasedTaskQueue },
-    { holder: 'today', asker: 'earlier', queue: controlTaskQueue },
-  ] as const)(
-    'a group that a migration of $holder holds is kept from one of $asker until it is safe [I14]',
-    long,
-    async ({ holder, asker, queue }) => {
-      await startMember(holder, holder, 'n1');
-      await untilWaits(holder, 'n1', 'approval');
-      await startMember(asker, holder, 'n2');
-      await untilWaits(holder, 'n2', 'lease');
-      expect(await queueOf(groupLeaseWorkflowId(holder))).toBe(queue);
-      for (const member of ['n1', 'n2']) {
-        await approve(holder, member);
-        const ended = await migrations.today.result({ cluster: holder, member });
-        expect(ended).toMatchObject({ outcome: 'finalized' });
-      }
-    },
-  );
+  test('what was moving ends without another request', long, async () => {
+    for (const [cluster, outcome] of [
+      ['moving', 'finalized'],
+      // Its other members had migrated before.
+      ['back', 'partly'],
+    ] as const) {
+      await site.untilCluster(cluster, (status) => status.outcome);
+      const run = { cluster, rolloutId: `r-${cluster}` };
+      expect(await site.clusters.result(run)).toMatchObject({ outcome });
+    }
+    expect(await site.fleet.lastIndexes('moving')).toEqual([10n, 10n, 10n]);
+  });
+
+  test('every hold and failure stands, and the soak keeps its start', long, async () => {
+    const { timeline } = await site.untilMigration('soaking/n2', waitsFor('soak'));
+    expect(timeline?.at(-1)?.startedMs).toBeLessThan(upgradedMs);
+    await site.untilCluster('unapproved', waitsFor('approval'));
+    expect((await site.untilCluster('paused', waitsFor('paused'))).paused).toBe(true);
+    await site.untilMigration('paused/n2', waitsFor('paused'));
+    await site.untilCluster('failed', waitsFor('stopped'));
+    for (const name of ['failed/n2', 'single/n2'])
+      expect((await site.untilMigration(name, waitsFor('failed'))).results).toEqual([]);
+    await site.untilCluster('undone', waitsFor('stopped'));
+    await site.untilFleet('f', ({ stage }) => stage === 'stopped');
+    await site.untilFleet('g', waitsFor('finalize'));
+    await site.untilMigration('locked/n2', waitsFor('approval'));
+    const { waiting, view } = await site.untilMigration('locked/n3', waitsFor('lease'));
+    expect([waiting?.reason, view]).toEqual([expect.not.stringContaining('was lost'), null]);
+    if (freeze !== '') await site.untilCluster('frozen', waitsFor('frozen'));
+  });
+
+  test('every run ends as it would have [I14]', long, async () => {
+    const { fleet, clusters, migrations, fleets } = site;
+    await clusters.finalize('soaking');
+    await clusters.approve('unapproved');
+    for (const cluster of ['paused', 'failed', 'undone']) await clusters.resume(cluster);
+    await migrations.resume({ cluster: 'single', member: 'n2' });
+    const { view } = await site.untilMigration('locked/n2', waitsFor('approval'));
+    const proof = view?.proof ?? { digest: '', generation: 0 };
+    await migrations.approve({ cluster: 'locked', member: 'n2' }, proof);
+    await fleets.resume('f');
+    await site.untilFleet('f', waitsFor('wave-approval'));
+    await fleets.approve('f');
+    await fleets.finalize('g');
+    if (freeze !== '') await site.now('freeze', 'lift', freeze);
+    for (const cluster of ['failed', 'undone']) {
+      await site.untilCluster(cluster, waitsFor('finalize'));
+      await clusters.finalize(cluster);
+    }
+
+    const ended = alone.filter((one) => one !== 'back' && (one !== 'frozen' || freeze !== ''));
+    for (const cluster of ended) {
+      await site.untilCluster(cluster, ({ outcome }) => outcome);
+      const { outcome } = await clusters.result({ cluster, rolloutId: `r-${cluster}` });
+      expect([cluster, outcome]).toEqual([cluster, 'finalized']);
+    }
+    for (const name of ['single/n2', 'locked/n2', 'locked/n3'])
+      await site.untilMigration(name, ({ outcome }) => outcome === 'finalized');
+    for (const name of ['f', 'g']) expect(await fleet.outcome(name)).toBe('finalized');
+    for (const cluster of [...ended, 'single', 'wave1', 'wave2', 'scheduled']) {
+      expect(await fleet.primaries(cluster)).toEqual(fleet.targets(cluster));
+      expect(await fleet.lastIndexes(cluster)).toEqual([10n]);
+    }
+    if (isPrevious) expect(await overHttp).toMatchObject({ outcome: 'finalized' });
+    const schedules = new ScheduleClient({ client: fleet.temporal });
+    const { recent, next } = await schedules.describe('yearly');
+    expect(next).not.toEqual([]);
+    const run = { schedule: 'yearly', scheduledAt: recent[0]?.scheduledAt ?? '' };
+    expect(await schedules.result(run)).toMatchObject({ outcome: 'finalized' });
+    const notices = (await fleet.notices()).join('\n');
+    expect(notices).not.toMatch(/interrupted|terminated|is gone|was lost|missed|cannot continue/);
+  });
+
+  test('its command starts a run that is served, or is refused', long, async () => {
+    const started = start('later', { finalize: 'per-cluster' });
+    if (site.has('0.8.0')) {
+      await started;
+      expect(await site.clusters.result('later')).toMatchObject({ outcome: 'finalized' });
+      return;
+    }
+    const refusal = await started.then(() => site.clusters.result('later')).catch(String);
+    expect(refusal).toContain(`no command or client before ${previousRelease}`);
+  });
+
+  test.runIf(isPrevious)('after going back, runs start and schedules fire', long, async () => {
+    const { fleet } = site;
+    await start('last', { approval: 'per-cluster', finalize: 'per-cluster' });
+    await site.untilCluster('last', waitsFor('approval'));
+    await expect(site.now('downgrade')).rejects.toThrow(/workflows are open: cluster\/last/);
+    await site.clusters.approve('last');
+    await site.clusters.result('last');
+    await Promise.all(['control', storeless].map((name) => fleet.kill(name)));
+    expect(await site.now('downgrade')).toContain('runs yearly');
+    expect(await openRuns(fleet.temporal, [controlTaskQueue])).toEqual([]);
+
+    site.upgraded.clear();
+    await fleet.run(['control']);
+    const policy = ['--approval', 'none', '--finalize', 'auto', '--soak', '0s'];
+    const source = fleet.target('last', 'n2');
+    const [, host = ''] = site.placeOf('last', 'n2');
+    const place = ['--host', host, '--source', source, '--target', `${source}er`];
+    await site.before('start', 'last/n2', ...place, ...policy);
+    await site.untilMigration('last/n2', ({ outcome }) => outcome === 'finalized');
+    await site.before('schedule', 'trigger', 'yearly');
+    await eventually('the schedule’s run has ended', async () => {
+      const { taskQueue, status } = await fleet.workflow('fleet/g').describe();
+      return taskQueue === previousTaskQueue && status.name === 'COMPLETED';
+    });
+  });
 });
-
-type Release = 'earlier' | 'today';

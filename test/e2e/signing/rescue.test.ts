@@ -1,8 +1,6 @@
-/** The default rescue in real time, with signed orders, and beside an agent of 0.12.0. */
+/** The default rescue in real time, with signed orders. */
 import { expect, onTestFinished, test } from 'vitest';
 
-import { program } from '../../cli/run-cli.ts';
-import { earlierRelease } from '../../setup/earlier-release.ts';
 import { isLong } from '../../setup/long.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
@@ -14,15 +12,12 @@ test.skipIf(missing('temporal') || !isLong)(
   'stopped members come back without their rollouts, and somebody is told [AVAIL-6] [OPS-14]',
   { timeout: timeLimits.longJourney },
   async () => {
-    const earlier = await earlierRelease('ed9a809');
-    // Only the member that `new` migrates has an agent of today.
-    const clusters = ['old', 'new', 'alone'];
+    const clusters = ['a', 'b', 'alone'];
     const fleet = await FleetEnvironment.create({
       machines: 2,
       clusters,
       withOneLeft: clusters,
       withPrograms: clusters,
-      commandOf: (name) => (name === 'm2' ? earlier : program),
     });
     onTestFinished(() => fleet.close());
     await enforceSigning(fleet);
@@ -32,23 +27,9 @@ test.skipIf(missing('temporal') || !isLong)(
       waves: [{ clusters: '100%' }],
       concurrency: { clusters: 2, perMachine: 2 },
     });
-    const warning = /older\s+than\s+0\.13\.0/;
-    expect(await signedCli(fleet, 'cluster', 'plan', 'old', ...files)).toMatch(warning);
-    expect(await signedCli(fleet, 'cluster', 'plan', 'new', ...files)).not.toMatch(warning);
 
-    const holds = [await fleet.holdStop('old'), await fleet.holdStop('new')];
-    await signedCli(
-      fleet,
-      'fleet',
-      'start',
-      'f',
-      '--id',
-      'r',
-      ...files,
-      '--clusters',
-      'old',
-      'new',
-    );
+    const holds = [await fleet.holdStop('a'), await fleet.holdStop('b')];
+    await signedCli(fleet, 'fleet', 'start', 'f', '--id', 'r', ...files, '--clusters', 'a', 'b');
     for (const hold of holds) await hold.reached();
     await fleet.killAll();
     for (const hold of holds) await hold.release();
@@ -64,19 +45,18 @@ test.skipIf(missing('temporal') || !isLong)(
     await fleet.untilNotified(/^fleet\/f failed: .*Temporal no longer has.*fleet resume f/);
     await fleet.untilNotified(/^cluster\/alone failed: .*was terminated.*cluster resume alone/);
     const ended = async (cluster: string) => (await fleet.storeOf(cluster, 'n2').read())?.lastEnded;
-    for (const cluster of ['new', 'alone']) {
+    for (const cluster of clusters) {
       const patience = { limitMs: 2 * timeLimits.wait };
       const rescued = await eventually(`the rescue in ${cluster}`, () => ended(cluster), patience);
       expect(rescued.result).toBe('rolled-back');
     }
-    expect(await ended('old')).toBeNull();
 
     await signedCli(fleet, 'fleet', 'resume', 'f');
     await signedCli(fleet, 'cluster', 'resume', 'alone');
     expect(await fleet.outcome('f')).toBe('finalized');
     expect(await fleet.clusters.result('alone')).toMatchObject({ outcome: 'finalized' });
     const last = await Promise.all(clusters.map(ended));
-    expect(last.map((one) => one?.id)).toEqual(['r-s1', 'r-s2', 'a-s2']);
+    expect(last.map((one) => one?.id)).toEqual(['r-s2', 'r-s2', 'a-s2']);
     expect((await fleet.notices()).filter((one) => one.includes(' failed: '))).toHaveLength(2);
   },
 );

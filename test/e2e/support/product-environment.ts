@@ -86,6 +86,10 @@ export abstract class ProductEnvironment {
     await this.#processes.killAll();
   }
 
+  untilPrinted(text: RegExp): Promise<void> {
+    return this.#processes.untilPrinted(text);
+  }
+
   hasPrinted(text: string): boolean {
     return this.#processes.hasPrinted(text);
   }

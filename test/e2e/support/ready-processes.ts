@@ -1,5 +1,6 @@
 /** Processes of the command line, as users start them: each by a name of the test's own. */
 import { spawn, type ChildProcess } from 'node:child_process';
+import { EventEmitter, once } from 'node:events';
 
 import { program } from '../../cli/run-cli.ts';
 import { lightNode } from '../../setup/process-environment.ts';
@@ -9,6 +10,7 @@ const shownCharacters = 4000;
 
 export class ReadyProcesses {
   readonly #processes = new Map<string, ChildProcess>();
+  readonly #heard = new EventEmitter();
   readonly #output: string[] = [];
 
   /**
@@ -29,6 +31,7 @@ export class ReadyProcesses {
     return new Promise<string>((ready, reject) => {
       const hear = (text: string) => {
         this.#output.push(text);
+        this.#heard.emit('text');
         if (text.includes('ready')) ready(text);
       };
       child.stdout.setEncoding('utf8').on('data', hear);
@@ -57,6 +60,11 @@ export class ReadyProcesses {
 
   async killAll(): Promise<void> {
     await Promise.all([...this.#processes.keys()].map((name) => this.kill(name)));
+  }
+
+  /** Resolves as soon as any of them has printed this. */
+  async untilPrinted(text: RegExp): Promise<void> {
+    while (!text.test(this.#output.join(''))) await once(this.#heard, 'text');
   }
 
   hasPrinted(text: string): boolean {

@@ -17,7 +17,7 @@ describe.skipIf(missing('cpp'))('a host of an earlier release', () => {
     async () => {
       await cppPrograms();
       const place = await makeHostPlace({ n1: 'rocksdb' });
-      const command = [await earlierRelease(), 'host', '--config', place.config];
+      const command = [await earlierRelease('d4c7126'), 'host', '--config', place.config];
       const earlier = await startHost(place, { command });
       onTestFinished(() => earlier.end('SIGKILL'));
       const driver = await StoreDriver.start();

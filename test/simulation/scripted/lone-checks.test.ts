@@ -20,7 +20,7 @@ const refused = { check: 'space', ok: false, measured: 'none', remedy: 'free som
 
 /** By machine, how its preflight differs from one that passes. */
 function measures(rollout: LoneRollout, more: (host: string) => object | false): void {
-  const usual = { findings: [], entries: 1, bytes: 1, mode: 'stopped', hasDefaultRescue: true };
+  const usual = { findings: [], entries: 1, bytes: 1, mode: 'stopped' };
   rollout.answers['preflight'] = (_, host) => ({ ...usual, ...more(host) });
 }
 

@@ -1,0 +1,38 @@
+/** Returns the schedules and the idle locks to the previous release's task queue (OPS-24). */
+import type { Client } from '@temporalio/client';
+
+import { fail } from '../../../core/errors.ts';
+import { controlTaskQueue, previousTaskQueue } from '../../../core/ids.ts';
+import { quiet } from '../../../core/log.ts';
+import { schedulesOf } from '../move-schedules.ts';
+import { Handover } from './hand-over.ts';
+import { describeOpen, openRuns } from './open-runs.ts';
+import { rankOf } from './successor.ts';
+
+/**
+ * The previous release would not know what a run waits for, so no run may be open.
+ * @returns the names of the schedules
+ * @throws `release.runs-open`
+ */
+export async function handBack(client: Client): Promise<string[]> {
+  if (previousTaskQueue === controlTaskQueue) return schedulesOf(client);
+  const from = [controlTaskQueue];
+  const open: string[] = [];
+  for (const { workflowId, type } of await openRuns(client, from)) {
+    const isRun = type === 'migrateReplica' || rankOf(type) > 0;
+    if (isRun && (await describeOpen(client, workflowId, from))) open.push(workflowId);
+  }
+  if (open.length > 0) throw fail('release.runs-open', { runs: open.toSorted().join(', ') });
+  const ended = new AbortController();
+  const route = { client, identity: client.options.identity, from, to: previousTaskQueue };
+  const handover = new Handover(route, { log: quiet, signal: ended.signal });
+  const polling = handover.poll();
+  try {
+    await handover.round();
+    await handover.moveSchedules();
+  } finally {
+    ended.abort();
+    await polling;
+  }
+  return schedulesOf(client);
+}

@@ -1,0 +1,68 @@
+/** Finds and reads the runs that are open on task queues, without a worker. */
+import { status } from '@grpc/grpc-js';
+import type { Client } from '@temporalio/client';
+import type { temporal } from '@temporalio/proto';
+
+import { hasStatus } from '../../temporal/grpc-status.ts';
+import { earlierRun, type EarlierRun, type HistoryEvent } from './earlier-run.ts';
+import type { RunInfo } from './successor.ts';
+
+export interface OpenRun {
+  readonly workflowId: string;
+  readonly type: string;
+}
+
+/** The list lags by a moment. */
+export async function openRuns(client: Client, queues: readonly string[]): Promise<OpenRun[]> {
+  const { namespace } = client.options;
+  const onQueues = queues.map((queue) => `TaskQueue = "${queue}"`).join(' OR ');
+  const query = `(${onQueues}) AND ExecutionStatus = "Running"`;
+  const runs: OpenRun[] = [];
+  let nextPageToken: Uint8Array = new Uint8Array();
+  do {
+    const asked = { namespace, query, nextPageToken };
+    const page = await client.workflowService.listWorkflowExecutions(asked);
+    for (const { execution, type } of page.executions)
+      runs.push({ workflowId: execution?.workflowId ?? '', type: type?.name ?? '' });
+    ({ nextPageToken } = page);
+  } while (nextPageToken.length > 0);
+  return runs;
+}
+
+export interface DescribedRun {
+  readonly info: RunInfo;
+  readonly hasTask: boolean;
+}
+
+/** Null unless the workflow's latest run is open on one of the queues. */
+export async function describeOpen(
+  { workflowService, options: { namespace } }: Client,
+  workflowId: string,
+  queues: readonly string[],
+): Promise<DescribedRun | null> {
+  const found = await workflowService
+    .describeWorkflowExecution({ namespace, execution: { workflowId } })
+    .catch((error: unknown) => {
+      if (hasStatus(error, status.NOT_FOUND)) return null;
+      throw error;
+    });
+  const info = found?.workflowExecutionInfo;
+  const taskQueue = found?.executionConfig?.taskQueue?.name ?? '';
+  if (!info || info.closeTime || !queues.includes(taskQueue)) return null;
+  return { info: { ...info, taskQueue }, hasTask: Boolean(found.pendingWorkflowTask) };
+}
+
+export async function readRun(
+  { workflowService, options: { namespace } }: Client,
+  execution: temporal.api.common.v1.IWorkflowExecution | null | undefined,
+): Promise<EarlierRun> {
+  const events: HistoryEvent[] = [];
+  let nextPageToken: Uint8Array = new Uint8Array();
+  do {
+    const asked = { namespace, execution: execution ?? null, nextPageToken };
+    const page = await workflowService.getWorkflowExecutionHistory(asked);
+    events.push(...(page.history?.events ?? []));
+    ({ nextPageToken } = page);
+  } while (nextPageToken.length > 0);
+  return earlierRun(execution?.workflowId ?? '', events);
+}

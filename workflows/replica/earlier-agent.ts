@@ -1,0 +1,44 @@
+/**
+ * An agent before the previous release lacks checks that today's steps rely on, so it begins
+ * nothing (OPS-24). It still ends what keeps a node down, and rolls back.
+ */
+import { previousRelease } from '../../core/ids.ts';
+import { isBeforeCutover } from '../../core/phases.ts';
+import { isOlder } from '../../core/text/versions.ts';
+import { waitFor } from '../shared/actions.ts';
+import type { ReplicaAction } from './action.ts';
+import type { LockRun } from './group-locks.ts';
+import { isSoaking, modeOf, positionOf, type ReplicaState } from './state.ts';
+import { askAgainMs } from './stop-rules.ts';
+
+/** @param version from a ping, which has none before 0.16.0 */
+export async function noteRelease({ state, calls }: LockRun, version?: string): Promise<void> {
+  const { machine } = state;
+  const release = version ?? (await calls.ask.readMachine()).version;
+  const { sinceMs = Date.now() } = machine.outdated ?? {};
+  if (isOlder(release, previousRelease))
+    machine.outdated = { release, sinceMs, readMs: Date.now() };
+  else delete machine.outdated;
+}
+
+/** Replaces an action that the agent must not get by the wait for its upgrade. Pure. */
+export function unlessOutdated(
+  state: ReplicaState,
+  action: ReplicaAction,
+  nowMs: number,
+): ReplicaAction {
+  const { outdated } = state.machine;
+  if (outdated === undefined || !beginsAnything(state, action)) return action;
+  const againMs = askAgainMs(outdated.readMs, outdated.sinceMs);
+  if (nowMs >= againMs) return { do: 'read-release' };
+  const reason = `the agent of machine ${state.input.host} has release ${outdated.release}, and must be upgraded`;
+  const remedy = `upgrade it to ${previousRelease} or later; the migration then continues`;
+  return waitFor({ kind: 'upgrade', reason, remedy }, againMs);
+}
+
+function beginsAnything(state: ReplicaState, action: ReplicaAction): boolean {
+  const { view } = state;
+  if (action.do !== 'step' || view === null) return action.do === 'preflight';
+  if (action.phase === 'finalize') return isSoaking(state);
+  return modeOf(state) === 'live' && !view.rollingBack && isBeforeCutover(positionOf(view));
+}
