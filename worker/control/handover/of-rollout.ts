@@ -4,6 +4,7 @@
  * lacks, and the failures that wait for an operator, which a resume would try again. Pure.
  */
 import type { AuditEntry, PreflightAnswer, Recalled } from '../../../activities/contract.ts';
+import { isMovedAlready } from '../../../core/migration/already-migrated.ts';
 import type { WithSiteTerms } from '../../../core/migration/overrides.ts';
 import type { Signed } from '../../../core/signed-orders.ts';
 import { clusterRolloutSchema } from '../../../schemas/cluster-rollout.ts';
@@ -249,7 +250,8 @@ function failedPreflight(run: EarlierRun, earlier: Earlier, resumedAt: number): 
   if (waiting?.kind === 'failed' && (report?.at ?? 1) > since) return waiting.reason;
   const findings = checks
     .filter(({ at }) => at > since)
-    .flatMap(({ end }) => (end?.result as PreflightAnswer | undefined)?.findings ?? [])
+    .map(({ end }) => (end?.result as PreflightAnswer | undefined)?.findings ?? [])
+    .flatMap((ofMember) => (isMovedAlready(ofMember) ? [] : ofMember))
     .flatMap(({ ok, check, measured }) => (ok ? [] : `${check}: ${measured}`));
   const isListed = run.listed?.state === 'waiting-failed' && run.listed.at > since;
   if (!isListed || lastAt(checks) <= since) return null;
