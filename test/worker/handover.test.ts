@@ -96,7 +96,10 @@ describe('a migration [OPS-24]', () => {
     [['pause'], [update('pause')]],
     [[], [update('pause'), call('setControl')]],
     [['rollback'], [update('complete'), update('rollback')]],
-    [[], [update('rollback'), call('decideRollback', {}, { result: { outcome: 'done', info: {} } })]],
+    [
+      [],
+      [update('rollback'), call('decideRollback', {}, { result: { outcome: 'done', info: {} } })],
+    ],
     [[], [update('rollback'), update('cancelRollback')]],
     [[], [{ kind: 'signal', name: 'memberOrder', given: { order: 'rollback' } } as const]],
     [['pause'], [{ kind: 'signal', name: 'cancel' } as const]],

@@ -24,7 +24,8 @@ export function restoreFailures(state: ClusterState): void {
   const { failed = {}, preflight } = state.request.handedOver ?? {};
   for (const [name, reason] of Object.entries(failed)) {
     const member = memberNamed(state, name);
-    if (member?.stage === 'pending' || member?.stage === 'failed') restoreFailure(member, reason, true);
+    if (member?.stage === 'pending' || member?.stage === 'failed')
+      restoreFailure(member, reason, true);
   }
   if (preflight === undefined) return;
   const remedy = 'fix the listed problems, then resume to repeat the checks';

@@ -131,7 +131,9 @@ export class UpgradedSite {
     return eventually(`${workflowId}: ${String(holds)}`, look, { progress }).catch((error) => {
       const { waiting, members, clusters } = (seen ?? {}) as Record<string, unknown>;
       const shown = JSON.stringify({ waiting, members, clusters }).slice(0, 5_000);
-      throw new Error(`${String(error)}\n${shown}\n${this.fleet.log.replaceAll(/^temporal WARN.*\n/gm, '')}`);
+      throw new Error(
+        `${String(error)}\n${shown}\n${this.fleet.log.replaceAll(/^temporal WARN.*\n/gm, '')}`,
+      );
     });
   }
 }
