@@ -158,7 +158,7 @@ export const migrationRequests = {
   abandon: {
     role: 'approve',
     body: 'reason',
-    description: 'end the workflow and leave the machine unchanged; resume continues it',
+    description: 'end the workflow and leave the machine unchanged; resume --lift undoes it',
     send: ({ migrations }, replica, { reason }, options) =>
       migrations.abandon(replica, reason, options),
   },

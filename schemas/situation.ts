@@ -41,7 +41,9 @@ export const resumeFormFields = {
     .array(z.string().max(64))
     .max(20)
     .exactOptional()
-    .describe('lifts only the holds with these ids, and is refused if another one stands'),
+    .describe(
+      'lifts only the holds with these ids, or undoes that abandon, and is refused if another one stands',
+    ),
 };
 
 const standingHoldSchema = authoredSchema

@@ -13,7 +13,7 @@ import { fail, QuorumshiftError } from '../../core/errors.ts';
 import { parseReplica, replicaText, rolloutIdOf } from '../../core/ids.ts';
 import { resumeCommand, subjectText, type ResumeForm } from '../../core/situation/commands.ts';
 import { situationTexts } from '../../core/situation/sentences.ts';
-import { isAbove, type Situation } from '../../core/situation/situation.ts';
+import { abandonsToUndo, isAbove, type Situation } from '../../core/situation/situation.ts';
 import type { Orphans } from '../../schemas/http/orphans.ts';
 import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import { devBeside } from '../../worker/dev/dev-discovery.ts';
@@ -87,6 +87,9 @@ async function handle(plane: Plane, named: readonly string[], resumes: boolean):
     ({ replica }) => named.length === 0 || named.includes(replicaText(replica)),
   );
   const migrations = await pLimit(startedAtOnce).map(chosen, async (orphan) => {
+    const { situation } = orphan;
+    if (situation?.next && abandonsToUndo(situation).length > 0)
+      return handled(orphan, situation.next.command);
     const rolloutId = rolloutIdOf(orphan.migrationId);
     if (rolloutId === null || named.length > 0)
       return handled(orphan, await attempt(() => plane.resumeMigration(orphan)));

@@ -219,8 +219,14 @@ async function request({ client, job, display, allowed }: Followed, move: Move):
   const mayFinalize = move.do === 'finalize' || move.do === 'resume';
   if (mayFinalize && allowed?.has('unhealthy-node'))
     await client.allow(cluster, ['unhealthy-node']);
-  if (move.do === 'start') await client.start(rolloutOfJob(job), { site: addOverrides(job) });
-  else if (move.do === 'finalize') await client.finalize(cluster);
+  if (move.do === 'start') {
+    await client.start(rolloutOfJob(job), { site: addOverrides(job) }).catch((error: unknown) => {
+      // Only this operator can have abandoned it, on its page, and has now asked to try again.
+      if (!hasCode(error, 'run.abandoned')) throw error;
+      display.say(`continuing, although ${error.details['actual']}`);
+      return client.resume(cluster, { lift: error.details['lift']?.split(',') ?? [] });
+    });
+  } else if (move.do === 'finalize') await client.finalize(cluster);
   else if (move.do === 'rollback') {
     const reason = 'requested with quorumshift migrate';
     await client.rollback(cluster, { member: null, reason, endsIfNone: true });

@@ -3,9 +3,9 @@
  * command that does not have the directory that the machines name begins a new one. Workflows that
  * another operator has superseded therefore never run again.
  */
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { appendFile, readdir, readFile, rm } from 'node:fs/promises';
-import { homedir } from 'node:os';
+import { homedir, uptime } from 'node:os';
 import { join, resolve } from 'node:path';
 import { inspect } from 'node:util';
 
@@ -20,6 +20,19 @@ export function runDirectory({ stateDir }: MigrateOptions, runId: string): strin
 
 export function hasRun(options: MigrateOptions, runId: string): boolean {
   return existsSync(signingKeyFile(runDirectory(options, runId)));
+}
+
+/**
+ * Whether a power loss may have taken the last commits of the run's Temporal server. On macOS,
+ * SQLite's `fsync` leaves them in the drive's cache. Such a run is replaced, as a lost one is.
+ */
+export function mayHaveLostCommits(
+  directory: string,
+  { platform = process.platform, bootMs = Date.now() - uptime() * 1000 } = {},
+): boolean {
+  // Its control plane creates this key, so the run has begun then.
+  const begunMs = statSync(signingKeyFile(directory), { throwIfNoEntry: false })?.mtimeMs ?? 0;
+  return platform === 'darwin' && begunMs < bootMs;
 }
 
 export async function keepOnlyLogs(directory: string): Promise<void> {

@@ -27,7 +27,14 @@ import { awaiting, follow, tellRecords, type Ending } from './follow.ts';
 import { attemptsOf } from './next-move.ts';
 import { goalOf, usage, type MigrateOptions } from './options.ts';
 import { requireTemporal, startControlPlane, type OwnControlPlane } from './own-control-plane.ts';
-import { hasRun, keepOnlyLogs, noteError, retireRun, runDirectory } from './run-directory.ts';
+import {
+  hasRun,
+  keepOnlyLogs,
+  mayHaveLostCommits,
+  noteError,
+  retireRun,
+  runDirectory,
+} from './run-directory.ts';
 import { skipBeforeAgents } from './skipping.ts';
 import { LowDisks } from './space/low-disks.ts';
 import { acceptsTrim, planJob } from './space/plan-with-trim.ts';
@@ -124,6 +131,7 @@ async function continuedJob({ options, machines, display }: Command, found: Job)
   const jobs = [...machines.links.values()].map(({ job }) => job);
   const isKnown =
     hasRun(options, found.runId) &&
+    !mayHaveLostCommits(runDirectory(options, found.runId)) &&
     jobs.every((it) => it?.runId === found.runId && it.site !== undefined);
   display.say(
     `continuing ${found.rollout.rolloutId}${isKnown ? '' : ' from the records on the machines'}`,

@@ -4,6 +4,7 @@ import { rolloutIdOf } from '../../core/ids.ts';
 import { resumeCommand, subjectText, type ResumeForm } from '../../core/situation/commands.ts';
 import { standingText } from '../../core/situation/sentences.ts';
 import {
+  abandonsToUndo,
   isAbove,
   situationOf,
   type Resumed,
@@ -13,6 +14,7 @@ import {
 import { interruptionIn, mayBeInterrupted } from '../../core/view/interruption.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import type { RunSubject } from '../run-names.ts';
+import { lastAccounts, requireNamed } from './abandoned-run.ts';
 import { findInterrupted, outermost, type InterruptedRun } from './find-interrupted.ts';
 import { readAnswers, readSituation } from './read-situation.ts';
 import { askingOnce, type RunSources } from './run-sources.ts';
@@ -34,7 +36,7 @@ export interface Continuer {
 
 /**
  * Null unless the run is interrupted.
- * @throws `rollout.illegal-action`, `run.not-latest`, `auth.revival`, `usage.invalid`
+ * @throws `rollout.illegal-action`, `run.not-latest`, `run.abandoned`, `auth.revival`, `usage.invalid`
  */
 export async function continueRun(
   continuer: Continuer,
@@ -49,11 +51,13 @@ export async function continueRun(
   if (id !== null && id !== found.id)
     throw fail('run.not-latest', { id, subject: text, latest: found.id });
   const run = outermost(found);
-  const { runs } = await readAnswers(sources, found, { isWhole: true });
+  const accounts = await lastAccounts(sources, run);
+  const { runs } = await readAnswers(sources, found, { isWhole: true, accounts });
   const situation = situationOf({ subject: run.workflowId, runs });
   const parent = run.parent !== null && 'running' in run.parent ? run.parent.running : null;
   const { next, hold } = interruptionIn(situation, run.cause);
-  if (lift !== undefined || (parent !== null && !ifInterrupted)) {
+  const undoes = abandonsToUndo(situation).length > 0;
+  if (!undoes && (lift !== undefined || (parent !== null && !ifInterrupted))) {
     const required = lift ? 'it must be running' : 'it continues through its rollout';
     const is = parent === null ? 'it is interrupted' : `${subjectText(parent)} is running`;
     const actual = `${is}, so run "${next}"`;
@@ -61,10 +65,11 @@ export async function continueRun(
   }
   const unchanged = { fresh: false, [idName]: found.id, resumed: resumed('nothing', situation) };
   // Its running parent is held, or continues it unasked.
-  if (situation.next?.ifInterrupted !== true) return unchanged;
+  if (!undoes && situation.next?.ifInterrupted !== true) return unchanged;
   const { approval: reason } = situation;
   if (reason !== null && !mayUndoAbandon)
     throw fail('auth.revival', { subject: text, reason, actual: 'operate' });
+  requireNamed(situation, lift ?? []);
   if (parent !== null) {
     const rollout = { workflowId: parent, id: (run.placed && rolloutIdOf(run.id)) ?? run.id };
     await continuer.continuePart(rollout, run.workflowId.split('/').at(-1) ?? '');

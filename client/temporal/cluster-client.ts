@@ -21,6 +21,7 @@ import type {
 } from '../../workflows/messages.ts';
 import { awaitedResult, type ResultOptions } from '../awaited-resume.ts';
 import type { MigrationReport } from '../migrations.ts';
+import { requireNotAbandoned } from '../resume/abandoned-run.ts';
 import { resumeRunning } from '../resume/resume-run.ts';
 import { inputConflict, requireSameCluster } from '../resume/same-input.ts';
 import { withLiveAccounts } from '../resume/source-facts.ts';
@@ -169,6 +170,8 @@ export class ClusterClient {
           ? !change.differs && change.outcome === 'finalized'
           : this.#isSame(run, input, isStored),
       start: async () => {
+        if (request.rolloutId !== undefined)
+          await requireNotAbandoned(sources, { workflowId, id: rolloutId });
         await this.#requireOneAgent('start', input);
         await this.#client.workflow.start<typeof migrateCluster>('migrateCluster', {
           workflowId,
@@ -240,7 +243,7 @@ export class ClusterClient {
       isStored,
     });
     if (standing !== 'closed') return standing === 'open';
-    // A rollout that was abandoned, terminated or failed continues when it is started again.
+    // A rollout that was terminated or has failed continues. The start refuses an abandoned one.
     if (run.status.name !== 'COMPLETED') return false;
     return (await this.result(input)).outcome === 'finalized';
   }

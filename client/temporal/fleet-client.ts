@@ -13,6 +13,7 @@ import { rolloutIdSchema } from '../../schemas/names.ts';
 import type { migrateFleet } from '../../workflows/fleet/workflow.ts';
 import type { Accepted, FleetStatus, MigrateFleetResult } from '../../workflows/messages.ts';
 import { awaitedResult, type ResultOptions } from '../awaited-resume.ts';
+import { requireNotAbandoned } from '../resume/abandoned-run.ts';
 import { resumeRunning } from '../resume/resume-run.ts';
 import { requireSameFleet } from '../resume/same-input.ts';
 import type { FleetStart } from '../rollout-request.ts';
@@ -116,15 +117,18 @@ export class FleetClient {
       isSame: async (run) => {
         const standing = rolloutStanding(run, { ...fleetSubject(fleet), rolloutId, digest });
         if (standing !== 'closed') return standing === 'open';
-        // One that failed, or was terminated or abandoned, continues with its clusters' progress.
+        // One that failed or was terminated continues. The start refuses an abandoned one.
         if (run.status.name !== 'COMPLETED') return false;
         return (await this.result(given)).outcome !== 'abandoned';
       },
       start: async () => {
         const action = `start the rollout of fleet ${fleet}`;
         const { rollouts = [] } = request;
-        if (request.rolloutId !== undefined)
-          await requireSameFleet(this.#interruptions.sources, { ...given, rollouts });
+        if (request.rolloutId !== undefined) {
+          const { sources } = this.#interruptions;
+          await requireSameFleet(sources, { ...given, rollouts });
+          await requireNotAbandoned(sources, { workflowId, id: rolloutId });
+        }
         await new MachineClient(this.#client).requireOneAgent(request.hosts ?? [], action);
         await this.#client.workflow.start<typeof migrateFleet>('migrateFleet', {
           workflowId,

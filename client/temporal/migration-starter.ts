@@ -14,6 +14,7 @@ import type { migrateReplica } from '../../workflows/replica/workflow.ts';
 import { FreezeReader } from '../freezes/freeze-reader.ts';
 import type { MigrationRequest } from '../migration-request.ts';
 import type { StartedMigration } from '../migrations.ts';
+import { requireNotAbandoned } from '../resume/abandoned-run.ts';
 import { inputIn, type InterruptedRun } from '../resume/find-interrupted.ts';
 import { migrationSubject } from '../run-names.ts';
 import { lastSeenBy } from './last-seen.ts';
@@ -83,6 +84,10 @@ export class MigrationStarter {
         const recalled = isNamed
           ? await this.#sources.recall({ subject: workflowId, id: migrationId })
           : null;
+        if (request.migrationId !== undefined && !options.isFromRecord && resume === undefined) {
+          const isStored = recalled?.past != null;
+          await requireNotAbandoned(this.#sources, { workflowId, id: migrationId, isStored });
+        }
         const heldBy = recalled?.past?.hold;
         const isContinued =
           options.isFromRecord === true || resume !== undefined || recalled?.past?.endedMs === null;
@@ -203,8 +208,8 @@ export class MigrationStarter {
       });
     }
     if (!sameId || open) return sameId;
-    // A run that failed, was terminated or abandoned may be started again. The new one adopts the
-    // machine's record.
+    // A run that failed or was terminated may be started again, and an abandoned one resumed. The
+    // new one adopts the machine's record.
     if (run.status.name !== 'COMPLETED') return false;
     const { outcome } = await runResult<MigrateReplicaResult>(
       this.#client,

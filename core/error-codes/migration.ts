@@ -271,6 +271,12 @@ export const migrationErrors = {
     remedy:
       'Check the id. Temporal forgets an ended run after the namespace’s retention period. The audit log keeps the outcome.',
   },
+  'run.abandoned': {
+    ...refused,
+    exitCode: exitCodes.abandoned,
+    message: 'Cannot continue {subject}, because {actual}; only "{command} --lift {lift}" undoes that',
+    remedy: 'Nothing was changed. Ask its author first. A new run needs another --id.',
+  },
   'run.held': {
     ...refused,
     message: 'Cannot resume {subject} with this --lift, because {actual}',
@@ -374,7 +380,7 @@ export const migrationErrors = {
     ...refused,
     message: 'Cannot resume rollout {id} of {subject}, because {reason}',
     remedy:
-      'Repeat its "cluster start" or "fleet start" with the same --id, inventory and policy. It keeps its pause or stop.',
+      'Repeat its "cluster start" or "fleet start" with the same --id, inventory and policy. It keeps its pause or stop. If it was abandoned, finalize or roll back its open migrations, and use another --id.',
   },
   'proof.stale': {
     ...refused,

@@ -38,8 +38,9 @@ function resumeFor(run: Run): Resume | null {
 
 /** An interrupted run continues together with its interrupted parents. */
 function toContinue(run: Run): Resume | null {
-  const continueIt = { run, ifInterrupted: true };
   const outermost = outermostInterrupted(run);
+  const lift = abandonIds(outermost);
+  const continueIt = lift.length > 0 ? { run, lift } : { run, ifInterrupted: true };
   const runningParent = outermost.steeredBy;
   if (runningParent === null) return continueIt;
   // A parent that is held starts no part again.
@@ -47,6 +48,15 @@ function toContinue(run: Run): Resume | null {
   if (ofParent !== null) return ofParent;
   // A running parent starts a lost part again by itself, but a failed part only on request.
   return outermost.answers.reported?.hasFailed === true ? continueIt : null;
+}
+
+/** A request takes this many ids. */
+const mostIds = 20;
+
+/** A resume names the abandon that it undoes: that of the run, or else those of its parts. */
+function abandonIds({ abandon, parts }: Run): string[] {
+  const abandons = abandon === null ? parts.flatMap((part) => part.abandon ?? []) : [abandon];
+  return [...new Set(abandons.map(({ id }) => id))].toSorted().slice(0, mostIds);
 }
 
 /**

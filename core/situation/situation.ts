@@ -76,6 +76,11 @@ export function situationOf({ subject, runs }: Answers): Situation {
   };
 }
 
+/** The abandons that the next resume names. Empty if it lifts a pause, or undoes none. */
+export function abandonsToUndo({ holds, next }: Pick<Situation, 'holds' | 'next'>): StandingHold[] {
+  return holds.filter(({ kind, id }) => kind === 'abandoned' && next?.lift?.includes(id));
+}
+
 /** The situation as a running workflow knows it. @param accounts its own first */
 export function ownSituation([own = { subject: '' }, ...parts]: readonly Account[]): Situation {
   const { subject } = own;

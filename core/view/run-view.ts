@@ -14,7 +14,7 @@ import { lossNames } from '../migration/losses.ts';
 import type { Account } from '../situation/answers.ts';
 import { resumeCommand } from '../situation/commands.ts';
 import { situationTexts, standingText } from '../situation/sentences.ts';
-import type { Situation } from '../situation/situation.ts';
+import { abandonsToUndo, type Situation } from '../situation/situation.ts';
 import { withNames } from '../text/advice.ts';
 import { durationText } from '../text/amount-text.ts';
 import { headlineOf, type Headline } from './headlines.ts';
@@ -318,7 +318,8 @@ function whileInterrupted(interruption: Interruption, situation: Situation): Par
   const text = isAbandoned ? 'Interrupted: abandoned' : headline.text;
   const reason = situationTexts(situation).join('; ');
   const next = situation.next === null ? null : interruption.next;
-  const stays = hold !== null && situation.next?.lift === undefined;
+  const stays =
+    hold !== null && (situation.next?.lift === undefined || abandonsToUndo(situation).length > 0);
   const resume = stays ? `resume, after which it is still ${hold.kind}` : 'resume';
   return {
     headline:

@@ -19,7 +19,10 @@ export function diskMs({ requests, bytes }: DiskWork, disk: DiskSpeed): number {
   return 1000 * Math.max(requests / disk.readsPerSecond, bytes / disk.bytesPerSecond);
 }
 
-/** The bytes that this process has fetched from disks; 0 if the kernel does not count them. */
+/**
+ * The bytes that this process has fetched from disks; 0 if the kernel does not count them. Most
+ * versions of OpenZFS count cached reads too (`zfs_read`), which only makes the callers cautious.
+ */
 export function fetchedBytes(): number {
   return process.resourceUsage().fsRead * 512;
 }

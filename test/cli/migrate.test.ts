@@ -1,5 +1,8 @@
 /** The rules of `migrate` that need no machine. test/e2e/machines/ has its journeys. */
 import { execFileSync } from 'node:child_process';
+import { mkdtemp, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { PassThrough } from 'node:stream';
 
 import { status } from '@grpc/grpc-js';
@@ -17,7 +20,9 @@ import {
   requireOneEach,
   requireOwnUrls,
 } from '../../cli/migrate/options.ts';
+import { mayHaveLostCommits } from '../../cli/migrate/run-directory.ts';
 import { Display } from '../../cli/migrate/text/display.ts';
+import { createSigningKey } from '../../control/signing/key-directory.ts';
 import type { ProgramName } from '../../core/raft/programs.ts';
 import { serverProcesses } from '../../core/raft/server-processes.ts';
 import { openEntrance } from '../../remote/machine/tunnel-entrance.ts';
@@ -207,4 +212,18 @@ test('the tunnel carries only the agent’s calls for its own queues', async () 
   expect(await gateway.temporal(start)).toMatchObject(denied);
   await poll(entrance.secret, 'host-m1');
   expect(arrived).toEqual(['PollActivityTaskQueue']);
+});
+
+test('only on macOS is a run from before the last boot replaced', async () => {
+  const directory = await mkdtemp(join(tmpdir(), 'quorumshift-run-'));
+  onTestFinished(() => rm(directory, { recursive: true }));
+  await createSigningKey(directory);
+  const lost = (platform: NodeJS.Platform, bootMs: number): boolean =>
+    mayHaveLostCommits(directory, { platform, bootMs });
+  const later = Date.now() + 60_000;
+  expect([lost('darwin', later), lost('darwin', 0), lost('linux', later)]).toEqual([
+    true,
+    false,
+    false,
+  ]);
 });

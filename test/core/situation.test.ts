@@ -60,7 +60,7 @@ const rows: [string, RunAnswers[], string[], string | null][] = [
       isLost,
       `${needs} it was abandoned`,
     ],
-    'resume kv/n2 --if-interrupted',
+    `resume kv/n2 --lift ${holdId({ ...abandon, kind: 'abandoned' })}`,
   ],
   [
     'a cluster that its abandoned fleet has left paused',
@@ -72,7 +72,7 @@ const rows: [string, RunAnswers[], string[], string | null][] = [
     'a cluster beside an abandoned one',
     [lost(cluster), lost(fleet), part('cluster/other', { abandon })],
     [calm, isLost, `${needs} a part of it was abandoned`],
-    'cluster resume kv --if-interrupted',
+    `cluster resume kv --lift ${holdId({ ...abandon, kind: 'abandoned' })}`,
   ],
   [
     'a lost cluster of a stopped fleet',

@@ -2,7 +2,7 @@
 import { rolloutIdOf } from '../../core/ids.ts';
 import { formOf, resumeCommand, subjectText } from '../../core/situation/commands.ts';
 import { standingText } from '../../core/situation/sentences.ts';
-import type { Situation } from '../../core/situation/situation.ts';
+import { abandonsToUndo, type Situation } from '../../core/situation/situation.ts';
 import { requestOf, type Action, type Given, type Subject } from './definitions.ts';
 
 interface ShownResume {
@@ -22,8 +22,9 @@ export function shownResume(shown: Subject, plain: Action, situation: Situation)
   const lifted = situation.holds.filter(({ id }) => form.lift?.includes(id));
   const lifts = lifted.map((hold) => standingText(hold)).join('; ');
   const name = subjectText(next.subject);
-  const says = form.ifInterrupted
-    ? `Continues ${name}, and keeps every pause or stop.`
+  const undoes = abandonsToUndo(situation).length > 0 ? ` It undoes this: ${lifts}.` : '';
+  const says = form.ifInterrupted || undoes !== ''
+    ? `Continues ${name}, and keeps every pause or stop.${undoes}`
     : `Retries what failed in ${name}, and lifts ${lifts === '' ? 'no pause' : `only this: ${lifts}`}.`;
   const label = isOwn ? plain.label : `${plain.label} ${name}`;
   return {

@@ -184,11 +184,14 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
   },
 
   async preflight({ state, calls }) {
-    const { input, machine } = state;
+    const { input, machine, rollout } = state;
+    const isFirst = machine.checkedMs === undefined && state.reversion === undefined;
+    const isSingleStart = isFirst && !rollout.isMember && rollout.coordinator === null;
     const answer = await calls.measure.preflight({
       ...addresseeOf(state),
       input,
       site: addOverrides(state),
+      ...(isSingleStart && { isSingleStart }),
     });
     state.findings = answer.findings;
     requirePassed(replicaText(input.replica), answer.findings);

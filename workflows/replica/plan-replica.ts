@@ -47,7 +47,13 @@ export async function planReplica(
   const calls = agentCalls(input.host);
   const { agentId } = await calls.ask.ping();
   const request = { ...scope, contractVersion, agentId, replica: input.replica, input };
-  const { findings: found, entries, bytes, mode, space } = await calls.measure.preflight(request);
+  const {
+    findings: found,
+    entries,
+    bytes,
+    mode,
+    space,
+  } = await calls.measure.preflight({ ...request, isSingleStart: true });
   const findings = [...found];
   if (mode === 'stopped' && input.policy.approval === 'manual') findings.push(downForApproval);
   if (mode === 'binary' && input.policy.approval === 'manual') findings.push(startApproves);

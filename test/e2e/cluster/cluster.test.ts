@@ -11,6 +11,7 @@ import { isLong } from '../../setup/long.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { statusOf } from '../support/eventually.ts';
+import { undoAbandon } from '../support/undo-abandon.ts';
 import { ClusterEnvironment, stagesOf } from './cluster-environment.ts';
 import { memberOf, stage, waitsForWord } from './cluster-looks.ts';
 import { isExhaustive } from '../../setup/sampling.ts';
@@ -200,7 +201,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
       await environment.until('it soaks', stage(first, 'soaking'));
       await client.abandon('kv', 'another day');
       expect((await client.result('kv')).members[first]).toBe('soaking');
-      await client.start(rollout);
+      await undoAbandon(client, 'kv');
       // Its migration stays as its operators left it until they say otherwise.
       const stands = await environment.until(
         'it stands',
@@ -319,9 +320,10 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
       const replica = { cluster: 'kv', member: second };
       expect((await migrations.status(replica)).run).toBe('running');
       // The same, but for who asks.
-      expect(await client.start({ ...rollout, requestedBy: 'another' })).toMatchObject({
-        fresh: true,
-      });
+      await expect(client.start({ ...rollout, requestedBy: 'another' })).rejects.toThrow(
+        /test abandoned it: another day.*cluster resume kv --lift \w{8}/,
+      );
+      expect(await undoAbandon(client, 'kv')).toMatchObject({ fresh: true });
       await environment.until(
         'the members are found, and the pause is recalled',
         (status) => status.paused && stage(second, 'soaking')(status),
@@ -359,7 +361,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
         'resume by test: ',
         'pause by test: ',
         'abandon by test: another day',
-        expect.stringContaining(`start by another: ${rollout.rolloutId}: `),
+        expect.stringContaining(`start by test: ${rollout.rolloutId}: `),
         'resume by test: ',
         'complete by test: ',
         expect.stringContaining(`start by test: ${late.rolloutId}: `),

@@ -80,7 +80,7 @@ describe.skipIf(missing('temporal'))('a control plane that has lost a database',
   });
 
   test.runIf(isExhaustive)(
-    'a fleet whose files are gone is abandoned, and can be started again',
+    'a fleet whose files are gone is abandoned, and a repeated start says so',
     long,
     async () => {
       const { client } = environment;
@@ -99,8 +99,7 @@ describe.skipIf(missing('temporal'))('a control plane that has lost a database',
       const lines = await auditLines(environment.controlDir, 'fleet/lost');
       expect(lines.map(({ action }) => action)).toEqual(['start', 'abandon', 'end']);
       expect(readFileSync(environment.path('notices'), 'utf8')).toMatch(/fleet\/lost.*fleet pin/);
-      expect(await again()).toMatchObject({ fresh: true });
-      await client.abandon('lost', 'again');
+      await expect(again()).rejects.toMatchObject({ code: 'run.abandoned' });
     },
   );
 

@@ -259,8 +259,12 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     expect(await environment.outcome()).toMatchObject({ outcome: 'abandoned' });
     const resume = ['resume', replicaText(replica), '--from-record'];
     const status = ['status', replicaText(replica)];
-    const advised = ['resume', replicaText(replica)];
-    expect((await cli(status)).stdout.toString()).toContain(`quorumshift ${advised.join(' ')}`);
+    const [printed = ''] = /resume \S+ --lift \w{8}/.exec(String((await cli(status)).stdout)) ?? [];
+    const advised = printed.split(' ');
+    await expect(
+      client.start(environment.input({ source, target, id: 'abandoned', policy })),
+    ).rejects.toThrow(printed);
+    expect(await cli([...advised.slice(0, 2), '--if-interrupted'])).toMatchObject({ code: 10 });
     const env = { QUORUMSHIFT_STATE_DIR: environment.stateDir };
     expect((await cli(status, env)).stdout.toString()).toMatch(
       /not finished .* migration abandoned open, in phase swap: quorumshift resume/,

@@ -175,7 +175,8 @@ describe.skipIf(missing('temporal'))(
       expect(await post(operator, 'migrations/idle/n2/resume')).toMatch(/^403 .*abandoned/);
       const again = { ...teams.migration('idle', 'n2'), migrationId: 'one' };
       expect(await post(operator, 'migrations', again)).toMatch(/^403 .*abandoned/);
-      expect(await said(approver, 'resume idle/n2 --allow low-space')).toMatch(
+      const [, lift] = /^10 .*(--lift \w{8})/.exec(await said(approver, 'resume idle/n2')) ?? [];
+      expect(await said(approver, `resume idle/n2 ${lift} --allow low-space`)).toMatch(
         /^0 continued idle\/n2/,
       );
     });

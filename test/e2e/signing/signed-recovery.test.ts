@@ -51,7 +51,8 @@ describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', long, 
     await api('cluster', 'approve', 'a');
     await fleet.untilNotified(/^cluster\/a failed: .*probe/);
     await fleet.mend('a');
-    await cli(...start);
+    const refusal = await cli(...start).catch(String);
+    await cli('fleet', 'resume', 'f', '--lift', /--lift (\w{8})/.exec(refusal)?.[1] ?? '');
     await fleet.until('f', 'it has found a', ({ counts }) => counts.failed === 1);
     await cli('fleet', 'resume', 'f');
     await untilSoaked('f');

@@ -70,7 +70,11 @@ class ReplicaSimulation implements MachineObserver {
       host,
       source: urisOf(directories.source),
       target: urisOf(directories.target),
-      policy: { ...policy, ...(inPlace === 'compaction' && { compact: true }) },
+      policy: {
+        allow: ['unchecked-group'],
+        ...policy,
+        ...(inPlace === 'compaction' && { compact: true }),
+      },
       requestedBy: 'operator',
     });
     const operator = new Operator(server, { input, model });

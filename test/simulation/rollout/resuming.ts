@@ -8,7 +8,7 @@ import { revivalOf } from '../../../client/resume/rollout-revival.ts';
 import type { LatestRun, RunSources } from '../../../client/resume/run-sources.ts';
 import { idIn, type RunSubject } from '../../../client/run-names.ts';
 import { recallRun } from '../../../control/runs/recall-run.ts';
-import { fail } from '../../../core/errors.ts';
+import { fail, hasCode } from '../../../core/errors.ts';
 import { subjectText, type ResumeForm } from '../../../core/situation/commands.ts';
 import type { Situation } from '../../../core/situation/situation.ts';
 import { interruptionIn, type Interruption } from '../../../core/view/interruption.ts';
@@ -56,7 +56,12 @@ export class Resuming {
 
   /** @returns the rollout that it has started a workflow for; null if there is none to continue */
   async resume(name: string, operationId = this.#server.newId()): Promise<string | null> {
-    const answer = await this.#continue(name, { ifInterrupted: true }, operationId);
+    const answer = await this.#continue(name, { ifInterrupted: true }, operationId).catch(
+      (error: unknown) => {
+        if (!hasCode(error, 'run.abandoned')) throw error;
+        return this.#continue(name, { lift: error.details['lift']?.split(',') ?? [] }, operationId);
+      },
+    );
     return answer?.continued?.name.replace(' ', '/') ?? null;
   }
 

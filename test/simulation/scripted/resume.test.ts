@@ -1,7 +1,9 @@
 /** What a rollout still knows after its workflow is gone, and what its id does not adopt. */
 import { describe, expect, test, vi } from 'vitest';
 
+import { requireNotAbandoned } from '../../../client/resume/abandoned-run.ts';
 import type { ClusterStatus } from '../../../workflows/messages.ts';
+import { Resuming } from '../rollout/resuming.ts';
 import { minuteMs, openFleet } from './open-fleet.ts';
 import type { ScriptedFleet } from './scripted-fleet.ts';
 
@@ -48,7 +50,8 @@ describe('an interrupted cluster [OPS-16]', () => {
     await fleet.pass(minuteMs);
     await interruptions[cause](fleet, run);
     const hold = { kind: 'paused', by: 'ann', reason: 'an incident' };
-    const next = 'quorumshift cluster resume c1 --if-interrupted';
+    const form = cause === 'abandoned' ? '--lift \\w{8}' : '--if-interrupted';
+    const next: unknown = expect.stringMatching(`^quorumshift cluster resume c1 ${form}$`);
     expect(await fleet.interruption(run)).toEqual({ cause, down: [], unchecked: [], hold, next });
     const stopped = fleet.did('stop');
     if (way === 'start') fleet.rollOut('cluster');
@@ -64,6 +67,38 @@ describe('an interrupted cluster [OPS-16]', () => {
     fleet.server.loseAll();
     expect(await fleet.resume(run)).toBeNull();
   });
+
+  test.each(['cluster/c1', 'replica/c1/n1'])(
+    'continues only by a resume that names the abandon of %s',
+    async (abandoned) => {
+      const fleet = await openFleet({ shape: 'binary' });
+      const run = fleet.rollOut('cluster');
+      await fleet.waits(run, 'finalize');
+      await fleet.request(abandoned, 'abandon', { by: 'eve', reason: 'wrong target' });
+      await fleet.ends(abandoned);
+      await fleet.pass(minuteMs);
+      if (abandoned !== run) fleet.server.terminate(run);
+      const client = new Resuming(fleet.server, fleet.control);
+      const id = (await client.sources.latest(run))?.id ?? '';
+      const start = (given = id) =>
+        fleet.during(requireNotAbandoned(client.sources, { workflowId: run, id: given }));
+      const { lift = [], command = '' } = (await fleet.during(client.situation(run)))?.next ?? {};
+      await expect(start()).rejects.toThrow(new RegExp(`eve abandoned .*wrong target.*${command}`));
+      await start('another');
+      for (const form of [{}, { ifInterrupted: true }, { lift: [] }, { lift: ['other'] }])
+        await expect(fleet.during(client.send(run, form))).rejects.toMatchObject({
+          code: 'run.abandoned',
+        });
+      expect(fleet.server.isRunning(run)).toBe(false);
+      const { resumed } = await fleet.during(client.send(run, { lift }));
+      expect(resumed).toMatchObject({
+        did: 'continued',
+        lifted: [{ kind: 'abandoned', by: 'eve' }],
+      });
+      await fleet.pass(minuteMs);
+      await start();
+    },
+  );
 
   test('keeps its throttle, standing overrides, skips and unused approval', async () => {
     const fleet = await openFleet({ ...quick, approval: 'per-cluster' });
