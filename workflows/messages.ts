@@ -539,6 +539,8 @@ export interface RunNews {
   readonly rolloutId: string;
   readonly state: 'waiting' | 'began' | 'missed' | 'skipped' | 'dropped';
   readonly atMs: number;
+  /** Why it did not begin. Absent before 0.16.0. */
+  readonly reason?: string;
   /** The id of its rollout, if another had taken `rolloutId`. */
   readonly beganAs?: string;
 }

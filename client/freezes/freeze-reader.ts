@@ -1,6 +1,7 @@
 /** Reads the freezes of a run for its status, its plan or its start (OPS-21). */
 import type { Client } from '@temporalio/client';
 
+import type { Recalled } from '../../activities/contract.ts';
 import type { FreezeScope } from '../../control/freezes/freeze-coverage.ts';
 import { fail } from '../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
@@ -28,8 +29,8 @@ export class FreezeReader {
   }
 
   /** Empty if the store does not answer, because its caller works without the store. */
-  read(scope: FreezeScope): Promise<WithFreezes> {
-    return this.#ask(scope).catch(() => ({}));
+  async read(scope: FreezeScope): Promise<WithFreezes> {
+    return withFreezes((await this.#ask(scope).catch(() => null))?.freezes);
   }
 
   /** As {@link read}, but an answer that came through a worker may be a few seconds old. */
@@ -46,8 +47,8 @@ export class FreezeReader {
 
   /** @throws `freeze.standing` */
   async requireUnfrozen(replica: ReplicaName): Promise<void> {
-    const { freezes = [] } = await this.read({ clusters: [replica.cluster] });
-    const [freeze] = standingAt(freezes, Date.now());
+    const answer = await this.#ask({ clusters: [replica.cluster] }).catch(() => null);
+    const [freeze] = standingAt(answer?.freezes ?? [], answer?.nowMs ?? Date.now());
     if (freeze === undefined) return;
     throw fail('freeze.standing', {
       replica: replicaText(replica),
@@ -55,16 +56,16 @@ export class FreezeReader {
     });
   }
 
-  async #ask(scope: FreezeScope): Promise<WithFreezes> {
+  async #ask(scope: FreezeScope): Promise<Recalled | undefined> {
     const { client, runs, openStore } = this.#options;
     const question = freezeQuestion(scope);
     if (runs !== undefined || (await hasStore(client))) {
       const answer = await new TemporalSources(this.#options).recall(question);
-      if (answer !== null) return withFreezes(answer.freezes);
+      if (answer !== null) return answer;
     }
     const local = await openStore?.();
     try {
-      return withFreezes((await local?.recall(question))?.freezes);
+      return await local?.recall(question);
     } finally {
       await local?.close();
     }

@@ -252,11 +252,12 @@ export class ScheduleClient {
     const recent = report.recent.map((run): ScheduledRun => {
       const news = runs.find(({ rolloutId }) => rolloutId === run.rolloutId);
       if (news === undefined) return run;
-      const { state, atMs, beganAs: rolloutId = run.rolloutId } = news;
+      const { state, reason, atMs, beganAs: rolloutId = run.rolloutId } = news;
       return {
         ...run,
         rolloutId,
         state,
+        ...(reason !== undefined && { reason }),
         ...(state === 'began' && { beganAt: new Date(atMs).toISOString() }),
       };
     });

@@ -27,6 +27,8 @@ export interface ScheduledRun {
   readonly startedAt: string;
   /** Absent until a control worker takes the run, and for the runs of earlier releases. */
   readonly state?: RunNews['state'];
+  /** Why it did not begin. */
+  readonly reason?: string;
   /** When its rollout began. */
   readonly beganAt?: string;
 }

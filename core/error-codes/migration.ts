@@ -274,7 +274,8 @@ export const migrationErrors = {
   'run.abandoned': {
     ...refused,
     exitCode: exitCodes.abandoned,
-    message: 'Cannot continue {subject}, because {actual}; only "{command} --lift {lift}" undoes that',
+    message:
+      'Cannot continue {subject}, because {actual}; only "{command} --lift {lift}" undoes that',
     remedy: 'Nothing was changed. Ask its author first. A new run needs another --id.',
   },
   'run.held': {

@@ -1,25 +1,29 @@
 /** The texts of a schedule that the commands, the page and the notifications share. */
 import type { Labels } from '../roles.ts';
 import { durationText } from '../text/amount-text.ts';
+import { oneLine } from '../text/one-line.ts';
 import { zonedText } from '../text/zoned-time.ts';
 
 const stateTexts = {
   waiting: 'waits for another rollout',
   began: 'began',
   missed: 'was missed',
-  skipped: 'was skipped, because another rollout was in progress',
+  skipped: 'was skipped',
   dropped: 'did not begin, because the schedule was paused',
 };
 
 interface Run {
   readonly scheduledAt: string;
   readonly state?: keyof typeof stateTexts;
+  readonly reason?: string;
   readonly beganAt?: string;
 }
 
-export function scheduledRunText({ scheduledAt, state, beganAt }: Run, timeZone: string): string {
+export function scheduledRunText(run: Run, timeZone: string): string {
+  const { scheduledAt, state, reason, beganAt } = run;
+  const because = state === 'skipped' && reason ? `, because ${oneLine(reason)}` : '';
   const result = beganAt ? `began ${zonedText(beganAt, timeZone)}` : state && stateTexts[state];
-  return `due ${zonedText(scheduledAt, timeZone)}${result ? `, ${result}` : ''}`;
+  return `due ${zonedText(scheduledAt, timeZone)}${result ? `, ${result}` : ''}${because}`;
 }
 
 type Times =

@@ -41,6 +41,7 @@ export const scheduleSchema = z
         scheduledAt: z.string(),
         startedAt: z.string(),
         state: z.enum(['waiting', 'began', 'missed', 'skipped', 'dropped']).exactOptional(),
+        reason: z.string().describe('why it did not begin').exactOptional(),
         beganAt: z.string().describe('when its rollout began').exactOptional(),
       }),
     ),

@@ -29,7 +29,7 @@ test.skipIf(missing('temporal'))(
     );
     const dev = await startDev(place);
     await mkdir(join(root, 'a'));
-    const unpack = ['xzf', 'test/fixtures/braft/basic-1.tar.gz', '-C', join(root, 'a')];
+    const unpack = ['xzf', 'test/fixtures/braft/node-clean.tar.gz', '-C', join(root, 'a')];
     await promisify(execFile)('tar', unpack);
     const said = async (...args: string[]) => {
       const { stdout, stderr } = await place.cli(...args);

@@ -58,7 +58,7 @@ describe.skipIf(missing('temporal'))('dev', () => {
     const place = await makeDevPlace({ hooks: noHooks, mayNotLook: 'pass-over' });
     const dev = await startDev(place);
     await mkdir(join(place.root, 'a'));
-    await run('tar', ['xzf', 'test/fixtures/braft/basic-1.tar.gz', '-C', join(place.root, 'a')]);
+    await run('tar', ['xzf', 'test/fixtures/braft/node-clean.tar.gz', '-C', join(place.root, 'a')]);
     const sides = ['--source', `local://${place.root}/a`, '--target', `sqlite://${place.root}/b`];
     const start = ['start', 'kv/n1', '--host', 'm1', ...sides, '--soak', '0', '--wait'];
     // Another account has another cache, and so does not find the key.
@@ -102,7 +102,7 @@ describe.skipIf(missing('temporal'))('dev', () => {
     const dev = await startDev(place);
     const instance = `local://${place.root}/a`;
     await mkdir(join(place.root, 'a'));
-    await run('tar', ['xzf', 'test/fixtures/braft/basic-1.tar.gz', '-C', join(place.root, 'a')]);
+    await run('tar', ['xzf', 'test/fixtures/braft/node-clean.tar.gz', '-C', join(place.root, 'a')]);
     const to = ['--source', instance, '--target', `sqlite://${place.root}/b`];
     expect((await place.cli('start', 'kv/n1', '--host', 'm1', ...to)).code).toBe(0);
     const told = /the agent of m1 has exited 3 times in a minute: killed by SIGKILL/;

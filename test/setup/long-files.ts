@@ -218,6 +218,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'Loads the server for a while. api/requests and api/changes have its limits',
   'api/generated-clients/clients.test.ts':
     'Generates and compiles two clients. api/openapi checks the forms that they need',
+  'api/hung-temporal.test.ts':
+    'Waits for real deadlines. api/gate and worker/call-deadlines have its decisions',
   'api/teams.test.ts':
     'api/limit-verdict has its decisions, and api/team-routes the refusals of a real API',
   'control/machines-down.test.ts': 'Needs QUORUMSHIFT_LONG=1 and an idle machine',

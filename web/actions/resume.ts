@@ -23,9 +23,10 @@ export function shownResume(shown: Subject, plain: Action, situation: Situation)
   const lifts = lifted.map((hold) => standingText(hold)).join('; ');
   const name = subjectText(next.subject);
   const undoes = abandonsToUndo(situation).length > 0 ? ` It undoes this: ${lifts}.` : '';
-  const says = form.ifInterrupted || undoes !== ''
-    ? `Continues ${name}, and keeps every pause or stop.${undoes}`
-    : `Retries what failed in ${name}, and lifts ${lifts === '' ? 'no pause' : `only this: ${lifts}`}.`;
+  const says =
+    form.ifInterrupted || undoes !== ''
+      ? `Continues ${name}, and keeps every pause or stop.${undoes}`
+      : `Retries what failed in ${name}, and lifts ${lifts === '' ? 'no pause' : `only this: ${lifts}`}.`;
   const label = isOwn ? plain.label : `${plain.label} ${name}`;
   return {
     subject,

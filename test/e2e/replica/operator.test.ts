@@ -63,7 +63,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
   });
 
   test('has a plan as text and as JSON, which changes nothing', async () => {
-    const source = await environment.unpack('basic-1', 'planned');
+    const source = await environment.unpack('node-clean', 'planned');
     const other = await environment.unpack('basic-1', 'in-use');
     const before = await treeBytes(environment.root);
     const plan = (target: string, output: string) =>
@@ -83,6 +83,26 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     const refused = (await plan(other, 'text')).stdout.toString();
     expect(refused).toMatch(/refused target empty: .*\n +what to do: choose an empty path/);
     expect(refused).not.toContain('fix this first');
+    const ofGroup = [
+      '--host',
+      environment.host,
+      '--source',
+      other,
+      '--target',
+      environment.uri('sqlite', 'p'),
+    ];
+    const unchecked = await cli(['start', replicaText(environment.replica), ...ofGroup, '--wait']);
+    expect(`${unchecked.stdout.toString()}${unchecked.stderr}`).toMatch(
+      /shows 12 members.*--allow unchecked-group/s,
+    );
+    const allowed = await cli([
+      'plan',
+      replicaText(environment.replica),
+      ...ofGroup,
+      '--allow',
+      'unchecked-group',
+    ]);
+    expect(allowed).toMatchObject({ code: 0 });
     const separate = await cli([
       ...['plan', replicaText(environment.replica), '--host', environment.host],
       ...['--source', source, '--target-log', `${environment.uri('local', 'p1')}/log`],

@@ -49,7 +49,7 @@ describe.skipIf(missing('temporal'))('the program of a replica that runs', () =>
   });
 
   test('is replaced, with the agent killed in every phase: it serves with the new one and forgets nothing; a plan then needs no source [ROLL-1] [ROLL-2] [ROLL-4] [OPS-1] [I4] [I13]', async () => {
-    const asked = ['--host', environment.host, '--binary'];
+    const asked = ['--host', environment.host, '--binary', '--allow', 'unchecked-group'];
     const unknown = await runCli(environment, ['start', name, ...asked, '--standalone']);
     expect(unknown).toMatchObject({
       code: 2,

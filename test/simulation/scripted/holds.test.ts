@@ -206,9 +206,12 @@ test('an interrupted run refuses a form that cannot continue it, and names the r
   const { fleet, send } = await withNodeDown();
   await fleet.request(member, 'abandon', pause);
   await fleet.pass(minuteMs);
-  await expect(send(member, {})).rejects.toThrow(/through its rollout.*--if-interrupted/);
-  fleet.server.loseAll();
-  await expect(send(run, { lift: [] })).rejects.toThrow(/must be running.*--if-interrupted/);
+  await expect(send(member, {})).rejects.toThrow(/bob abandoned it.*resume c1\/n1 --lift \w{8}/);
+  const lost = await withNodeDown();
+  lost.fleet.server.terminate(member);
+  await expect(lost.send(member, {})).rejects.toThrow(/through its rollout/);
+  lost.fleet.server.loseAll();
+  await expect(lost.send(run, { lift: [] })).rejects.toThrow(/must be running.*--if-interrupted/);
 });
 
 test('a plain resume leaves the later pause of a failed cluster that waits for a slot', async () => {

@@ -207,6 +207,23 @@ describe.skipIf(missing('go'))('a new copy [EQ-3]', () => {
     expect(await opens(listing(bytes, [leaf]))).toBe(false);
   });
 
+  test('is refused for a page that is neither in use nor free, which a source may have', async () => {
+    const copy = await copyOfVaultDb();
+    const { bytes, path } = copy;
+    const end = fieldAt(bytes, 'newer meta end');
+    const longer = Buffer.concat([bytes, Buffer.alloc(pageSize)]);
+    expect(await copy.isProven(longer)).toBe(true);
+    expect(await copy.isProven(damaged(longer, end, valueOf(bytes, end) + 1n, true))).toBe(false);
+    const [source, asCopy] = [
+      { files, path },
+      { files: withoutAddon, path, isCopy: true },
+    ];
+    const lost = `page ${valueOf(bytes, end)} is neither in use nor free`;
+    await boltDatabase.digest(source, unpaced);
+    await expect(boltDatabase.digest(asCopy, unpaced)).rejects.toThrow(lost);
+    await expect(boltDatabase.compare?.(source, asCopy, unpaced)).rejects.toThrow(lost);
+  });
+
   test('is not required of a source, so that a copy repairs its list of free pages', async () => {
     const { path, bytes } = await copyOfVaultDb();
     const before = await boltDatabase.digest({ files, path }, unpaced);
