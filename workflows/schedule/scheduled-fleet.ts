@@ -96,7 +96,7 @@ async function runUnlessMissed(
   const isMissed = dueMs !== undefined && Date.now() - dueMs > Math.min(lateMs, deadlineMs);
   if (!isMissed) return runInTurn(run, permit, dueMs);
   await signalTo(scheduleWatchWorkflowId(schedule), lateRunSignal);
-  const why = `was missed, because Temporal or the control worker did not start it in time. ${triggerRemedy(schedule)}`;
+  const why = `Temporal or the control worker did not start it in time. ${triggerRemedy(schedule)}`;
   return { ...(await giveUp(run, 'missed', why)), busyUntilMs };
 }
 
@@ -111,7 +111,7 @@ async function runInTurn(
     const refusal = await permit.refusal(rolloutId);
     if (refusal !== null) {
       const remedy = refusal === 'paused' ? ` ${triggerRemedy(schedule)}` : '';
-      const why = `did not begin, because schedule ${schedule} was ${refusal}.${remedy}`;
+      const why = `schedule ${schedule} was ${refusal}.${remedy}`;
       return { ...(await giveUp(run, 'dropped', why)), busyUntilMs: Date.now() };
     }
     const { obstacle } = permit;
@@ -120,13 +120,13 @@ async function runInTurn(
     // A run that waits for another rollout has its whole deadline afterwards.
     const started = obstacle ? null : await start(run, ownId, hasWaited ? undefined : dueMs);
     if (started !== null) {
-      await report(run, 'began', ownId);
+      await report(run, 'began', ownId === rolloutId ? {} : { beganAs: ownId });
       return { ...(await started.result()), rolloutId: ownId, busyUntilMs: Date.now() };
     }
     const [other] = await storeCalls().describeRuns({ workflowIds: [fleetWorkflowId(fleet)] });
     if (obstacle !== undefined && other?.state !== 'running') return skipFor(run, obstacle);
     if (other?.state === 'running' && overlap === 'skip') {
-      const why = `was skipped, because rollout ${other.rolloutId ?? '?'} of fleet ${fleet} is in progress`;
+      const why = `rollout ${other.rolloutId ?? '?'} of fleet ${fleet} is in progress`;
       return giveUp(run, 'skipped', why);
     }
     if (!hasWaited) await report(run, 'waiting');
@@ -143,32 +143,44 @@ function skipFor(
   run: Run,
   obstacle: NonNullable<ScheduleAnswer['obstacle']>,
 ): Promise<ScheduledFleetResult> {
-  if ('freeze' in obstacle)
-    return giveUp(run, 'skipped', `was skipped, because ${freezeText(obstacle.freeze)}`);
+  if ('freeze' in obstacle) return giveUp(run, 'skipped', freezeText(obstacle.freeze));
   const { rolloutId, subject, hold } = obstacle;
   const held = holdText(hold, subject.startsWith('fleet/') ? 'it' : subjectText(subject));
-  const why = `was skipped, because rollout ${rolloutId} of fleet ${run.fleet} is interrupted, and ${held}. Every run is skipped until that rollout has continued: follow "quorumshift fleet status ${run.fleet}".`;
+  const why = `rollout ${rolloutId} of fleet ${run.fleet} is interrupted, and ${held}. Every run is skipped until that rollout has continued: follow "quorumshift fleet status ${run.fleet}".`;
   return giveUp(run, 'skipped', why);
 }
 
 async function report(
   { schedule, rolloutId }: Run,
   state: RunNews['state'],
-  beganAs = rolloutId,
+  more: Pick<RunNews, 'beganAs' | 'reason'> = {},
 ): Promise<void> {
-  const news = { rolloutId, state, atMs: Date.now(), ...(beganAs !== rolloutId && { beganAs }) };
+  const news = { rolloutId, state, atMs: Date.now(), ...more };
   await signalTo(scheduleWatchWorkflowId(schedule), runNewsSignal, news);
 }
 
+const fates = { missed: 'was missed', skipped: 'was skipped', dropped: 'did not begin' } as const;
+
 async function giveUp(
   run: Run,
-  state: RunNews['state'],
+  state: keyof typeof fates,
   why: string,
 ): Promise<ScheduledFleetResult> {
   const { schedule, rolloutId } = run;
-  const reason = `${rolloutId} ${why}`;
-  await report(run, state);
-  await storeCalls().notify({ kind: 'failed', subject: `schedule/${schedule}`, text: reason });
+  const [subject, reason] = [
+    `schedule/${schedule}`,
+    `${rolloutId} ${fates[state]}, because ${why}`,
+  ];
+  await report(run, state, { reason: why });
+  await storeCalls().notify({ kind: 'failed', subject, text: reason });
+  const line = {
+    by: `schedule ${schedule}`,
+    action: 'schedule.skip',
+    subject,
+    reason,
+    digests: [],
+  };
+  await storeCalls().audit({ id: `${subject}/${workflowInfo().runId}/skip`, ...line });
   return { outcome: 'skipped', rolloutId, reason };
 }
 

@@ -1,6 +1,8 @@
 /** Whether a schedule's run begins, and what a plan says before any rollout. */
 import { describe, expect, test } from 'vitest';
 
+import { scheduledRunText } from '../../../core/view/schedule-view.ts';
+import type { RunNews } from '../../../workflows/messages.ts';
 import { minuteMs, openFleet } from './open-fleet.ts';
 import type { ScriptedFleet } from './scripted-fleet.ts';
 
@@ -68,6 +70,13 @@ describe('a schedule’s run [OPS-13]', () => {
     expect(fleet.control.notifications[0]?.text.includes('ann has frozen everything')).toBe(
       cluster === null ? true : undefined,
     );
+    const [run] = fleet.server.runOf(watch)?.shown['runs'] as RunNews[];
+    const shown = scheduledRunText({ ...run, scheduledAt: '2027-01-01T00:00Z' }, 'UTC');
+    const lines = [...fleet.control.auditLog.values()].filter(({ subject }) => subject === watch);
+    const texts = [shown, ...lines.map(({ reason }) => reason)];
+    expect(
+      texts.filter((text) => text.includes('was skipped, because ann has frozen')),
+    ).toHaveLength(cluster === null ? 2 : 0);
   });
 
   test.for([
