@@ -10,6 +10,9 @@ const mostPinned = 200;
 /** Clusters that are asked for their members. A watched fleet is read once a second. */
 const mostAsked = 12;
 
+/** A silent cluster must not hold up the fleet's own status for long. */
+const answerWithinMs = 3_000;
+
 export async function fleetDetails(
   { store, clusters }: { readonly store: ControlStore; readonly clusters: ClusterClient },
   status: FleetStatus | null,
@@ -31,12 +34,12 @@ export async function fleetDetails(
 type Run = { readonly cluster: string; readonly rolloutId: string };
 type Reports = NonNullable<FleetDetails['reports']>;
 
+/** The report of the cluster's own screen. Without it, the view uses its last report to the fleet. */
 async function reportOf(clusters: ClusterClient, run: Run): Promise<Reports> {
-  const status = await clusters.ownStatus(run.cluster);
-  if (status === null) return ifStuck(clusters, run);
-  if (status.rollout.rolloutId !== run.rolloutId) return [];
-  const migrations = await clusters.migrationsOf(status);
-  return [{ cluster: run.cluster, run: 'running', status, migrations }];
+  const signal = AbortSignal.timeout(answerWithinMs);
+  const report = await clusters.status(run.cluster, { signal }).catch(() => null);
+  if (report === null) return ifStuck(clusters, run);
+  return report.rolloutId === run.rolloutId ? [report] : [];
 }
 
 /** Empty unless the task of the cluster's workflow keeps failing. */

@@ -40,10 +40,10 @@ function addFilters(command: Command): Command {
   return addControlStoreOptions(command)
     .option(
       '--subject <subject>',
-      'only lines about this subject, such as cluster/kv; replica/kv includes its members',
+      'only lines about this subject, such as kv or cluster/kv; replica/kv includes its members',
     )
     .option('--by <who>', 'only lines of this person or token')
-    .option('--action <action>', 'only lines of this action')
+    .option('--action <action>', 'only lines of this action; freeze includes freeze.lift')
     .option(
       '--since <time>',
       'only lines written since this time, such as 2026-07-01 or 2026-07-01T10:00Z',

@@ -303,7 +303,7 @@ export class ClusterClient {
       ...subject.path,
       rolloutId: idIn(description.memo),
       ...report,
-      migrations: report.status === null ? [] : await this.migrationsOf(report.status),
+      migrations: report.status === null ? [] : await this.#migrationsOf(report.status),
     };
   }
 
@@ -330,7 +330,7 @@ export class ClusterClient {
   }
 
   /** The migrations of the members that are migrating, soaking or failed. */
-  async migrationsOf({ rollout, members }: ClusterStatus): Promise<MigrationReport[]> {
+  async #migrationsOf({ rollout, members }: ClusterStatus): Promise<MigrationReport[]> {
     const open = members.filter(
       ({ stage, report }) =>
         ['moving', 'soaking', 'failed'].includes(stage) && report !== null && !report.outcome,

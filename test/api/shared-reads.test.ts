@@ -7,12 +7,12 @@ import { sharedReading } from '../../api/events/shared-reading.ts';
 import { serverSentEvents } from '../../client/http/server-sent-events.ts';
 
 /** A server with one stream, of what `read` says. */
-async function serve(read: () => Promise<Seen>): Promise<string> {
+async function serve(read: () => Promise<Seen>, given: object = {}): Promise<string> {
   const streams = new EventStreams();
   const app = fastify();
   app.get('/', async (request, reply) => {
     const allowed = async () => true;
-    await streams.serve(request, reply, { subject: 'one', read, allowed, by: 'one' });
+    await streams.serve(request, reply, { subject: 'one', read, allowed, by: 'one', ...given });
     return reply;
   });
   onTestFinished(async () => {
@@ -61,4 +61,17 @@ test('a reading is shared while it runs and while it is fresh, and not afterward
   const fresh = sharedReading(read, Infinity);
   expect([await fresh(), await fresh()]).toEqual([3, 3]);
   expect([await fresh(0), await fresh()]).toEqual([4, 4]);
+});
+
+test('a client that takes readings learns of a read that fails, and of one that finds no change', async () => {
+  let reads = 0;
+  const read = async (): Promise<Seen> => {
+    reads += 1;
+    if (reads === 2) throw new Error('Temporal is down');
+    return { state: 'same', ended: false };
+  };
+  const events = statesOf(await serve(read, { explain: String }));
+  for (const expected of ['same', { problem: 'Error: Temporal is down' }, { problem: null }])
+    expect((await events.next()).value).toEqual(expected);
+  await events.return(undefined);
 });

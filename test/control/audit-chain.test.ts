@@ -115,5 +115,13 @@ onBothDatabases(missing('postgres'), (withStore) => {
       expect(await ids({ by: 'alice', action: 'stop' })).toEqual(['3']);
       expect(await ids({ until: '2020' })).toEqual([]);
       expect(await ids({ since: '2020' })).toHaveLength(3);
+      await store.audit.append(
+        entry('4', { subject: 'schedule/kv2', action: 'schedule.put', by: 'bob@m1' }),
+      );
+      expect(await ids({ subject: 'kv2' })).toEqual(['3', '4']);
+      expect(await ids({ subject: 'kv/n1' })).toEqual(['2']);
+      expect(await ids({ by: 'bob' })).toEqual(['2', '4']);
+      expect(await ids({ by: 'bo' })).toEqual([]);
+      expect(await ids({ action: 'schedule' })).toEqual(['4']);
     }));
 });

@@ -19,12 +19,12 @@ function migrationsOf({ rollout, members }: ClusterStatus, statusOf: StatusOf) {
 }
 
 function reportOf(status: ClusterStatus, statusOf: StatusOf) {
-  return { run: 'running', status, migrations: migrationsOf(status, statusOf) };
+  const report = { run: 'running', status, migrations: migrationsOf(status, statusOf) };
+  return situated(report, withLiveAccounts(report));
 }
 
 function ownScreen(status: ClusterStatus, statusOf: StatusOf): ReturnType<typeof clusterView> {
-  const report = reportOf(status, statusOf);
-  return clusterView(situated(report, withLiveAccounts(report)));
+  return clusterView(reportOf(status, statusOf));
 }
 
 function isSame(a: Headline | null | undefined, b: Headline | undefined): boolean {

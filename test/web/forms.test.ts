@@ -7,6 +7,8 @@ import type { AddressInfo } from 'node:net';
 import type { Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
+import { checkFleet } from '../../client/health/check-fleet.ts';
+import { openControlStore } from '../../control/store/control-store.ts';
 import { ApiProcess } from '../api/api-process.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { timeLimits } from '../setup/time-limits.ts';
@@ -200,6 +202,10 @@ describe.skipIf(isSkipped)('the forms of the page', { timeout: timeLimits.journe
     await site.go(page, '/start/cluster/kv');
     await press(page, 'Run the checks');
     await shows(main(page), /It can start, but it then waits until freeze \w+ ends/);
+    // The control worker would record the schedule's next run within five minutes.
+    const store = await openControlStore({ controlDir: site.fleet.controlDir });
+    const checker = { client: site.fleet.temporal, store, notifies: false, everyMs: 86_400_000 };
+    await checkFleet(checker).finally(() => store.close());
     await site.go(page, '/inventory');
     await shows(main(page), /weekly, in freeze \w+/);
     await site.go(page, '/freezes');
@@ -228,6 +234,15 @@ describe.skipIf(isSkipped)('the forms of the page', { timeout: timeLimits.journe
       expect((await site.fleet.primaries(cluster))[1]).toBe(expected);
     },
   );
+
+  test('the dialog of a frozen cluster says that its approval will wait', async () => {
+    await site.cli('freeze', 'create', '--cluster', 'kv', '--reason', 'sale');
+    await site.fleet.startCluster('kv', { approval: 'per-cluster' });
+    const page = await site.open('/clusters/kv');
+    await shows(page.locator('.badge'), 'Frozen');
+    await press(page, 'Approve cutovers');
+    await shows(page.getByRole('dialog'), 'then waits, because the cluster is frozen');
+  });
 
   test('the audit log is filtered by plain names and by time', async () => {
     const page = await site.open('/audit');

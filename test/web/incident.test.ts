@@ -13,6 +13,8 @@ const badge = (page: Page) => page.locator('.page-head .badge');
 const age = (page: Page) => page.locator('.connection');
 const tile = (page: Page, cluster: string) => page.locator('.tile', { hasText: cluster });
 
+const paused = /^The node is down: paused$/;
+
 const isSkipped = missing('temporal') || missing('chromium');
 
 describe.skipIf(isSkipped)('the page in an incident', { timeout: timeLimits.journey }, () => {
@@ -61,14 +63,14 @@ describe.skipIf(isSkipped)('the page in an incident', { timeout: timeLimits.jour
     );
     const page = await site.open('/fleets/prod', { name: 'ann' });
     await act(page, 'Emergency stop', { Reason: 'errors' });
-    await shows(tile(page, 'kv'), /Paused[^]*ann.* stopped fleet prod: errors/);
-    await page.locator('.chips li[title^="Paused, on"]', { hasText: 'n2' }).waitFor();
+    await shows(tile(page, 'kv'), /down: paused[^]*ann.* stopped fleet prod: errors/);
+    await page.locator('.chips li[title*="paused, on"]', { hasText: 'n2' }).waitFor();
     await site.go(page, '/clusters/kv');
-    await shows(page.locator('.members > li', { hasText: 'n2' }).locator('.mark'), /^Paused$/);
+    await shows(page.locator('.members > li', { hasText: 'n2' }).locator('.mark'), paused);
     await site.go(page, '/');
-    await shows(page.getByRole('region', { name: 'Clusters' }).locator('.mark'), /^Paused$/);
+    await shows(page.getByRole('region', { name: 'Clusters' }).locator('.mark'), paused);
     await site.go(page, '/replicas/kv/n2');
-    await shows(badge(page), /^Paused$/);
+    await shows(badge(page), paused);
 
     await button(page, 'Resume fleet prod').click();
     await shows(page.getByRole('dialog').getByRole('heading'), /^Resume fleet prod$/);

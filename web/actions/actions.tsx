@@ -3,12 +3,13 @@ import { useEffect, useState } from 'preact/hooks';
 
 import { roles } from '../../core/roles.ts';
 import { useAnswer } from '../answer.ts';
-import { answered, calls, type Refusal } from '../api.ts';
+import { answered, calls, Refusal } from '../api.ts';
 import { now } from '../clock.ts';
 import { doubtOf, sources } from '../freshness.ts';
 import { Refused } from '../parts/refused.tsx';
 import { announce } from '../parts/toast.tsx';
 import { grantsText, identity, mayUse } from '../session.ts';
+import { capitalized } from '../wording.ts';
 import {
   actionOf,
   isDangerous,
@@ -43,7 +44,7 @@ function offeredIn(context: ActionContext): Offered[] {
 export function Actions(context: ActionContext & { readonly onDone?: () => void }) {
   // A dialog keeps what it has shown, so that the user confirms nothing that arrives later.
   const [open, setOpen] = useState<(Offered & { readonly context: ActionContext }) | null>(null);
-  const [kept, setKept] = useState<Refusal | null>(null);
+  const [kept, setKept] = useState<Refusal | string | null>(null);
   const { subject, allowed, next, onDone } = context;
   const offered = offeredIn(context);
   const resumed = offered.find(({ name }) => name === 'resume')?.subject ?? subject;
@@ -60,7 +61,7 @@ export function Actions(context: ActionContext & { readonly onDone?: () => void 
   );
   // A run that can be resumed has taken the hold, or shows it among its facts.
   const canResume = allowed.includes('resume');
-  useEffect(() => setKept(null), [canResume]);
+  useEffect(() => setKept((before) => (before instanceof Refusal ? null : before)), [canResume]);
   if (offered.length === 0 && kept === null && open === null) return null;
   return (
     <div class="actions">
@@ -73,7 +74,10 @@ export function Actions(context: ActionContext & { readonly onDone?: () => void 
               type="button"
               class={isDangerous(action) ? 'danger' : action.isMain && next !== null ? 'main' : ''}
               disabled={missing.includes(one) || (isOld && !holdActions.includes(name))}
-              onClick={() => setOpen({ ...one, context })}
+              onClick={() => {
+                if (typeof kept === 'string') setKept(null);
+                setOpen({ ...one, context });
+              }}
             >
               {action.label}
             </button>
@@ -83,7 +87,12 @@ export function Actions(context: ActionContext & { readonly onDone?: () => void 
       {missing.length > 0 && permitted !== null && forResume !== null && (
         <small>{missingText(missing.map(({ action }) => action))}</small>
       )}
-      {kept !== null && <Refused refusal={kept} />}
+      {kept instanceof Refusal && <Refused refusal={kept} />}
+      {typeof kept === 'string' && (
+        <p class="callout tone-held" role="alert">
+          {capitalized(kept)}
+        </p>
+      )}
       {open !== null && (
         <ActionDialog
           {...open.context}

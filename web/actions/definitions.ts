@@ -47,6 +47,8 @@ export interface ActionContext {
   /** The command that lets it continue, as in its view. */
   readonly next?: string | null;
   readonly situation?: Situation | undefined;
+  /** Why a hold would delay the effect of this action; null if none would. */
+  readonly whyWaits?: (action: string) => string | null;
   /** By action: the members or clusters that may be chosen. */
   readonly parts?: Readonly<Record<string, readonly string[]>>;
   /** Whether there are more parts than the page knows by name. */

@@ -2,12 +2,11 @@
 import { useEffect, useId, useRef, useState } from 'preact/hooks';
 
 import { isKeptCode } from '../../core/migration/holds.ts';
-import { resumedTexts } from '../../core/situation/sentences.ts';
-import type { Resumed } from '../../core/situation/situation.ts';
+import { notDurableText, resumedTexts } from '../../core/situation/sentences.ts';
 import { bytesPerSecondOf } from '../../core/text/written-amounts.ts';
 import { sameStorage } from '../../core/view/rollout-policy.ts';
 import { useChange, useTask } from '../answer.ts';
-import { Refusal } from '../api.ts';
+import { Refusal, type Schemas } from '../api.ts';
 import { rules } from '../field-rules.ts';
 import { SelectField, TextField } from '../parts/field.tsx';
 import { Goal, rateText, type GoalShown } from '../parts/goal.tsx';
@@ -24,6 +23,8 @@ import {
 } from './definitions.ts';
 import { shownResume } from './resume.ts';
 
+type Accepted = Partial<Schemas['Accepted']>;
+
 interface DialogOptions extends ActionContext {
   readonly name: string;
   readonly action: Action;
@@ -32,8 +33,8 @@ interface DialogOptions extends ActionContext {
   readonly close: () => void;
   /** The server has accepted the request. */
   readonly done: (answer: string) => void;
-  /** No workflow has taken the hold, but the control store keeps it. */
-  readonly kept: (answer: Refusal) => void;
+  /** Only the control store has the request, or only the workflow. That must stay on the screen. */
+  readonly kept: (answer: Refusal | string) => void;
 }
 
 export function ActionDialog(options: DialogOptions) {
@@ -67,8 +68,9 @@ export function ActionDialog(options: DialogOptions) {
     if (!isWhole || sending.isRunning) return;
     sending.run(async () => {
       try {
-        const { resumed } = ((await send(request)).result ?? {}) as { resumed?: Resumed };
+        const { resumed, isDurable } = ((await send(request)).result ?? {}) as Accepted;
         close();
+        if (isDurable === false) kept(notDurableText);
         done(resumed ? resumedTexts(resumed, 'accepted').join('; ') : 'accepted');
       } catch (error) {
         if (!(error instanceof Refusal) || !isKeptCode(error.problem?.code)) throw error;
@@ -78,6 +80,7 @@ export function ActionDialog(options: DialogOptions) {
     });
   };
   const isDecision = (action.role === 'approve' && action.asks !== 'part') || name === 'trigger';
+  const held = options.whyWaits?.(name) ?? null;
   const shownProof = name === 'approve' && proof !== null ? <code>{proof.digest}</code> : null;
 
   return (
@@ -87,6 +90,9 @@ export function ActionDialog(options: DialogOptions) {
           {resume && resume.subject !== subject ? action.label : `${action.label}: ${subject.name}`}
         </h2>
         <p>{effectText(action, goal)}</p>
+        {held !== null && (
+          <p class="callout tone-held">It is accepted, but then waits, because {held}.</p>
+        )}
         {action.loses !== undefined && (
           <p class="callout tone-failed">
             <strong>This cannot be undone.</strong> {name === 'complete' && loses} {action.loses}

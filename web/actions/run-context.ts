@@ -1,5 +1,5 @@
 /** What the buttons of every kind of run know, also before its first state has arrived. */
-import type { Situation } from '../../core/situation/situation.ts';
+import { whyRequestWaits, type HeldRun } from '../../core/view/request-wait.ts';
 import type { RunView } from '../../core/view/run-view.ts';
 import type { Live } from '../live.ts';
 import type { ActionContext, Subject } from './definitions.ts';
@@ -8,11 +8,18 @@ import type { ActionContext, Subject } from './definitions.ts';
 export const holdActions: readonly string[] = ['pause', 'stop'];
 
 export function runContext(
-  subject: Subject,
-  { state, refusal }: Live<{ readonly summary: RunView; readonly situation?: Situation }>,
+  subject: Subject & { readonly kind: 'replica' | 'cluster' | 'fleet' },
+  { state, refusal }: Live<HeldRun & { readonly summary: RunView }>,
 ): ActionContext {
   if (state === null) return { subject, allowed: refusal?.mayPass === false ? [] : holdActions };
   const { summary, situation } = state;
-  const goal = summary.policy.length > 0 && { goal: summary };
-  return { subject, allowed: summary.actions, next: summary.next, situation, ...goal };
+  return {
+    subject,
+    allowed: summary.actions,
+    next: summary.next,
+    situation,
+    whyWaits: (request) =>
+      whyRequestWaits(state, { kind: subject.kind, request, nowMs: Date.now() }),
+    ...(summary.policy.length > 0 && { goal: summary }),
+  };
 }

@@ -24,9 +24,12 @@ const pointers: Partial<Record<keyof Draft, readonly string[]>> = {
 
 /** Null if the refusal concerns no field. */
 export function refusedFields(refusal: Refusal, { change }: Draft): RefusedFields | null {
-  const { code = '' } = refusal.problem ?? {};
+  const { code = '', details } = refusal.problem ?? {};
+  // Only a target's problem is that of a member.
+  const isOfMember = code === 'rollout.invalid' && details?.['subject']?.includes('/') === true;
   const found: RefusedFields = {
     ...(code.startsWith('uri.') && { target: refusal.message }),
+    ...(isOfMember && { target: `for ${details['subject']}: ${details['reason']}` }),
     ...(code === 'schedule.exists' && { schedule: 'a schedule of this name exists already' }),
   };
   for (const [key, places] of Object.entries(pointers)) {
