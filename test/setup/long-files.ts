@@ -303,6 +303,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/machines/enroll-timer.test.ts':
     'Replaces every server of two clusters. cli/enroll-replacements has the rules',
   'e2e/machines/logins.test.ts': 'Boots two machines. remote/waits has the rules',
+  'e2e/machines/migrate-logins.test.ts': 'Boots a server. remote/logins has the rules',
   'e2e/machines/migrate-faults.test.ts':
     'Waits out a cut connection and a reboot. e2e/machines/migrate has a rescue too',
   'e2e/machines/migrate-full-disk.test.ts':
