@@ -2,7 +2,7 @@
  * The part of each step that concerns `vault.db`, in a compaction that includes it (CUT-17). The
  * file has only one current content at any time, so a rollback after the cutover leaves it alone.
  */
-import { dirname, join } from 'node:path';
+import { dirname } from 'node:path';
 
 import { fail, hasCode } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
@@ -17,7 +17,7 @@ import {
   type VaultDbNames,
 } from '../../storage/binding/fences/vault-db-fence.ts';
 import { copiesOf, type Migration } from '../../storage/binding/migration/copies.ts';
-import { readProof } from '../../storage/equivalence/proof.ts';
+import { provenVaultDbDigest } from '../../storage/binding/migration/earlier-records.ts';
 import type { DatabaseDigest, Pace } from '../../storage/external-database.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
 import { Pacer } from '../../storage/image/rate-limit.ts';
@@ -25,6 +25,7 @@ import type { Proof } from '../../schemas/proof.ts';
 import { fileBytes, stateBytes } from '../preflight/state-size.ts';
 import { scratchRoom } from '../space/measure-budget.ts';
 import { partOf, underControl, type BulkTotals } from '../step-runner/bulk-work.ts';
+import { inspect } from '../step-runner/step-locations.ts';
 import type { Step, StepBody } from '../step-runner/step.ts';
 import {
   databaseOf,
@@ -270,12 +271,9 @@ async function hasLaterTransaction(step: Step, { parked }: VaultDbNames): Promis
   return (await transactionOf(step, parked)) > BigInt(vaultDbTransaction);
 }
 
-/** Undefined without a proof. Earlier releases have stored the digest only in the proof's file. */
-async function provenDigest({ context, guard, store }: Step): Promise<string | undefined> {
-  const { vaultDbDigest, file } = findValidationFacts(guard.migration);
-  if (vaultDbDigest !== undefined || file === undefined) return vaultDbDigest;
-  const proof = await unlessDamaged(readProof(context.files, join(store.directory.proofs, file)));
-  return proof?.vaultDb?.digest;
+/** Undefined without a proof. */
+async function provenDigest(step: Step): Promise<string | undefined> {
+  return (await unlessDamaged(provenVaultDbDigest(inspect(step)))) ?? undefined;
 }
 
 /** Reads the whole file. Null if it is missing or unreadable. */

@@ -1,6 +1,4 @@
 /** Compares a copy of a stopped replica with what its migration has recorded of it (CUT-12). */
-import { join } from 'node:path';
-
 import { replicaText } from '../../../core/ids.ts';
 import { sides, type Side } from '../../../core/migration/losses.ts';
 import { ownPaths, parkedUris } from '../../../storage/binding/fences/parking.ts';
@@ -9,8 +7,8 @@ import {
   type MigrationSite,
 } from '../../../storage/binding/locations/location-marker.ts';
 import { copyOn, type Migration } from '../../../storage/binding/migration/copies.ts';
+import { leastOutline } from '../../../storage/binding/migration/earlier-records.ts';
 import {
-  firstValidation,
   recordedOutline,
   resultsOf,
 } from '../../../storage/binding/migration/migration-history.ts';
@@ -20,8 +18,6 @@ import {
   type StateOutline,
 } from '../../../storage/binding/migration/state-outline.ts';
 import { stampOf } from '../../../storage/binding/record/generation-stamp.ts';
-import { replicaDirectory } from '../../../storage/binding/record/replica-directory.ts';
-import { readProof } from '../../../storage/equivalence/proof.ts';
 import { readFence } from '../../../storage/files/fence-text.ts';
 import type { AgentContext } from '../../agent-context.ts';
 import { readOutline, type Outlined, type Reading, type TaggedCopy } from './read-copy.ts';
@@ -78,32 +74,12 @@ export async function stampDoubt(site: MigrationSite, side: Side): Promise<strin
   return `The ${side} at ${uris.log} has lost its stamp: it may have been wiped, or restored from a backup`;
 }
 
-/**
- * The minimum that this side has to hold; null if nothing was recorded. An earlier release recorded
- * only the range of its copy, and the term in its proof.
- */
+/** The minimum that this side has to hold; null if nothing was recorded. */
 export async function expectedOutline(
   site: MigrationSite,
   side: Side,
 ): Promise<StateOutline | null> {
-  const recorded = recordedOutline(site.migration, side);
-  const [copied] = resultsOf(site.migration, 'copy');
-  if (recorded !== null || copied === undefined) return recorded;
-  const firstIndex = BigInt(copied.info.firstIndex ?? 1);
-  const lastIndex = BigInt(copied.info.lastIndex ?? 0);
-  const term = await provenTerm(site);
-  // No entry's term exceeds the current term.
-  const lastTerm = term ?? 2n ** 63n;
-  const snapshotIndex = firstIndex - 1n;
-  return { firstIndex, lastIndex, lastTerm, snapshotIndex, term: term ?? 0n, vote: null };
-}
-
-async function provenTerm({ files, stateDir, migration }: MigrationSite): Promise<bigint | null> {
-  const file = firstValidation(migration)?.info.file;
-  if (file === undefined) return null;
-  const { proofs } = replicaDirectory(stateDir, migration.input.replica);
-  const proof = await readProof(files, join(proofs, file)).catch(() => null);
-  return proof && BigInt(proof.cut.term);
+  return recordedOutline(site.migration, side) ?? leastOutline(site);
 }
 
 /** Describes any loss that a short read finds in a copy; null if none, or if a node is using it. */

@@ -8,6 +8,7 @@ import { instanceText } from '../../../core/text/instance-text.ts';
 import { unlessFailing } from '../../../storage/binding/locations/location-marker.ts';
 import { copyOn, type Migration } from '../../../storage/binding/migration/copies.ts';
 import { needsChoice } from '../../../storage/binding/migration/loss-choice-error.ts';
+import { copiedRanges } from '../../../storage/binding/migration/earlier-records.ts';
 import {
   copiedOutline,
   hasAccepted,
@@ -151,9 +152,8 @@ function isBehindCopied(migration: Migration, outline: StateOutline): boolean {
 /** Whether the migration has recorded this state, and has seen the kept copy continue it. */
 function isAncestor(migration: Migration, outline: StateOutline, kept: Side): boolean {
   const copied = copiedOutline(migration);
-  // An earlier release recorded only the range of its copy.
   if (copied === null)
-    return resultsOf(migration, 'copy').some((it) => it.info.lastIndex === `${outline.lastIndex}`);
+    return copiedRanges(migration).some(({ lastIndex }) => lastIndex === outline.lastIndex);
   const ofKept = recordedOutline(migration, migration.direction === 'back' ? 'target' : kept);
   const parts = ['lastIndex', 'lastTerm', 'term', 'vote'] as const;
   return [copied, ofKept].some((known) => parts.every((part) => known?.[part] === outline[part]));

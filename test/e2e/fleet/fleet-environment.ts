@@ -203,12 +203,12 @@ export class FleetEnvironment extends ProductEnvironment {
   }
 
   /** Writes the policy, and returns what a start by command is given. */
-  async files(policy: Readonly<Record<string, unknown>>): Promise<string[]> {
+  async files(policy: Readonly<Record<string, unknown>>, name = 'policy.yaml'): Promise<string[]> {
     const target = `rocksdb://${this.path('data', '{host}', '{cluster}-{member}-new')}`;
     const replica = { probeEverySeconds: null };
     const given = { target, soakSeconds: 0, replica, ...policy };
-    await writeFile(this.path('policy.yaml'), JSON.stringify(given));
-    return ['--inventory', this.path('inventory.yaml'), '--policy', this.path('policy.yaml')];
+    await writeFile(this.path(name), JSON.stringify(given));
+    return ['--inventory', this.path('inventory.yaml'), '--policy', this.path(name)];
   }
 
   /** A rollout of the cluster alone; its sources are kept until it is told to finalize. */

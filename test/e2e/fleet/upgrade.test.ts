@@ -22,7 +22,6 @@ import { isLong } from '../../setup/long.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually } from '../support/eventually.ts';
-import { storeless } from './fleet-environment.ts';
 import { UpgradedSite, waitsFor } from './upgraded-site.ts';
 
 /** The earlier release may have to be built first. */
@@ -56,7 +55,7 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
   afterAll(() => site.fleet.close());
 
   async function start(cluster: string, policy: Readonly<Record<string, unknown>>): Promise<void> {
-    const files = await site.fleet.files({ finalize: 'manual', ...policy });
+    const files = await site.files({ finalize: 'manual', ...policy });
     await site.before('cluster', 'start', cluster, ...files, '--id', `r-${cluster}`);
   }
 
@@ -70,29 +69,33 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
     const { fleet } = site;
     await fleet.run([...fleet.processes, ...(isPrevious ? ['api'] : [])]);
     await Promise.all(['failed', 'single'].map((cluster) => fleet.breakProbe(cluster)));
-    await start('soaking', { soakSeconds: 3600 });
-    await start('unapproved', { approval: 'per-cluster', finalize: 'per-cluster' });
-    for (const cluster of ['paused', 'failed', 'undone', 'back']) await start(cluster, {});
-    await start('moving', { approval: 'per-cluster', finalize: 'per-cluster' });
     const waves = { waves: [{ clusters: 1 }, { clusters: '100%' }], approval: 'per-wave' };
-    const inWaves = await fleet.files({ ...waves, finalize: 'per-cluster' });
-    await site.before('fleet', 'start', 'f', ...inWaves, '--clusters', 'wave1', 'wave2');
+    const inWaves = await site.files({ ...waves, finalize: 'per-cluster' });
     const yearly = ['--fleet', 'g', '--clusters', 'scheduled', '--cron', '0 3 1 1 *'];
-    await site.before(
-      'schedule',
-      'create',
-      'yearly',
-      ...(await fleet.files({ finalize: 'manual' })),
-      ...yearly,
-    );
-    await site.before('schedule', 'trigger', 'yearly');
     const single = (name: string, approval: string) => {
       const [cluster = '', member = ''] = name.split('/');
       const policy = ['--approval', approval, '--finalize', 'auto', '--soak', '0s'];
       return site.before('start', name, ...site.placeOf(cluster, member), ...policy);
     };
-    await single('single/n2', 'none');
-    await single('locked/n2', 'manual');
+    const asking = { approval: 'per-cluster', finalize: 'per-cluster' };
+    await Promise.all([
+      ...['paused', 'undone', 'back', 'failed'].map((cluster) => start(cluster, {})),
+      single('locked/n2', 'manual'),
+      site.before(
+        'schedule',
+        'create',
+        'yearly',
+        ...(await site.files({ finalize: 'manual' })),
+        ...yearly,
+      ),
+    ]);
+    await Promise.all([
+      start('soaking', { soakSeconds: 3600 }),
+      ...['unapproved', 'moving'].map((cluster) => start(cluster, asking)),
+      site.before('fleet', 'start', 'f', ...inWaves, '--clusters', 'wave1', 'wave2'),
+      site.before('schedule', 'trigger', 'yearly'),
+      single('single/n2', 'none'),
+    ]);
     await site.untilMigration('locked/n2', waitsFor('approval'));
     await single('locked/n3', 'none');
 
@@ -151,14 +154,14 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
     const { fleet } = site;
     await fleet.kill('control');
     upgradedMs = Date.now();
-    site.upgraded.add('control').add(storeless);
+    site.upgraded.add('control').add('second');
     if (isPrevious) await site.upgrade(['api']);
     for (const kind of ['replica', 'cluster', 'fleet']) {
       await fleet.run(['control']);
       await fleet.untilPrinted(new RegExp(`${kind}/\\S+ was handed over`));
       await fleet.kill('control');
     }
-    await fleet.run(['control', storeless]);
+    await fleet.run(['control', 'second']);
     const left = () => openRuns(fleet.temporal, earlierTaskQueues);
     await eventually('no run is left', async () => (await left()).length === 0);
     for (const stop of stops) await stop.release();
@@ -263,14 +266,27 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
     expect(refusal).toContain(`no command or client before ${previousRelease}`);
   });
 
-  test.runIf(isPrevious)('after going back, runs start and schedules fire', long, async () => {
+  test.runIf(isPrevious)('its control worker gets no work, and doctor names it', long, async () => {
     const { fleet } = site;
-    await start('last', { approval: 'per-cluster', finalize: 'per-cluster' });
+    await fleet.run(['earlier']);
+    const files = await fleet.files({ approval: 'per-cluster', finalize: 'per-cluster' });
+    await site.now('cluster', 'start', 'last', ...files);
     await site.untilCluster('last', waitsFor('approval'));
+    await expect(site.now('doctor')).rejects.toMatchObject({
+      stdout: expect.stringMatching(/release of control workers.*\(0\.15\.0\)/s),
+    });
     await expect(site.now('downgrade')).rejects.toThrow(/workflows are open: cluster\/last/);
     await site.clusters.approve('last');
     await site.clusters.result('last');
-    await Promise.all(['control', storeless].map((name) => fleet.kill(name)));
+    const { events } = await fleet.workflow('cluster/last').fetchHistory();
+    const workers = events?.flatMap((one) => one.workflowTaskStartedEventAttributes ?? []);
+    expect(workers?.filter(({ identity }) => identity?.includes(previousRelease))).toEqual([]);
+  });
+
+  test.runIf(isPrevious)('after going back, runs start and schedules fire', long, async () => {
+    const { fleet } = site;
+    await Promise.all(['control', 'second'].map((name) => fleet.kill(name)));
+    await fleet.kill('earlier');
     expect(await site.now('downgrade')).toContain('runs yearly');
     expect(await openRuns(fleet.temporal, [controlTaskQueue])).toEqual([]);
 

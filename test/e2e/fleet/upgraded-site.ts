@@ -1,5 +1,6 @@
 /** A site that runs a real build of an earlier release, and is then upgraded process by process. */
 import { execFile } from 'node:child_process';
+import { randomUUID } from 'node:crypto';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 
@@ -63,6 +64,11 @@ export class UpgradedSite {
   /** Whether the earlier release has the features of this one. */
   has(version: string): boolean {
     return !isOlder(this.#version, version);
+  }
+
+  /** As the fleet's `files`, with a policy file of its own, so that commands can run at once. */
+  files(policy: Readonly<Record<string, unknown>>): Promise<string[]> {
+    return this.fleet.files(policy, `policy-${randomUUID()}.yaml`);
   }
 
   /** Runs the earlier release's command. */

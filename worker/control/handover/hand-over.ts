@@ -9,7 +9,7 @@
  * their runs on the previous queue.
  */
 import { randomUUID } from 'node:crypto';
-import { EventEmitter, once } from 'node:events';
+import { EventEmitter, once, setMaxListeners } from 'node:events';
 import { setTimeout as delay } from 'node:timers/promises';
 
 import { status } from '@grpc/grpc-js';
@@ -59,6 +59,8 @@ export class Handover {
     this.#route = route;
     this.#log = log;
     this.#signal = signal;
+    // Each poll and each run that is waited for listens to it.
+    setMaxListeners(0, signal);
   }
 
   /** Takes tasks until the signal is aborted. */

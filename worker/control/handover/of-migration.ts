@@ -103,6 +103,7 @@ export function migrationRequest(run: EarlierRun): MigrateReplicaRequest {
     ...(rescues && { rescues }),
     ...(heldBy && !isResumed && { heldBy }),
     ...(resumedBy !== undefined && { resumedBy }),
+    ...(earlier.resume && { resume: earlier.resume }),
     notifies: earlier.notifies === true || earlier.notified !== undefined || Boolean(coordinator),
     lastSeen: results.findLast((one) => one?.lastSeen)?.lastSeen ?? earlier.lastSeen,
     handedOver: {
@@ -145,7 +146,8 @@ function decisions(
   const kept = Object.entries(stateFields).flatMap(([name, fields]) => {
     const [given] = fields.flatMap((field) => (earlier[field] as object | null) ?? []);
     const isOfRollout = isMember && name === 'approveCutover';
-    return given === undefined || isOfRollout ? [] : fromState(run, name, given);
+    const isRecorded = name === 'rollback' && earlier.view?.rollingBack === true;
+    return given === undefined || isOfRollout || isRecorded ? [] : fromState(run, name, given);
   });
   const calls = messagesOf(run, 'call');
   const refusedAt = lastAt(calls.filter(({ end }) => end?.failure?.code === 'order.refused'));

@@ -69,8 +69,8 @@ function unpacked<Request>(run: EarlierRun): { request: Request; earlier: Earlie
 }
 
 /** A run that has begun is continued, and any other starts as it was requested. */
-function resuming(run: EarlierRun): Resuming {
-  if (run.isUnbegun) return {};
+function resuming(run: EarlierRun, { resume }: Resuming): Resuming {
+  if (run.isUnbegun) return resume === undefined ? {} : { resume };
   return { resume: { operationId: `handover-${run.startedMs}`, by: handedOverBy } };
 }
 
@@ -96,7 +96,7 @@ export function clusterRequest(run: EarlierRun): MigrateClusterRequest {
     // Its fleet may have given its slot away, and gives it another.
     ...(coordinator !== null && !run.isUnbegun && { needsSlot: true }),
     ...collectedTerms(run, earlier),
-    ...resuming(run),
+    ...resuming(run, request),
     handedOver: {
       requests: unstored(run, [...keptByCluster(run, earlier), ...received]),
       failed: failedMembers(run, earlier, received, resumedAt),
@@ -130,7 +130,7 @@ export function fleetRequest(run: EarlierRun): MigrateFleetRequest {
     dueMs,
     searchAttributes,
     ...collectedTerms(run, earlier),
-    ...resuming(run),
+    ...resuming(run, request),
     handedOver: {
       requests: unstored(run, requests),
       failed,
