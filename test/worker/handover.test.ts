@@ -10,6 +10,7 @@ import proto from '@temporalio/proto';
 import { describe, expect, test } from 'vitest';
 
 import { earlierTaskQueues, previousTaskQueue } from '../../core/ids.ts';
+import { inputDigest as digestOf } from '../../schemas/input-digest.ts';
 import {
   earlierRun,
   type EarlierRun,
@@ -79,7 +80,8 @@ describe('a migration [OPS-24]', () => {
     const startedMs = soaking.messages.find(({ name }) => name === 'probe')?.end?.atMs ?? 0;
     expect(handedOver).toEqual({ requests: [], soak: { startedMs, watchedMs: startedMs } });
     const policy = { ...input.policy, probeEverySeconds: 60, soakSeconds: 3600 };
-    const argument = { ...(soaking.argument as object), input: { ...input, policy } };
+    const probed = { ...input, policy };
+    const argument = { input: probed, inputDigest: digestOf(probed) };
     const probes = [60, 120, 1_000, 1_060].map((seconds) => {
       const atMs = startedMs + seconds * 1000;
       return { ...call('checkSoak'), atMs, end: { at: 0, atMs, result: {} } };

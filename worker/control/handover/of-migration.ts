@@ -11,6 +11,7 @@ import { consequencesOf } from '../../../core/migration/failure-consequences.ts'
 import type { Hold } from '../../../core/migration/holds.ts';
 import { commonFactsOf } from '../../../core/migration/step-facts.ts';
 import { isPhase, type Phase } from '../../../core/phases.ts';
+import { inputDigest as digestOf } from '../../../schemas/input-digest.ts';
 import { migrationInputSchema, type MigrationInput } from '../../../schemas/migration.ts';
 import type {
   CoordinateRequest,
@@ -78,6 +79,8 @@ export function migrationRequest(run: EarlierRun): MigrateReplicaRequest {
   const earlier = { ...first, ...state, ...carried } as Earlier;
   const input = migrationInputSchema.parse(earlier.input);
   const { inputDigest, searchAttributes = [], holdsForWindow, rescues, heldBy } = earlier;
+  // Its machine would refuse it.
+  if (digestOf(input) !== inputDigest) throw new Error('it does not have the recorded digest');
   const requests = receivedRequests(run).filter(
     ({ given }) => (given['migrationId'] ?? input.migrationId) === input.migrationId,
   );
