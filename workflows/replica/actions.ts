@@ -19,7 +19,7 @@ import {
 import { HoldCheck } from '../shared/hold-check.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
-import { noteRelease } from './earlier-agent.ts';
+import { noteRelease, readRelease } from './earlier-agent.ts';
 import { probeUnlessSkipped } from './excused-probe.ts';
 import { findGroups, releaseLocks, requestLock, type LockRun } from './group-locks.ts';
 import { continueHandedOver } from './handed-over.ts';
@@ -167,13 +167,12 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     afterRollCall(state, await askAgents(calls), Date.now());
   },
 
-  'read-release': async (run) => noteRelease(run, (await run.calls.ask.ping()).version),
+  'read-release': readRelease,
 
-  async 'read-record'(run) {
-    const { state, calls } = run;
+  async 'read-record'({ state, calls }) {
     const { machine, input } = state;
     const { agentId, computer, version } = await calls.ask.ping();
-    await noteRelease(run, version);
+    noteRelease(state, version);
     machine.agentId ??= agentId;
     if (computer !== undefined) machine.computer ??= computer;
     const found = await calls.ask.readBinding(addresseeOf(state));

@@ -11,14 +11,18 @@ import type { LockRun } from './group-locks.ts';
 import { isSoaking, modeOf, positionOf, type ReplicaState } from './state.ts';
 import { askAgainMs } from './stop-rules.ts';
 
-/** @param version from a ping, which has none before 0.16.0 */
-export async function noteRelease({ state, calls }: LockRun, version?: string): Promise<void> {
-  const { machine } = state;
-  const release = version ?? (await calls.ask.readMachine()).version;
+/** @param version from a ping. It has none before 0.16.0, and is then asked for when it matters */
+export function noteRelease({ machine }: ReplicaState, version: string | undefined): void {
   const { sinceMs = Date.now() } = machine.outdated ?? {};
-  if (isOlder(release, previousRelease))
-    machine.outdated = { release, sinceMs, readMs: Date.now() };
+  if (version === undefined) machine.outdated = { release: '', sinceMs, readMs: 0 };
+  else if (isOlder(version, previousRelease))
+    machine.outdated = { release: version, sinceMs, readMs: Date.now() };
   else delete machine.outdated;
+}
+
+/** The answer includes the machine's checks, so no stopped node waits for it. */
+export async function readRelease({ state, calls }: LockRun): Promise<void> {
+  noteRelease(state, (await calls.ask.readMachine()).version);
 }
 
 /** Replaces an action that the agent must not get by the wait for its upgrade. Pure. */

@@ -213,7 +213,7 @@ export class MachineState {
   agentId: string | null = null;
   /** The agent's computer; absent if the agent, or the run, is of an earlier release. */
   computer?: string;
-  /** The agent is older than the previous release (earlier-agent.ts). */
+  /** The agent is or may be older than the previous release (earlier-agent.ts). */
   outdated?: { readonly release: string; readonly sinceMs: number; readonly readMs: number };
   /** Another computer has answered for the machine (second-agent.ts). */
   doubt?: {
