@@ -22,7 +22,7 @@ export function noteRelease({ machine }: ReplicaState, version: string | undefin
 
 /** The answer includes the machine's checks, so no stopped node waits for it. */
 export async function readRelease({ state, calls }: LockRun): Promise<void> {
-  noteRelease(state, (await calls.ask.readMachine()).version);
+  noteRelease(state, (await calls.askPatiently.readMachine()).version);
 }
 
 /** Replaces an action that the agent must not get by the wait for its upgrade. Pure. */

@@ -58,6 +58,12 @@ export function agentCalls(host: string) {
   };
   return {
     ask: onControl(askAgent),
+    /** As `ask`, for a call that runs the machine's checks. Many may arrive at once. */
+    askPatiently: onControl({
+      startToCloseTimeout: scheduleToStartTimeout,
+      scheduleToStartTimeout,
+      retry: { maximumAttempts: 1 },
+    }),
     /** Waits in the queue of a machine that is down, until its agent is back and picks it up. */
     back: onControl({
       startToCloseTimeout: 5_000,

@@ -2,6 +2,7 @@
  * Real builds of earlier releases leave runs open in every kind of wait, and today's control workers
  * take them over. The gate has the previous release, and `--all` the others too.
  */
+import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 
@@ -118,7 +119,13 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
     await site.untilMigration('single/n2', waitsFor('failed'));
     await site.untilMigration('locked/n3', waitsFor('lease'));
     if (site.has('0.15.0')) {
-      await site.before('inventory', 'put', fleet.path('inventory.yaml'));
+      // Each control worker's start would check every cluster of the stored inventory.
+      const all: { clusters: Record<string, object> } = JSON.parse(
+        await readFile(fleet.path('inventory.yaml'), 'utf8'),
+      );
+      const one = { ...all, clusters: { frozen: all.clusters['frozen'] } };
+      await writeFile(fleet.path('frozen.yaml'), JSON.stringify(one));
+      await site.before('inventory', 'put', fleet.path('frozen.yaml'));
       const given = ['--cluster', 'frozen', '--reason', 'a sale', '-o', 'json'];
       freeze = /"id": ?"([^"]+)"/.exec(await site.before('freeze', 'create', ...given))?.[1] ?? '';
       await start('frozen', { finalize: 'per-cluster' });
