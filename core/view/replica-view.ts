@@ -195,7 +195,7 @@ function ownWait(report: ReplicaReport, status: ReplicaStatus): Wait | null {
     return { ...waiting, kind: 'rollout', remedy };
   }
   const remedy = `run "${resumeCommand(coordinator, { ifInterrupted: true })}"`;
-  return { ...waiting, kind: 'rollout', reason: withoutRolloutText, remedy };
+  return { ...waiting, kind: 'rollout', reason: withoutRolloutText, remedy, code: 'run.interrupted' };
 }
 
 function soakEndsMs({ timeline = [], input, unwatchedMs = 0 }: ReplicaStatus): number | null {
@@ -216,7 +216,7 @@ function nextCommand(
   if (full?.canRollBack && actions.includes('rollback'))
     return `quorumshift rollback ${replicaText(replica)}`;
   if (full !== null && kind === 'finalize') return null;
-  if (waiting?.reason === withoutRolloutText && coordinator != null)
+  if (waiting?.code === 'run.interrupted' && coordinator != null)
     return resumeCommand(coordinator, { ifInterrupted: true });
   if (kind === 'rollout' || (kind === 'finalize' && coordinator != null)) {
     return `quorumshift cluster status ${replica.cluster}`;

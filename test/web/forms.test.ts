@@ -117,7 +117,7 @@ describe.skipIf(isSkipped)('the forms of the page', { timeout: timeLimits.journe
     for (const [name, wrong, right] of [
       ['Waves', '1, 200%', '1, 100%'],
       ['Target URI', 'rocksdb://{nothing}', 'rocksdb://{path}-new'],
-      ['Target URI', 'nofamily://{path}', 'rocksdb://{path}-new'],
+      ['Target URI', 'not a URI', 'rocksdb://{path}-new'],
     ] as const) {
       await fill(page, { [name]: wrong });
       await press(page, 'Run the checks');

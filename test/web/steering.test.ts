@@ -8,6 +8,7 @@ import type { Role } from '../../core/roles.ts';
 import { FleetEnvironment } from '../e2e/fleet/fleet-environment.ts';
 import { missing } from '../setup/toolchain.ts';
 import { accessibilityProblems, TestBrowser } from './browser.ts';
+import { shows } from './fleet-page.ts';
 
 describe.skipIf(missing('temporal') || missing('chromium'))(
   'a rollout, steered from the web page',
@@ -70,27 +71,18 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
       const dialog = page.getByRole('dialog');
       for (const [name, text] of Object.entries(fields)) await dialog.getByLabel(name).fill(text);
       await dialog.getByRole('button', { name: label, exact: true }).click();
-      await page.getByText(`${label}: accepted`).waitFor();
+      await dialog.waitFor({ state: 'detached' });
     };
 
-    test('is approved, paused, resumed and, once its name is typed, finalized', async () => {
+    test('is continued from its member, resumed and, once its name is typed, finalized', async () => {
       await fleet.leaveAtCutover('kv');
-      await fleet.startCluster('kv', { approval: 'per-cluster' });
-      await fleet.untilCluster('kv', 'n2 is found', ({ waiting }) => waiting?.kind === 'paused');
-      const member = await open('/replicas/kv/n2', 'approve');
-      await member.getByText('approve it for all members, on the page of cluster kv').waitFor();
-      await fleet.clusters.resume('kv');
-      await fleet.untilCluster('kv', 'it asks', ({ waiting }) => waiting?.kind === 'approval');
-      const page = await open('/clusters/kv', 'approve');
-      await act(page, 'Pause');
-      await fleet.untilCluster('kv', 'it is paused', ({ paused }) => paused);
+      const page = await open('/replicas/kv/n2', 'approve');
+      await shows(page.locator('.why'), 'run "quorumshift cluster resume kv --if-interrupted"');
+      await act(page, 'Resume cluster kv');
+      await shows(page.locator('.badge'), 'The node is down: paused');
+      await page.getByRole('link', { name: 'Cluster kv' }).click();
+      await shows(page.locator('.badge'), 'The node is down: paused');
       await act(page, 'Resume');
-      await fleet.untilCluster('kv', 'it asks', ({ waiting }) => waiting?.kind === 'approval');
-      await page.getByRole('button', { name: 'Approve cutovers' }).click();
-      const asked = page.getByRole('dialog');
-      for (const text of ['n3 on ', '{cluster}-{member}-new', 'per-cluster'])
-        await asked.getByText(text).waitFor();
-      await asked.getByRole('button', { name: 'Approve cutovers' }).click();
       await fleet.untilCluster('kv', 'it soaks', ({ waiting }) => waiting?.kind === 'finalize');
       const finalize = page.getByRole('button', { name: 'Finalize', exact: true });
       await page.getByText('Finalize or roll back').waitFor();
@@ -167,10 +159,15 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
       expect(status.bytesPerSecond).toBe(1536 * 1024);
       expect(status.rollout.members[0]?.target?.log).toMatch(/^sqlite:.*-new$/);
       await button('Throttle').waitFor();
-      await page.getByText('Throttle: accepted').waitFor({ state: 'detached' });
       await page.getByRole('link', { name: 'Overview' }).first().click();
       await page.getByText('0 of 3 members migrated to sqlite').waitFor();
-      await fleet.clusters.approve('users');
+      await page.getByRole('link', { name: /^users/ }).first().click();
+      await act(page, 'Pause');
+      await act(page, 'Resume');
+      await button('Approve cutovers').click();
+      const asked = page.getByRole('dialog');
+      await shows(asked, /n3 on [^]*sqlite:.*-new[^]*per-cluster/);
+      await asked.getByRole('button', { name: 'Approve cutovers' }).click();
       await fleet.untilCluster('users', 'it soaks', ({ stage }) => stage === 'soaking');
       await page.getByRole('link', { name: 'Machines' }).click();
       await page

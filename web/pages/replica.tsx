@@ -118,15 +118,17 @@ function ReplicaWaiting({ migration }: { readonly migration: Migration }) {
   const { summary, status, replica } = migration;
   const { waiting } = summary;
   const { cluster } = replica;
-  // Before there is a proof, the rollout checks whether the group can lose this member.
-  if (waiting?.kind !== 'rollout' || status?.view?.proof == null) {
+  // Before there is a proof, the rollout checks whether the group can lose this member. A rollout
+  // that is interrupted takes no approval, and the remedy says how to resume it.
+  const isAsking = waiting?.kind === 'rollout' && waiting.code !== 'run.interrupted';
+  if (!isAsking || status?.view?.proof == null) {
     return <Waiting waiting={waiting} />;
   }
   // The rollout approves the cutovers of all members: nobody may approve one of them.
   return (
     <Waiting waiting={waiting}>
       approve it for all members, on the page of{' '}
-      <a href={linkTo('cluster', cluster)}>cluster {cluster}</a>
+      <a href={linkTo('cluster', cluster)}>cluster {cluster}</a>, or see there why it waits
     </Waiting>
   );
 }
