@@ -79,8 +79,10 @@ export class OverviewViews {
   /** Temporal lists a worker for more than a minute after its end, but a query fails at once. */
   #unanswered(runs: readonly OverviewRun[]): string | null {
     if (!this.#hasWorker) return 'no control worker is connected to Temporal';
-    const reasons = runs.flatMap((run) => this.#answers.get(runKey(run)) ?? []);
-    return reasons.every(({ unanswered }) => unanswered) ? (reasons[0]?.unanswered ?? null) : null;
+    const answers = runs.flatMap((run) => this.#answers.get(runKey(run)) ?? []);
+    const [newest] = answers;
+    if (newest === undefined || answers.some(({ unanswered }) => unanswered === null)) return null;
+    return `no workflow answers, and for the newest ${newest.unanswered}`;
   }
 
   async #ask(runs: readonly OverviewRun[]): Promise<void> {

@@ -195,7 +195,13 @@ function ownWait(report: ReplicaReport, status: ReplicaStatus): Wait | null {
     return { ...waiting, kind: 'rollout', remedy };
   }
   const remedy = `run "${resumeCommand(coordinator, { ifInterrupted: true })}"`;
-  return { ...waiting, kind: 'rollout', reason: withoutRolloutText, remedy, code: 'run.interrupted' };
+  return {
+    ...waiting,
+    kind: 'rollout',
+    reason: withoutRolloutText,
+    remedy,
+    code: 'run.interrupted',
+  };
 }
 
 function soakEndsMs({ timeline = [], input, unwatchedMs = 0 }: ReplicaStatus): number | null {

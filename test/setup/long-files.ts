@@ -374,7 +374,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'web/forms.test.ts': 'web/starting fills the forms too, and core/written-amounts has the parsers',
   'web/incident.test.ts': 'Suspends Temporal and kills workers. simulation/ compares the screens',
   'web/host-alarms.test.ts': 'decisions/mirror and core/view/replica-view have the alarms',
-  'web/live-members.test.ts': 'Runs the demo. activities/preflight/storage-host-check has the check',
+  'web/live-members.test.ts':
+    'Runs the demo. activities/preflight/storage-host-check has the check',
   'web/steering.test.ts': 'web/starting starts and approves runs from the page too',
   'worker/certificate-rotation.test.ts': 'Waits for each process to read its certificates again',
   'worker/unruly-runs.test.ts': 'Waits for timeouts of workflow tasks, and for a worker to give up',

@@ -161,7 +161,10 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
       await button('Throttle').waitFor();
       await page.getByRole('link', { name: 'Overview' }).first().click();
       await page.getByText('0 of 3 members migrated to sqlite').waitFor();
-      await page.getByRole('link', { name: /^users/ }).first().click();
+      await page
+        .getByRole('link', { name: /^users/ })
+        .first()
+        .click();
       await act(page, 'Pause');
       await act(page, 'Resume');
       await button('Approve cutovers').click();

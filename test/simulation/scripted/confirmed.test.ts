@@ -76,6 +76,7 @@ test('a member that its own operator rolls back has not failed', async () => {
   const { view } = printed(fleet.server, fleet.status(c1) as ClusterStatus);
   expect(view).toMatchObject({
     headline: { text: 'A member was rolled back' },
+    waiting: { reason: expect.stringContaining('n2: it rolled back: too slow') },
     members: expect.arrayContaining([
       expect.objectContaining({
         member: 'n2',

@@ -168,7 +168,13 @@ function failMember(member: Own, reason: string): void {
   if (!isKnown) markHandled(member, false);
   member.stage = 'failed';
   // A member that rolls back after a failure keeps the reason of that failure.
-  if (!isKnown || member.report?.outcome !== 'rolled-back') member.reason = reason;
+  const { report } = member;
+  const keepsReason = report?.outcome === 'rolled-back' && member.reason !== goesBackText(report);
+  if (!isKnown || !keepsReason) member.reason = reason;
+}
+
+function goesBackText({ reason }: MemberReport): string {
+  return `it rolls back${reason === null ? '' : `: ${reason}`}`;
 }
 
 function endMember(member: Own, { outcome, reason }: MemberReport): void {
@@ -195,7 +201,7 @@ function failureOf(member: Member, report: MemberReport): string | null {
   if (waiting !== null && needsOperator.includes(waiting.kind)) return waiting.reason;
   if (member.turn.is === 'cancelled') return 'its rollback was cancelled';
   const wantsBack = member.stage === 'soaking' && waiting?.kind === 'lease';
-  return (rollingBack || wantsBack) && member.back === null ? `it rolls back${why}` : null;
+  return (rollingBack || wantsBack) && member.back === null ? goesBackText(report) : null;
 }
 
 /**
