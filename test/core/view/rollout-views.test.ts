@@ -131,6 +131,7 @@ describe('the view of a fleet', () => {
     const request = { fleet: 'f', rolloutId: 'r', snapshot: 's', policy, requestedBy: 'test' };
     const state = Object.assign(new FleetState(request, nowMs), { total: 3, candidates: listed });
     state.opening = { is: 'fresh' };
+    state.storing.stage = 'stored';
     for (const step of steps) {
       step(state);
       state.reachedWave = shownWave(state);
