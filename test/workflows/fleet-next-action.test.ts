@@ -53,7 +53,7 @@ const rows: readonly Row[] = [
   [
     'its line in the audit log comes first [I18]',
     {},
-    (one) => (one.announcedWaves = 0),
+    (one) => (one.waves.announced = 0),
     { do: 'begin-wave', number: 0 },
     null,
   ],
@@ -86,8 +86,8 @@ const rows: readonly Row[] = [
     'window',
   ],
   ['which are asked for', nightly, () => {}, { do: 'read-window' }, null],
-  ['nor in a pause [OPS-3]', {}, (one) => (one.paused = true), waits, 'paused'],
-  ['nor after a stop [OPS-3]', {}, (one) => (one.stopped = asked), waits, 'stopped'],
+  ['nor in a pause [OPS-3]', {}, (one) => (one.controls.paused = true), waits, 'paused'],
+  ['nor after a stop [OPS-3]', {}, (one) => (one.controls.stopped = asked), waits, 'stopped'],
   [
     'nor when the budget is spent [ROLL-6]',
     { waves: [{ clusters: '100%' }] },
@@ -170,7 +170,7 @@ const rows: readonly Row[] = [
     { concurrency: { clusters: 2 } },
     (one) => {
       begin(one, 'soaked', 'soaked', 'soaked');
-      one.rollback = asked;
+      one.controls.rollback = asked;
     },
     { do: 'roll-back', clusters: named(2, 1) },
     null,
@@ -180,7 +180,7 @@ const rows: readonly Row[] = [
     {},
     (one) => {
       for (const member of begin(one, 'soaked', 'soaked')) member.hosts = [];
-      one.rollback = asked;
+      one.controls.rollback = asked;
     },
     { do: 'read-machines', position: 1 },
     null,
@@ -204,7 +204,7 @@ const rows: readonly Row[] = [
     {},
     (one) => {
       failed(one).rollingBack = true;
-      one.rollback = asked;
+      one.controls.rollback = asked;
     },
     { do: 'wait' },
     'failed',
@@ -241,7 +241,7 @@ const rows: readonly Row[] = [
     {},
     (one) => {
       for (let position = 0; position < total; position += 1) passPosition(one, position);
-      one.ended.finalized = total;
+      one.tally.ended.finalized = total;
     },
     { do: 'end', outcome: 'finalized' },
     null,
@@ -263,7 +263,7 @@ function loseInRollback(
   { lost, beside }: { lost: number; beside: FleetCluster['standing'][] },
 ): void {
   const [member = fail()] = begin(state, 'under-way', ...beside);
-  state.rollback = asked;
+  state.controls.rollback = asked;
   loseCluster(state, Object.assign(member, { rollingBack: true, lost }), 'gone');
 }
 
@@ -304,7 +304,7 @@ describe('a rollout of a fleet', () => {
     const next = unpackFleet(JSON.parse(packed), nowMs);
     const kept = {
       candidates: [],
-      nextPage: state.cursor,
+      nextPage: state.queue.cursor,
       clusters: state.clusters.map((one) =>
         one.standing === 'soaking' ? Object.assign({}, one, { hosts: [] }) : one,
       ),
@@ -355,7 +355,7 @@ describe.each(['soaking', 'between-steps', 'under-way'] as const)(
     });
 
     test('counts once after that, and the wave still waits for the canary', () => {
-      const state = fleet(policy, (one) => (one.askedWave = 1));
+      const state = fleet(policy, (one) => (one.waves.asked = 1));
       const [canary = fail()] = begin(state, standing);
       expect(fleetStatus(state, nowMs).actions).toContain('approve');
       expect(() => check?.(state, {})).not.toThrow();
@@ -407,7 +407,7 @@ test.each([
   (moved, next) => {
     const policy = { waves: [{ clusters: 1 }, { clusters: '100%' }], finalize: 'manual' };
     const state = fleet(policy, (one) => begin(one, 'soaking'));
-    state.hasSeenDeletion = true;
+    state.tally.hasSeenDeletion = true;
     const waiting = { kind: 'finalize', reason: 'it has soaked', remedy: '', sinceMs: 0 } as const;
     receiveReport(state, report(0, { stage: 'soaking', waiting, moved }), nowMs);
     expect(nextAction(state, nowMs)).toMatchObject(chosen(...next));

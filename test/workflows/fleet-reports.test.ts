@@ -91,6 +91,6 @@ test('a fleet counts every skipped cluster, and names the first fifty', () => {
   const state = described({ total: 100, policy: { waves: [{ clusters: '100%' }] } });
   for (let n = 0; n < 51; n += 1)
     noteEnded(state, n, { cluster: `c${n}`, outcome: 'skipped', reason: null });
-  expect(state.endedByWave).toEqual({ 0: { skipped: 51 } });
-  expect(state.skippedClusters?.at(-1)).toEqual({ cluster: 'c49', wave: 0, reason: null });
+  expect(state.tally.endedByWave).toEqual({ 0: { skipped: 51 } });
+  expect(state.tally.skippedClusters?.at(-1)).toEqual({ cluster: 'c49', wave: 0, reason: null });
 });

@@ -83,7 +83,7 @@ test.each([
 ])('an approval with isRepeated %s leaves %i waves approved [ROLL-6]', (isRepeated, waves) => {
   const state = described({ policy: perWave });
   fleetRequests.approve.apply(state, { ...operation, wave: 1, isRepeated });
-  expect(state.approvedWaves).toBe(waves);
+  expect(state.waves.approved).toBe(waves);
 });
 
 test('a repeated signed rollback does not pause the cluster that is rolling back', () => {

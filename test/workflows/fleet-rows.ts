@@ -21,7 +21,7 @@ export function fleet(policy: object, more: (state: FleetState) => void): FleetS
   );
   Object.assign(state, { opening: { is: 'fresh' }, total, nextPage: null, announcedWaves: 9 });
   state.storing.stage = 'stored';
-  state.candidates = Array.from({ length: total }, (_, position) => candidate(position));
+  state.queue.candidates = Array.from({ length: total }, (_, position) => candidate(position));
   more(state);
   return state;
 }

@@ -49,7 +49,7 @@ describe('a replica', () => {
 
   test('that is cancelled before its cutover rolls back, also where a step has failed', () => {
     const state = owned('copy');
-    state.problem = { kind: 'failed', reason: 'the disk is full', remedy: '' };
+    state.trouble.problem = { kind: 'failed', reason: 'the disk is full', remedy: '' };
     cancelReplica(state);
     expect(nextOfReplica(state, nowMs)).toEqual({ do: 'change-direction', to: 'rollback' });
   });
@@ -57,7 +57,7 @@ describe('a replica', () => {
   test('whose rollout is gone is not stopped because an operator ended a pause', () => {
     const state = owned('stop');
     Object.assign(state.rollout, { coordinator: 'cluster/kv', isMember: true, isGone: true });
-    state.paused = true;
+    state.controls.paused = true;
     state.waiting = { kind: 'paused', reason: 'an operator paused it', remedy: '', sinceMs: nowMs };
     applyRequest(state, replicaRequests, { name: 'resume', given: { by, operationId: 'o1' } });
     expect(nextOfReplica(state, nowMs)).toMatchObject({
@@ -86,13 +86,13 @@ describe('a replica', () => {
       const state = new ReplicaState({ input: migration(), inputDigest: '' }, nowMs);
       const control = { paused: true, bytesPerSecond: null, holds };
       afterOwn(state, { view: view('copy'), control }, nowMs);
-      expect([state.paused, state.holds ?? []]).toEqual([true, holds]);
+      expect([state.controls.paused, state.controls.holds ?? []]).toEqual([true, holds]);
     },
   );
 
   test('that has ended says how, though it was to be abandoned meanwhile', () => {
     const state = owned('ended');
-    state.abandon = asked;
+    state.decided.abandon = asked;
     expect(nextOfReplica(state, nowMs)).toEqual({ do: 'end', outcome: 'finalized' });
   });
 });
@@ -210,7 +210,7 @@ describe('a fleet', () => {
     });
     state.endings = [];
     expect(nextOfFleet(state, nowMs)).toMatchObject({ do: 'begin', clusters: [{ cluster: 'c0' }] });
-    expect(state.candidates.map(({ cluster }) => cluster)).toEqual(['c0']);
+    expect(state.queue.candidates.map(({ cluster }) => cluster)).toEqual(['c0']);
   });
 });
 
@@ -220,7 +220,7 @@ test('a fleet that is resumed ends no pause of a rollout that is not its own', (
   const state = new FleetState(request, nowMs);
   const given = { position: 0, cluster: 'c0', begun: 1, hosts: ['m0'] };
   state.clusters = [Object.assign(new FleetCluster(given, nowMs), { standing: 'foreign' })];
-  state.paused = true;
+  state.controls.paused = true;
   applyRequest(state, fleetRequests, { name: 'resume', given: { by, operationId: 'o1' } });
   expect(state.orders).toEqual([]);
 });

@@ -149,7 +149,7 @@ const taking: readonly Row[] = [
   ],
   [
     'what is rolled back before it has begun has nothing to undo',
-    { more: found(null, (one) => (one.rollback = asked)) },
+    { more: found(null, (one) => (one.decided.rollback = asked)) },
     { do: 'end', outcome: 'rolled-back' },
   ],
   [
@@ -198,15 +198,15 @@ const moving: readonly Row[] = [
   ['each phase is a step', { more: owned('copy') }, { do: 'step', phase: 'copy' }],
   [
     'a pause holds it',
-    { more: owned('copy', (one) => (one.paused = true)) },
+    { more: owned('copy', (one) => (one.controls.paused = true)) },
     waits('paused', { waiting: { kind: 'paused', reason: expect.any(String), remedy: 'resume' } }),
   ],
   [
     'a rollback is decided, also in a pause',
     {
       more: owned('copy', (one) => {
-        one.paused = true;
-        one.rollback = asked;
+        one.controls.paused = true;
+        one.decided.rollback = asked;
       }),
     },
     { do: 'change-direction', to: 'rollback' },
@@ -215,7 +215,7 @@ const moving: readonly Row[] = [
     'a rollback of one that soaks takes the lock first',
     {
       more: owned('soak', (one) => {
-        one.rollback = asked;
+        one.decided.rollback = asked;
         one.locks.groups = null;
       }),
     },
@@ -226,7 +226,7 @@ const moving: readonly Row[] = [
     {
       more: owned('copy', (one) => {
         one.view = view('copy', { direction: 'back', rollingBack: true });
-        one.forward = asked;
+        one.decided.forward = asked;
       }),
     },
     { do: 'change-direction', to: 'forward' },
@@ -241,7 +241,7 @@ const moving: readonly Row[] = [
     {
       policy: { approval: 'manual' },
       more: owned('swap', (one) => {
-        one.approval = { digest: 'other', generation: 3, by: 'test', untilMs: never };
+        one.decided.approval = { digest: 'other', generation: 3, by: 'test', untilMs: never };
       }),
     },
     waits('approval'),
@@ -251,7 +251,7 @@ const moving: readonly Row[] = [
     {
       policy: { approval: 'manual' },
       more: owned('swap', (one) => {
-        one.approval = { ...proof, by: 'test', untilMs: startMs };
+        one.decided.approval = { ...proof, by: 'test', untilMs: startMs };
       }),
     },
     waits('approval'),
@@ -261,7 +261,7 @@ const moving: readonly Row[] = [
     {
       policy: { approval: 'manual' },
       more: owned('swap', (one) => {
-        one.approval = { ...proof, by: 'test', untilMs: never, checkedUntilMs: startMs };
+        one.decided.approval = { ...proof, by: 'test', untilMs: never, checkedUntilMs: startMs };
       }),
     },
     waits('approval'),
@@ -271,7 +271,7 @@ const moving: readonly Row[] = [
     {
       policy: { approval: 'manual' },
       more: owned('swap', (one) => {
-        one.approval = { ...proof, by: 'test', untilMs: never };
+        one.decided.approval = { ...proof, by: 'test', untilMs: never };
       }),
     },
     { do: 'step', phase: 'swap' },
@@ -286,15 +286,20 @@ const moving: readonly Row[] = [
   ],
   [
     'what needs an operator waits for one',
-    { more: owned('copy', (one) => (one.problem = { kind: 'failed', reason: '', remedy: '' })) },
+    {
+      more: owned(
+        'copy',
+        (one) => (one.trouble.problem = { kind: 'failed', reason: '', remedy: '' }),
+      ),
+    },
     waits('failed'),
   ],
   [
     'abandoned, it ends whatever it waits for',
     {
       more: owned('copy', (one) => {
-        one.problem = { kind: 'failed', reason: '', remedy: '' };
-        one.abandon = asked;
+        one.trouble.problem = { kind: 'failed', reason: '', remedy: '' };
+        one.decided.abandon = asked;
       }),
     },
     { do: 'end', outcome: 'abandoned' },
@@ -369,12 +374,12 @@ const soaking: readonly Row[] = [
   ],
   [
     'an operator ends it early',
-    { policy: { soakSeconds: 60 }, more: owned('soak', (one) => (one.complete = asked)) },
+    { policy: { soakSeconds: 60 }, more: owned('soak', (one) => (one.decided.complete = asked)) },
     { do: 'step', phase: 'finalize' },
   ],
   [
     'a cancelled workflow undoes nothing by itself',
-    { more: owned('soak', (one) => (one.cancelled = true)) },
+    { more: owned('soak', (one) => (one.decided.cancelled = true)) },
     waits('cancelled'),
   ],
 ];
@@ -392,7 +397,7 @@ describe('a migration', () => {
 
   test('its state survives JSON, between two runs', () => {
     const given = state({ coordinator: rollout, more: owned('swap') });
-    given.approval = { ...proof, by: 'test', untilMs: never };
+    given.decided.approval = { ...proof, by: 'test', untilMs: never };
     given.rollout.mayStopUntilMs = never;
     expect(JSON.parse(JSON.stringify(given))).toEqual(given);
   });

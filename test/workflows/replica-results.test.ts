@@ -17,7 +17,7 @@ import { watchingSpace } from '../../workflows/replica/space-watch.ts';
 import { ReplicaState } from '../../workflows/replica/state.ts';
 import { replicaStatus } from '../../workflows/replica/status.ts';
 import { untilSpared } from '../../workflows/replica/stop-rules.ts';
-import { noteBeginning, noteEnd } from '../../workflows/replica/timeline.ts';
+import { noteBeginning, noteEnd } from '../../workflows/replica/parts/steps.ts';
 import { brokenInvariants } from '../../workflows/shared/invariants.ts';
 import { migration, nowMs, proof, raft, view } from './situations.ts';
 
@@ -42,9 +42,9 @@ describe('a step that must be repeated', () => {
     const state = at('copy');
     return results.flatMap((result, i) => {
       const info = { reason: 'why', holders: 'pid 7' };
-      state.problem = null;
+      state.trouble.problem = null;
       afterStep(state, { result: { ...result, step: i, info }, view: view(result.next) }, nowMs);
-      const { reason = null } = { ...(state.problem as ReplicaState['problem']) };
+      const { reason = null } = { ...(state.trouble.problem as ReplicaState['problem']) };
       return reason === null ? [] : `${i + 1}: ${reason}`;
     });
   }
@@ -87,7 +87,10 @@ test.for([
 test('a comparison that fails in the soak is its problem, and stops nothing', () => {
   const state = at('soak-validate');
   afterFailure(state, { ...failure, kind: 'other' }, { isResumed: false, nowMs });
-  expect([state.problem, state.soak.problem]).toEqual([null, expect.stringContaining('it failed')]);
+  expect([state.trouble.problem, state.soak.problem]).toEqual([
+    null,
+    expect.stringContaining('it failed'),
+  ]);
 });
 
 describe('taking the replica', () => {
@@ -101,7 +104,7 @@ describe('taking the replica', () => {
   ] as const)('in %s with %j leaves this of an early finalize: %j', ([phase, more, left]) => {
     const state = at(null, { complete, ...more });
     afterOwn(state, { view: view(phase), control: null }, nowMs);
-    expect(state.complete).toEqual(left);
+    expect(state.decided.complete).toEqual(left);
   });
 
   test.for([
@@ -191,7 +194,7 @@ describe('a request', () => {
     const state = at('soak', refused);
     expect(() => replicaRequests.rollback.check?.(state, asked)).not.toThrow();
     replicaRequests.cancelRollback.check?.(state, asked);
-    state.forward = asked;
+    state.decided.forward = asked;
     expect(() => replicaRequests.cancelRollback.check?.(state, asked)).toThrow('rolling back');
   });
 

@@ -27,12 +27,12 @@ function failedIn(phase: 'start' | 'finalize'): ReplicaState {
 }
 
 test('a replica that does not start on its target: the rollback is offered, as long as there is one', () => {
-  expect(failedIn('start').problem).toMatchObject({
+  expect(failedIn('start').trouble.problem).toMatchObject({
     code: 'hook.failed',
     reason: 'exit code 1: why',
     remedy: 'Repair it. Or roll back to the source with "quorumshift rollback kv/n1".',
   });
-  expect(failedIn('finalize').problem?.remedy).toBe('Repair it.');
+  expect(failedIn('finalize').trouble.problem?.remedy).toBe('Repair it.');
 });
 
 test('a member that was seen while it was down is not shown as down once it has gone on', () => {

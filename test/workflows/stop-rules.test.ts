@@ -76,7 +76,7 @@ describe('a rollback', () => {
 
   test('of a node without a process passes the holder of the lock [AVAIL-2]', () => {
     const state = owned('soak', { ...silent, absence: 'no-process' });
-    state.rollback = asked;
+    state.decided.rollback = asked;
     state.locks.held = [{ ...lock, isGranted: false, reason: 'n2' }];
     expect(nextAction(state, nowMs)).toMatchObject({ do: 'request-lock', isForAbsent: true });
     state.node.hasAdapter = false;
@@ -136,6 +136,6 @@ describe('a step that is refused [AVAIL-3]', () => {
     expect(nextAction(state, nowMs)).toMatchObject(
       waits('failed', 'runs on the target again: why'),
     );
-    expect(state.rollback).toEqual(asked);
+    expect(state.decided.rollback).toEqual(asked);
   });
 });

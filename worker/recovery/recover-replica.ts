@@ -124,7 +124,7 @@ class Recovery {
     this.#state.machine.agentId = given.context.agentId;
     if (order.isBack) {
       const reason = order.standalone ?? withoutTemporal;
-      this.#state.rollback = { by: order.by, reason };
+      decide(this.#state, 'rollback', { by: order.by, reason });
     }
     // Their workflows are gone, so the operator is responsible for the groups.
     this.#state.locks.groups = [];
@@ -164,7 +164,7 @@ class Recovery {
     const { context, order } = this.#given;
     const decision = { loss, by: order.by, reason: order.standalone ?? withoutTemporal };
     this.#unused.delete(loss);
-    this.#state.problem = null;
+    dropProblem(this.#state);
     await this.#step((request, attempt) =>
       decideToAccept(context, { ...request, ...decision }, attempt),
     );
@@ -191,7 +191,7 @@ class Recovery {
     const { standalone: reason, approved, by } = order;
     const generation = migration?.proof?.generation;
     if (approved !== null && generation !== undefined) {
-      state.approval = { digest: approved, generation, by, untilMs: never };
+      decide(state, 'approval', { digest: approved, generation, by, untilMs: never });
     }
     if (reason !== null) {
       const { migrationId, step } = nextStepRequest(this.#state);
@@ -202,8 +202,8 @@ class Recovery {
       );
     }
     // Requesting a recovery ends a pause, but keeps the throttle.
-    state.paused = false;
-    const { bytesPerSecond } = state;
+    liftPause(state, {});
+    const { bytesPerSecond } = state.controls;
     await writeControl(store, { order: { lease, version: 0 }, paused: false, bytesPerSecond });
   }
 
@@ -213,7 +213,7 @@ class Recovery {
     attempt: Attempt,
   ): Promise<StepAnswer> {
     const { context } = this.#given;
-    const decided = { ...request, ...(this.#state[to] ?? { by: '', reason: '' }) };
+    const decided = { ...request, ...(this.#state.decided[to] ?? { by: '', reason: '' }) };
     if (to === 'rollback') return decideToRollBack(context, decided, attempt);
     const answer = await decideToGoForward(context, decided, attempt);
     afterRollbackCancelled(this.#state);

@@ -16,7 +16,8 @@ export function fleetAccounts(state: FleetState): [Account, ...Account[]] {
   const isWhole = opening.is === 'fresh' || (opening.is === 'adopted' && opening.lostFrom === null);
   const urgency = ({ lost, mayBeDown }: FleetCluster): number => lost + Number(mayBeDown === true);
   // A failed cluster rolls back in its turn, so it needs no resume either.
-  const awaitsTurn = ({ rollingBack }: FleetCluster) => state.rollback !== null && !rollingBack;
+  const awaitsTurn = ({ rollingBack }: FleetCluster) =>
+    state.controls.rollback !== null && !rollingBack;
   const parts = clusters
     .toSorted((a, b) => urgency(b) - urgency(a))
     .flatMap((one) => clusterAccounts(one, one.retry || awaitsTurn(one)));
@@ -35,10 +36,11 @@ export function fleetAccounts(state: FleetState): [Account, ...Account[]] {
 }
 
 export function ownAccount(state: FleetState): Account {
-  const { request, storing, abandon, startedMs } = state;
+  const { request, storing, startedMs } = state;
+  const { abandon } = state.controls;
   return {
     subject: fleetWorkflowId(request.fleet),
-    ...(storing.stage !== 'reading' && { holds: holdsOf(state) }),
+    ...(storing.stage !== 'reading' && { holds: holdsOf(state.controls) }),
     ...(abandon && { abandon }),
     // A scheduled run counts from when it was due, which may be long before its start.
     ...(request.dueMs === undefined && { startedMs: storing.firstStartedMs ?? startedMs }),

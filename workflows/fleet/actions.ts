@@ -1,7 +1,6 @@
 /** Carries out what a fleet's rollout does next. */
 import type { ClusterResult, RunAnswer } from '../../activities/contract.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
-import { totalEffect } from '../../core/migration/compaction.ts';
 import { freezeText } from '../../core/migration/freezes.ts';
 import { listText } from '../../core/situation/sentences.ts';
 import type { ActionTable } from '../shared/actions.ts';
@@ -56,7 +55,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
     );
     await readStored(state, (hold) => takeKeptHold(state, log, hold));
     // A start line after the end would say that the abandon was undone.
-    if (state.abandon !== undefined) return;
+    if (state.controls.abandon !== undefined) return;
     state.opening = fresh ? { is: 'fresh' } : { is: 'adopting', from: 0 };
     state.startedMs = startedMs;
     log.add(fleetLine(state, { by: resume?.by ?? requestedBy, action: 'start', reason: '' }));
@@ -85,7 +84,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
     const { clusters, next } = await readPage(state, from);
     const runs = await rollouts.describe(clusters);
     for (const one of begunAmong(state, clusters, runs)) {
-      if (state.skip.includes(one.cluster)) continue;
+      if (state.queue.skip.includes(one.cluster)) continue;
       const member = add(state, one);
       const run = runs.find(({ workflowId }) => workflowId === clusterWorkflowId(one.cluster));
       if (run?.rollback !== undefined && !member.isRetried) {
@@ -106,10 +105,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
 
   async 'read-clusters'({ state }, { from }) {
     const { clusters, next } = await readPage(state, from);
-    const known = new Set(state.candidates.map(({ position }) => position));
-    const fresh = clusters.filter(({ position }) => !known.has(position));
-    state.candidates = [...state.candidates, ...fresh];
-    state.nextPage = next;
+    addCandidates(state, clusters, next);
     leaveOut(state);
   },
 
@@ -150,7 +146,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
   async 'begin-wave'({ state, log }, { wave, number }) {
     const reason = `${wave.name}: to ${wave.to}`;
     const line = fleetLine(state, { action: 'begin-wave', reason, key: `${number}` });
-    if (await log.permits(line)) state.announcedWaves = number + 1;
+    if (await log.permits(line)) noteWave(state, 'announced', number + 1);
   },
 
   async begin({ state, rollouts }, { clusters }) {
@@ -234,7 +230,7 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
   },
 
   async 'roll-back'({ state, rollouts }, { clusters }) {
-    const reason = state.rollback?.reason ?? '';
+    const reason = state.controls.rollback?.reason ?? '';
     const ours = clustersNamed(state, clusters).filter(({ standing }) => standing !== 'foreign');
     for (const member of clustersAt(state, 'foreign')) {
       endCluster(state, member, { outcome: 'skipped', reason: member.reason });
@@ -284,7 +280,7 @@ async function readPage(
   const { fleet, rolloutId, snapshot } = state.request;
   const request = { snapshot, from, limit: pageClusters };
   const page = await untilStored(state, () => storeCalls().readFleetPage(request));
-  state.total = page.total;
+  noteTotal(state, page.total);
   const listed = page.clusters
     .map((one, n) => ({ ...one, position: from + n }))
     .filter(({ position }) => !hasBegun(state, position));
@@ -301,8 +297,7 @@ async function readPage(
     countEnded(state, result.outcome);
     noteEnded(state, position, result);
     const { freedBytes } = result;
-    if (freedBytes !== undefined)
-      Object.assign(state, totalEffect([state, { effect: { freedBytes } }]));
+    if (freedBytes !== undefined) addEffect(state, { freedBytes });
     return false;
   });
   return { clusters, next: page.next };
@@ -324,13 +319,13 @@ function begunAmong(
 }
 
 function add(state: FleetState, { cluster, hosts, position }: Candidate): FleetCluster {
-  passPosition(state, position);
-  state.begun += 1;
   // A cluster that was rolling back continues before any other, as if it had begun last.
-  const begun = state.begun + (state.stored?.rollingBack.includes(cluster) ? state.total : 0);
+  const begun =
+    noteBegun(state, position) +
+    (state.stored.rollingBack.includes(cluster) ? state.queue.total : 0);
   const member = new FleetCluster({ cluster, hosts, position, begun }, Date.now());
-  if (state.stored?.finalizing?.includes(cluster)) member.finalize = 'unsent';
-  if (state.stored?.retried?.includes(cluster)) member.isRetried = true;
+  if (state.stored.finalizing.includes(cluster)) member.finalize = 'unsent';
+  if (state.stored.retried.includes(cluster)) member.isRetried = true;
   state.clusters = [...state.clusters, member];
   return member;
 }

@@ -26,7 +26,7 @@ export function attentionOf(state: FleetState, member: FleetCluster): Attention 
   }
   if (report?.departed !== undefined) return report.attention;
   if (standing === 'failed') {
-    if (retry || (state.rollback !== null && !member.rollingBack)) return undefined;
+    if (retry || (state.controls.rollback !== null && !member.rollingBack)) return undefined;
     if (member.rolledBack !== undefined) {
       const next = `quorumshift fleet skip ${fleet} ${cluster}`;
       const remedy = rolledBackRemedy(state, member);
@@ -49,7 +49,7 @@ function stallOf(state: FleetState, member: FleetCluster): Attention | null {
   const { fleet } = state.request;
   const sinceMs = stall?.sinceMs ?? heardMs;
   // A rollback pauses the clusters until their turn.
-  if (isHeld(state) || (state.rollback !== null && !rollingBack)) return null;
+  if (isHeld(state) || (state.controls.rollback !== null && !rollingBack)) return null;
   if (standing === 'foreign' && reason !== null) {
     const next = `quorumshift cluster status ${cluster}`;
     const remedy = `end that rollout, which "${next}" shows, or run "quorumshift fleet skip ${fleet} ${cluster}"`;
@@ -82,8 +82,8 @@ export function noteStalls(state: FleetState, nowMs: number): void {
     subject.stall = { ...subject.stall, isNotified: true };
     notify(state, 'waiting', `The fleet ${state.request.fleet} waits: ${text}`);
   };
-  const pause = state.paused && state.stopped === null ? holdAdvice(state) : null;
-  note(state, pause && `${pause.reason} (run "${pause.next}")`);
+  const pause = state.controls.paused && state.controls.stopped === null ? holdAdvice(state) : null;
+  note(state.asked, pause && `${pause.reason} (run "${pause.next}")`);
   for (const member of state.clusters) {
     // The cluster is about to be skipped, and the skip is notified instead.
     if (member.standing === 'foreign' && nowMs >= skipMs(state, member) && !isHeld(state)) continue;
@@ -109,5 +109,5 @@ export function skipMs(state: FleetState, { stall, report }: FleetCluster): numb
 /** The times at which a stall is notified or ended. */
 export function stallTimes(state: FleetState): number[] {
   const skips = clustersAt(state, 'foreign').map((one) => skipMs(state, one));
-  return [noticeMs(state), ...state.clusters.map(noticeMs), ...skips].filter(Number.isFinite);
+  return [noticeMs(state.asked), ...state.clusters.map(noticeMs), ...skips].filter(Number.isFinite);
 }

@@ -36,11 +36,11 @@ export function passedOver(state: FleetState, nowMs: number): PassedOver[] {
   if (state.freezes.known.length === 0) return [];
   const number = waveNumber(state);
   const wave = wavesOf(state)[number];
-  const isDue = state.approvedWaves > number && nowMs < deadlineMsOf(state);
-  const isHalted = isHeld(state) || state.rollback !== null || hasSpentBudget(state);
+  const isDue = state.waves.approved > number && nowMs < deadlineMsOf(state);
+  const isHalted = isHeld(state) || state.controls.rollback !== null || hasSpentBudget(state);
   if (wave === undefined || !isDue || isHalted) return [];
   const freezeOf = freezeFinder(state, nowMs);
-  return state.candidates.flatMap((candidate) => {
+  return state.queue.candidates.flatMap((candidate) => {
     const freeze = candidate.position < wave.to ? freezeOf(candidate) : undefined;
     return freeze === undefined ? [] : { candidate, freeze };
   });
@@ -50,28 +50,28 @@ export function passedOver(state: FleetState, nowMs: number): PassedOver[] {
 function waitsForLift(state: FleetState, nowMs: number): boolean {
   if (state.freezes.known.length === 0) return false;
   const freezeOf = freezeFinder(state, nowMs);
-  return [...state.candidates, ...clustersAt(state, 'between-steps')].some(freezeOf);
+  return [...state.queue.candidates, ...clustersAt(state, 'between-steps')].some(freezeOf);
 }
 
 /** Call it before each decision. A freeze that no longer holds the wave back is forgotten. */
 export function noteFrozenWave(state: FleetState, nowMs: number): void {
   // A run that has continued as new reads its candidates again.
-  if (state.candidates.length === 0 && state.nextPage !== null) return;
+  if (state.queue.candidates.length === 0 && state.queue.nextPage !== null) return;
   const wave = waveNumber(state);
-  const before = state.frozenWave?.wave === wave ? state.frozenWave.sinceMs : {};
+  const before = state.waves.frozen.wave === wave ? state.waves.frozen.sinceMs : {};
   const ids = new Set(passedOver(state, nowMs).map(({ freeze }) => freeze.id));
-  const isReading = (state.nextPage ?? Infinity) < (wavesOf(state)[wave]?.to ?? 0);
+  const isReading = (state.queue.nextPage ?? Infinity) < (wavesOf(state)[wave]?.to ?? 0);
   const unread = standingFreezes(state, nowMs).filter(({ id }) => id in before);
   for (const { id } of isReading && !isHeld(state) ? unread : []) ids.add(id);
   const sinceMs = Object.fromEntries([...ids].map((id) => [id, before[id] ?? nowMs]));
-  if (ids.size === 0) delete state.frozenWave;
-  else state.frozenWave = { wave, sinceMs };
+  noteFrozen(state, { wave, sinceMs });
 }
 
 /** When the clusters that wait for this freeze are skipped (ROLL-7); Infinity if they are not. */
-export function skipFrozenMs({ request, frozenWave }: FleetState, id: string): number {
+export function skipFrozenMs({ request, waves }: FleetState, id: string): number {
+  const { frozen: frozenWave } = waves;
   const patienceMs = (request.policy.skipBlockedAfterSeconds ?? Infinity) * 1000;
-  return (frozenWave?.sinceMs[id] ?? Infinity) + patienceMs;
+  return (frozenWave.sinceMs[id] ?? Infinity) + patienceMs;
 }
 
 /** The times at which a known freeze ends, or its clusters are skipped. */

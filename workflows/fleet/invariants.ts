@@ -7,8 +7,8 @@ export const fleetInvariants: Invariants<FleetState> = {
     opening.is !== 'unopened' || clusters.length === 0,
   'no cluster is followed twice': ({ clusters }) =>
     new Set(clusters.map(({ cluster }) => cluster)).size === clusters.length,
-  'a cluster that is followed counts as begun': ({ clusters, cursor, ahead }) =>
+  'a cluster that is followed counts as begun': ({ clusters, queue: { cursor, ahead } }) =>
     clusters.every(({ position }) => position < cursor || ahead.includes(position)),
-  'a wave is announced only after its approval': ({ announcedWaves, approvedWaves, opening }) =>
-    announcedWaves <= approvedWaves || opening.is !== 'fresh',
+  'a wave is announced only after its approval': ({ waves, opening }) =>
+    waves.announced <= waves.approved || opening.is !== 'fresh',
 };

@@ -98,13 +98,13 @@ const refusedMs = 10 * 60_000;
 const lookahead = 100;
 
 export function nextAction(state: FleetState, nowMs: number): FleetAction {
-  if (state.abandon !== undefined) return { do: 'end', outcome: 'abandoned' };
+  if (state.controls.abandon !== undefined) return { do: 'end', outcome: 'abandoned' };
   return (
     toBegin(state, nowMs) ??
     toAdoptLost(state) ??
     toEnd(state, nowMs) ??
     toAsk(state, nowMs) ??
-    (isHeldFor(state, state.rollback === null ? 'begin' : 'earlier-rollback')
+    (isHeldFor(state, state.controls.rollback === null ? 'begin' : 'earlier-rollback')
       ? null
       : toGoOn(state, nowMs)) ?? { do: 'wait', untilMs: alarmMs(state, nowMs) }
   );
@@ -116,7 +116,8 @@ function toBegin(state: FleetState, nowMs: number): FleetAction | null {
   const { opening } = state;
   if (opening.is === 'unopened') return { do: 'open' };
   if (opening.is === 'adopting') return { do: 'adopt', from: opening.from };
-  if (state.total === 0 && state.nextPage !== null) return { do: 'read-clusters', from: 0 };
+  if (state.queue.total === 0 && state.queue.nextPage !== null)
+    return { do: 'read-clusters', from: 0 };
   if (opening.is === 'fresh') return null;
   const isUnheard = clustersAt(state, 'under-way').some(({ report }) => report === null);
   return isUnheard && nowMs < opening.settledMs ? { do: 'wait', untilMs: opening.settledMs } : null;
@@ -131,15 +132,15 @@ function toAdoptLost({ opening }: FleetState): FleetAction | null {
 function toEnd(state: FleetState, nowMs: number): FleetAction | null {
   if (state.clusters.length > 0) return null;
   const { finalized, rolledBack } = countsOf(state);
-  if (state.rollback !== null) {
-    const isBack = finalized === 0 && state.hasPartlyMoved !== true;
+  if (state.controls.rollback !== null) {
+    const isBack = finalized === 0 && !state.tally.hasPartlyMoved;
     return { do: 'end', outcome: isBack ? 'rolled-back' : 'partly' };
   }
   // The last wave has begun and ended. Clusters beyond it are not migrated.
-  const isThrough = state.cursor >= (wavesOf(state).at(-1)?.to ?? 0);
+  const isThrough = state.queue.cursor >= (wavesOf(state).at(-1)?.to ?? 0);
   if (!isThrough && nowMs < deadlineMsOf(state)) return null;
-  if (finalized === state.total) return { do: 'end', outcome: 'finalized' };
-  return { do: 'end', outcome: rolledBack === state.total ? 'rolled-back' : 'partly' };
+  if (finalized === state.queue.total) return { do: 'end', outcome: 'finalized' };
+  return { do: 'end', outcome: rolledBack === state.queue.total ? 'rolled-back' : 'partly' };
 }
 
 function toAsk({ clusters }: FleetState, nowMs: number): FleetAction | null {
@@ -154,7 +155,8 @@ function silentUntilMs({ standing, heardMs, absent }: FleetCluster): number {
 }
 
 function toGoOn(state: FleetState, nowMs: number): FleetAction | null {
-  if (state.rollback !== null) return toRollBack(state) ?? toRestart(state) ?? toResumeDown(state);
+  if (state.controls.rollback !== null)
+    return toRollBack(state) ?? toRestart(state) ?? toResumeDown(state);
   const restart = toRestart(state);
   if (restart !== null) return restart;
   const blocked = clustersAt(state, 'foreign').filter((one) => nowMs >= skipMs(state, one));
@@ -285,7 +287,7 @@ function toTakeSecondStep(state: FleetState, nowMs: number): FleetAction | null 
   const freezeOf = freezeFinder(state, nowMs);
   const free = clustersAt(state, 'between-steps').filter((one) => freezeOf(one) === undefined);
   const chosen = whoBegins(free.filter(isDue), slots);
-  if (wave && number >= state.announcedWaves && chosen.some(({ isUnapproved }) => isUnapproved))
+  if (wave && number >= state.waves.announced && chosen.some(({ isUnapproved }) => isUnapproved))
     return { do: 'begin-wave', wave, number };
   return chosen.length === 0 ? null : { do: 'begin-second-step', clusters: namesOf(chosen) };
 }
@@ -293,8 +295,8 @@ function toTakeSecondStep(state: FleetState, nowMs: number): FleetAction | null 
 function toTakeFirstStep(state: FleetState, nowMs: number): FleetAction | null {
   const number = waveNumber(state);
   const wave = wavesOf(state)[number];
-  if (wave === undefined || state.approvedWaves <= number) return null;
-  const { candidates, nextPage } = state;
+  if (wave === undefined || state.waves.approved <= number) return null;
+  const { candidates, nextPage } = state.queue;
   const freezeOf = freezeFinder(state, nowMs);
   const free = candidates.filter((one) => freezeOf(one) === undefined);
   // Frozen clusters must not hide the rest of their wave.
@@ -308,7 +310,7 @@ function toTakeFirstStep(state: FleetState, nowMs: number): FleetAction | null {
   const most = lacksCanary(state) ? Math.max(0, 1 - unsoaked) : Infinity;
   const chosen = whoBegins(inWave, slotsOf(state)).slice(0, most);
   if (chosen.length === 0) return null;
-  return number < state.announcedWaves
+  return number < state.waves.announced
     ? { do: 'begin', clusters: chosen }
     : { do: 'begin-wave', wave, number };
 }

@@ -3,11 +3,11 @@ import { setHandler } from '@temporalio/workflow';
 
 import type { FleetPage } from '../../activities/messages/store.ts';
 import { authored, type Hold, holdLineKey, type KeptHold } from '../../core/migration/holds.ts';
-import { addOverrides, isStanding } from '../../core/migration/overrides.ts';
+import { isStanding } from '../../core/migration/overrides.ts';
 import { clusterReportSignal, fleetStatusQuery, partGoneSignal } from '../messages.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
 import { serveKeptHolds } from '../shared/hold-check.ts';
-import { addHold, isSelective, liftHolds, requireNamed } from '../shared/holds.ts';
+import { requireNamed } from '../shared/holds.ts';
 import {
   isNew,
   refuse,
@@ -48,26 +48,24 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
     check: (state, given) => {
       requireNamed(ownAccount(state), given);
       const other = given.clusters?.find((name) => !clusterNamed(state, name)?.rolledBack);
-      if (other === undefined && (state.rollback === null || !given.clusters?.length)) return;
+      if (other === undefined && (state.controls.rollback === null || !given.clusters?.length))
+        return;
       const required = 'a person must have rolled that cluster back, and not the whole fleet';
       refuseIn(state, `migrate ${other ?? 'a cluster'} again in`, required, 'not so');
     },
     apply: (state, given) => {
-      const { pauses = state.pauses } = given;
-      if (state.pauses !== pauses || !liftHolds(state, given)) return;
-      state.liftsAll = !isSelective(given);
-      state.resumedMs = Date.now();
-      state.isLifting = true;
+      const wasHeld = isHeld(state);
+      if (!liftFleetHolds(state, given)) return;
       for (const member of state.clusters)
         if (given.clusters?.includes(member.cluster)) member.rolledBack = undefined;
-      resume(state);
+      resume(state, wasHeld);
     },
   },
   continuePart: {
     apply: (state, { part }) => {
       const member = clusterNamed(state, part);
       if (member?.standing !== 'failed' || !member.absent || member.rolledBack) return;
-      member.retry ||= state.rollback === null || member.rollingBack;
+      member.retry ||= state.controls.rollback === null || member.rollingBack;
     },
   },
   approve: {
@@ -83,7 +81,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
       require(state, lacksApproval(state, waveToApprove(state)) || isRepeated, 'approve', required);
     },
     apply: (state, { isRepeated = false, wave = waveNumber(state) }) => {
-      if (!isRepeated) state.approvedWaves = wave + 1;
+      if (!isRepeated) approveWaves(state, wave + 1);
     },
   },
   allow: {
@@ -93,13 +91,12 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
       refuseIn(state, `allow ${once} in`, 'that must be given to one cluster or member', 'a fleet');
     },
     apply: (state, { allow }) => {
-      state.site = addOverrides(state, allow);
+      allowOverrides(state, allow);
     },
   },
   throttle: {
     apply: (state, { bytesPerSecond }) => {
-      state.bytesPerSecond = bytesPerSecond;
-      state.isLimitRemoved = bytesPerSecond === null;
+      throttleTo(state, bytesPerSecond, bytesPerSecond === null);
       for (const member of clustersAt(state, 'under-way', 'between-steps', 'failed')) {
         sendOrder(state, member, { order: 'throttle', bytesPerSecond });
       }
@@ -122,7 +119,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
       const member = clusterNamed(state, cluster);
       const reason = 'an operator skipped it';
       if (member === undefined) {
-        state.skip = [...state.skip, cluster];
+        addSkips(state, [cluster]);
         leaveOut(state);
         return;
       }
@@ -146,17 +143,14 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
   rollback: {
     // A signed rollback may be repeated, to deliver the signed order to machines that missed it.
     check: (state, { signed }) => {
-      const isOpen = state.rollback === null || signed !== undefined;
+      const isOpen = state.controls.rollback === null || signed !== undefined;
       require(state, isOpen, 'roll back', 'it must not be rolling back');
     },
     apply: (state, { by, reason }) => {
       // Two requests pass the check if the first one still waits for the audit log.
-      if (state.rollback !== null) return;
-      state.rollback = { by, reason };
-      state.rollbackMs = Date.now();
+      if (state.controls.rollback !== null) return;
+      requestRollback(state, { by, reason });
       for (const member of state.clusters) member.finalize = undefined;
-      state.liftsAll = true;
-      delete state.resumedMs;
       if (isHeld(state)) return;
       // Clusters in progress are paused until their turn.
       for (const member of clustersAt(state, 'under-way'))
@@ -178,7 +172,7 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
   abandon: {
     check: (state) => require(state, state.outcome === null, 'abandon', 'it must not have ended'),
     apply: (state, { by, reason }) => {
-      state.abandon ??= authored({ by, reason }, Date.now());
+      requestAbandon(state, authored({ by, reason }, Date.now()));
       // A cluster that still waits for the pinned configuration has done nothing.
       for (const member of clustersAt(state, 'under-way')) {
         if (member.report !== null && !isUnread(member)) continue;
@@ -209,15 +203,16 @@ export function serveFleet(state: FleetState, log: FleetLog, isStored = () => tr
   );
   serveUpdates(state, fleetRequests, {
     check: (name) => {
-      if (state.abandon !== undefined) refuseIn(state, name, 'it must not have ended', 'abandoned');
+      if (state.controls.abandon !== undefined)
+        refuseIn(state, name, 'it must not have ended', 'abandoned');
     },
     verify: ({ name, given }) => {
       if (name !== 'skip' || clusterNamed(state, given.cluster) !== undefined) return null;
-      if (state.candidates.some(({ cluster }) => cluster === given.cluster)) return null;
+      if (state.queue.candidates.some(({ cluster }) => cluster === given.cluster)) return null;
       return requireListed(state, given.cluster);
     },
     accept: (request) => accept(state, log, request),
-    isPaused: () => state.paused,
+    isPaused: () => state.controls.paused,
     accounts: () => fleetAccounts(state),
     untilDurable: () => untilDurable(state.log, isStored),
   });
@@ -240,7 +235,7 @@ export function accept(
 
 /** Applies the hold as the original request, so that it counts once if both arrive (OPS-20). */
 export function takeKeptHold(state: FleetState, log: FleetLog, kept: KeptHold): void {
-  if (state.outcome !== null || state.abandon !== undefined || !isNew(state, kept)) return;
+  if (state.outcome !== null || state.controls.abandon !== undefined || !isNew(state, kept)) return;
   accept(state, log, { name: kept.kind === 'stopped' ? 'stop' : 'pause', given: kept });
 }
 
@@ -263,7 +258,7 @@ function withArrivalState(
   const { name, given } = request;
   if (name === 'approve') return { name, given: { ...given, ...approvalOf(state) } };
   if (name !== 'resume') return request;
-  return { name, given: { ...given, pauses: state.pauses } };
+  return { name, given: { ...given, pauses: state.controls.pauses } };
 }
 
 /** The wave that an approval arriving now applies to, and whether that was approved already. */
@@ -273,7 +268,7 @@ function approvalOf(state: FleetState): FleetRequests['approve'] {
 }
 
 function lacksApproval(state: FleetState, wave: number): boolean {
-  return state.approvedWaves <= wave;
+  return state.waves.approved <= wave;
 }
 
 /** Treats a cancellation as an emergency stop. Nothing is undone, and an operator decides. */
@@ -294,12 +289,8 @@ function reasonOf({ name, given }: PendingRequest<FleetRequests>): string {
 }
 
 function hold(state: FleetState, given: Hold): void {
-  const { kind, by, reason } = given;
   const wasHeld = isHeld(state);
-  addHold(state, given);
-  if (kind === 'stopped') state.stopped = { by, reason };
-  else state.paused = true;
-  state.pauses += 1;
+  addFleetHold(state, given);
   if (wasHeld) return;
   // Clusters in progress first, because each needs a signal, and all are sent at once.
   const soaking = clustersAt(state, 'soaking', 'soaked');
@@ -308,13 +299,10 @@ function hold(state: FleetState, given: Hold): void {
 }
 
 /** Retries each failed cluster once its slots are free. */
-function resume(state: FleetState): void {
-  const wasHeld = isHeld(state);
-  Object.assign(state, { paused: false, stopped: null });
-  delete state.heldBy;
+function resume(state: FleetState, wasHeld: boolean): void {
   for (const member of state.clusters) {
     // Clusters in progress stay paused until it is their turn to roll back.
-    const mayContinue = state.rollback === null || member.rollingBack;
+    const mayContinue = state.controls.rollback === null || member.rollingBack;
     const needsResume = wasHeld || isPaused(member);
     member.lost = 0;
     if (!mayContinue || (member.rolledBack && !member.rollingBack)) continue;

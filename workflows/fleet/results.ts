@@ -3,7 +3,6 @@ import { fleetWorkflowId } from '../../core/ids.ts';
 import { holdText, isInherited } from '../../core/migration/holds.ts';
 import { answerCommand } from '../../core/situation/commands.ts';
 import type { ClusterResult } from '../../activities/contract.ts';
-import { totalEffect } from '../../core/migration/compaction.ts';
 import { allowsNoFailure } from '../../core/migration/fleet-plan.ts';
 import { withoutOutput } from '../../core/text/without-output.ts';
 import type { ClusterReport, Decision, SentClusterReport } from '../messages.ts';
@@ -38,14 +37,6 @@ export function skipBlocked(state: FleetState, member: FleetCluster, reason: str
     'failed',
     `${member.cluster} was skipped, and is unchanged: ${withoutOutput(reason ?? '')}`,
   );
-}
-
-export function countEnded(state: FleetState, outcome: ClusterResult['outcome']): void {
-  const { ended } = state;
-  if (outcome === 'partly') state.hasPartlyMoved = true;
-  if (outcome === 'finalized') ended.finalized += 1;
-  else if (outcome === 'rolled-back') ended.rolledBack += 1;
-  else ended.skipped += 1;
 }
 
 /** Halts the cluster until an operator has decided, and notifies. */
@@ -95,11 +86,10 @@ export function receiveReport(state: FleetState, report: SentClusterReport, nowM
     Object.assign(member, { standing: 'failed', reason: 'it migrates instead of rolling back' });
   // Freed space is counted when a cluster ends. Downtime is counted now, whatever the outcome.
   const { downtimeMs } = report.effect ?? {};
-  if (downtimeMs !== undefined)
-    Object.assign(state, totalEffect([state, { effect: { downtimeMs } }]));
+  if (downtimeMs !== undefined) addEffect(state, { downtimeMs });
   const hasSoaked = member.standing === 'soaked' || report.outcome === 'finalized';
-  if (member.isDeleted) state.hasSeenDeletion = true;
-  else if (hasSoaked && report.moved > 0) state.hasSoaked = true;
+  if (member.isDeleted) noteSeen(state, 'hasSeenDeletion');
+  else if (hasSoaked && report.moved > 0) noteSeen(state, 'hasSoaked');
   if (report.outcome !== null) receiveEnd(state, member, report, nowMs);
 }
 
@@ -177,14 +167,14 @@ function receiveEnd(
   }
   const isBack = member.rollingBack && outcome !== 'abandoned';
   // A cluster that was restarted without a slot may finish its rollback before its turn.
-  const isEarly = state.rollback !== null && outcome === 'rolled-back';
+  const isEarly = state.controls.rollback !== null && outcome === 'rolled-back';
   const isDone = isBack || isEarly || outcome === 'finalized' || outcome === 'partly';
   // At the deadline a cluster that has not been cut over rolls back.
   const isLate = outcome === 'rolled-back' && nowMs >= deadlineMsOf(state);
   if (isDone || isLate) {
     const { freedBytes } = report.effect ?? {};
     endCluster(state, member, { outcome, reason, ...(freedBytes !== undefined && { freedBytes }) });
-    Object.assign(state, totalEffect([state, report]));
+    addEffect(state, report.effect);
     return;
   }
   if (outcome === 'rolled-back' && report.rollback)

@@ -40,7 +40,8 @@ export class ClusterRollouts extends Children<Order, FleetState> {
   /** Starts the cluster's rollout, or finds the one that runs. */
   async start(member: FleetCluster, { needsSlot = false } = {}): Promise<void> {
     const { state } = this;
-    const { request, bytesPerSecond } = state;
+    const { request } = state;
+    const { bytesPerSecond } = state.controls;
     const { fleet, rolloutId, snapshot, searchAttributes = [] } = request;
     const { cluster, position } = member;
     const paused = isHeld(state);
@@ -63,7 +64,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
             deadlineAtMs: deadlineMs === Infinity ? null : deadlineMs,
             needsSlot,
             searchAttributes,
-            site: addOverrides(state),
+            site: addOverrides(state.controls),
             ...signedOf(state),
           },
         ],
@@ -114,7 +115,8 @@ export class ClusterRollouts extends Children<Order, FleetState> {
    */
   adopt(members: readonly FleetCluster[]): Promise<void> {
     const { state } = this;
-    const isLifted = state.storing.wasHeld === true && !isHeld(state) && state.rollback === null;
+    const isLifted =
+      state.storing.wasHeld === true && !isHeld(state) && state.controls.rollback === null;
     return this.coordinate(members, isLifted);
   }
 
@@ -157,7 +159,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
       const isOurs = rolloutId === state.request.rolloutId;
       if (run !== 'running') {
         if (member.standing === 'foreign') startAgain(state, member);
-        else if (rollback && state.rollback === null) endUnasked(state, member, rollback);
+        else if (rollback && state.controls.rollback === null) endUnasked(state, member, rollback);
         else loseCluster(state, member, 'its workflow is gone, without a report');
       } else if (isOurs && member.standing === 'under-way') silent.push(member);
     }
@@ -189,7 +191,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
     }
     const by = workflowInfo().workflowId;
     const { rolloutId } = state.request;
-    const site = addOverrides(state);
+    const site = addOverrides(state.controls);
     const sent = {
       ...order,
       operationId: uuid4(),
@@ -222,14 +224,15 @@ export class ClusterRollouts extends Children<Order, FleetState> {
   /** Sends its wave's approval, and the requests made since it was started. */
   #catchUp(member: FleetCluster, sent: { paused: boolean; bytesPerSecond: number | null }): void {
     const { state } = this;
-    const { bytesPerSecond, request } = state;
+    const { request } = state;
+    const { bytesPerSecond } = state.controls;
     const paused = isHeld(state);
     if (request.policy.approval === 'per-wave') {
       if (!isWaveApproved(state, member)) member.isUnapproved = true;
       if (!member.isUnapproved) sendOrder(state, member, { order: 'approve' });
     }
     if (sent.paused !== paused) sendOrder(state, member, { order: paused ? 'pause' : 'resume' });
-    const isRemoved = state.isLimitRemoved === true;
+    const isRemoved = state.controls.isLimitRemoved;
     if (sent.bytesPerSecond !== bytesPerSecond || isRemoved) {
       sendOrder(state, member, { order: 'throttle', bytesPerSecond });
     }

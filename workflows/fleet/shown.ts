@@ -31,34 +31,34 @@ function isFinalizeOrdered(state: FleetState): boolean {
  * withdraws the request, and a cluster forgets its refusal when a member is skipped.
  */
 function isRefusalOver(state: FleetState): boolean {
-  const { wasFinalizeRefused, waiting, clusters } = state;
-  if (wasFinalizeRefused !== true || waiting?.kind !== 'finalize') return false;
+  const { waiting, clusters } = state;
+  const { wasFinalizeRefused } = state.asked;
+  if (!wasFinalizeRefused || waiting?.kind !== 'finalize') return false;
   return !clusters.some(({ hasRefused }) => hasRefused) && !isFinalizeOrdered(state);
 }
 
 /** Sends one notification for each wait. */
 export function show(state: FleetState, log: FleetLog, nowMs: number): void {
-  state.reachedWave = shownWave(state);
+  noteWave(state, 'reached', shownWave(state));
   const waiting = waitingOf(state, nowMs);
   const isNew = waiting !== null && waiting.kind !== state.waiting?.kind;
   state.waiting = waiting;
   const asksAgain = isRefusalOver(state);
   if (asksAgain || clustersAt(state, 'under-way', 'between-steps', 'failed').length > 0) {
-    delete state.hasAskedToFinalize;
-    delete state.wasFinalizeRefused;
+    Object.assign(state.asked, { toFinalize: false, wasFinalizeRefused: false });
   }
-  if (state.clusters.some(({ hasRefused }) => hasRefused)) state.wasFinalizeRefused = true;
+  if (state.clusters.some(({ hasRefused }) => hasRefused)) state.asked.wasFinalizeRefused = true;
   if (waiting === null || !(isNew || asksAgain)) return;
   const { kind, reason } = waiting;
   if (kind === 'wave-approval') {
     // Another wait, such as that for the store, may have interrupted a wait that was notified.
-    if (state.askedWave === waveNumber(state)) return;
-    state.askedWave = waveNumber(state);
+    if (state.waves.asked === waveNumber(state)) return;
+    noteWave(state, 'asked', waveNumber(state));
   }
   if (kind === 'finalize') {
     // A pause or a refused finalize interrupts this wait. A cluster notifies of its own refusal.
-    if (state.hasAskedToFinalize === true || isFinalizeOrdered(state)) return;
-    state.hasAskedToFinalize = true;
+    if (state.asked.toFinalize || isFinalizeOrdered(state)) return;
+    state.asked.toFinalize = true;
   }
   if (waitRuleOf(kind).person === 'at-once') notifyOfWait(state, waiting);
   if (kind === 'budget') log.add(fleetLine(state, { action: 'budget-spent', reason }));

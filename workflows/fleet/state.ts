@@ -2,19 +2,13 @@
  * The state of a fleet rollout: its position in the fleet's order, the clusters that have not
  * ended, and the requests. Clusters that have ended are in the control plane's store.
  */
-import type { ClusterResult, FleetCluster as Listed, Notice } from '../../activities/contract.ts';
-import type { Effect } from '../../core/migration/compaction.ts';
+import type { ClusterResult, Notice } from '../../activities/contract.ts';
 import { isBudgetSpent, planWaves, type PlannedWave } from '../../core/migration/fleet-plan.ts';
-import { type HeldAction, holdsBack } from '../../core/migration/hold-table.ts';
-import type { Hold } from '../../core/migration/holds.ts';
-import { addOverrides, type SiteTerms } from '../../core/migration/overrides.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
 import type { KeptFleet } from '../../schemas/kept-run.ts';
 import type {
   Allowance,
-  Decision,
   FleetCounts,
-  FleetStatus,
   Lifting,
   MigrateFleetRequest,
   RolloutOutcome,
@@ -26,7 +20,6 @@ import type { PendingRequest } from '../shared/requests.ts';
 import type { Storing } from '../shared/stored-run.ts';
 import type { WindowState } from '../shared/windows.ts';
 import {
-  cut,
   pack,
   unpack,
   type FleetCluster,
@@ -69,13 +62,6 @@ export interface FleetRequests {
   abandon: { readonly reason: string };
 }
 
-/** A cluster that has not begun, with its position in the pinned configuration. */
-export interface Candidate extends Listed {
-  readonly position: number;
-}
-
-type Ending = 'finalized' | 'rolledBack' | 'partly' | 'skipped';
-
 /** How a rollout takes up the work of earlier runs: unopened → adopting → adopted. */
 export type Opening =
   | { readonly is: 'unopened' }
@@ -94,110 +80,58 @@ export type Opening =
 export class FleetState {
   readonly request: MigrateFleetRequest;
   startedMs: number;
-  /** Its exchange with the control store, and what it has taken from there (stored-run.ts). */
-  readonly storing: Storing = { stage: 'reading', version: 0 };
-  stored?: Pick<KeptFleet, 'begunWaves' | 'rollingBack' | 'finalizing' | 'retried'>;
   opening: Opening = { is: 'unopened' };
-  /** The number of clusters in the pinned configuration; 0 until it is read. */
-  total = 0;
-  /** All positions below `cursor` have begun. `ahead` lists the later positions that have begun. */
-  cursor = 0;
-  ahead: readonly number[] = [];
-  /** Read ahead from the pinned configuration. `nextPage` is null once all of it has been read. */
-  candidates: readonly Candidate[] = [];
-  nextPage: number | null = 0;
   clusters: readonly FleetCluster[] = [];
-  /** Clusters begun so far. */
-  begun = 0;
-  readonly ended: Record<'finalized' | 'rolledBack' | 'skipped', number> = {
-    finalized: 0,
-    rolledBack: 0,
-    skipped: 0,
-  };
-  /**
-   * The counts of ended clusters by wave, for the status. Earlier releases have only the totals.
-   */
-  endedByWave?: Readonly<Record<number, Partial<Record<Ending, number>>>>;
-  /** The first skipped clusters and their reasons, for the status. */
-  skippedClusters?: FleetStatus['skippedClusters'];
-  /** The furthest that {@link waveNumber} has been, for the status. */
-  reachedWave?: number;
-  /** A cluster has ended with some of its members finalized. It is counted as skipped. */
-  hasPartlyMoved?: boolean;
-  /** A cluster has migrated members, and they have soaked. */
-  hasSoaked?: boolean;
-  /** A cluster was deleted during its rollout, so its soak has shown nothing. */
-  hasSeenDeletion?: boolean;
-  /** The wave whose need of an approval was notified last. */
-  askedWave?: number;
-  /** The end of the soak was notified, and no cluster has moved or failed since. */
-  hasAskedToFinalize?: true;
-  /** A cluster has refused a finalize since then. */
-  wasFinalizeRefused?: true;
-  /** The total effect (freed space, downtime) of the clusters. */
-  effect?: Effect;
-  /** Clusters have ended under an earlier release, which did not store their downtime. */
-  lacksDowntimes?: true;
-  /** Skipped by name before they began. */
-  skip: readonly string[] = [];
-  /** The number of waves that may begin, and of those whose beginning is in the audit log. */
-  approvedWaves: number;
-  announcedWaves = 0;
-  paused = false;
-  /** The pause that an interrupted workflow has left, until it is lifted. */
-  heldBy?: Hold;
-  holds?: readonly Hold[];
-  /** The last resume also lifts operators' pauses of its parts, or a rollback those of clusters. */
-  liftsAll?: boolean;
-  /** When that resume took effect. It may reach a cluster hours later, and lifts no newer pause. */
-  resumedMs?: number;
-  /** That resume's orders have not all arrived. */
-  isLifting = false;
-  /** Raised by each pause and stop. */
-  pauses = 0;
-  stall?: Stall | undefined;
-  stopped: Decision | null = null;
-  rollback: Decision | null = null;
-  /** When that was requested, or 0 after an interruption. It overrides no newer pause. */
-  rollbackMs?: number;
-  abandon?: Decision;
-  bytesPerSecond: number | null = null;
-  /** An operator has removed the limit. Otherwise null above means the limit of the policy. */
-  isLimitRemoved?: boolean;
-  window: WindowState | null = null;
-  readonly freezes = new Freezes();
-  /** Since when each freeze, by its id, has kept clusters of this wave from beginning. */
-  frozenWave?: {
-    readonly wave: number;
-    readonly sinceMs: Readonly<Record<string, number>>;
-  };
-  waiting: RolloutWaiting | null = null;
-  outcome: RolloutOutcome | null = null;
-  operationIds: readonly string[] = [];
-  /** The signed orders to pass on to clusters (shared/signed-orders.ts). */
-  signed?: SignedOrders;
-  /** Absent in state from earlier releases. */
-  site?: SiteTerms;
-  news = 0;
-  orders: readonly { readonly to: string; readonly order: Order }[] = [];
   /** Results to write to the store. Their clusters are then removed from the state. */
   endings: readonly ClusterResult[] = [];
+  window: WindowState | null = null;
+  waiting: RolloutWaiting | null = null;
+  outcome: RolloutOutcome | null = null;
+  news = 0;
+
+  // Changed in parts/.
+  readonly controls: Readonly<Controls>;
+  readonly queue: Readonly<Queue> = new Queue();
+  readonly waves: Readonly<Waves>;
+  readonly tally: Readonly<Tally> = new Tally();
+
+  /** Which of its waits have been notified (shown.ts, attention.ts). */
+  readonly asked: {
+    /** The end of the soak, and no cluster has moved or failed since. */
+    toFinalize: boolean;
+    /** A cluster has refused a finalize since then. */
+    wasFinalizeRefused: boolean;
+    stall?: Stall | undefined;
+  } = { toFinalize: false, wasFinalizeRefused: false };
   notices: readonly Omit<Notice, 'subject'>[] = [];
+  /** What it has taken from the store about clusters that it has yet to find (stored-run.ts). */
+  stored: Required<Pick<KeptFleet, 'begunWaves' | 'rollingBack' | 'finalizing' | 'retried'>> = {
+    begunWaves: 0,
+    rollingBack: [],
+    finalizing: [],
+    retried: [],
+  };
+
+  // Changed in shared/, as in a cluster.
+  readonly storing: Storing = { stage: 'reading', version: 0 };
+  readonly freezes = new Freezes();
   readonly log: LogState<PendingRequest<FleetRequests>> = { lines: [], problem: null };
+  orders: readonly { readonly to: string; readonly order: Order }[] = [];
+  operationIds: readonly string[];
+  /** The signed orders to pass on to clusters (shared/signed-orders.ts). */
+  signed?: SignedOrders;
 
   constructor(request: MigrateFleetRequest, nowMs: number) {
-    this.site = addOverrides(request);
-    const { approval, waves } = request.policy;
     this.request = request;
     this.startedMs = nowMs;
-    if (request.resume !== undefined) this.operationIds = [request.resume.operationId];
-    // The start is the approval of the first wave.
-    this.approvedWaves = approval === 'per-wave' ? 1 : waves.length;
+    this.controls = new Controls(request);
+    this.waves = new Waves(request.policy);
+    this.operationIds = request.resume === undefined ? [] : [request.resume.operationId];
   }
 }
 
 /** The state in the compact form that a run hands to the next when it continues as new. */
-export interface PackedFleet extends Omit<FleetState, 'clusters' | 'candidates'> {
+export interface PackedFleet extends Omit<FleetState, 'clusters'> {
   readonly clusters: readonly PackedCluster[];
 }
 
@@ -208,7 +142,7 @@ const reasonLetters = 100_000;
 const mostNeedy = 100;
 
 export function packFleet(state: FleetState): PackedFleet {
-  const { candidates: _again, clusters, ...kept } = state;
+  const { clusters, queue } = state;
   const needy = new Set(
     clusters.filter((one) => one.stall ?? one.report?.attention).slice(0, mostNeedy),
   );
@@ -216,15 +150,15 @@ export function packFleet(state: FleetState): PackedFleet {
     reasonLetters / (clustersAt(state, 'under-way', 'failed').length + needy.size),
   );
   return {
-    ...kept,
-    nextPage: kept.cursor,
+    ...state,
+    queue: { ...queue, candidates: [], nextPage: queue.cursor },
     clusters: clusters.map((one) => pack(one, letters, needy.has(one))),
   };
 }
 
 export function unpackFleet(packed: PackedFleet, nowMs: number): FleetState {
   const clusters = packed.clusters.map((one) => unpack(one, nowMs));
-  return { ...packed, clusters, candidates: [] };
+  return { ...packed, clusters };
 }
 
 export function clustersAt({ clusters }: FleetState, ...standings: Standing[]): FleetCluster[] {
@@ -240,17 +174,8 @@ export function isResumed({ opening }: FleetState): boolean {
   return opening.is === 'adopting' || opening.is === 'adopted';
 }
 
-/** Returns whether the fleet is paused or stopped, so that nothing is to move or begin. */
-export function isHeld({ paused, stopped }: FleetState): boolean {
-  return paused || stopped !== null;
-}
-
-/** Whether the fleet's stop or pause delays the action in all its clusters. */
-export function isHeldFor({ paused, stopped }: FleetState, action: HeldAction): boolean {
-  return (stopped !== null && holdsBack('stop', action)) || (paused && holdsBack('pause', action));
-}
-
-export function wavesOf({ request, total }: FleetState): readonly PlannedWave[] {
+export function wavesOf({ request, queue }: FleetState): readonly PlannedWave[] {
+  const { total } = queue;
   return total === 0 ? [] : planWaves(request.policy.waves, total);
 }
 
@@ -258,7 +183,7 @@ export function wavesOf({ request, total }: FleetState): readonly PlannedWave[] 
 export function waveNumber(state: FleetState): number {
   const waves = wavesOf(state);
   const unsoaked = clustersAt(state, 'under-way', 'between-steps', 'soaking', 'foreign');
-  const first = Math.min(state.cursor, ...unsoaked.map(({ position }) => position));
+  const first = Math.min(state.queue.cursor, ...unsoaked.map(({ position }) => position));
   const wave = waves.findIndex(({ to }) => first < to);
   return wave === -1 ? waves.length : wave;
 }
@@ -268,8 +193,9 @@ export function waveNumber(state: FleetState): number {
  * waves are paused or retried, and advances while they are rolled back.
  */
 export function shownWave(state: FleetState): number {
-  const { reachedWave, rollback } = state;
-  if (rollback !== null && reachedWave !== undefined) return reachedWave;
+  const { reached: reachedWave } = state.waves;
+  const { rollback } = state.controls;
+  if (rollback !== null && reachedWave !== null) return reachedWave;
   return Math.max(reachedWave ?? 0, waveNumber(state));
 }
 
@@ -278,49 +204,21 @@ export function shownWave(state: FleetState): number {
  * {@link waveNumber} goes back. The wave still begins only after the earlier ones.
  */
 export function waveToApprove(state: FleetState): number {
-  return Math.max(state.askedWave ?? 0, waveNumber(state));
+  return Math.max(state.waves.asked, waveNumber(state));
 }
 
 /** Whether the cluster's wave is approved. That it runs is no proof, since anybody may start it. */
 export function isWaveApproved(state: FleetState, { position }: FleetCluster): boolean {
-  return wavesOf(state).some(({ to }, number) => position < to && number < state.approvedWaves);
+  return wavesOf(state).some(({ to }, number) => position < to && number < state.waves.approved);
 }
-
-const endings = {
-  finalized: 'finalized',
-  'rolled-back': 'rolledBack',
-  partly: 'partly',
-  abandoned: 'skipped',
-  skipped: 'skipped',
-} as const satisfies Record<ClusterResult['outcome'], Ending>;
-
-/** Counts the end of the cluster at this position for its wave. */
-function countInWave(state: FleetState, position: number, outcome: ClusterResult['outcome']): void {
-  const wave = wavesOf(state).findIndex(({ to }) => position < to);
-  const counts = state.endedByWave?.[wave] ?? {};
-  const name = endings[outcome];
-  const counted = { ...counts, [name]: (counts[name] ?? 0) + 1 };
-  state.endedByWave = { ...state.endedByWave, [wave]: counted };
-}
-
-/** These bound the size of a status. */
-const namedSkips = 50;
-const skipReasonLetters = 400;
 
 /** Keeps what the status shows of a cluster that has ended. */
-export function noteEnded(
-  state: FleetState,
-  position: number,
-  { cluster, outcome, reason }: ClusterResult,
-): void {
-  countInWave(state, position, outcome);
-  const { skippedClusters: named = [] } = state;
-  if (endings[outcome] !== 'skipped' || named.length >= namedSkips) return;
-  const wave = wavesOf(state).findIndex(({ to }) => position < to);
-  state.skippedClusters = [
-    ...named,
-    { cluster, wave, reason: reason && cut(reason, skipReasonLetters) },
-  ];
+export function noteEnded(state: FleetState, position: number, result: ClusterResult): void {
+  noteInWave(
+    state,
+    wavesOf(state).findIndex(({ to }) => position < to),
+    result,
+  );
 }
 
 export function deadlineMsOf({ request, startedMs }: FleetState): number {
@@ -338,17 +236,19 @@ export function failuresOf(state: FleetState): number {
 }
 
 /** Whether the next cluster must replace a canary that was skipped or deleted (ROLL-7). */
-export function lacksCanary({ request, ended, hasSoaked, hasSeenDeletion }: FleetState): boolean {
+export function lacksCanary({ request, tally }: FleetState): boolean {
+  const { ended, hasSoaked, hasSeenDeletion } = tally;
   const wasSkipped = request.policy.skipBlockedAfterSeconds !== undefined && ended.skipped > 0;
-  return (wasSkipped || hasSeenDeletion === true) && hasSoaked !== true;
+  return (wasSkipped || hasSeenDeletion) && !hasSoaked;
 }
 
 export function hasSpentBudget(state: FleetState): boolean {
-  return isBudgetSpent(state.request.policy.failureBudget, failuresOf(state), state.total);
+  return isBudgetSpent(state.request.policy.failureBudget, failuresOf(state), state.queue.total);
 }
 
 export function countsOf(state: FleetState): FleetCounts {
-  const { total, cursor, ahead, ended } = state;
+  const { total, cursor, ahead } = state.queue;
+  const { ended } = state.tally;
   const of = (...standings: Standing[]) => clustersAt(state, ...standings).length;
   const rolledBack = clustersAt(state, 'failed').filter((one) => one.rolledBack).length;
   return {
@@ -363,24 +263,12 @@ export function countsOf(state: FleetState): FleetCounts {
   };
 }
 
-export function hasBegun({ cursor, ahead }: FleetState, position: number): boolean {
-  return position < cursor || ahead.includes(position);
-}
-
-/** Records that the cluster at this position has begun, or never will. */
-export function passPosition(state: FleetState, position: number): void {
-  const ahead = new Set([...state.ahead, position]);
-  while (ahead.delete(state.cursor)) state.cursor += 1;
-  state.ahead = [...ahead].filter((one) => one > state.cursor);
-  state.candidates = state.candidates.filter((one) => one.position !== position);
-}
-
 /** Sends an order after those before it. A rollout that is not this fleet's gets none. */
 export function sendOrder(state: FleetState, member: FleetCluster, order: Order): void {
   const { cluster: to, standing, namedSlotMs: slotMs } = member;
   if (standing === 'foreign') return;
-  const { resumedMs, rollbackMs } = state;
-  const liftsAll = state.liftsAll === true && !wasPausedSince(member, resumedMs);
+  const { resumedMs, rollbackMs } = state.controls;
+  const liftsAll = state.controls.liftsAll && !wasPausedSince(member, resumedMs);
   const isSelective = order.order === 'resume' && !liftsAll;
   const liftsPauses = order.order === 'resume' && liftsAll;
   // The cluster compares the times too, because its report of a later pause may be on its way.
@@ -403,8 +291,8 @@ function wasPausedSince({ accounts = [] }: FleetCluster, sinceMs = Infinity): bo
 
 /** Ends the clusters that an operator has skipped before they began. */
 export function leaveOut(state: FleetState): void {
-  for (const one of state.candidates)
-    if (state.skip.includes(one.cluster)) skipCandidate(state, one, 'an operator skipped it');
+  for (const one of state.queue.candidates)
+    if (state.queue.skip.includes(one.cluster)) skipCandidate(state, one, 'an operator skipped it');
 }
 
 export function skipCandidate(

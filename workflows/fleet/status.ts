@@ -1,5 +1,4 @@
 /** Builds a fleet rollout's status: its state, and why it waits. Pure. */
-import { totalEffect, type WithEffect } from '../../core/migration/compaction.ts';
 import { frozenWaiting } from '../../core/migration/freezes.ts';
 import { holdText } from '../../core/migration/holds.ts';
 import { namedClusters, type PlannedWave } from '../../core/migration/fleet-plan.ts';
@@ -32,7 +31,8 @@ import {
 type Reason = Omit<RolloutWaiting, 'sinceMs'>;
 
 export function fleetStatus(state: FleetState, nowMs: number): FleetStatus {
-  const { request, paused, bytesPerSecond, outcome, startedMs, clusters } = state;
+  const { request, outcome, startedMs, clusters } = state;
+  const { paused, bytesPerSecond } = state.controls;
   const { fleet, rolloutId, snapshot, policy } = request;
   const waves = wavesOf(state);
   return {
@@ -42,10 +42,10 @@ export function fleetStatus(state: FleetState, nowMs: number): FleetStatus {
     policy,
     wave: shownWave(state),
     paused,
-    ...(state.heldBy && { heldBy: state.heldBy }),
+    ...(state.controls.heldBy && { heldBy: state.controls.heldBy }),
     accounts: fleetAccounts(state),
     bytesPerSecond,
-    ...(state.isLimitRemoved === true && { isLimitRemoved: true }),
+    ...(state.controls.isLimitRemoved && { isLimitRemoved: true }),
     outcome,
     startedMs,
     stage: stageOf(state),
@@ -60,7 +60,7 @@ export function fleetStatus(state: FleetState, nowMs: number): FleetStatus {
         wave: waves.findIndex(({ to }) => member.position < to),
         ...((member.isBlocked === true || isUnread(member)) && { isBlocked: true as const }),
       })),
-    ...(state.skippedClusters && { skippedClusters: state.skippedClusters }),
+    ...(state.tally.skippedClusters.length > 0 && { skippedClusters: state.tally.skippedClusters }),
     waiting: waitingOf(state, nowMs),
     actions: actionsOf(state),
   };
@@ -83,8 +83,8 @@ function rank({ standing, hasRefused, report, stall }: FleetCluster): number {
 
 export function stageOf(state: FleetState): FleetStatus['stage'] {
   if (state.outcome !== null) return 'ended';
-  if (state.stopped !== null) return 'stopped';
-  if (state.rollback !== null) return 'rolling-back';
+  if (state.controls.stopped !== null) return 'stopped';
+  if (state.controls.rollback !== null) return 'rolling-back';
   if (hasSpentBudget(state)) return 'budget-spent';
   const { begun, total, moving } = countsOf(state);
   return total > 0 && begun === total && moving === 0 ? 'finalizing' : 'running';
@@ -102,11 +102,11 @@ function waveCounts(state: FleetState, { from, to }: PlannedWave, number: number
   const isIn = (position: number) => position >= from && position < to;
   const at = (...standings: Standing[]) =>
     clustersAt(state, ...standings).filter(({ position }) => isIn(position)).length;
-  const ahead = state.ahead.filter(isIn).length;
-  const ended = state.endedByWave?.[number] ?? {};
+  const ahead = state.queue.ahead.filter(isIn).length;
+  const ended = state.tally.endedByWave[number] ?? {};
   const back = clustersAt(state, 'failed').filter((one) => one.rolledBack && isIn(one.position));
   return {
-    pending: Math.max(0, to - Math.max(from, state.cursor)) - ahead,
+    pending: Math.max(0, to - Math.max(from, state.queue.cursor)) - ahead,
     moving: at('under-way', 'between-steps', 'foreign'),
     soaking: at('soaking', 'soaked'),
     failed: at('failed') - back.length,
@@ -123,7 +123,7 @@ function waveState(state: FleetState, number: number, counts: Tally): WaveStatus
   if (counts.failed > 0) return 'failed';
   if (counts.moving > 0) return 'running';
   if (number !== present) return number < present ? 'done' : 'pending';
-  if (state.approvedWaves <= number) return 'approval';
+  if (state.waves.approved <= number) return 'approval';
   return counts.pending > 0 ? 'running' : 'soaking';
 }
 
@@ -137,12 +137,14 @@ export function waitingOf(state: FleetState, nowMs: number): RolloutWaiting | nu
 }
 
 function reasonOf(state: FleetState, nowMs: number): Reason | null {
-  const { stopped, log, rollback } = state;
+  const { log } = state;
+  const { stopped, rollback } = state.controls;
   if (stopped !== null) {
     const reason = holdText({ kind: 'stopped', ...stopped });
     return { kind: 'stopped', reason, remedy: 'resume, or roll back and then resume' };
   }
-  if (state.paused) return { kind: 'paused', reason: 'an operator paused it', remedy: 'resume' };
+  if (state.controls.paused)
+    return { kind: 'paused', reason: 'an operator paused it', remedy: 'resume' };
   if (log.problem !== null) return storeWaiting(log.problem.reason);
   const missing = log.missing ?? state.clusters.find(isUnread)?.report?.waiting;
   if (missing) return { kind: 'failed', reason: missing.reason, remedy: missing.remedy };
@@ -160,7 +162,7 @@ function reasonOf(state: FleetState, nowMs: number): Reason | null {
     // The failed clusters are being retried, and the others wait for the outcome.
     if (failed.length === 0) return null;
     const { failureBudget } = state.request.policy;
-    const spent = `${failuresOf(state)} of ${state.total} clusters failed`;
+    const spent = `${failuresOf(state)} of ${state.queue.total} clusters failed`;
     const reason = `${spent}, more than ${failureBudget}: ${listText(failed)}`;
     return { kind: 'budget', reason, remedy };
   }
@@ -187,7 +189,8 @@ function ofFreeze(state: FleetState, nowMs: number): Reason | null {
   const { pending = 0 } = presentCounts(state);
   if (moving.length === 0 && pending > unbegun.length) return null;
   // A finalize is the fleet's own wait only if nothing else is left.
-  const isLast = state.cursor >= (wavesOf(state).at(-1)?.to ?? 0) && state.clusters.every(waitOf);
+  const isLast =
+    state.queue.cursor >= (wavesOf(state).at(-1)?.to ?? 0) && state.clusters.every(waitOf);
   const held = [
     ...(isLast ? state.clusters : moving).map((one) => [one.cluster, waitOf(one)] as const),
     ...unbegun.map((one) => [one.candidate.cluster, frozenWaiting(one.freeze)] as const),
@@ -225,7 +228,7 @@ function ofNextWave(state: FleetState, nowMs: number): Reason | null | undefined
   const isAnyLeft =
     begun < total || clustersAt(state, 'between-steps').some((one) => one.isUnapproved);
   if (isAnyLeft && wave !== undefined && nowMs < deadlineMsOf(state)) {
-    if (state.approvedWaves <= number) {
+    if (state.waves.approved <= number) {
       const size = countText(wave.to - wave.from, 'cluster');
       const reason = `${wave.name} (${size}) needs approval`;
       return { kind: 'wave-approval', reason, remedy: 'approve' };
@@ -239,12 +242,12 @@ function ofNextWave(state: FleetState, nowMs: number): Reason | null | undefined
       return { kind: 'soak', reason, remedy: resumeRemedy(state) ?? 'wait, or finalize' };
     }
     if (lacksCanary(state) && soaking > 0 && moving === 0) {
-      const fate = state.hasSeenDeletion === true ? 'deleted' : 'skipped';
+      const fate = state.tally.hasSeenDeletion ? 'deleted' : 'skipped';
       const reason = `a cluster was ${fate}, so the others wait until one has soaked`;
       return { kind: 'soak', reason, remedy: resumeRemedy(state) ?? 'wait' };
     }
     // The next ones begin in a moment.
-    if (state.cursor < wave.to) return null;
+    if (state.queue.cursor < wave.to) return null;
   }
   const between = clustersAt(state, 'between-steps').length;
   return between > 0 && between === moving ? closed : undefined;
@@ -299,24 +302,18 @@ function actionsOf(state: FleetState): string[] {
   const { soaking } = countsOf(state);
   const failed = clustersAt(state, 'failed').length;
   const wave = waveToApprove(state);
-  const asks = state.request.policy.approval === 'per-wave' && state.approvedWaves <= wave;
+  const asks = state.request.policy.approval === 'per-wave' && state.waves.approved <= wave;
   // It may also have been paused by an earlier run of the rollout, which was terminated.
   const isLeft = state.clusters.some(isPaused);
   return [
     ...(isHeld(state) || isLeft || failed > 0 ? ['resume'] : []),
     ...(isHeld(state) ? [] : ['pause']),
-    ...(state.stopped === null ? ['stop'] : []),
+    ...(state.controls.stopped === null ? ['stop'] : []),
     ...(asks && wave < wavesOf(state).length ? ['approve'] : []),
-    ...(state.rollback === null ? ['rollback'] : []),
+    ...(state.controls.rollback === null ? ['rollback'] : []),
     ...(soaking > 0 ? ['complete'] : []),
     'skip',
     'throttle',
     'abandon',
   ];
-}
-
-/** The fleet's effect. Downtime is omitted if it is known for only some of the clusters. */
-export function knownEffect({ effect = {}, lacksDowntimes }: FleetState): WithEffect {
-  const { downtimeMs: _ofSome, ...space } = effect;
-  return totalEffect([{ effect: lacksDowntimes ? space : effect }]);
 }

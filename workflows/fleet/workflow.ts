@@ -46,7 +46,7 @@ async function untilEnd(run: FleetRun): Promise<RolloutOutcome> {
   const holdCheck = new HoldCheck(state, holdQuestion(state));
   for (;;) {
     if (rollouts.areDelivered && state.opening.is !== 'unopened' && state.opening.is !== 'adopting')
-      state.isLifting = false;
+      endLifting(state);
     noteStalls(state, Date.now());
     noteFrozenWave(state, Date.now());
     const action = nextAction(state, Date.now());
@@ -54,9 +54,10 @@ async function untilEnd(run: FleetRun): Promise<RolloutOutcome> {
     if (action.do === 'end') return action.outcome;
     if (isLong()) {
       await condition(
-        () => rollouts.areDelivered && (allHandlersFinished() || state.abandon !== undefined),
+        () =>
+          rollouts.areDelivered && (allHandlersFinished() || state.controls.abandon !== undefined),
       );
-      if (state.abandon !== undefined) return 'abandoned';
+      if (state.controls.abandon !== undefined) return 'abandoned';
       return continueAsNew<typeof migrateFleet>({ state: packFleet(state) });
     }
     const givesSlot = ['begin', 'begin-second-step', 'skip-frozen'].includes(action.do);
@@ -83,7 +84,7 @@ async function migrate(
 
   void showMissing(state, log);
   // An abandon does not wait for the loop, because an action may wait for the store for ever.
-  const outcome = (await unlessAbandoned(state, untilEnd(run))) ?? 'abandoned';
+  const outcome = (await unlessAbandoned(state.controls, untilEnd(run))) ?? 'abandoned';
 
   state.outcome = outcome;
   if (outcome === 'abandoned') state.waiting = null;
@@ -97,7 +98,7 @@ async function migrate(
   notify(state, 'ended', end.filter(Boolean).join('; '));
   const isQuiet = () => log.isWritten && state.notices.length === 0 && isShown();
   await condition(() => isQuiet() && rollouts.areDelivered && isStored() && allHandlersFinished());
-  const reason = (state.abandon ?? state.rollback)?.reason ?? null;
+  const reason = (state.controls.abandon ?? state.controls.rollback)?.reason ?? null;
   return { outcome, counts: countsOf(state), reason };
 }
 

@@ -7,29 +7,32 @@ import { holdsOf } from '../shared/holds.ts';
 import { modeOf, phaseOf, type ReplicaState } from './state.ts';
 
 export function replicaAccount(state: ReplicaState): Account {
-  const { input, rollout, abandon, restart, problem, paused, startedMs } = state;
+  const { input, rollout, startedMs } = state;
+  const { abandon } = state.decided;
+  const { restart, problem } = state.trouble;
+  const { paused } = state.controls;
   const [mode, phase] = [modeOf(state), phaseOf(state)];
   const hasFailed = problem !== null || abandon !== null;
   // A fence keeps a node down. Without a fence, somebody may start or stop the node while no step
   // runs, so its machine must be asked.
-  const mayBeUnstopped = state.view?.rollingBack && !hasStoppedNode(state.results);
+  const mayBeUnstopped = state.view?.rollingBack && !hasStoppedNode(state.steps.results);
   const isUnfenced =
     isNodeStopped(mode, phase) &&
     (mayServe(mode, phase) || phase === 'start-back' || mayBeUnstopped === true);
   // Another wait hides a local pause, so the status takes that from the machine.
-  const hidesPause = state.localPause !== undefined && (hasFailed || paused);
+  const hidesPause = state.controls.localPause !== undefined && (hasFailed || paused);
   const isInDoubt = abandon !== null || hidesPause || ((hasFailed || paused) && isUnfenced);
   return {
     subject: replicaWorkflowId(input.replica),
     ...(rollout.coordinator !== null && { parent: rollout.coordinator }),
-    holds: holdsOf(state, rollout.coordinator),
+    holds: holdsOf(state.controls, rollout.coordinator),
     ...(abandon && { abandon }),
     ...(hasFailed && { hasFailed }),
-    ...(startedMs !== undefined && { startedMs }),
+    startedMs,
     isDown: restart !== undefined || isNodeDown(mode, phase),
     ...(isInDoubt && { ask: input.host }),
     ...(restart &&
       !paused &&
-      !state.localPause && { start: restart.isGivenUp ? 'given-up' : 'repeated' }),
+      !state.controls.localPause && { start: restart.isGivenUp ? 'given-up' : 'repeated' }),
   };
 }

@@ -41,7 +41,7 @@ import {
   problemOf,
   takeView,
 } from './results.ts';
-import { afterOlderRecord, afterReversion, isOlder, isReverted, showFound } from './reversion.ts';
+import { afterReversion, isReverted, showFound } from './reversion.ts';
 import { noteProbed } from './soak-time.ts';
 import { afterOtherComputer, afterRollCall, askAgents } from './second-agent.ts';
 import { noteFreeSpace, noteFreeSpaceOfStep, watchSpace } from './space-watch.ts';
@@ -54,7 +54,7 @@ import {
 } from './state.ts';
 import { addresseeOf, nextStepRequest } from './step-request.ts';
 import { continueStored } from './stored-run.ts';
-import { hasJustEnded, noteBeginning, noteEnd } from './timeline.ts';
+import { hasJustEnded, noteBeginning, noteEnd } from './parts/steps.ts';
 
 /** An agent that responds within this time was not down, so something else is wrong there. */
 const atOnceMs = 1_000;
@@ -76,7 +76,8 @@ export async function attempt(
   action: Exclude<ReplicaAction, { readonly do: 'end' }>,
 ): Promise<unknown> {
   const { state } = run;
-  const { resumes, machine, view } = state;
+  const { machine, view } = state;
+const { resumes } = state.controls;
   try {
     await carryOut(actions, run, action);
     if (!('waiting' in action)) machine.away = null;
@@ -96,7 +97,7 @@ export async function attempt(
     } else if (!isOwned(machine)) return error;
     else {
       await readAgain(run, view);
-      const isResumed = state.resumes !== resumes;
+      const isResumed = state.controls.resumes !== resumes;
       const known = { isResumed, isComparison: isComparison(state, action), nowMs: Date.now() };
       if (!isResumed) delete state.soak.mayBeUnhealthy;
       if (!isRefusedOrder(error)) afterFailure(state, failure, known);
@@ -104,8 +105,7 @@ export async function attempt(
       noteFailedStart(state, error);
     }
   }
-  if (state.problem !== null && isTurning(state, action)) state.problem = null;
-  if (state.problem === null) delete state.restart;
+  if (state.trouble.problem === null || isTurning(state, action)) dropProblem(state);
   return null;
 }
 
@@ -130,17 +130,16 @@ function isRefusedOrder(error: unknown): boolean {
  * Drops a request that the machine has refused. An operator can repeat it, or resume without it.
  */
 function dropRequest(state: ReplicaState, action: ReplicaAction, failure: Failure): void {
-  if (action.do === 'change-direction') state[action.to] = null;
-  else if (action.do === 'accept') delete state.acceptance;
-  else Object.assign(state, { approval: null, complete: null });
-  state.problem = state.suspended?.problem ?? problemOf(failure);
-  delete state.suspended;
+  if (action.do === 'change-direction') withdraw(state, action.to);
+  else if (action.do === 'accept') withdraw(state, 'acceptance');
+  else withdraw(state, 'approval', 'complete');
+  noteProblem(state, state.trouble.suspended?.problem ?? problemOf(failure));
 }
 
 /** Whether the other direction was requested while the step ran: its failure needs no operator. */
 function isTurning(state: ReplicaState, action: ReplicaAction): boolean {
   const isRequested = action.do === 'step' && requestedDirection(state) !== null;
-  const isSuspended = state.hasTurned === true && isSoaking(state);
+  const isSuspended = state.trouble.hasTurned && isSoaking(state);
   return isRequested && !isSuspended;
 }
 
@@ -176,7 +175,6 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     machine.agentId ??= agentId;
     if (computer !== undefined) machine.computer ??= computer;
     const found = await calls.ask.readBinding(addresseeOf(state));
-    if (isOlder(state, found)) afterOlderRecord(state);
     if (isReverted(state)) showFound(state, found);
     machine.ownership = { is: 'read', isContested: isContested(machine), found };
     if (found?.migrationId === input.migrationId) machine.mode = found.mode ?? 'stopped';
@@ -189,10 +187,10 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     const answer = await calls.measure.preflight({
       ...addresseeOf(state),
       input,
-      site: addOverrides(state),
+      site: addOverrides(state.controls),
       ...(isSingleStart && { isSingleStart }),
     });
-    state.findings = answer.findings;
+    noteFindings(state, answer.findings);
     requirePassed(replicaText(input.replica), answer.findings);
     machine.mode = answer.mode;
     machine.plannedStopSeconds = answer.plannedStopSeconds;
@@ -212,11 +210,11 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       if (isOfReversion(state, failureOf(error))) throw error;
       return null;
     });
-    state.recordReadMs = Date.now();
+    noteRecordRead(state, Date.now());
     if (found !== null) noteLocalPause(state, found);
     if (found?.lastEnded !== state.input.migrationId) return;
     state.machine.ownership = { is: 'read', isContested: true, found };
-    state.problem = null;
+    dropProblem(state);
   },
 
   async 'read-local-pause'({ state, calls }) {
@@ -237,11 +235,9 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     Object.assign(state.soak, { startedMs, watchedMs, unwatchedMs, isUnwatched, isOver });
   },
   rescue({ state }) {
-    state.rollback = {
-      by: waitingMember,
-      reason: 'its rollout did not permit the cutover in time',
-    };
-    state.isRescued = true;
+    const reason = 'its rollout did not permit the cutover in time';
+    decide(state, 'rollback', { by: waitingMember, reason });
+    state.rescue.isRescued = true;
   },
   'repeat-start': repeatStart,
   'watch-space': watchSpace,
@@ -267,37 +263,37 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
         ? { site: addOverrideOnce({}, 'reverted-machine', true) }
         : { lastSeen: state.lastSeen }),
       ...(state.node.roster && machine.mode === 'stopped' && { isApproved: true }),
-      ...(state.rescues && { rescues: true }),
-      ...(state.paused && { holds: true }),
+      ...(state.rescue.isDefault && { rescues: true }),
+      ...(state.controls.paused && { holds: true }),
       ...signedOf(state),
     });
     if (answer.journaled !== undefined) {
       const { startedMs, ...downtime } = answer.journaled;
-      state.startedMs = Math.min(startedMs, state.startedMs ?? startedMs);
-      state.journaled = { ...downtime, atMs: Date.now() };
+      state.startedMs = Math.min(startedMs, state.startedMs);
+      noteJournaled(state, downtime, Date.now());
     }
     noteLocalPause(state, answer);
     // Only a workflow that owned the replica before notifies of a rescue. After an interruption,
     // the operator's resume shows the state of the nodes.
-    if (answer.rescue && state.view !== null) state.rescue = answer.rescue;
+    if (answer.rescue && state.view !== null) state.rescue.found = answer.rescue;
     if (answer.kind === 'owned') {
       if (isNew) machine.isUntouched = true;
-      if (answer.declinesRescue) delete state.rescues;
-      if (answer.isRescued && state.rescues) state.isRescued = true;
+      if (answer.declinesRescue) state.rescue.isDefault = false;
+      if (answer.isRescued && state.rescue.isDefault) state.rescue.isRescued = true;
       afterOwn(state, answer, Date.now());
       continueStored(state, found);
       continueHandedOver(state);
       return expectAlarms(state);
     }
     afterEnd(state, answer.result);
-    if (answer.isRescued && state.rollback === null) {
-      state.isRescued = true;
+    if (answer.isRescued && state.decided.rollback === null) {
+      state.rescue.isRescued = true;
       state.reason = 'its agent lost the workflow, and started the node on its source';
     }
   },
 
   async 'change-direction'({ state, calls }, { to }) {
-    const { by, reason } = state[to] ?? { by: '', reason: '' };
+    const { by, reason } = state.decided[to] ?? { by: '', reason: '' };
     const request = { ...nextStepRequest(state), by, reason, ...signedOf(state) };
     if (to === 'rollback') {
       afterStep(state, await calls.change.decideRollback(request), Date.now());
@@ -311,7 +307,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
   async accept({ state, calls }, { acceptance }) {
     const request = { ...nextStepRequest(state), ...acceptance, ...signedOf(state) };
     const answer = await calls.change.decideAccept(request);
-    delete state.acceptance;
+    withdraw(state, 'acceptance');
     afterStep(state, answer, Date.now());
   },
 
@@ -320,7 +316,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     // From here on no rollback is accepted: the machine will refuse it, too.
     if (phase === 'finalize' && state.view !== null) state.view = { ...state.view, phase };
     const needsOrder =
-      phase === 'swap' || phase === 'finalize' || hasOverride(state, 'trim-source');
+      phase === 'swap' || phase === 'finalize' || hasOverride(state.controls, 'trim-source');
     const signed = needsOrder ? signedOf(state) : {};
     const { verdict, hasAdapter } = state.node;
     const isUnchecked = hasAdapter === true || state.locks.held.some((lock) => lock.isForAbsent);
@@ -329,12 +325,12 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       ...nextStepRequest(state),
       ...decidedBy(state, phase),
       ...signed,
-      ...(['stop', 'copy', 'probe'].includes(phase) && { site: addOverrides(state) }),
+      ...(['stop', 'copy', 'probe'].includes(phase) && { site: addOverrides(state.controls) }),
       ...(phase === 'finalize' && {
-        site: addOverrideOnce(state, 'unhealthy-node', skipsHealthCheck(state)),
+        site: addOverrideOnce(state.controls, 'unhealthy-node', skipsHealthCheck(state)),
       }),
       ...absent,
-      ...(state.resumedIn === phase &&
+      ...(state.trouble.resumedIn === phase &&
         phases[phase].node === 'started' &&
         ({ startsAgain: true } as const)),
       ...(hasJustEnded(state, 'validate', Date.now()) && ({ followsValidation: true } as const)),
@@ -349,8 +345,8 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     let hasEnded = false;
     const isPointless = () =>
       requestedDirection(state) !== null ||
-      state.abandon !== null ||
-      (phase === 'soak-validate' && state.complete !== null);
+      state.decided.abandon !== null ||
+      (phase === 'soak-validate' && state.decided.complete !== null);
     if (phases[phase].kind === 'bulk')
       void condition(() => hasEnded || isPointless()).then(() => scope.cancel());
     try {
@@ -372,7 +368,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     soak.probedMs = askedMs;
     const request = { ...addresseeOf(state), migrationId, lease: view?.lease ?? 0 };
     try {
-      const site = addOverrides(state);
+      const site = addOverrides(state.controls);
       const { failure, isRepair, setting, lastSeen, alarms, ...disk } = await probeUnlessSkipped(
         state,
         () => calls.probe.checkSoak({ ...request, site }),
@@ -407,16 +403,17 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
 
 function cancelRollback(state: ReplicaState): void {
   afterRollbackCancelled(state);
-  delete state.isRescued;
+  state.rescue.isRescued = false;
   const isMember = state.rollout.coordinator !== null;
   if (isMember) state.rollout.cancelledMs = Date.now();
 }
 
 /** The operator who allowed the step, if it needs one. The machine's journal records this. */
 function decidedBy(
-  { approval, complete }: ReplicaState,
+  { decided }: ReplicaState,
   phase: StepPhase,
 ): { readonly decidedBy?: string } {
+const { approval, complete } = decided;
   if (phase === 'swap' && approval !== null) return { decidedBy: approval.by };
   if (phase === 'finalize' && complete !== null) return { decidedBy: complete.by };
   return {};

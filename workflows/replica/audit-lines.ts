@@ -74,12 +74,16 @@ export class MigrationLog {
     const line = lineOf(state, action);
     const isDecision = line !== null || action.do === 'change-direction' || action.do === 'accept';
     if (!isDecision) return () => {};
-    const before = state.results.at(-1);
+    const before = state.steps.results.at(-1);
     return () => {
-      const result = state.results.at(-1);
+      const result = state.steps.results.at(-1);
       if (result !== before && result?.outcome === 'done' && line !== null) this.#add(line);
-      if (result !== before || state.problem === null) return;
-      this.#add({ action: 'refused', reason: state.problem.reason, key: `${state.machine.step}` });
+      if (result !== before || state.trouble.problem === null) return;
+      this.#add({
+        action: 'refused',
+        reason: state.trouble.problem.reason,
+        key: `${state.machine.step}`,
+      });
     };
   }
 
@@ -102,7 +106,8 @@ export class MigrationLog {
   }
 }
 
-function lineOf({ view, rollback, input }: ReplicaState, action: ReplicaAction): Line | null {
+function lineOf({ view, input, decided }: ReplicaState, action: ReplicaAction): Line | null {
+  const { rollback } = decided;
   const key = `${view?.generation}`;
   const phase = action.do === 'step' ? action.phase : null;
   if (action.do === 'change-direction' && action.to === 'rollback' && rollback !== null) {

@@ -17,11 +17,6 @@ export function begin(request: MigrateReplicaRequest | { readonly state: Replica
 } {
   const state = 'state' in request ? request.state : new ReplicaState(request, Date.now());
   if ('input' in request) takeSigned(state, request);
-  if ('input' in request && request.heldBy !== undefined) {
-    Object.assign(state, { paused: true, heldBy: request.heldBy });
-    state.isRequested.pause = true;
-  }
-  if ('input' in request && request.rescues === true) state.rescues = true;
   if ('input' in request && request.handedOver) takeHandedOver(state, request.handedOver);
   const lines = new AuditLog<never>(state, () => {});
   const log = new MigrationLog(state, lines);

@@ -19,7 +19,9 @@ export function keepControlled(state: ReplicaState): void {
   keepSent({
     // Each new lease sends the settings again, because the machine may have an earlier migration's.
     value: () =>
-      state.view === null || state.reversion ? null : `${state.view.lease}/${state.controlVersion}`,
+      state.view === null || state.reversion
+        ? null
+        : `${state.view.lease}/${state.controls.version}`,
     send: () => send(state),
   });
 }
@@ -27,7 +29,8 @@ export function keepControlled(state: ReplicaState): void {
 async function send(state: ReplicaState): Promise<void> {
   const { host } = state.input;
   for (let againMs = firstAgainMs; ; againMs = Math.min(longestAgainMs, 2 * againMs)) {
-    const { paused, bytesPerSecond, controlVersion: version, view } = state;
+    const { view } = state;
+    const { paused, bytesPerSecond, version } = state.controls;
     const order = { lease: view?.lease ?? 0, version };
     try {
       await agentCalls(host).steer.setControl({
@@ -35,7 +38,7 @@ async function send(state: ReplicaState): Promise<void> {
         lastSeen: state.lastSeen,
         order,
         paused,
-        heldBy: holdsOf(state, state.rollout.coordinator),
+        heldBy: holdsOf(state.controls, state.rollout.coordinator),
         bytesPerSecond,
       });
       return;

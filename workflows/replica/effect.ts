@@ -9,7 +9,8 @@ export function effectOf(state: ReplicaState): WithEffect {
 }
 
 /** Includes the steps of earlier workflows, and of a recovery without one. */
-export function wholeDowntime({ timeline = [], journaled }: ReplicaState): Downtime {
+export function wholeDowntime({ steps }: ReplicaState): Downtime {
+  const { timeline, journaled } = steps;
   const later = timeline.filter(({ startedMs }) => startedMs >= (journaled?.atMs ?? 0));
   return downtimeOf(later, journaled);
 }
@@ -19,7 +20,8 @@ function timeOf(state: ReplicaState): Effect {
   return endedMs === null || modeOf(state) === 'live' ? {} : { downtimeMs: endedMs };
 }
 
-function spaceOf({ results, view, input }: ReplicaState): Effect {
+function spaceOf({ view, input, steps }: ReplicaState): Effect {
+  const { results } = steps;
   const saved = results
     .flatMap((result) => factsOf(result, 'admit', 'finalize')?.savedBytes ?? [])
     .at(-1);

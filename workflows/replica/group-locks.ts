@@ -59,7 +59,8 @@ export async function requestLock(
     { ...asked, ...(isForAbsent && { isForAbsent }) },
   ];
   const phase = (view ?? foundRecord(machine))?.phase ?? 'ended';
-  const isBeginning = (phase === 'ended' || phase === 'stop') && run.state.rollback === null;
+  const isBeginning =
+    (phase === 'ended' || phase === 'stop') && run.state.decided.rollback === null;
   const isChecked = rollout.coordinator !== null && group === input.replica.cluster;
   await ask(run, group, {
     requestId,

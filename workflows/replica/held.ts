@@ -27,7 +27,7 @@ const downMs = 60_000;
 /** What the step is to the table. A node that was just found down is only brought back. */
 export function heldActionOf(state: ReplicaState, phase: Phase, nowMs: number): HeldAction {
   const { view, node } = state;
-  if (isSoaking(state)) return state.complete === null ? 'soak' : 'finalize';
+  if (isSoaking(state)) return state.decided.complete === null ? 'soak' : 'finalize';
   const isDown = node.verdict?.isAbsent === true && nowMs < node.verdict.atMs + downMs;
   if (phase === 'stop') return isDown ? 'bring-back' : 'begin';
   if (view?.direction !== 'forward' || view.rollingBack) return 'rollback';
@@ -40,7 +40,7 @@ export function whilePaused(
   action: HeldAction,
   nowMs: number,
 ): ReplicaAction | null {
-  if (state.paused && holdsBack('member-pause', action))
+  if (state.controls.paused && holdsBack('member-pause', action))
     return waitFor({ kind: 'paused', reason: 'an operator paused it', remedy: 'resume' });
   return holdsBack('local-pause', action) ? whilePausedLocally(state, nowMs) : null;
 }
@@ -51,7 +51,7 @@ function asksItself({ rollout, hasStore }: ReplicaState): boolean {
 
 /** Whether it goes by the last answer, because an operator has allowed that for a silent store. */
 function goesWithoutStore(state: ReplicaState): boolean {
-  const terms = addOverrides(state, state.input.policy.allow);
+  const terms = addOverrides(state.controls, state.input.policy.allow);
   return state.log.problem !== null && terms.allow.includes('unknown-freezes');
 }
 

@@ -41,8 +41,9 @@ export async function keepAlive(state: ReplicaState): Promise<void> {
   }
 }
 
-function hasRescue({ input, rescues }: ReplicaState): boolean {
-  return rescues === true || input.policy.rescueAfterSeconds !== undefined;
+function hasRescue({ input, rescue }: ReplicaState): boolean {
+  const { isDefault: rescues } = rescue;
+  return rescues || input.policy.rescueAfterSeconds !== undefined;
 }
 
 /** Whether the agent may restart the node by itself. A reverted machine may be in any phase. */
@@ -53,17 +54,20 @@ export function mayBeRescued(state: ReplicaState): boolean {
 
 /** Whether an operator has asked for the wait (AVAIL-5), or has to decide how it ends. */
 export function isMeantToWait(state: ReplicaState): boolean {
-  const { paused, problem, reversion, abandon, waiting, rollout } = state;
+  const { reversion, waiting, rollout } = state;
+  const { paused } = state.controls;
+  const { problem } = state.trouble;
+  const { abandon } = state.decided;
   if (paused || problem !== null || reversion !== undefined || abandon !== null) return true;
   if (waiting?.kind !== 'approval') return false;
-  return rollout.coordinator === null || state.holdsForWindow === true;
+  return rollout.coordinator === null || state.rescue.holdsForWindow;
 }
 
 /** @returns whether the agent has answered */
 export async function tellAgent(state: ReplicaState): Promise<boolean> {
   const { input, view, machine } = state;
   const { host, migrationId } = input;
-  const terms = { holds: isMeantToWait(state), ...(state.rescues && { rescues: true }) };
+  const terms = { holds: isMeantToWait(state), ...(state.rescue.isDefault && { rescues: true }) };
   const token = view && { lease: view.lease, step: machine.step };
   const request = { ...addresseeOf(state), migrationId, ...terms, ...token };
   return agentCalls(host)
@@ -79,7 +83,7 @@ export async function tellAgent(state: ReplicaState): Promise<boolean> {
 
 /** Applies a local pause or a rescue, which a waiting workflow would not notice otherwise. */
 function takeAnswer(state: ReplicaState, answer: KeepAliveAnswer, lease: number): void {
-  const isPauseNew = answer.localPause !== undefined && state.localPause === undefined;
+  const isPauseNew = answer.localPause !== undefined && state.controls.localPause === undefined;
   if (isPauseNew) noteLocalPause(state, answer);
   if (answer.isTaken) state.machine.lostLease = lease;
   if (isPauseNew || answer.isTaken) state.news += 1;

@@ -84,7 +84,7 @@ export class KeptHolds {
 
   #ownHolds(): Hold[] {
     const state = this.#state;
-    return holdsOf(state, state.rollout.coordinator).filter((hold) => !isInherited(hold));
+    return holdsOf(state.controls, state.rollout.coordinator).filter((hold) => !isInherited(hold));
   }
 
   readonly #isUnrecorded = (hold: Hold): boolean => !this.#kept.recorded.includes(holdId(hold));
@@ -145,7 +145,7 @@ export class KeptHolds {
 
   async #recordLifts(): Promise<never> {
     const kept = this.#kept;
-    const isHeld = (): boolean => holdsOf(this.#state).some((hold) => !isInherited(hold));
+    const isHeld = (): boolean => holdsOf(this.#state.controls).some((hold) => !isInherited(hold));
     for (;;) {
       await condition(() => kept.standing !== null && !isHeld());
       const line = { action: 'resume', by: 'quorumshift', reason: 'its kept pause was lifted' };

@@ -9,19 +9,11 @@ import {
   localPauseText,
   pausedLocally,
   type LocalPause,
-  type MachineNotes,
 } from '../../core/migration/machine-notes.ts';
 import { waitFor } from '../shared/actions.ts';
 import type { ReplicaAction } from './action.ts';
 import type { ReplicaState } from './state.ts';
 import { askAgainMs } from './stop-rules.ts';
-
-/** Takes the pause, or its end, from an answer of the machine. */
-export function noteLocalPause(state: ReplicaState, { localPause }: MachineNotes): void {
-  const { sinceMs = Date.now() } = state.localPause ?? {};
-  if (localPause === undefined) delete state.localPause;
-  else state.localPause = { pause: localPause, sinceMs, readMs: Date.now() };
-}
 
 /** @returns whether the machine has refused the call because of a local pause */
 export function noteRefusedStep(state: ReplicaState, error: unknown): boolean {
@@ -34,9 +26,10 @@ export function noteRefusedStep(state: ReplicaState, error: unknown): boolean {
 }
 
 export function whilePausedLocally(
-  { localPause }: ReplicaState,
+  { controls }: ReplicaState,
   nowMs: number,
 ): ReplicaAction | null {
+  const { localPause } = controls;
   if (localPause === undefined) return null;
   const { pause, sinceMs, readMs } = localPause;
   const againMs = askAgainMs(readMs, sinceMs);

@@ -79,9 +79,10 @@ function dueAction(state: ReplicaState, nowMs: number): ReplicaAction {
   if (state.outcome !== null) return { do: 'end', outcome: state.outcome };
   const reverted = whileReverted(state);
   if (reverted !== null) return reverted;
-  const { view, machine, problem } = state;
+  const { view, machine } = state;
+  const { problem } = state.trouble;
   const hasEnded = view !== null && positionOf(view).phase === 'ended';
-  if (state.abandon !== null && !hasEnded) return { do: 'end', outcome: 'abandoned' };
+  if (state.decided.abandon !== null && !hasEnded) return { do: 'end', outcome: 'abandoned' };
   if (problem !== null) return untilRepaired(state, problem, nowMs);
   const unreachable = whileAway(state, nowMs) ?? whileInDoubt(state, nowMs);
   if (unreachable !== null) return unreachable;
@@ -92,14 +93,15 @@ function dueAction(state: ReplicaState, nowMs: number): ReplicaAction {
 }
 
 function untilRepaired(state: ReplicaState, problem: Problem, nowMs: number): ReplicaAction {
-  const { locks, waiting, recordReadMs = 0 } = state;
+  const { locks, waiting } = state;
+  const { recordReadMs } = state.trouble;
   // A refused rollback has not touched the node, so other members need not wait for an operator.
   const isUntouched = isSoaking(state) || phaseOf(state) === 'rollback-stop';
   if (isUntouched && locks.held.length > 0) return { do: 'release-locks' };
   const sinceMs = waitingSince(waiting, problem, nowMs);
   const againMs = askAgainMs(Math.max(sinceMs, recordReadMs), sinceMs);
   if (nowMs >= againMs) return { do: 'find-adoption' };
-  const startMs = state.paused ? Infinity : (state.restart?.atMs ?? Infinity);
+  const startMs = state.controls.paused ? Infinity : (state.trouble.restart?.atMs ?? Infinity);
   return nowMs >= startMs ? { do: 'repeat-start' } : waitFor(problem, Math.min(againMs, startMs));
 }
 
@@ -147,7 +149,7 @@ function toOwn(
     const locksFirst = isNodeDown(machine.mode, found.phase);
     return (locksFirst && untilLocked(state, nowMs)) || { do: 'own' };
   }
-  if (state.rollback !== null) return { do: 'end', outcome: 'rolled-back' };
+  if (state.decided.rollback !== null) return { do: 'end', outcome: 'rolled-back' };
   if (!machine.isChecked) return { do: 'preflight' };
   const frozen = whileFrozenBefore(state, 'begin', nowMs);
   if (frozen !== null) return frozen;
@@ -225,7 +227,8 @@ function toMove(state: ReplicaState, view: BindingView, nowMs: number): ReplicaA
   }
   const holdsLocks = locks.held.length + locks.stale.length > 0;
   if (holdsLocks && !isAtRisk(state)) return { do: 'release-locks' };
-  if (state.acceptance !== undefined) return { do: 'accept', acceptance: state.acceptance };
+  if (state.decided.acceptance !== null)
+    return { do: 'accept', acceptance: state.decided.acceptance };
   const to = requestedDirection(state);
   if (to !== null) return toTurn(state, to, nowMs);
   const action = heldActionOf(state, phase, nowMs);
@@ -243,7 +246,7 @@ function toMove(state: ReplicaState, view: BindingView, nowMs: number): ReplicaA
 }
 
 function toTurn(state: ReplicaState, to: 'forward' | 'rollback', nowMs: number): ReplicaAction {
-  const isWithdrawn = to === 'rollback' && state.forward !== null;
+  const isWithdrawn = to === 'rollback' && state.decided.forward !== null;
   if (isWithdrawn) return { do: 'withdraw-rollback' };
   const stops = to === 'rollback' && rollbackMayStop(state, phaseOf(state));
   const locking = stops
@@ -266,7 +269,9 @@ function rollbackMayStop(state: ReplicaState, phase: Phase | null): boolean {
  */
 function untilSafe(state: ReplicaState, phase: StepPhase, nowMs: number): ReplicaAction | null {
   const isRollback = state.view?.rollingBack === true;
-  const decided = state.results.findLast((result) => decisionIn(result)?.decision === 'rollback');
+  const decided = state.steps.results.findLast(
+    (result) => decisionIn(result)?.decision === 'rollback',
+  );
   const isRisky =
     phase === 'stop' ||
     (phase === 'rollback-stop' && rollbackMayStop(state, decided?.did ?? null)) ||
@@ -275,7 +280,8 @@ function untilSafe(state: ReplicaState, phase: StepPhase, nowMs: number): Replic
 }
 
 function untilApproved(state: ReplicaState, nowMs: number): ReplicaAction | null {
-  const { input, view, expired } = state;
+  const { input, view } = state;
+  const { expired } = state.decided;
   const isAsked = input.policy.approval === 'manual' && view?.direction === 'forward';
   if (!isAsked || isApproved(state, nowMs)) return null;
   const late = expired === null ? '' : `; the last approval came too late: ${expired}`;
@@ -290,8 +296,9 @@ function untilApproved(state: ReplicaState, nowMs: number): ReplicaAction | null
 
 /** How long a member waits for its rollout to permit the cutover (AVAIL-6). */
 export function patienceMs(state: ReplicaState): number {
-  const { rescues, rollout, holdsForWindow, input } = state;
-  const isHeld = rollout.coordinator === null || holdsForWindow === true;
+  const { rollout, input } = state;
+  const { isDefault: rescues, holdsForWindow } = state.rescue;
+  const isHeld = rollout.coordinator === null || holdsForWindow;
   if (!rescues || isHeld || modeOf(state) === 'live') return Infinity;
   return Math.max(defaultRescueSeconds, input.policy.rescueAfterSeconds ?? 0) * 1000;
 }
@@ -303,13 +310,13 @@ export function patienceMs(state: ReplicaState): number {
 function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
   const { policy } = state.input;
   const { soak } = state;
-  if (state.cancelled) {
+  if (state.decided.cancelled) {
     const reason = 'the workflow was cancelled after the cutover: nothing was undone';
     return waitFor({ kind: 'cancelled', reason, remedy: 'finalize or roll back' });
   }
   const sealed = skipsHealthCheck(state) ? null : untilUnsealed(state, nowMs);
   const finalize = sealed ?? { do: 'step', phase: 'finalize' };
-  if (state.complete !== null) return finalize;
+  if (state.decided.complete !== null) return finalize;
   if (nowMs >= sealCheckMs(state)) return { do: 'read-node' };
   const startedMs = soak.startedMs ?? nowMs;
   const isLive = state.view?.mode === 'live';

@@ -37,11 +37,14 @@ export async function checkStop(
       : { ...own, voters: node.voters };
   const { member } = input.replica;
   const question = { member, staysUp, isUnderWay: false, isRollback, isLocked: true };
-  const mayBeShrunken = isAllowed(addOverrides(state, input.policy.allow), 'shrunken-group');
+  const mayBeShrunken = isAllowed(
+    addOverrides(state.controls, input.policy.allow),
+    'shrunken-group',
+  );
   const verdict = stopVerdict(seen, { ...question, mayBeShrunken });
   node.verdict = { ...verdict, ...(!stops && { refusals: [] }), atMs: Date.now() };
-  const others = state.findings.filter(({ check }) => check !== checkName);
-  state.findings = verdict.warning === null ? others : [...others, groupFinding(verdict)];
+  const others = state.steps.findings.filter(({ check }) => check !== checkName);
+  noteFindings(state, verdict.warning === null ? others : [...others, groupFinding(verdict)]);
 }
 
 export async function readNode(

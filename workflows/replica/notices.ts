@@ -35,7 +35,7 @@ const lastNoticeMs = 30_000;
 
 /** @returns a function that waits for the last notification */
 export function notifyAbout(state: ReplicaState): () => Promise<unknown> {
-  const { notified } = state;
+  const { events: notified } = state.notices;
   if (!state.hasStore) return async () => {};
   const subject = replicaWorkflowId(state.input.replica);
   const common = { subject, defers: () => true };
@@ -51,7 +51,7 @@ export function notifyAbout(state: ReplicaState): () => Promise<unknown> {
     subject,
     event: () => alarmEvent(state),
   });
-  void keepReporting(state.told, {
+  void keepReporting(state.notices.problem, {
     problem: () => problemOf(state),
     isUndecided: () => notified['run'] !== undefined && notified['run'] !== '',
     progress: () => `${isNodeStopped(modeOf(state), phaseOf(state))}`,
@@ -82,7 +82,8 @@ function runEvent(state: ReplicaState): NoticeEvent | null {
  * Notifies of a rescue afterwards, because the agent could not reach the workflow then (AVAIL-6).
  */
 function rescueEvent(state: ReplicaState): NoticeEvent | null {
-  const { rescue, input } = state;
+  const { input } = state;
+  const { found: rescue } = state.rescue;
   if (rescue === undefined) return null;
   const { beganMs, hasSucceeded, reason = 'see the agent’s log' } = rescue;
   const name = replicaText(input.replica);
@@ -94,7 +95,8 @@ function rescueEvent(state: ReplicaState): NoticeEvent | null {
 }
 
 function problemOf(state: ReplicaState): RunProblem | null {
-  const { stage, rollout, input, notified } = state;
+  const { stage, rollout, input } = state;
+  const { events: notified } = state.notices;
   const isFollowed = rollout.coordinator !== null && !rollout.isGone;
   if (isFollowed || stage === 'ended') return null;
   const name = replicaText(input.replica);
@@ -102,7 +104,7 @@ function problemOf(state: ReplicaState): RunProblem | null {
   const event = waitEvent(waiting);
   if (waiting !== null && event !== null && isDue(notified, 'run', event.key)) {
     const { answer = 'status', isFailure } = waitRuleOf(waiting.kind);
-    const isResumable = state.problem?.code === 'hook.failed' && state.view?.rollingBack;
+    const isResumable = state.trouble.problem?.code === 'hook.failed' && state.view?.rollingBack;
     // Point to the status for an approval or a failure, because it shows the proof or the choices.
     const command = isFailure || answer === 'approve' ? 'status' : commandName(answer);
     const subject = replicaWorkflowId(input.replica);
@@ -180,8 +182,9 @@ const endedSoak = {
 
 /** Whether the wait for finalize was notified, and only a periodic comparison interrupts it. */
 function isComparingAfterSoak(state: ReplicaState): boolean {
-  const isUndecided = isSoaking(state) && state.rollback === null && state.complete === null;
-  return isUndecided && state.notified['run'] === 'finalize';
+  const isUndecided =
+    isSoaking(state) && state.decided.rollback === null && state.decided.complete === null;
+  return isUndecided && state.notices.events['run'] === 'finalize';
 }
 
 function downtimeEvent(state: ReplicaState): NoticeEvent | null {

@@ -6,7 +6,7 @@ import { wholeDowntime } from './effect.ts';
 import { modeOf, phaseOf, type ReplicaState } from './state.ts';
 
 export function isOverdue(state: ReplicaState): boolean {
-  return isDue(state.notified, 'downtime', 'stopped');
+  return isDue(state.notices.events, 'downtime', 'stopped');
 }
 
 export function outageOf(state: ReplicaState): Pick<SentMemberReport, 'outage'> {
@@ -14,7 +14,7 @@ export function outageOf(state: ReplicaState): Pick<SentMemberReport, 'outage'> 
   const outage = {
     sinceMs: wholeDowntime(state).sinceMs,
     isOverdue: isOverdue(state),
-    repeatsStart: state.restart !== undefined,
+    repeatsStart: state.trouble.restart !== undefined,
   };
   return { outage };
 }

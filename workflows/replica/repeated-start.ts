@@ -15,18 +15,18 @@ import { readNode } from './node-checks.ts';
 import { afterStep } from './results.ts';
 import { phaseOf, type ReplicaState, type Restart } from './state.ts';
 import { nextStepRequest } from './step-request.ts';
-import { noteBeginning, noteEnd } from './timeline.ts';
+import { noteBeginning, noteEnd } from './parts/steps.ts';
 
 /** Plans the first repetition, if this error has stopped the migration and allows one. */
 export function noteFailedStart(state: ReplicaState, error: unknown): void {
   const files = filesAfterStart(error);
-  if (files === null || state.problem === null) return;
-  state.restart = { files, pauseMs: firstRepeatMs, atMs: Date.now() + firstRepeatMs };
+  if (files === null || state.trouble.problem === null) return;
+  planRestart(state, { files, pauseMs: firstRepeatMs, atMs: Date.now() + firstRepeatMs });
 }
 
 export async function repeatStart(run: LockRun): Promise<void> {
   const { state } = run;
-  const { restart } = state;
+  const { restart } = state.trouble;
   if (restart === undefined) return;
   let isUp = false;
   try {
@@ -34,7 +34,7 @@ export async function repeatStart(run: LockRun): Promise<void> {
     isUp = raft !== null || absence === 'sealed';
     noteDoubt(state, restart, !isUp && absence !== 'no-process');
     const isDue = isUp || (absence === 'no-process' && !restart.isGivenUp);
-    if (isDue && !state.paused && state.localPause === undefined)
+    if (isDue && !state.controls.paused && state.controls.localPause === undefined)
       await startAndProbe(run, restart, isUp);
   } catch (error) {
     const files = filesAfterStart(error);
@@ -44,7 +44,7 @@ export async function repeatStart(run: LockRun): Promise<void> {
     if (files !== null) restart.files = isUp ? restart.files : files;
     else if (isTouched) restart.isGivenUp = true;
     else if (failureOf(error).kind !== 'agent-away') {
-      delete state.restart;
+      planRestart(state, undefined);
       if (!isTouched) throw error;
     }
   } finally {
@@ -66,16 +66,20 @@ async function startAndProbe(
   restart: Restart,
   isUp: boolean,
 ): Promise<void> {
-  const { problem } = state;
-  for (let isFirst = true; state.restart === restart; isFirst = false) {
+  const { problem } = state.trouble;
+  for (let isFirst = true; state.trouble.restart === restart; isFirst = false) {
     const phase = phaseOf(state);
     const isProbe = phase === 'probe' || phase === 'probe-back';
     if (!isStartPhase(phase) || !(isFirst || isProbe)) {
-      if (state.problem === problem) Object.assign(state, { problem: null, isRestarted: true });
-      delete state.restart;
+      if (state.trouble.problem === problem) noteRestarted(state);
+      planRestart(state, undefined);
       return;
     }
-    const request = { ...nextStepRequest(state), site: addOverrides(state), ...signedOf(state) };
+    const request = {
+      ...nextStepRequest(state),
+      site: addOverrides(state.controls),
+      ...signedOf(state),
+    };
     noteBeginning(state, phase, Date.now());
     try {
       // The start is tried only once, because a retry would see the files that it changed, and be

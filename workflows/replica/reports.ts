@@ -63,13 +63,14 @@ function fingerprint(state: ReplicaState): readonly unknown[] {
     state.soak.isUnanswered,
     isPausedInStep(state),
     state.alarms?.map(alarmName) ?? [],
-    [state.restart !== undefined, isOverdue(state)],
-    [state.holds ?? [], state.restart?.isGivenUp],
+    [state.trouble.restart !== undefined, isOverdue(state)],
+    [state.controls.holds, state.trouble.restart?.isGivenUp],
   ];
 }
 
 /** A paused copy is still a running step, so the workflow has no wait to show for it. */
-export function isPausedInStep({ paused, waiting, stage }: ReplicaState): boolean {
+export function isPausedInStep({ waiting, stage, controls }: ReplicaState): boolean {
+  const { paused } = controls;
   return paused && waiting === null && stage === 'running';
 }
 
@@ -103,8 +104,9 @@ function nextReport(state: ReplicaState): SentMemberReport {
     lastSeen: state.lastSeen,
     ...(isPausedInStep(state) && { isPausedInStep: true }),
     ...(alarms.length > 0 && { alarms: alarms.map(alarmName) }),
-    ...(state.isRescued && (view?.rollingBack === true || outcome !== null) && { isRescued: true }),
-    ...(state.isRestarted && { isRestarted: true }),
+    ...(state.rescue.isRescued &&
+      (view?.rollingBack === true || outcome !== null) && { isRescued: true }),
+    ...(state.trouble.isRestarted && { isRestarted: true }),
     accounts: [replicaAccount(state)],
     ...outageOf(state),
     ...effectOf(state),

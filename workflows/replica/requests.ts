@@ -5,7 +5,6 @@ import type { ProofName } from '../../activities/contract.ts';
 import { clusterWorkflowId, replicaText } from '../../core/ids.ts';
 import { authored, holdId, isInherited } from '../../core/migration/holds.ts';
 import type { Loss } from '../../core/migration/losses.ts';
-import { addOverrides } from '../../core/migration/overrides.ts';
 import { isBeforeCutover } from '../../core/phases.ts';
 import {
   coordinateSignal,
@@ -20,7 +19,7 @@ import {
   type MemberOrder,
   type Operation,
 } from '../messages.ts';
-import { addHold, holdsOf, isSelective, liftHolds, requireNamed } from '../shared/holds.ts';
+import { holdsOf, requireNamed } from '../shared/holds.ts';
 import {
   applyRequest,
   isNew,
@@ -76,11 +75,10 @@ export interface ReplicaRequests {
 export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
   pause: {
     apply: (state, given) => {
-      addHold(state, { ...given, kind: 'paused' }, state.rollout.coordinator);
-      pause(state, true);
+      addPause(state, given);
       // While a failed start is repeated, a pause only suspends that. The failure still needs a
       // resume.
-      if (state.restart === undefined && !staysFailed(state, given)) endOperatorWait(state);
+      if (state.trouble.restart === undefined && !staysFailed(state, given)) endOperatorWait(state);
     },
   },
   resume: {
@@ -88,11 +86,11 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
     apply: (state, given) => {
       const isAsked = state.waiting?.kind === 'approval';
       if (!lift(state, given)) return;
-      state.resumes += 1;
-      if (state.problem !== null) state.resumedIn = phaseOf(state);
+      countResume(state);
+      noteResumed(state, phaseOf(state));
       askAgentsAgain(state);
       endOperatorWait(state);
-      state.cancelled = false;
+      noteCancelled(state, false);
       // Its rollout is gone, so the operator takes responsibility for the group.
       if (state.rollout.isGone && isAsked) state.rollout.mayStopUntilMs = never;
     },
@@ -101,16 +99,11 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
     apply: (state, { allow, by }) => {
       if (allow.includes('reverted-machine')) continueReverted(state, by);
       if (allow.includes('unhealthy-node') && isSoaking(state)) state.soak.mayBeUnhealthy = true;
-      state.site = addOverrides(state, allow);
+      allowOverrides(state, allow);
     },
   },
   throttle: {
-    apply: (state, { bytesPerSecond }) => {
-      state.bytesPerSecond = bytesPerSecond;
-      state.isRequested.limit = true;
-      state.throttledMs = Date.now();
-      state.controlVersion += 1;
-    },
+    apply: (state, { bytesPerSecond }) => throttleTo(state, bytesPerSecond),
   },
   approveCutover: {
     check: (state, given) => {
@@ -130,25 +123,26 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
     check: (state) => {
       const isPossible =
         (state.stage === 'running' && canRollBack(state)) || canRollBackUnowned(state);
-      const isOpen = state.rollback === null && isPossible;
+      const isOpen = state.decided.rollback === null && isPossible;
       const required = 'it must be neither finalized nor already rolling back';
-      const isRefused = state.problem !== null && isRollbackHeld(state);
+      const isRefused = state.trouble.problem !== null && isRollbackHeld(state);
       require(state, isOpen || isRefused || isReverted(state), 'roll back', required);
     },
     apply: (state, given) => {
-      state.rollback = decisionOf(given);
+      decide(state, 'rollback', decisionOf(given));
       endOperatorWait(state);
     },
   },
   cancelRollback: {
     check: (state) => {
-      const isOpen = state.forward === null && (canGoForward(state) || isRollbackHeld(state));
+      const isOpen =
+        state.decided.forward === null && (canGoForward(state) || isRollbackHeld(state));
       const required = 'a stopped replica must be rolling back, with the target still its primary';
       require(state, isOpen, 'cancel the rollback of', required);
     },
     apply: (state, given) => {
-      state.forward = decisionOf(given);
-      if (state.hasTurned === true) delete state.hasTurned;
+      decide(state, 'forward', decisionOf(given));
+      allowTurn(state);
       endOperatorWait(state);
     },
   },
@@ -164,7 +158,7 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
       });
     },
     apply: (state, given) => {
-      state.acceptance = { ...decisionOf(given), loss: given.loss };
+      decide(state, 'acceptance', { ...decisionOf(given), loss: given.loss });
       endOperatorWait(state);
     },
   },
@@ -172,15 +166,15 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
     check: (state) =>
       require(state, isSoaking(state) && !isReverted(state), 'finalize', 'it must be soaking'),
     apply: (state, given) => {
-      if (isRollbackHeld(state)) state.rollback = null;
-      state.complete = decisionOf({ ...given, reason: '' });
+      if (isRollbackHeld(state)) withdraw(state, 'rollback');
+      decide(state, 'complete', decisionOf({ ...given, reason: '' }));
       endOperatorWait(state);
-      state.cancelled = false;
+      noteCancelled(state, false);
     },
   },
   abandon: {
     apply: (state, given) => {
-      state.abandon = authored(given, Date.now());
+      decide(state, 'abandon', authored(given, Date.now()));
     },
   },
 };
@@ -193,7 +187,7 @@ export function serveReplica(
 ): void {
   setHandler(statusQuery, () => replicaStatus(state));
   serveUpdates(state, replicaRequests, {
-    isPaused: () => state.paused,
+    isPaused: () => state.controls.paused,
     accounts: () => [replicaAccount(state)],
     untilDurable,
     accept: (request) => {
@@ -222,9 +216,9 @@ export function serveReplica(
 export function cancelReplica(state: ReplicaState): void {
   const { view } = state;
   const decision = { by: 'cancel', reason: 'workflow cancelled' };
-  if (view === null) state.abandon ??= decision;
-  else if (isBeforeCutover(positionOf(view))) state.rollback ??= decision;
-  else state.cancelled = true;
+  if (view === null) decideFirst(state, 'abandon', decision);
+  else if (isBeforeCutover(positionOf(view))) decideFirst(state, 'rollback', decision);
+  else noteCancelled(state, true);
   endOperatorWait(state);
   state.news += 1;
 }
@@ -263,7 +257,7 @@ function isMeant(
 function obey(state: ReplicaState, order: MemberOrder): void {
   if (!isMeant(state, order) || !isNew(state, order)) return;
   takeSigned(state, order);
-  state.site = addOverrides(state, order.site?.allow);
+  allowOverrides(state, order.site?.allow);
   state.rollout.asked += 1;
   if (order.roster !== undefined) state.node.roster = order.roster;
   // Until the migration owns the replica, its phase is unknown, so an order to roll back or to
@@ -279,7 +273,7 @@ function obey(state: ReplicaState, order: MemberOrder): void {
   else if (order.order === 'rollback') {
     const isOutdated = (order.cancelledMs ?? never) < (state.rollout.cancelledMs ?? 0);
     const isPossible = !isOutdated && (isOpen || canRollBack(state));
-    if ((isPossible && state.rollback === null) || isReverted(state))
+    if ((isPossible && state.decided.rollback === null) || isReverted(state))
       replicaRequests.rollback.apply(state, order);
   } else if (order.order === 'complete') {
     // Only an operator's finalize, and not the rollout's, replaces a pending rollback.
@@ -297,19 +291,20 @@ function obey(state: ReplicaState, order: MemberOrder): void {
 
 /** @returns whether no hold is left */
 function lift(state: ReplicaState, given: Lifting): boolean {
-  if (!isSelective(given) || (given.lift?.length ?? 0) > 0) state.hasLifted = true;
-  const before = holdsOf(state).map(holdId);
-  pause(state, !liftHolds(state, given, state.rollout.coordinator));
+  const before = holdsOf(state.controls).map(holdId);
+  liftPause(state, given);
   const { kept } = state;
-  if (kept?.liftedUnread && !state.paused) kept.liftedUnread = [...kept.liftedUnread, ...before];
-  return !state.paused;
+  if (kept.liftedUnread && !state.controls.paused)
+    kept.liftedUnread = [...kept.liftedUnread, ...before];
+  return !state.controls.paused;
 }
 
 /**
  * Returns whether a resume must leave the failure in place, because the migration failed while that
  * resume was on its way.
  */
-function keepsFailure({ problem, waiting }: ReplicaState, fromMs = never): boolean {
+function keepsFailure({ waiting, trouble }: ReplicaState, fromMs = never): boolean {
+  const { problem } = trouble;
   const hasFailed = problem !== null && waiting?.kind === problem.kind;
   return hasFailed && waiting.sinceMs >= fromMs;
 }
@@ -320,8 +315,8 @@ function keepsFailure({ problem, waiting }: ReplicaState, fromMs = never): boole
  * its order has crossed the report of the failure.
  */
 function staysFailed(state: ReplicaState, given: Pick<Operation, 'by'>): boolean {
-  if (state.problem === null) return false;
-  const wouldRetry = requestedDirection(state) !== null || state.acceptance !== undefined;
+  if (state.trouble.problem === null) return false;
+  const wouldRetry = requestedDirection(state) !== null || state.decided.acceptance !== null;
   return wouldRetry || isInherited(given);
 }
 
@@ -330,19 +325,9 @@ function staysFailed(state: ReplicaState, given: Pick<Operation, 'by'>): boolean
  * wait.
  */
 function endOperatorWait(state: ReplicaState): void {
-  if (state.problem !== null) delete state.hasTurned;
-  state.problem = null;
-  delete state.restart;
-  delete state.isRestarted;
+  answerProblem(state);
   const { waiting } = state;
   if (waiting !== null && endedByResume.includes(waiting.kind)) state.waiting = null;
-}
-
-function pause(state: ReplicaState, paused: boolean): void {
-  state.paused = paused;
-  delete state.heldBy;
-  state.isRequested.pause = true;
-  state.controlVersion += 1;
 }
 
 function approve(
@@ -350,8 +335,7 @@ function approve(
   { digest, generation }: ProofName,
   terms: Omit<Approval, keyof ProofName>,
 ): void {
-  state.approval = { digest, generation, ...terms };
-  state.expired = null;
+  decide(state, 'approval', { digest, generation, ...terms });
 }
 
 function takeLockAnswer({ locks, node }: ReplicaState, answer: LeaseAnswer): void {

@@ -7,12 +7,10 @@ import type {
 } from '../../activities/contract.ts';
 import { errorRegistry } from '../../core/error-registry.ts';
 import { replicaText } from '../../core/ids.ts';
-import { isInherited } from '../../core/migration/holds.ts';
 import { commonFactsOf, factsOf } from '../../core/migration/step-facts.ts';
 import { mayServe, type Phase } from '../../core/phases.ts';
 import type { MigrationOutcome } from '../messages.ts';
 import type { Failure } from '../shared/failures.ts';
-import { restoreHolds } from '../shared/holds.ts';
 import { foundRecord } from './ownership.ts';
 import { noteWatched } from './soak-time.ts';
 import {
@@ -25,7 +23,7 @@ import {
   type Problem,
   type ReplicaState,
 } from './state.ts';
-import { noteBeginning, noteEnd } from './timeline.ts';
+import { noteBeginning, noteEnd } from './parts/steps.ts';
 
 /** A check that finds open files is repeated after another stop; then an operator is asked. */
 const checksBeforeAsking = 3;
@@ -46,21 +44,18 @@ const clockSlackMs = 10_000;
 const retryAwayMs = 10_000;
 const longestRetryMs = 60_000;
 
-/** Results that a status shows. */
-const shownResults = 200;
-
 /** Stores the machine's current record, and begins the soak if the record has reached it. */
 export function takeView(state: ReplicaState, view: BindingView, nowMs: number): void {
   // The record of a migration that has ended no longer has its mode.
   const mode = view.phase === 'ended' ? state.view?.mode : undefined;
   state.view = mode === undefined ? view : { ...view, mode };
   state.machine.step = Math.max(state.machine.step, view.step);
-  if (view.phase !== 'ended') state.recordedReason = view.rollbackReason;
-  if (isSoaking(state) && state.suspended !== undefined) {
-    const { rollback, problem } = state.suspended;
+  if (view.phase !== 'ended') noteRecordedReason(state, view.rollbackReason);
+  if (isSoaking(state) && state.trouble.suspended !== undefined) {
+    const { rollback, problem } = state.trouble.suspended;
     const reason = `the rollback failed, so the node runs on the target again: ${problem.reason}`;
-    Object.assign(state, { rollback, problem: { ...problem, reason } });
-    delete state.suspended;
+    decide(state, 'rollback', rollback);
+    noteProblem(state, { ...problem, reason });
   }
   if (!isSoaking(state) || state.soak.startedMs !== null) return;
   state.soak.startedMs = nowMs;
@@ -77,7 +72,7 @@ export function afterOwn(
   }: Marked & { readonly view: BindingView; readonly control: RequestedControl | null },
   nowMs: number,
 ): void {
-  const { machine, isRequested } = state;
+  const { machine } = state;
   const isFirst = state.view === null;
   const wasReverted = state.reversion !== undefined;
   machine.ownership = { is: 'owned' };
@@ -89,16 +84,8 @@ export function afterOwn(
   if (wasReverted) delete state.earlier;
   // Drop a finalize that was requested before the phase was known, unless the replica soaks and was
   // not reverted.
-  if (isFirst && (!isSoaking(state) || wasReverted)) state.complete = null;
-  if (control === null) return;
-  // A rollout's orders replace its own pause, but not an operator's.
-  const holds = (control.holds ?? []).filter((one) => !isRequested.pause || !isInherited(one));
-  if (isFirst && holds.length > 0 && !state.hasLifted) {
-    restoreHolds(state, holds, state.rollout.coordinator);
-    state.paused = true;
-  } else if (!isRequested.pause) state.paused = control.paused;
-  if (!isRequested.limit) state.bytesPerSecond = control.bytesPerSecond;
-  state.isRequested = { pause: true, limit: true };
+  if (isFirst && (!isSoaking(state) || wasReverted)) withdraw(state, 'complete');
+  if (control !== null) restoreControl(state, control, isFirst);
 }
 
 /** Notes the outcome that the machine reports. It is `abandoned` only after an adoption. */
@@ -119,16 +106,15 @@ export function afterStep(
   state.lastSeen = lastSeen ?? state.lastSeen;
   noteEnd(state, { phase: result.did, outcome: result.outcome }, nowMs);
   takeView(state, view, nowMs);
-  state.results = [...state.results, result].slice(-shownResults);
+  noteResult(state, result);
   const { did, outcome, next } = result;
-  delete state.choices;
-  delete state.resumedIn;
+  forgetQuestion(state);
   const { reason = '' } = commonFactsOf(result);
   if (did === 'soak-validate') {
     afterComparison(state, outcome === 'done' ? null : reason, nowMs);
     if (outcome !== 'different') return;
     const remedy = 'roll back (into a new instance), or finalize to stay on the target';
-    state.problem = { kind: 'failed', reason: state.soak.problem ?? reason, remedy };
+    noteProblem(state, { kind: 'failed', reason: state.soak.problem ?? reason, remedy });
   } else if (outcome === 'held') {
     askAfter(state, 'held', checksBeforeAsking, {
       kind: 'held',
@@ -150,24 +136,12 @@ export function afterStep(
           ? 'check the storage host and the mirror’s disk, then resume to retry'
           : 'check the machine and its disks, then resume to retry',
     });
-  } else if (did === 'look' || did === 'rollback-look') state.repeated.held = 0;
+  } else if (did === 'look' || did === 'rollback-look') forgetHolders(state);
 }
 
 /** A digest that differs says that the target was written to, not that a copy is bad. */
 function isOfCopy(did: Phase): boolean {
   return did !== 'rollback-digest' && did !== 'forward-digest';
-}
-
-function askAfter(
-  state: ReplicaState,
-  count: keyof ReplicaState['repeated'],
-  limit: number,
-  problem: Problem,
-): void {
-  state.repeated[count] += 1;
-  if (state.repeated[count] < limit) return;
-  state.repeated[count] = 0;
-  state.problem = problem;
 }
 
 /** Notes a comparison in the soak. @param reason null if both instances are equal */
@@ -182,15 +156,15 @@ function afterComparison(state: ReplicaState, reason: string | null, nowMs: numb
  * Restarts the soak after a cancelled rollback. Requests about the previous soak expire.
  */
 export function afterRollbackCancelled(state: ReplicaState): void {
-  Object.assign(state, { forward: null, rollback: null, complete: null, soak: new SoakState() });
+  withdraw(state, 'forward', 'rollback', 'complete');
+  state.soak = new SoakState();
 }
 
 /** Stops probes and rollbacks after a repair by hand, until the operator resumes (AVAIL-4). */
 export function afterRepairFound(state: ReplicaState, reason: string): void {
   const { remedy } = errorRegistry['replica.changed-by-hand'];
   state.soak.failures = 0;
-  state.choices = [];
-  state.problem = { kind: 'failed', reason, remedy, code: 'replica.changed-by-hand' };
+  noteProblem(state, { kind: 'failed', reason, remedy, code: 'replica.changed-by-hand' }, []);
 }
 
 /** Counts failed probes, and rolls back at the limit. @param failure null if the probe passed */
@@ -201,7 +175,7 @@ export function afterProbe(state: ReplicaState, failure: string | null): void {
   const limit = input.policy.probeFailures;
   if (limit === null || soak.failures < limit) return;
   const reason = `the probe failed ${soak.failures} times in the soak: ${failure}`;
-  state.rollback ??= { by: 'quorumshift', reason };
+  decideFirst(state, 'rollback', { by: 'quorumshift', reason });
 }
 
 /**
@@ -236,35 +210,32 @@ export function afterFailure(
 ): void {
   const { kind, reason, remedy, choices = [] } = failure;
   if (kind === 'too-late') {
-    const isAhead = (state.approval?.untilMs ?? 0) - nowMs > clockSlackMs;
-    state.expired = isAhead ? 'the machine’s clock is ahead' : 'its window had ended';
-    state.approval = null;
+    const isAhead = (state.decided.approval?.untilMs ?? 0) - nowMs > clockSlackMs;
+    expireApproval(state, isAhead ? 'the machine’s clock is ahead' : 'its window had ended');
   } else if (isComparison) afterComparison(state, reason, nowMs);
   else if (isResumed) return;
   else if (isFailedProbe(state, failure)) afterProbe(state, reason);
   else if (!turnToRestart(state, failure)) {
-    const isUnrecorded = isSoaking(state) || (state.hasTurned === true && canRollBack(state));
+    const isUnrecorded = isSoaking(state) || (state.trouble.hasTurned && canRollBack(state));
     const isYielding = failure.forbidsStart && isUnrecorded;
     // A manual repair triggered this automatic rollback. Drop it, so that a resume does not roll
     // back. An operator can still request a rollback.
-    if (isYielding && state.rollback?.by === 'quorumshift') {
-      state.rollback = null;
+    if (isYielding && state.decided.rollback?.by === 'quorumshift') {
+      withdraw(state, 'rollback');
       state.soak.failures = 0;
     }
-    const before = state.suspended && `${state.suspended.problem.reason}. Its restart failed too: `;
-    if (before !== undefined) state.forward = null;
-    delete state.suspended;
-    state.problem = {
-      ...problemOf(failure),
-      reason: (before ?? '') + reason,
-      remedy: orRollBack(state, remedy),
-    };
-    state.choices = choices;
+    const before =
+      state.trouble.suspended &&
+      `${state.trouble.suspended.problem.reason}. Its restart failed too: `;
+    if (before !== undefined) withdraw(state, 'forward');
+    const said = { reason: (before ?? '') + reason, remedy: orRollBack(state, remedy) };
+    noteProblem(state, { ...problemOf(failure), ...said }, choices);
   }
 }
 
 /** The policy's finalize has found the node unhealthy, so the soak continues with its probes. */
-function isFailedProbe({ complete }: ReplicaState, { code }: Failure): boolean {
+function isFailedProbe({ decided }: ReplicaState, { code }: Failure): boolean {
+  const { complete } = decided;
   return code === 'finalize.node-unhealthy' && complete === null;
 }
 
@@ -278,16 +249,19 @@ function turnToRestart(state: ReplicaState, failure: Failure): boolean {
   const phase = phaseOf(state);
   // After a failed start, the failure policy or an operator decides.
   const isDown = !mayServe(modeOf(state), phase);
-  const mayTurn = isDown && forbidsStart !== true && state.hasTurned !== true;
+  const mayTurn = isDown && forbidsStart !== true && !state.trouble.hasTurned;
   if (!mayTurn) return false;
   const decision = { by: 'quorumshift', reason };
-  if (state.rollback === null && canRollBack(state)) state.rollback = decision;
-  else if (state.forward === null && canGoForward(state)) {
-    const rollback = state.rollback ?? { ...decision, reason: state.recordedReason ?? reason };
-    state.suspended = { rollback, problem: problemOf(failure) };
-    state.forward = decision;
+  if (state.decided.rollback === null && canRollBack(state)) decide(state, 'rollback', decision);
+  else if (state.decided.forward === null && canGoForward(state)) {
+    const rollback = state.decided.rollback ?? {
+      ...decision,
+      reason: state.steps.recordedReason ?? reason,
+    };
+    noteTurn(state, { rollback, problem: problemOf(failure) });
+    decide(state, 'forward', decision);
   } else return false;
-  state.hasTurned = true;
+  noteTurn(state);
   return true;
 }
 
@@ -297,7 +271,7 @@ export function problemOf({ reason, remedy, code }: Failure): Problem {
 
 /** Adds the alternatives for a replica that stays down until an operator decides. */
 function orRollBack(state: ReplicaState, remedy: string): string {
-  if (state.rollback !== null || !canRollBack(state)) return remedy;
+  if (state.decided.rollback !== null || !canRollBack(state)) return remedy;
   const name = replicaText(state.input.replica);
   return `${remedy} Or roll back to the source with "quorumshift rollback ${name}".`;
 }

@@ -5,14 +5,13 @@
  */
 import type { BindingView } from '../../activities/contract.ts';
 import { errorRegistry } from '../../core/error-registry.ts';
-import { fail } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
 import { isNodeDown } from '../../core/phases.ts';
 import { giveUpCommand } from '../../core/raft/departure.ts';
 import { waitFor } from '../shared/actions.ts';
 import type { Failure } from '../shared/failures.ts';
 import type { ReplicaAction } from './action.ts';
-import { forgetRecord, foundRecord, isContested } from './ownership.ts';
+import { forgetRecord, foundRecord } from './ownership.ts';
 import { modeOf, phaseOf, SoakState, type ReplicaState } from './state.ts';
 
 const code = 'record.reverted';
@@ -24,7 +23,8 @@ export function isReverted({ reversion }: ReplicaState): boolean {
 
 /** Begins the wait after a revert, or returns to it if the attempt to continue has failed. */
 export function afterReversion(state: ReplicaState, { reason }: Pick<Failure, 'reason'>): void {
-  const { reversion, view, machine, recordedReason = '' } = state;
+  const { reversion, view, machine } = state;
+  const { recordedReason = '' } = state.steps;
   const recorded =
     view?.rollingBack === true ? { by: 'quorumshift', reason: recordedReason } : null;
   // The record is read first, and what the earlier wait advises is refused meanwhile.
@@ -33,34 +33,16 @@ export function afterReversion(state: ReplicaState, { reason }: Pick<Failure, 'r
   state.reversion = {
     reason: reversion?.reason ?? reason,
     obstacle: reversion === undefined ? null : reason,
-    rollback: state.rollback ?? reversion?.rollback ?? recorded,
+    rollback: state.decided.rollback ?? reversion?.rollback ?? recorded,
     isAllowed: false,
   };
-  Object.assign(state, { rollback: null, forward: null, complete: null, problem: null });
+  withdraw(state, 'rollback', 'forward', 'complete');
+  dropProblem(state);
   // After a second failure the record cannot be read, so it is not read again before the decision.
   machine.ownership =
     reversion?.isAllowed === false
       ? { is: 'read', isContested: false, found: foundRecord(machine) ?? view }
       : { is: 'unread', isContested: false };
-}
-
-/**
- * Whether the record is older than the one last seen, judged by its lease and step. This detects a
- * revert when there is no `lastSeen`, as with an agent of an earlier release.
- */
-export function isOlder(
-  { view, machine, input, lastSeen }: ReplicaState,
-  found: BindingView | null,
-): boolean {
-  if (view === null || lastSeen !== undefined || !isContested(machine)) return false;
-  if (found === null || found.lease < view.lease) return true;
-  const isKnown = [found.migrationId, found.lastEnded].includes(input.migrationId);
-  return found.lease === view.lease && (!isKnown || found.step < view.step);
-}
-
-export function afterOlderRecord(state: ReplicaState): void {
-  const details = { replica: replicaText(state.input.replica), step: 'its last step' };
-  afterReversion(state, { reason: fail(code, details).message });
 }
 
 /** The status shows where the machine is now. */
@@ -72,7 +54,8 @@ export function showFound(state: ReplicaState, found: BindingView | null): void 
 }
 
 export function whileReverted(state: ReplicaState): ReplicaAction | null {
-  const { reversion, machine, input, abandon, rollback, locks } = state;
+  const { reversion, machine, input, locks } = state;
+  const { abandon, rollback } = state.decided;
   if (reversion?.isAllowed !== false) return null;
   if (abandon !== null) return { do: 'end', outcome: 'abandoned' };
   if (machine.ownership.is !== 'read') return null;
@@ -107,30 +90,24 @@ export function continueReverted(state: ReplicaState, by: string): void {
   const { reversion, machine } = state;
   if (reversion?.isAllowed !== false || machine.ownership.is !== 'read') return;
   // Ignore a rollback that the rollout's failure policy has ordered in response to this wait.
-  const requested = state.rollback?.by === 'quorumshift' ? null : state.rollback;
+  const requested = state.decided.rollback?.by === 'quorumshift' ? null : state.decided.rollback;
   const rollback = requested ?? reversion.rollback;
-  state.rollback = rollback;
+  decide(state, 'rollback', rollback);
   if (rollback !== null && phaseOf(state) === null) {
-    state.rollback = { ...rollback, by };
+    decide(state, 'rollback', { ...rollback, by });
     return;
   }
   state.reversion = { ...reversion, isAllowed: true };
-  Object.assign(state, {
-    view: null,
-    stage: 'preflight',
-    results: [],
-    timeline: [],
-    waiting: null,
-  });
-  Object.assign(state, { approval: null, complete: null, soak: new SoakState() });
-  for (const name of ['acceptance', 'choices', 'suspended', 'hasTurned'] as const)
-    delete state[name];
+  Object.assign(state, { view: null, stage: 'preflight', waiting: null, soak: new SoakState() });
+  forgetSteps(state);
+  withdraw(state, 'approval', 'complete', 'acceptance');
+  forgetTrouble(state);
   delete state.node.verdict;
   delete state.node.seal;
   forgetRecord(machine);
   machine.isChecked = false;
   state.rollout.mayStopUntilMs = 0;
-  state.controlVersion += 1;
+  sendControlAgain(state);
 }
 
 /**

@@ -26,7 +26,8 @@ export function show(state: ReplicaState, action: ReplicaAction, nowMs: number):
   if (!('waiting' in action)) {
     // The shown wait stays while the machine is down, and during periodic queries. A soak's wait
     // ends as soon as a rollback or a finalize is decided, even if checks still follow.
-    const isDecided = state.rollback !== null || (state.complete !== null && !state.node.seal);
+    const isDecided =
+      state.decided.rollback !== null || (state.decided.complete !== null && !state.node.seal);
     const isOver = isDecided && ['soak', 'finalize'].includes(state.waiting?.kind ?? '');
     const isPart = queries.includes(action.do) && !isOver;
     if (!isPart && state.machine.away === null) state.waiting = null;
@@ -45,14 +46,16 @@ export function showReplica(state: ReplicaState): () => boolean {
 }
 
 /** A copy that is paused is still a running step, so the workflow has no wait. */
-function listedState({ waiting, paused, stage }: ReplicaState): string {
+function listedState({ waiting, stage, controls }: ReplicaState): string {
+  const { paused } = controls;
   if (waiting !== null) return `waiting-${waiting.kind}`;
   return paused && stage === 'running' ? 'waiting-paused' : stage;
 }
 
 /** Explains the outcome by a warning of finalize, a request, or the difference that was found. */
 export function reasonOf(state: ReplicaState): string | null {
-  const { abandon, results } = state;
+  const { abandon } = state.decided;
+  const { results } = state.steps;
   const difference = results.findLast(({ outcome }) => outcome === 'different');
   const finalized = results.findLast((result) => factsOf(result, 'finalize') !== null);
   return (

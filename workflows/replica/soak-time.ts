@@ -67,7 +67,7 @@ export function restoreSoak(
     readonly unwatchedMs?: number;
   },
 ): void {
-  const { soak, input, timeline = [] } = state;
+  const { soak, input } = state;
   const { startedMs, watchedMs, unwatchedMs = 0 } = earlier;
   if (soak.isCountedAnew !== true || soak.startedMs === null) return;
   const lostMs = unwatchedMs + Math.max(0, soak.startedMs - watchedMs);
@@ -77,7 +77,7 @@ export function restoreSoak(
   }
   soak.startedMs = startedMs;
   delete soak.isCountedAnew;
-  state.timeline = timeline.map((step) => (step.phase === 'soak' ? { ...step, startedMs } : step));
+  backdateSoak(state, startedMs);
 }
 
 /** Begins a stretch. The time of a comparison counts as a whole, and no probe runs during it. */

@@ -46,7 +46,8 @@ export async function watchSpace({
   readonly state: ReplicaState;
   readonly calls: AgentCalls;
 }): Promise<void> {
-  const { input, view, resumes } = state;
+  const { input, view } = state;
+  const { resumes } = state.controls;
   const trims = wantsTrim(state);
   const answer = await calls.probe
     .watchSpace({
@@ -54,7 +55,7 @@ export async function watchSpace({
       migrationId: input.migrationId,
       lease: view?.lease ?? 0,
       trims,
-      ...(trims && { site: addOverrides(state), ...signedOf(state) }),
+      ...(trims && { site: addOverrides(state.controls), ...signedOf(state) }),
     })
     .catch((error: unknown) => {
       if (hasFailedWith(error, ['record.reverted'])) throw error;
@@ -88,7 +89,7 @@ export function noteFreeSpaceOfStep(state: ReplicaState, result: StepResult): vo
 export function lowSpaceOf(state: ReplicaState): LowSpace | null {
   const { low = null, failedTrim } = state.space ?? {};
   if (low === null || !isOnTarget(state)) return null;
-  if (failedTrim?.resumes !== state.resumes || !low.mayTrim) return low;
+  if (failedTrim?.resumes !== state.controls.resumes || !low.mayTrim) return low;
   return { reason: `${low.reason}; the trim failed: ${failedTrim.reason}`, mayTrim: false };
 }
 
@@ -122,6 +123,9 @@ function isOnTarget(state: ReplicaState): boolean {
 }
 
 function wantsTrim(state: ReplicaState): boolean {
-  const isPermitted = isAllowed(addOverrides(state, state.input.policy.allow), 'trim-source');
-  return isPermitted && !state.paused && lowSpaceOf(state)?.mayTrim === true;
+  const isPermitted = isAllowed(
+    addOverrides(state.controls, state.input.policy.allow),
+    'trim-source',
+  );
+  return isPermitted && !state.controls.paused && lowSpaceOf(state)?.mayTrim === true;
 }

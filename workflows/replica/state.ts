@@ -10,11 +10,7 @@ import type {
   Marked,
   ProofName,
 } from '../../activities/contract.ts';
-import type { Downtime } from '../../core/migration/downtime.ts';
-import type { Hold } from '../../core/migration/holds.ts';
 import type { Loss } from '../../core/migration/losses.ts';
-import type { LocalPause } from '../../core/migration/machine-notes.ts';
-import { addOverrides, type SiteTerms } from '../../core/migration/overrides.ts';
 import type { TightSpace } from '../../core/migration/space-budget.ts';
 import {
   forwardStart,
@@ -26,8 +22,6 @@ import {
 } from '../../core/phases.ts';
 import type { StopVerdict } from '../../core/raft/stop-verdict.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
-import type { TimedStep } from '../../core/view/replica-steps.ts';
-import type { StepResult } from '../../schemas/binding-record.ts';
 import type { KeptProgress } from '../../schemas/kept-run.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type {
@@ -54,148 +48,96 @@ export class ReplicaState {
   readonly inputDigest: string;
   /** Search attributes that the namespace has; others must not be set. */
   readonly searchAttributes: readonly string[];
-  stage: MigrationStatus['stage'] = 'preflight';
-  outcome: MigrationOutcome | null = null;
-  /** The reason for the migration's outcome, or why its run failed. */
-  reason: string | null = null;
-  /** The node is rescued even without a setting, unless its agent has declined that (AVAIL-6). */
-  rescues?: true;
-  /** Its rollback is a rescue. */
-  isRescued?: true;
-  /** The last rescue that this workflow has found when it took its replica back. */
-  rescue?: FoundRescue;
-  /** See {@link MigrateReplicaRequest}. */
-  readonly holdsForWindow?: boolean | undefined;
-  /** The wait that the status shows. */
-  waiting: Waiting | null = null;
-  news = 0;
   /** Whether the installation has a control store. Without one, nothing is audited or notified. */
   readonly hasStore: boolean;
   /** It writes each request and decision to the audit log. A member's rollout does that. */
   readonly isAudited: boolean;
-  /** The events that were notified last. */
-  readonly notified: Notified = {};
-  readonly told: Told = { members: [], remedy: '', atMs: 0 };
+  /** When the migration first began. */
+  startedMs: number;
+  stage: MigrationStatus['stage'] = 'preflight';
+  outcome: MigrationOutcome | null = null;
+  /** The reason for the migration's outcome, or why its run failed. */
+  reason: string | null = null;
+  /** The wait that the status shows. */
+  waiting: Waiting | null = null;
+  news = 0;
 
   /** Until the replica is owned (handed-over.ts). */
   handedOver?: Omit<HandedOverMigration, 'requests'> & { readonly resumes: number };
 
-  machine = new MachineState();
+  // The machine.
+  readonly machine = new MachineState();
   /** The record, once this migration owns the replica. */
   view: BindingView | null = null;
-  /** The journal line of the last step that the workflow saw. Agents before 0.8.0 name none. */
-  lastSeen?: Marked['lastSeen'];
+  /** The journal line of the last step that the workflow saw. */
+  lastSeen: Marked['lastSeen'];
   /** The machine was reverted to before `lastSeen`, and is not owned again yet (reversion.ts). */
   reversion?: Reversion;
-  findings: readonly Finding[] = [];
-  results: readonly StepResult[] = [];
-  /** The steps with their times. Absent before the first step, and in earlier releases' state. */
-  timeline?: readonly TimedStep[];
-  /** The number of consecutive unsuccessful steps, by outcome. */
-  repeated = { held: 0, copied: 0, mirrored: 0 };
-  /** The failure that stops the migration until an operator has decided. */
-  problem: Problem | null = null;
-  /** The losses that an operator may accept to end `problem`. */
-  choices?: readonly Loss[];
-  /** When the record was last read during `problem`, which an adoption on the machine ends. */
-  recordReadMs?: number;
-  /** During `problem`, while a start that failed in the rollback is repeated. */
-  restart?: Restart;
-  /** A repeated start has succeeded, and no operator has resumed after the first failure yet. */
-  isRestarted?: true;
-  /**
-   * Whether the migration has changed direction by itself after a refused step. It does so at most
-   * once per request.
-   */
-  hasTurned?: boolean;
-  /** The phase whose failure an operator has resumed, until its step has answered. */
-  resumedIn?: Phase | null;
-  /** A rollback that failed halfway, and is cancelled so that the node runs while it waits. */
-  suspended?: { readonly rollback: Decision; readonly problem: Problem };
-  /** The record's reason for the rollback. The machine may have decided before a request. */
-  recordedReason?: string | undefined;
+  /** The storage host's last known alarms. Absent unless the migration is live. */
+  alarms?: readonly string[];
+  /** The last check of free space, while the disk is nearly full (space-watch.ts). */
+  space?: WatchedSpace;
+  readonly node: NodeState = {};
+  readonly rescue: RescueState;
+  soak = new SoakState();
+  readonly locks = new LockState();
+  readonly rollout: RolloutLink;
 
-  operationIds: readonly string[] = [];
-  /** The signed orders to pass on to the machine (shared/signed-orders.ts). */
-  signed?: SignedOrders;
-  /** The overrides of the site's checks. Absent in state from earlier releases. */
-  site?: SiteTerms;
-  paused = false;
-  /** The pause that an earlier workflow has left, until it is lifted. */
-  heldBy?: Hold;
-  holds?: readonly Hold[];
-  /** The pause on its machine, and when it was first and last seen (local-pause.ts). */
-  localPause?: { readonly pause: LocalPause; readonly sinceMs: number; readonly readMs: number };
-  /** An operator has lifted a pause, which the machine may still have. */
-  hasLifted?: true;
-  readonly kept: KeptPauses;
-  /** Its exchange with the control store (stored-run.ts). */
+  // Changed in parts/.
+  readonly controls: Readonly<Controls>;
+  readonly decided: Readonly<Decided> = new Decided();
+  readonly trouble: Readonly<Trouble> = new Trouble();
+  readonly steps: Readonly<Steps> = new Steps();
+
+  // The control store, as in a rollout.
   readonly storing: Storing = { stage: 'reading', version: 0 };
   /** What the store has of an interrupted workflow, until this one owns the replica. */
   earlier?: KeptProgress;
-  /** When this workflow was last throttled by a request. */
-  throttledMs?: number;
+  readonly kept: KeptPauses;
   readonly freezes = new Freezes();
-  /** When the migration first began. Absent before 0.13.0. */
-  startedMs?: number;
-  /** The downtime in the machine's journal when this workflow last took the replica over. */
-  journaled?: Downtime & { readonly atMs: number };
-  bytesPerSecond: number | null;
-  /** Counts the pauses and throttles, so that the machine is sent the newest. */
-  controlVersion = 0;
-  /**
-   * Whether this workflow has received a pause or resume, and a throttle. Until it has, the
-   * settings stored on the machine apply.
-   */
-  isRequested = { pause: false, limit: false };
-  /** Counts the resumes. A step that fails after one is tried again. */
-  resumes = 0;
-  approval: Approval | null = null;
-  /** Why the last approval expired unused. */
-  expired: string | null = null;
-  rollback: Requested | null;
-  forward: Decision | null = null;
-  /** The loss that an operator has accepted, until the machine has recorded it. */
-  acceptance?: Acceptance;
-  complete: Requested | null = null;
-  abandon: Decision | null = null;
-  /** The workflow was cancelled after the cutover. */
-  cancelled = false;
-
   /** The pending audit lines, and whether the store answers. */
   readonly log: LogState<never> = { lines: [], problem: null };
+  /** What has been notified. */
+  readonly notices: { readonly events: Notified; readonly problem: Told } = {
+    events: {},
+    problem: { members: [], remedy: '', atMs: 0 },
+  };
+  operationIds: readonly string[];
+  /** The signed orders to pass on to the machine (shared/signed-orders.ts). */
+  signed?: SignedOrders;
 
-  node: NodeState = {};
-  soak = new SoakState();
-  /** The storage host's last known alarms. Absent unless the migration is live. */
-  alarms?: readonly string[];
-  locks = new LockState();
-  /** The last check of free space, while the disk is nearly full (space-watch.ts). */
-  space?: WatchedSpace;
-  rollout: RolloutLink;
-
-  /**
-   * @param nowMs the start of the run. Report numbers begin there, above those of any earlier run
-   */
+  /** @param nowMs the start of the run. Report numbers begin there, above those of earlier runs */
   constructor(request: MigrateReplicaRequest, nowMs: number) {
-    this.site = addOverrides(request);
-    const { input, inputDigest, coordinator = null, rollback = null } = request;
+    const { input, inputDigest, coordinator = null, rollback = null, resume, roster } = request;
     this.input = input;
-    this.startedMs = nowMs;
     this.inputDigest = inputDigest;
     this.searchAttributes = request.searchAttributes ?? [];
-    this.machine.agentId = input.agentId;
-    this.bytesPerSecond = input.policy.bytesPerSecond;
-    this.lastSeen = request.lastSeen;
-    this.holdsForWindow = request.holdsForWindow;
-    this.rollback = rollback;
-    if (request.resume !== undefined) this.operationIds = [request.resume.operationId];
-    if (request.roster !== undefined) this.node.roster = request.roster;
     this.hasStore = request.notifies === true;
     this.isAudited = this.hasStore && coordinator === null;
-    this.kept = { liftedUnread: this.hasStore ? [] : null, standing: null, recorded: [] };
+    this.startedMs = nowMs;
+    this.machine.agentId = input.agentId;
+    this.lastSeen = request.lastSeen;
+    if (roster !== undefined) this.node.roster = roster;
+    const { rescues: isDefault = false, holdsForWindow = false } = request;
+    this.rescue = { isDefault, holdsForWindow, isRescued: false };
     this.rollout = new RolloutLink(coordinator, nowMs);
+    this.controls = new Controls(request);
+    decide(this, 'rollback', rollback);
+    this.kept = { liftedUnread: this.hasStore ? [] : null, standing: null, recorded: [] };
+    this.operationIds = resume === undefined ? [] : [resume.operationId];
   }
+}
+
+/** Whether the agent may start the stopped node by itself, and whether it has (AVAIL-6). */
+export interface RescueState {
+  /** The node is rescued even without a setting, unless its agent has declined that. */
+  isDefault: boolean;
+  /** See {@link MigrateReplicaRequest}. */
+  readonly holdsForWindow: boolean;
+  /** Its rollback is a rescue. */
+  isRescued: boolean;
+  /** The last rescue that this workflow has found when it took its replica back. */
+  found?: FoundRescue;
 }
 
 /** What a migration knows of the pauses that the control store keeps for it (kept-holds.ts). */
@@ -211,7 +153,7 @@ export interface KeptPauses {
 export class MachineState {
   /** The id of the machine's agent; null if none has answered yet. */
   agentId: string | null = null;
-  /** The agent's computer; absent if the agent, or the run, is of an earlier release. */
+  /** The agent's computer; absent until one has answered. */
   computer?: string;
   /** The agent is or may be older than the previous release (earlier-agent.ts). */
   outdated?: { readonly release: string; readonly sinceMs: number; readonly readMs: number };
@@ -241,7 +183,7 @@ export class MachineState {
   mode: MigrationMode = 'stopped';
   plannedStopSeconds?: number | undefined;
   /** This workflow has begun the migration, and has requested no step since. */
-  declare isUntouched?: true;
+  isUntouched?: true;
   /** Number of the newest step. */
   step = 0;
 }
@@ -268,19 +210,6 @@ export interface NodeState {
   verdict?: StopVerdict & { readonly atMs: number };
 }
 
-export type Problem = Pick<Waiting, 'kind' | 'reason' | 'remedy' | 'code'>;
-
-export interface Restart {
-  /** The fingerprint of the node's files at the end of the last attempt. */
-  files: string;
-  /** Somebody may have touched the node, so it is only watched from now on. */
-  isGivenUp?: true;
-  /** Since when the node has been silent while its agent cannot rule out a running process. */
-  inDoubtSinceMs?: number;
-  pauseMs: number;
-  atMs: number;
-}
-
 interface Reversion {
   readonly reason: string;
   /** Why the last attempt to continue has failed. */
@@ -289,23 +218,6 @@ interface Reversion {
   readonly rollback: Decision | null;
   /** An operator has chosen to continue. */
   readonly isAllowed: boolean;
-}
-
-export interface Requested extends Decision {
-  /** It is an order of the rollout, which stores it. */
-  readonly isOrdered?: true;
-}
-
-export interface Acceptance extends Decision {
-  readonly loss: Loss;
-}
-
-export interface Approval extends ProofName {
-  readonly by: string;
-  /** The end of the window for which the approval was given. */
-  readonly untilMs: number;
-  /** Set by a rollout. After this time, the cutover needs another check of the group. */
-  readonly checkedUntilMs?: number;
 }
 
 /** The replica runs on the target, and its source is kept. */
@@ -431,8 +343,8 @@ export function canGoForward({ view, input }: ReplicaState): boolean {
 
 /** Whether a requested rollback is refused or waits for the group, with nothing recorded yet. */
 export function isRollbackHeld(state: ReplicaState): boolean {
-  const isHeld = state.problem !== null || state.waiting?.kind === 'lease';
-  return isHeld && state.rollback !== null && canRollBack(state);
+  const isHeld = state.trouble.problem !== null || state.waiting?.kind === 'lease';
+  return isHeld && state.decided.rollback !== null && canRollBack(state);
 }
 
 export function modeOf({ view, machine }: ReplicaState): MigrationMode {
@@ -445,19 +357,22 @@ export function soakProblemOf({ soak, node }: ReplicaState): string | null {
   return soak.problem ?? node.seal?.reason ?? reverted;
 }
 
-export function rollbackReasonOf({ recordedReason, rollback }: ReplicaState): string | null {
+export function rollbackReasonOf({ steps, decided }: ReplicaState): string | null {
+  const { recordedReason } = steps;
+  const { rollback } = decided;
   return recordedReason ?? rollback?.reason ?? null;
 }
 
 /** The losses that an operator may accept now. */
-export function offeredLosses({ problem, choices = [] }: ReplicaState): readonly Loss[] {
+export function offeredLosses({ trouble }: ReplicaState): readonly Loss[] {
+  const { problem, choices } = trouble;
   return problem === null ? [] : choices;
 }
 
 /** The change of direction that was requested and is still possible. */
 export function requestedDirection(state: ReplicaState): 'forward' | 'rollback' | null {
-  if (state.forward !== null && canGoForward(state)) return 'forward';
-  return state.rollback !== null && canRollBack(state) ? 'rollback' : null;
+  if (state.decided.forward !== null && canGoForward(state)) return 'forward';
+  return state.decided.rollback !== null && canRollBack(state) ? 'rollback' : null;
 }
 
 /** Whether the replica's Raft group may not lose another voter now. */
@@ -471,7 +386,7 @@ export function isPresentProof({ view }: ReplicaState, given: ProofName): boolea
 }
 
 export function isApproved(state: ReplicaState, nowMs: number): boolean {
-  const { approval } = state;
+  const { approval } = state.decided;
   if (approval === null || !isPresentProof(state, approval)) return false;
   return nowMs < Math.min(approval.untilMs, approval.checkedUntilMs ?? never);
 }
@@ -480,6 +395,7 @@ export function isApproved(state: ReplicaState, nowMs: number): boolean {
  * Whether a finalize with `unhealthy-node` was requested. The override is for an operator's
  * finalize, and never for that of a policy (OPS-10).
  */
-export function skipsHealthCheck({ soak, complete }: ReplicaState): boolean {
+export function skipsHealthCheck({ soak, decided }: ReplicaState): boolean {
+  const { complete } = decided;
   return soak.mayBeUnhealthy === true && complete !== null;
 }

@@ -1,7 +1,7 @@
 /** Builds a migration's status: its state, and the requests that an operator may send now. */
 import type { Finding } from '../../activities/contract.ts';
 import { pausedLocally } from '../../core/migration/machine-notes.ts';
-import { commonFactsOf, factsOf } from '../../core/migration/step-facts.ts';
+import { commonFactsOf } from '../../core/migration/step-facts.ts';
 import { rollbackPlan } from '../../core/phases.ts';
 import type { Account } from '../../core/situation/answers.ts';
 import type { StepResult } from '../../schemas/binding-record.ts';
@@ -30,8 +30,12 @@ import {
 export const endedByResume: readonly Waiting['kind'][] = ['paused', 'failed', 'held', 'cancelled'];
 
 export function replicaStatus(state: ReplicaState): MigrationStatus {
-  const { input, rollout, machine, stage, view, waiting, paused, approval } = state;
-  const { bytesPerSecond, findings, results, outcome } = state;
+  const { input, rollout, machine, stage, view, waiting } = state;
+  const { paused } = state.controls;
+  const { approval } = state.decided;
+  const { outcome } = state;
+  const { bytesPerSecond } = state.controls;
+  const { findings, results } = state.steps;
   const phase = phaseOf(state);
   return {
     input,
@@ -42,7 +46,7 @@ export function replicaStatus(state: ReplicaState): MigrationStatus {
     view,
     waiting,
     paused,
-    ...(state.heldBy && { heldBy: state.heldBy }),
+    ...(state.controls.heldBy && { heldBy: state.controls.heldBy }),
     ...(stage === 'running' && mayBeRescued(state) && { mayBeRescued: true }),
     accounts: [shownAccount(state)],
     bytesPerSecond,
@@ -60,20 +64,20 @@ export function replicaStatus(state: ReplicaState): MigrationStatus {
     reason: state.reason ?? rollbackReasonOf(state),
     requested: requestedOf(state),
     ...effectOf(state),
-    timeline: [...(state.timeline ?? [])],
+    timeline: [...state.steps.timeline],
     ...(state.soak.unwatchedMs !== undefined && { unwatchedMs: state.soak.unwatchedMs }),
   };
 }
 
 /** A step that runs hides the wait for a local pause, so the status asks the machine. */
 function shownAccount(state: ReplicaState): Account {
-  const isHidden = state.localPause !== undefined && state.waiting?.code !== pausedLocally;
+  const isHidden = state.controls.localPause !== undefined && state.waiting?.code !== pausedLocally;
   return { ...replicaAccount(state), ...(isHidden && { ask: state.input.host }) };
 }
 
 /** What the steps and the soak have found at the site since the preflight. */
 function laterWarnings(state: ReplicaState): Finding[] {
-  const ofSteps = state.results.flatMap((result) => {
+  const ofSteps = state.steps.results.flatMap((result) => {
     const measured = warningOf(result);
     const advice = { limit: 'no warning', remedy: 'check that on the machine' };
     return measured === undefined
@@ -90,20 +94,20 @@ function laterWarnings(state: ReplicaState): Finding[] {
 }
 
 export function warningOf(result: StepResult): string | undefined {
-  const { source, survivor } = factsOf(result, 'finalize') ?? {};
-  return source !== undefined && survivor === undefined
-    ? 'its agent is of an earlier release, and finalized without checking the target and its node'
-    : commonFactsOf(result).warning;
+  return commonFactsOf(result).warning;
 }
 
 /** A decision that the workflow has accepted and the machine's record may not show yet. */
 function requestedOf(state: ReplicaState): 'rollback' | 'finalize' | null {
   if (requestedDirection(state) === 'rollback') return 'rollback';
-  return state.complete !== null && isSoaking(state) && !state.cancelled ? 'finalize' : null;
+  return state.decided.complete !== null && isSoaking(state) && !state.decided.cancelled
+    ? 'finalize'
+    : null;
 }
 
 function actionsOf(state: ReplicaState): string[] {
-  const { stage, waiting, paused, view, rollout } = state;
+  const { stage, waiting, view, rollout } = state;
+  const { paused } = state.controls;
   if (stage === 'ended') return [];
   if (isReverted(state)) return ['resume --allow reverted-machine', 'abandon'];
   const isOperators = rollout.coordinator === null || rollout.isGone;
@@ -113,13 +117,13 @@ function actionsOf(state: ReplicaState): string[] {
   const needsResume =
     waiting !== null && endedByResume.includes(waiting.kind) && waiting.code !== pausedLocally;
   const isPossible = (stage === 'running' && canRollBack(state)) || canRollBackUnowned(state);
-  const canBegin = state.rollback === null && isPossible;
+  const canBegin = state.decided.rollback === null && isPossible;
   return [
     ...(paused ? [] : ['pause']),
     ...(paused || isToStop || needsResume || state.machine.doubt?.waiting ? ['resume'] : []),
     ...(asks && !isToStop ? ['approve'] : []),
     ...(canBegin ? ['rollback'] : []),
-    ...(state.forward === null && (canGoForward(state) || isRollbackHeld(state))
+    ...(state.decided.forward === null && (canGoForward(state) || isRollbackHeld(state))
       ? ['rollback --cancel']
       : []),
     ...offeredLosses(state).map((loss) => `accept ${loss}`),

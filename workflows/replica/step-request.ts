@@ -12,7 +12,8 @@ export function addresseeOf({ machine, input, lastSeen, reversion }: ReplicaStat
 
 /** Builds the next request. Each one gets a new step number, and so a higher fencing token. */
 export function nextStepRequest(state: ReplicaState): StepRequest {
-  const { machine, input, view, approval } = state;
+  const { machine, input, view } = state;
+  const { approval } = state.decided;
   machine.step += 1;
   return {
     ...addresseeOf(state),

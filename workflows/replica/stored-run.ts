@@ -7,7 +7,6 @@ import type { BindingView } from '../../activities/messages/migration.ts';
 import type { Recalled } from '../../control/runs/recall-run.ts';
 import { addOverrides, isStanding } from '../../core/migration/overrides.ts';
 import type { KeptMigration, KeptProgress } from '../../schemas/kept-run.ts';
-import { restoreHolds } from '../shared/holds.ts';
 import { restoreSigned } from '../shared/signed-orders.ts';
 import { noteRead } from '../shared/stored-run.ts';
 import { isOwned } from './ownership.ts';
@@ -18,15 +17,15 @@ import { canGoForward, canRollBack, isPresentProof, isSoaking, ReplicaState } fr
 export function storedMigration(
   state: ReplicaState,
 ): { id: string; run: KeptMigration | null } | undefined {
-  const { input, inputDigest, signed, view, outcome, storing, isRequested } = state;
+  const { input, inputDigest, signed, view, outcome, storing } = state;
   const id = input.migrationId;
   const hasRow = storing.version > 0;
   if (outcome === 'finalized' || outcome === 'rolled-back')
     return hasRow ? { id, run: null } : undefined;
   const { record, soak, ...earlier } = state.earlier ?? {};
   const requests = { ...earlier, ...ownRequests(state) };
-  const site = addOverrides(state);
-  const isThrottled = isRequested.limit && state.bytesPerSecond !== input.policy.bytesPerSecond;
+  const site = addOverrides(state.controls);
+  const isThrottled = state.controls.bytesPerSecond !== input.policy.bytesPerSecond;
   const isEmpty = Object.keys(requests).length + site.allow.length === 0 && !isThrottled;
   const counted = soak ?? countedSoak(state);
   if (isEmpty && counted === undefined && !hasRow) return undefined;
@@ -36,7 +35,7 @@ export function storedMigration(
     inputDigest,
     ...(signed && { signed }),
     site: { ...site, allow: site.allow.filter(isStanding) },
-    ...(isThrottled && { bytesPerSecond: state.bytesPerSecond }),
+    ...(isThrottled && { bytesPerSecond: state.controls.bytesPerSecond }),
     progress: {
       record: { generation, lease, step: requests.acceptance ? step : 0 },
       ...requests,
@@ -47,8 +46,9 @@ export function storedMigration(
 }
 
 function ownRequests(state: ReplicaState): Omit<KeptProgress, 'record' | 'soak'> {
-  const { approval, rollback, forward, complete, acceptance, soak } = state;
-  const isAutomatic = rollback?.by === 'quorumshift' || state.isRescued === true;
+  const { soak } = state;
+  const { approval, rollback, forward, complete, acceptance } = state.decided;
+  const isAutomatic = rollback?.by === 'quorumshift' || state.rescue.isRescued;
   return {
     ...(approval && approval.checkedUntilMs === undefined && { approval }),
     ...(rollback && !rollback.isOrdered && !isAutomatic && { rollback }),
@@ -62,21 +62,11 @@ function ownRequests(state: ReplicaState): Omit<KeptProgress, 'record' | 'soak'>
 /** Applies the store's answer. This workflow's own requests are newer, and take precedence. */
 export function takeStored(state: ReplicaState, { kept, past, version }: Recalled): void {
   noteRead(state, { version });
-  const holds = !state.isAudited || state.hasLifted ? [] : (past?.holds ?? []);
-  if (holds.length > 0) {
-    restoreHolds(state, holds);
-    state.paused = true;
-    state.isRequested.pause = true;
-    state.controlVersion += 1;
-  }
+  if (state.isAudited) restorePauses(state, past?.holds ?? []);
   if (kept?.kind !== 'migration' || kept.inputDigest !== state.inputDigest) return;
-  state.site = addOverrides(state, kept.site.allow);
+  allowOverrides(state, kept.site.allow);
   restoreSigned(state, kept.signed);
-  if (kept.bytesPerSecond !== undefined && state.throttledMs === undefined) {
-    state.bytesPerSecond = kept.bytesPerSecond;
-    state.isRequested.limit = true;
-    state.controlVersion += 1;
-  }
+  if (kept.bytesPerSecond !== undefined) throttleTo(state, kept.bytesPerSecond, true);
   state.earlier = kept.progress;
   if (isOwned(state.machine)) continueStored(state, null);
 }
@@ -93,12 +83,17 @@ export function continueStored(state: ReplicaState, found: BindingView | null): 
   const isSameSoak = isSoaking(state) && record.generation === view.generation;
   if (soak && isSameSoak) restoreSoak(state, soak);
   if (earlier.mayBeUnhealthy && isSameSoak) state.soak.mayBeUnhealthy = true;
-  if (approval && isPresentProof(state, approval)) state.approval ??= approval;
+  if (approval && isPresentProof(state, approval)) decideFirst(state, 'approval', approval);
   // A loss is accepted for one question, and any later step may ask another.
   if (acceptance && found?.lease === record.lease && found.step === record.step)
-    state.acceptance ??= acceptance;
-  if (state.rollback !== null || state.forward !== null || state.complete !== null) return;
-  if (rollback && canRollBack(state) && !forward) state.rollback = rollback;
-  if (forward && canGoForward(state)) state.forward = forward;
-  if (complete && isSameSoak) state.complete = complete;
+    decideFirst(state, 'acceptance', acceptance);
+  if (
+    state.decided.rollback !== null ||
+    state.decided.forward !== null ||
+    state.decided.complete !== null
+  )
+    return;
+  if (rollback && canRollBack(state) && !forward) decide(state, 'rollback', rollback);
+  if (forward && canGoForward(state)) decide(state, 'forward', forward);
+  if (complete && isSameSoak) decide(state, 'complete', complete);
 }

@@ -82,7 +82,7 @@ async function migrate(
   state.reason = refusal === null ? (state.reason ?? reasonOf(state)) : failureOf(refusal).reason;
   Object.assign(state, { stage: 'ended', waiting: null });
   log.ended();
-  if (state.abandon !== null && mayBeRescued(state)) await tellOfAbandon(state);
+  if (state.decided.abandon !== null && mayBeRescued(state)) await tellOfAbandon(state);
   // A replica in transition keeps its locks. The lock's workflow checks this machine when another
   // migration requests one.
   if (state.outcome !== 'superseded' && !isInTransition(phaseOf(state))) await releaseLocks(run);

@@ -11,7 +11,7 @@ import type { Waiting } from '../../../workflows/messages.ts';
 import { afterStep, takeView } from '../../../workflows/replica/results.ts';
 import { ReplicaState } from '../../../workflows/replica/state.ts';
 import { replicaStatus } from '../../../workflows/replica/status.ts';
-import { noteBeginning } from '../../../workflows/replica/timeline.ts';
+import { noteBeginning } from '../../../workflows/replica/parts/steps.ts';
 import { cluster, migration, nowMs, view } from '../../workflows/situations.ts';
 
 const copying = {

@@ -134,7 +134,7 @@ describe('the view of a fleet', () => {
     state.storing.stage = 'stored';
     for (const step of steps) {
       step(state);
-      state.reachedWave = shownWave(state);
+      state.waves.reached = shownWave(state);
     }
     return fleetStatus(state, nowMs);
   }

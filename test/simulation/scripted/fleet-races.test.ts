@@ -223,7 +223,7 @@ test('a page that is read twice lists no cluster twice', async () => {
     await fleetActions['read-clusters'](run, { from: 0 });
     await fleetActions['read-clusters'](run, { from: 0 });
   });
-  expect(state.candidates.map(({ cluster }) => cluster)).toEqual(['c1']);
+  expect(state.queue.candidates.map(({ cluster }) => cluster)).toEqual(['c1']);
 });
 
 describe('a rollback', () => {
@@ -269,7 +269,7 @@ describe('a request', () => {
       const { state } = await act(await openFleet(), { ...given, clusters: [] }, (parts) =>
         served(parts, 'keptHold', { id, hold }),
       );
-      expect(state.stopped).toEqual(isTaken ? decision : null);
+      expect(state.controls.stopped).toEqual(isTaken ? decision : null);
     },
   );
 
@@ -279,7 +279,7 @@ describe('a request', () => {
     const { state, sent } = await act(await openFleet(), { paused: true, holds }, (parts) =>
       requests.fleetRequests.resume.apply(parts.state, { ...operation, lift }),
     );
-    expect([state.paused, state.holds, sent]).toEqual([true, holds.slice(1), []]);
+    expect([state.controls.paused, state.controls.holds, sent]).toEqual([true, holds.slice(1), []]);
   });
 
   test('that repeats a signed approval is marked, so that it approves no further wave', async () => {
@@ -318,7 +318,7 @@ test.each<[string, { hasEnded?: true; isThrottled?: true; isRead?: true }, unkno
     if (isThrottled) parts.log.add(fleetLine(parts.state, { action: 'throttle', reason: '' }));
     return readStored(parts.state);
   });
-  expect([state.rollback, state.bytesPerSecond]).toEqual(expected);
+  expect([state.controls.rollback, state.controls.bytesPerSecond]).toEqual(expected);
 });
 
 async function waitingFleet(clusters = 1): Promise<ScriptedFleet> {

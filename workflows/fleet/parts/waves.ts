@@ -1,0 +1,39 @@
+/** How far a fleet's waves have been approved, begun and shown. Waves are counted from 0. */
+
+export class Waves {
+  /** The number of waves that may begin, and of those whose beginning is in the audit log. */
+  approved: number;
+  announced = 0;
+  /** The furthest wave that the status has shown; null before the first decision. */
+  reached: number | null = null;
+  /** The wave whose need of an approval was notified last. The first needs none. */
+  asked = 0;
+  /** Since when each freeze, by its id, has kept clusters of this wave from beginning. */
+  frozen: { readonly wave: number; readonly sinceMs: Readonly<Record<string, number>> } = {
+    wave: 0,
+    sinceMs: {},
+  };
+
+  constructor({ approval, waves }: RolloutPolicy) {
+    // The start is the approval of the first wave.
+    this.approved = approval === 'per-wave' ? 1 : waves.length;
+  }
+}
+
+type Whole = { readonly waves: Waves };
+
+export function approveWaves({ waves }: Whole, count: number): void {
+  waves.approved = Math.max(waves.approved, count);
+}
+
+export function noteWave(
+  { waves }: Whole,
+  what: 'announced' | 'reached' | 'asked',
+  n: number,
+): void {
+  waves[what] = n;
+}
+
+export function noteFrozen({ waves }: Whole, frozen: Waves['frozen']): void {
+  waves.frozen = frozen;
+}
