@@ -248,11 +248,11 @@ export const fleetRequests = {
   },
   resume: {
     role: 'operate',
-    body: 'resume',
+    body: 'fleetResume',
     description: 'continue an interrupted rollout, lift a pause or stop, or retry what failed',
     command: { ...resumeCommand, overrides: standingNames },
-    send: ({ fleets }, fleet, body, options) =>
-      fleets.resume(fleet, { ...options, ...formOf(body) }),
+    send: ({ fleets }, fleet, { clusters, ...body }, options) =>
+      fleets.resume(fleet, { ...options, ...formOf(body), ...(clusters && { clusters }) }),
   },
   allow: {
     ...allowRequest,

@@ -144,9 +144,13 @@ export function polledBy(identity: string): string | null {
 export function controlPoller(
   version: string,
   { pid, hostname }: { readonly pid: number; readonly hostname: string },
+  isStoreless = false,
 ): string {
-  return `${pid}@${hostname} (${version})`;
+  return `${pid}@${hostname}${isStoreless ? storelessMark : ''} (${version})`;
 }
+
+/** In the identity of a control worker whose installation has no control store. */
+export const storelessMark = ' without a store';
 
 /** The release in a {@link controlPoller} identity; null for a worker from before `enroll`. */
 export function releaseOfPoller(identity: string): string | null {

@@ -21,6 +21,7 @@ import { interruptedCode, onStop } from '../stop-signals.ts';
 interface ControlOptions extends TemporalOptions {
   readonly logFormat: LogFormat;
   readonly config?: string;
+  readonly store: boolean;
   readonly listen?: Listen;
   readonly keyDir?: string;
   readonly metricsPort?: number;
@@ -130,7 +131,13 @@ export async function control(options: ControlOptions): Promise<void> {
     connectWorker(target, log, health?.sdkPort),
   );
   const keyDir = options.keyDir || (config?.keyDir ?? devKeyDir(target));
-  const worker = await createControlWorker({ ...target, connection, log, keyDir });
+  const worker = await createControlWorker({
+    ...target,
+    connection,
+    log,
+    isStoreless: !options.store,
+    keyDir,
+  });
   const store =
     config === null
       ? null

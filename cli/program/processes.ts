@@ -1,5 +1,5 @@
 /** Long-running processes: `quorumshift dev`, `agent` and `control`. */
-import { InvalidArgumentError, type Command } from 'commander';
+import { InvalidArgumentError, Option, type Command } from 'commander';
 
 import { defaultConfigFile } from '../../core/agent-config-file.ts';
 import { logFormatOption, parsePort } from '../text/output.ts';
@@ -45,6 +45,12 @@ export function addCommands(program: Command): void {
     .option(
       '--config <file>',
       'configuration file of the control plane; also runs its store worker',
+    )
+    .addOption(
+      new Option(
+        '--no-store',
+        'the installation has no control store: run only single migrations, without audit log or freezes',
+      ).conflicts('config'),
     )
     .addOption(keyDirOption('verify the machines’ answers with the trusted keys in this directory'))
     .addHelpText('after', '\nExample:\n  quorumshift control --config control.yaml')

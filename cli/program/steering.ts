@@ -37,18 +37,29 @@ function parseHoldIds(text: string): string[] {
   throw new InvalidArgumentError('Copy the ids from the last line of the status, or give "none".');
 }
 
+const resumeOptions = [
+  new Option(
+    '--if-interrupted',
+    'only continue an interrupted run, and lift no pause or stop; safe to repeat',
+  ).conflicts('lift'),
+  new Option(
+    '--lift <ids>',
+    'lift only these pauses or stops, as the status prints them, or "none"; safe to repeat',
+  ).argParser(parseHoldIds),
+];
+
 /** How the command line takes each body. */
 const inputs: Readonly<Record<BodyName, readonly (Argument | Option)[]>> = {
   plain: [],
-  resume: [
+  resume: resumeOptions,
+  fleetResume: [
+    ...resumeOptions,
     new Option(
-      '--if-interrupted',
-      'only continue an interrupted run, and lift no pause or stop; safe to repeat',
-    ).conflicts('lift'),
-    new Option(
-      '--lift <ids>',
-      'lift only these pauses or stops, as the status prints them, or "none"; safe to repeat',
-    ).argParser(parseHoldIds),
+      '--clusters <names>',
+      'migrate these clusters again, although a person has rolled them back',
+    )
+      .argParser((text) => text.split(','))
+      .conflicts('ifInterrupted'),
   ],
   overrides: [],
   reason: [reason],

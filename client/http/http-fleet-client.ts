@@ -81,10 +81,13 @@ export class HttpFleetClient {
     });
   }
 
-  resume(run: FleetRun, options?: OperationOptions & ResumeForm): Promise<Accepted> {
+  resume(
+    run: FleetRun,
+    options?: OperationOptions & Pick<ResumeRequest, keyof ResumeForm | 'clusters'>,
+  ): Promise<Accepted> {
     return this.#api.steer('/v1/fleets/{fleet}/resume', {
       ...fleetSubject(run),
-      body: formOf(options),
+      body: { ...formOf(options), ...(options?.clusters && { clusters: [...options.clusters] }) },
       options,
     });
   }

@@ -142,7 +142,9 @@ async function readRunning(
   const [own, ...parts] = accounts;
   add(reading.runs, { subject, own, reported: undefined });
   addReported(reading.runs, parts);
-  const unknown = (own?.holds === undefined ? [{ subject }] : await unaccounted(reading, parts))
+  const unknown = (
+    own?.holds === undefined ? [{ subject }] : await unaccounted(reading, subject, parts)
+  )
     .filter((one) => !one.subject.startsWith('replica/'))
     .slice(0, mostLookedUp);
   const doubtful = accounts.flatMap(({ subject: name, ask: host }) =>
@@ -161,9 +163,20 @@ async function readRunning(
   ]);
 }
 
-/** A fleet may take minutes to notice a terminated or deleted cluster, so Temporal is asked too. */
-async function unaccounted({ sources }: Reading, parts: readonly Account[]): Promise<Account[]> {
-  const clusters = parts.filter(({ subject, holds }) => holds && subject.startsWith('cluster/'));
+/** A fleet may take a while to notice a terminated or deleted cluster, so Temporal is asked too. */
+async function unaccounted(
+  { sources, id }: Reading,
+  run: string,
+  parts: readonly Account[],
+): Promise<Account[]> {
+  const isFleet = run.startsWith('fleet/');
+  const listed = (isFleet && (await sources.goneClusters?.(run, id).catch(() => []))) || [];
+  const clusters = [
+    ...listed.flatMap((subject) =>
+      parts.some((one) => one.subject === subject) ? [] : { subject },
+    ),
+    ...parts.filter(({ subject, holds }) => holds && subject.startsWith('cluster/')),
+  ];
   const described = await Promise.all(
     clusters.slice(0, describedAtOnce).map(({ subject }) => sources.latest(subject)),
   );

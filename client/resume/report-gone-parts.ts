@@ -14,13 +14,20 @@ export interface GonePart {
   readonly rolloutId: string;
 }
 
+/** A rollout has asked by itself about any part that was terminated longer ago. */
+export const unnoticedMs = 60 * 60_000;
+
 /** Temporal's lists lag, and its clock may differ from this one. */
 const overlapMs = 5 * 60_000;
 
 /** The parts whose workflows were terminated since then, the newest first. */
-export async function* goneParts(client: Client, sinceMs: number): AsyncGenerator<GonePart> {
+export async function* goneParts(
+  client: Client,
+  types: readonly string[],
+  sinceMs: number,
+): AsyncGenerator<GonePart> {
   const closed = `ExecutionStatus = 'Terminated' AND CloseTime > '${new Date(sinceMs).toISOString()}'`;
-  const query = `WorkflowType IN ('migrateCluster', 'migrateReplica') AND ${closed}`;
+  const query = `WorkflowType IN ('${types.join("', '")}') AND ${closed}`;
   for await (const { workflowId, runId, memo } of client.workflow.list({ query })) {
     const [kind, cluster = ''] = workflowId.split('/');
     const [id, fleet] = [idIn(memo) ?? '', memo?.['fleet']];
@@ -32,14 +39,14 @@ export async function* goneParts(client: Client, sinceMs: number): AsyncGenerato
 }
 
 export class GonePartReports {
-  /** A rollout has asked by itself about any part that was terminated earlier. */
-  #sinceMs = Date.now() - 60 * 60_000;
+  #sinceMs = Date.now() - unnoticedMs;
   #reported = new Set<string>();
 
   async send(client: Client): Promise<void> {
     const beganMs = Date.now();
     const seen = new Set<string>();
-    for await (const { workflowId, runId, parent } of goneParts(client, this.#sinceMs)) {
+    const types = ['migrateCluster', 'migrateReplica'];
+    for await (const { workflowId, runId, parent } of goneParts(client, types, this.#sinceMs)) {
       seen.add(runId);
       if (this.#reported.has(runId)) continue;
       const part = workflowId.split('/').at(-1);

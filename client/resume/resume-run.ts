@@ -22,6 +22,8 @@ import { askingOnce, type RunSources } from './run-sources.ts';
 export interface ResumeRequest extends ResumeForm {
   /** If false, a run that needs the role `approve` is not continued. The API sets it (AUTH-1). */
   readonly mayUndoAbandon?: boolean;
+  /** Of a fleet: migrates these clusters again, although a person has rolled them back. */
+  readonly clusters?: readonly string[];
   /** A migration's machine, if neither Temporal nor the control store knows it. */
   readonly host?: string;
 }
@@ -120,7 +122,7 @@ export async function resumeRunning(
         isAbove(one.subject, workflowId),
     );
   const isLifted = ({ subject: name, kind, id }: StandingHold): boolean =>
-    !isAbove(name, workflowId) && (kind === 'abandoned' || (lift?.includes(id) ?? isReached(name)));
+    !isAbove(name, workflowId) && kind !== 'abandoned' && (lift?.includes(id) ?? isReached(name));
   return { ...accepted, resumed: resumed('resumed', before, isLifted) };
 }
 

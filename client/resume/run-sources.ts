@@ -18,6 +18,8 @@ export interface RunSources {
   argumentOf(workflowId: string): Promise<unknown>;
   /** The accounts in a workflow's status; undefined if it does not answer soon, or has none. */
   accounts?(workflowId: string): Promise<readonly Account[] | undefined>;
+  /** The clusters of this fleet's rollout whose workflows were terminated a short time ago. */
+  goneClusters?(fleet: string, rolloutId: string): Promise<string[]>;
   /** Null if there is no store, or if it does not answer soon. */
   recall(request: RecallRequest): Promise<Recalled | null>;
   records(replicas: readonly PlacedReplica[], withInput?: boolean): Promise<PlacedRecord[]>;
@@ -35,6 +37,7 @@ export function askingOnce(sources: RunSources): RunSources {
     latest: (workflowId) => once(workflowId, () => sources.latest(workflowId)),
     accounts: (workflowId) => once([workflowId], async () => sources.accounts?.(workflowId)),
     recall: (request) => once(request, () => sources.recall(request)),
+    goneClusters: async (fleet, id) => (await sources.goneClusters?.(fleet, id)) ?? [],
     argumentOf: (workflowId) => sources.argumentOf(workflowId),
     records: (replicas, withInput) => sources.records(replicas, withInput),
   };

@@ -203,6 +203,17 @@ export class FleetClient {
    */
   async resume(fleet: FleetRun, options: ResumeOptions = {}): Promise<Accepted> {
     const subject = fleetSubject(fleet);
+    const { clusters = [], lift, mayUndoAbandon = true } = options;
+    if (clusters.length > 0) {
+      const reason = `a person has rolled back ${listText(clusters)}`;
+      if (!mayUndoAbandon)
+        throw fail('auth.revival', { subject: subject.text, reason, actual: 'operate' });
+      // Only the running fleet knows of that rollback, and this form lifts no hold unasked.
+      const given = { clusters, lift: lift ?? [], decides: { kind: 'resume' } } as const;
+      return this.#update(fleet, 'resume', options, given).then(
+        ({ accounts: _all, ...done }) => done,
+      );
+    }
     return (
       (await this.#interruptions.resume(subject, options)) ??
       resumeRunning(this.#interruptions.sources, subject, options, (form) =>

@@ -20,8 +20,8 @@ import { migrationSubject } from '../run-names.ts';
 import { lastSeenBy } from './last-seen.ts';
 import { MachineClient } from './machine-client.ts';
 import { isLeftByRollout, ownInput, recordedInput } from './orphaned-migrations.ts';
+import { isStoreless } from './recent-pollers.ts';
 import { runResult } from './run-result.ts';
-import { hasControlWorker, hasStore } from './recent-pollers.ts';
 import { SearchAttributes } from './search-attributes.ts';
 import { runState, type ClientOptions, type WorkflowCalls } from './workflow-calls.ts';
 import type { TemporalSources } from './temporal-sources.ts';
@@ -78,7 +78,7 @@ export class MigrationStarter {
       isSame: (run) => this.#isSame(run, input, options),
       start: async () => {
         await this.requireOneAgent('start', input);
-        const notifies = await this.#expectsStore();
+        const notifies = !(await isStoreless(this.#client));
         const seen = await this.#seenByLastRun(workflowId, migrationId);
         const isNamed = notifies && request.migrationId !== undefined;
         const recalled = isNamed
@@ -127,12 +127,6 @@ export class MigrationStarter {
       },
     });
     return { replica, migrationId, workflowId, fresh };
-  }
-
-  /** While no worker runs at all, a process with the store knows that a worker will serve it. */
-  async #expectsStore(): Promise<boolean> {
-    if (await hasStore(this.#client)) return true;
-    return this.#options.runs !== undefined && !(await hasControlWorker(this.#client));
   }
 
   async continue(

@@ -2,7 +2,7 @@
 import type { Client } from '@temporalio/client';
 import proto from '@temporalio/proto';
 
-import { controlTaskQueue, storeTaskQueue } from '../../core/ids.ts';
+import { controlTaskQueue, storelessMark, storeTaskQueue } from '../../core/ids.ts';
 import { isUnavailableCall } from '../../worker/temporal/grpc-status.ts';
 
 /**
@@ -43,6 +43,13 @@ export async function recentPollers(
 /** Whether a control worker has been serving a control store. False if the server does not say. */
 export function hasStore(client: Client): Promise<boolean> {
   return isPolled(client, { name: storeTaskQueue, kind: 'activity' });
+}
+
+/** Whether every control worker was started with `--no-store`. Silence never means that. */
+export async function isStoreless(client: Client): Promise<boolean> {
+  const workers = await recentPollers(client, { name: controlTaskQueue, kind: 'workflow' });
+  const isDeclared = workers.length > 0 && workers.every((one) => one.includes(storelessMark));
+  return isDeclared && !(await hasStore(client));
 }
 
 export function hasControlWorker(client: Client): Promise<boolean> {

@@ -83,6 +83,13 @@ export class TemporalSources implements RunSources {
     return (await queryRun<Status>(this.#client, query)).status;
   }
 
+  async goneClusters(fleet: string, rolloutId: string): Promise<string[]> {
+    const gone = new Set<string>();
+    for await (const part of goneParts(this.#client, ['migrateCluster'], Date.now() - unnoticedMs))
+      if (part.parent === fleet && part.rolloutId === rolloutId) gone.add(part.workflowId);
+    return [...gone];
+  }
+
   async argumentOf(workflowId: string): Promise<unknown> {
     const { workflowService, options } = this.#client;
     const { history } = await workflowService.getWorkflowExecutionHistory({

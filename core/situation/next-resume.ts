@@ -122,12 +122,12 @@ function hasFailureBesides(run: Run, held: readonly Run[]): boolean {
   return run.parts.some((part) => part.answers.reported?.hasFailed === true && !affected.has(part));
 }
 
-/** Any resume starts the abandoned parts of its run again, which needs the role `approve`. */
+/** A run that continues starts its abandoned parts again, which needs the role `approve`. */
 export function whyApproval(run: Run): string | null {
   const outermost = outermostInterrupted(run);
   if (outermost.abandon !== null || run.abandon !== null) return 'it was abandoned';
-  if (outermost.parts.some(({ abandon }) => abandon !== null)) return 'a part of it was abandoned';
   if (outermost.cause === null) return null;
+  if (outermost.parts.some(({ abandon }) => abandon !== null)) return 'a part of it was abandoned';
   const stored = answered(outermost.answers.stored);
   const knowsEveryAbandon = stored !== undefined && stored.isRestored !== true;
   return knowsEveryAbandon ? null : 'the control store does not show that nobody abandoned it';

@@ -312,10 +312,12 @@ function openCluster(
 ): FleetClusterView {
   const { cluster, stage, moved, total, outcome, reason, paused = false } = reported;
   const declared = pinned.find((one) => one.cluster === cluster)?.members ?? [];
+  const subject = clusterWorkflowId(cluster);
+  const isInterrupted = situation?.runs.some((one) => one.subject === subject && one.cause);
   // It may have done anything since its last report.
-  if (!isRunning && outcome === null && stage !== 'failed') {
+  if ((!isRunning || isInterrupted) && outcome === null && stage !== 'failed') {
     const members = declared.map(({ member, host }) => ({ member, host, headline: null }));
-    const headline = headlineOf('independent');
+    const headline = headlineOf(isInterrupted ? 'interrupted' : 'independent');
     return { cluster, headline, reason: null, moved: null, members, canSkip: false };
   }
   const isHidden = ['member', 'soak', 'finalize'].includes(reported.waiting?.kind ?? '');

@@ -1,5 +1,5 @@
 /** The bodies of steering requests, by the names that `client/steering-requests.ts` gives them. */
-import type { z } from 'zod';
+import { z } from 'zod';
 
 import { approveMigrationSchema } from './migration.ts';
 import {
@@ -21,6 +21,15 @@ import {
 export const steeringBodies = {
   plain: mayReasonSchema,
   resume: resumeSchema,
+  fleetResume: resumeSchema.extend({
+    clusters: z
+      .array(nameSchema)
+      .max(1000)
+      .describe(
+        'migrates these clusters again, although a person has rolled them back; needs approve',
+      )
+      .exactOptional(),
+  }),
   reason: mustReasonSchema,
   overrides: allowSchema,
   rate: throttleSchema,

@@ -24,6 +24,7 @@ import { RescueWatch } from '../../worker/recovery/rescue-watch.ts';
 import { isMeantToWait } from '../../workflows/replica/keep-alive.ts';
 import { ReplicaState } from '../../workflows/replica/state.ts';
 import { replica } from '../activities/steps/machine-driver.ts';
+import { type Fields, withFields } from '../workflows/situations.ts';
 import { events, put } from './events.ts';
 import { Machine, type Setting } from './machine.ts';
 import {
@@ -64,8 +65,8 @@ function takeOver(
 }
 
 /** The keep-alive of a workflow in this state. */
-function report(m: Machine, given: Partial<ReplicaState>): Promise<unknown> {
-  const state = Object.assign(new ReplicaState({ input: m.input, inputDigest: '' }, 0), given);
+function report(m: Machine, given: Fields<ReplicaState>): Promise<unknown> {
+  const state = withFields(new ReplicaState({ input: m.input, inputDigest: '' }, 0), given);
   return keepAlive(m.context, { ...call(m), holds: isMeantToWait(state), rescues: true });
 }
 

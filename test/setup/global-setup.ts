@@ -92,7 +92,7 @@ async function startShared(): Promise<TemporalServer> {
   server = await startTestServer();
   const { address, namespace } = server;
   const env = { TEMPORAL_ADDRESS: address, TEMPORAL_NAMESPACE: namespace };
-  await processes.start('control', ['control'], env);
+  await processes.start('control', ['control', '--no-store'], env);
   return server;
 }
 

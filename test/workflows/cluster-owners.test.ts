@@ -14,6 +14,12 @@ test('a rollout has at most 25 fields, and a member at most 20', () => {
   ]);
 });
 
+test('a fleet has at most 25 fields, and a migration at most 35', () => {
+  const migrating = new ReplicaState({ input: migration(), inputDigest: '' }, 0);
+  expect(Object.keys(described({})).length).toBeLessThanOrEqual(25);
+  expect(Object.keys(migrating).length).toBeLessThanOrEqual(35);
+});
+
 test('only the owners in parts/ and member/, and state.ts, get past `readonly`', () => {
   const getsPast = sourceFiles(['.ts'])
     .filter(({ path }) => /^workflows\/cluster\/[^/]+$/.test(path))

@@ -31,7 +31,7 @@ test('a paused cluster is in the headline and in one notification, across runs [
 
 test('a paused fleet notifies once for all its clusters [OPS-14]', () => {
   const state = fleet({}, (one) => begin(one, 'soaking', 'soaking'));
-  state.controls.paused = true;
+  edit(state.controls).paused = true;
   for (const n of [0, 1])
     receiveReport(state, report(n, { stage: 'soaking', paused: true }), nowMs);
   for (const n of [0, 1, 2]) noteStalls(state, nowMs + n * lastingMs);
@@ -82,7 +82,7 @@ test.each([
 ])('at the limit of soaking clusters, a watch %s', (_, deadlineSeconds, isOver) => {
   const policy = { finalize: 'manual', concurrency: { soaking: 1 }, deadlineSeconds };
   const state = fleet(policy, (one) => begin(one, 'soaked'));
-  state.waves.approved = 9;
+  edit(state.waves).approved = 9;
   const status = fleetStatus(state, nowMs + 1000);
   expect(status.waiting?.kind).toBe('finalize');
   const run = { fleet: 'f', rolloutId: 'r', startedAt: '', closedAt: null, failure: null };
@@ -113,7 +113,7 @@ test.each([
   ['under-way', undefined],
 ] as const)('beside a failed rollback, a cluster that is %s gives the wait %j', (other, reason) => {
   const state = fleet({}, (one) => {
-    one.controls.rollback = { by: 'test', reason: 'a test' };
+    edit(one.controls).rollback = { by: 'test', reason: 'a test' };
     for (const member of begin(one, 'failed', other)) member.rollingBack = true;
   });
   expect(fleetStatus(state, nowMs).waiting?.reason).toBe(reason);

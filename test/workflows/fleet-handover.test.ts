@@ -23,9 +23,9 @@ test.each<[Described, string[]]>([
   [{ opening: { is: 'unopened' }, clusters: [{}] }, ['an unopened rollout has no clusters']],
   [{ clusters: [{}, { cluster: 'c0' }] }, ['no cluster is followed twice']],
   [{ clusters: [{}], cursor: 0 }, ['a cluster that is followed counts as begun']],
-  [{ announcedWaves: 4 }, ['a wave is announced only after its approval']],
-  [{ announcedWaves: 4, opening: { is: 'adopting', from: 0 } }, []],
+  [{ announced: 4 }, ['a wave is announced only after its approval']],
+  [{ announced: 4, opening: { is: 'adopting', from: 0 } }, []],
 ])('%j breaks the invariants %j', (given, broken) => {
-  const state = described({ announcedWaves: 0, ...given });
+  const state = described({ announced: 0, ...given });
   expect(brokenInvariants(fleetInvariants, state)).toEqual(broken);
 });

@@ -3,19 +3,15 @@ import { describe, expect, test } from 'vitest';
 
 import type { FleetCluster } from '../../workflows/fleet/clusters.ts';
 import { nextAction } from '../../workflows/fleet/next-action.ts';
+import { passPosition } from '../../workflows/fleet/parts/queue.ts';
 import { fleetRequests } from '../../workflows/fleet/requests.ts';
 import { failCluster, receiveReport, loseCluster } from '../../workflows/fleet/results.ts';
-import {
-  type FleetState,
-  countsOf,
-  hasBegun,
-  packFleet,
-  passPosition,
-  unpackFleet,
-} from '../../workflows/fleet/state.ts';
+import { type FleetState, countsOf, packFleet, unpackFleet } from '../../workflows/fleet/state.ts';
 import { fleetStatus, waitingOf } from '../../workflows/fleet/status.ts';
 import type { SentClusterReport } from '../../workflows/messages.ts';
+
 import { begin, candidate, fleet, nowMs, report, total } from './fleet-rows.ts';
+import { edit } from './situations.ts';
 
 const asked = { by: 'test', reason: 'a test' };
 const named = (...positions: number[]) => positions.map((position) => `c${position}`);
@@ -53,7 +49,7 @@ const rows: readonly Row[] = [
   [
     'its line in the audit log comes first [I18]',
     {},
-    (one) => (one.waves.announced = 0),
+    (one) => (edit(one.waves).announced = 0),
     { do: 'begin-wave', number: 0 },
     null,
   ],
@@ -86,8 +82,8 @@ const rows: readonly Row[] = [
     'window',
   ],
   ['which are asked for', nightly, () => {}, { do: 'read-window' }, null],
-  ['nor in a pause [OPS-3]', {}, (one) => (one.controls.paused = true), waits, 'paused'],
-  ['nor after a stop [OPS-3]', {}, (one) => (one.controls.stopped = asked), waits, 'stopped'],
+  ['nor in a pause [OPS-3]', {}, (one) => (edit(one.controls).paused = true), waits, 'paused'],
+  ['nor after a stop [OPS-3]', {}, (one) => (edit(one.controls).stopped = asked), waits, 'stopped'],
   [
     'nor when the budget is spent [ROLL-6]',
     { waves: [{ clusters: '100%' }] },
@@ -170,7 +166,7 @@ const rows: readonly Row[] = [
     { concurrency: { clusters: 2 } },
     (one) => {
       begin(one, 'soaked', 'soaked', 'soaked');
-      one.controls.rollback = asked;
+      edit(one.controls).rollback = asked;
     },
     { do: 'roll-back', clusters: named(2, 1) },
     null,
@@ -180,7 +176,7 @@ const rows: readonly Row[] = [
     {},
     (one) => {
       for (const member of begin(one, 'soaked', 'soaked')) member.hosts = [];
-      one.controls.rollback = asked;
+      edit(one.controls).rollback = asked;
     },
     { do: 'read-machines', position: 1 },
     null,
@@ -204,7 +200,7 @@ const rows: readonly Row[] = [
     {},
     (one) => {
       failed(one).rollingBack = true;
-      one.controls.rollback = asked;
+      edit(one.controls).rollback = asked;
     },
     { do: 'wait' },
     'failed',
@@ -263,7 +259,7 @@ function loseInRollback(
   { lost, beside }: { lost: number; beside: FleetCluster['standing'][] },
 ): void {
   const [member = fail()] = begin(state, 'under-way', ...beside);
-  state.controls.rollback = asked;
+  edit(state.controls).rollback = asked;
   loseCluster(state, Object.assign(member, { rollingBack: true, lost }), 'gone');
 }
 
@@ -355,7 +351,7 @@ describe.each(['soaking', 'between-steps', 'under-way'] as const)(
     });
 
     test('counts once after that, and the wave still waits for the canary', () => {
-      const state = fleet(policy, (one) => (one.waves.asked = 1));
+      const state = fleet(policy, (one) => (edit(one.waves).asked = 1));
       const [canary = fail()] = begin(state, standing);
       expect(fleetStatus(state, nowMs).actions).toContain('approve');
       expect(() => check?.(state, {})).not.toThrow();
@@ -407,7 +403,7 @@ test.each([
   (moved, next) => {
     const policy = { waves: [{ clusters: 1 }, { clusters: '100%' }], finalize: 'manual' };
     const state = fleet(policy, (one) => begin(one, 'soaking'));
-    state.tally.hasSeenDeletion = true;
+    edit(state.tally).hasSeenDeletion = true;
     const waiting = { kind: 'finalize', reason: 'it has soaked', remedy: '', sinceMs: 0 } as const;
     receiveReport(state, report(0, { stage: 'soaking', waiting, moved }), nowMs);
     expect(nextAction(state, nowMs)).toMatchObject(chosen(...next));

@@ -1,8 +1,10 @@
 /** Builds a fleet's state and its clusters' reports. */
 import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
 import { FleetCluster } from '../../workflows/fleet/clusters.ts';
-import { FleetState, passPosition } from '../../workflows/fleet/state.ts';
+import { passPosition } from '../../workflows/fleet/parts/queue.ts';
+import { FleetState } from '../../workflows/fleet/state.ts';
 import type { SentClusterReport } from '../../workflows/messages.ts';
+import { edit, withFields } from './situations.ts';
 
 export const nowMs = 1_000_000;
 export const total = 10;
@@ -19,9 +21,11 @@ export function fleet(policy: object, more: (state: FleetState) => void): FleetS
     },
     nowMs,
   );
-  Object.assign(state, { opening: { is: 'fresh' }, total, nextPage: null, announcedWaves: 9 });
+  withFields(state, { opening: { is: 'fresh' }, total, nextPage: null, announced: 9 });
   state.storing.stage = 'stored';
-  state.queue.candidates = Array.from({ length: total }, (_, position) => candidate(position));
+  edit(state.queue).candidates = Array.from({ length: total }, (_, position) =>
+    candidate(position),
+  );
   more(state);
   return state;
 }

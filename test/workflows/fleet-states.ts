@@ -3,13 +3,14 @@ import type { FleetCluster } from '../../workflows/fleet/clusters.ts';
 import type { FleetState } from '../../workflows/fleet/state.ts';
 import type { RolloutWaiting, SentClusterReport } from '../../workflows/messages.ts';
 import { begin, fleet, nowMs, report } from './fleet-rows.ts';
+import { type Fields, withFields } from './situations.ts';
 
 /** A cluster that is in progress, unless it says otherwise. `said` is its last report. */
 export interface Begun extends Partial<FleetCluster> {
   readonly said?: Partial<SentClusterReport>;
 }
 
-export interface Described extends Partial<Omit<FleetState, 'clusters'>> {
+export interface Described extends Omit<Fields<FleetState>, 'clusters'> {
   readonly policy?: object;
   /** From `c0` on. */
   readonly clusters?: readonly Begun[];
@@ -25,7 +26,7 @@ export function described({ policy = {}, clusters = [], ...more }: Described): F
       const { said, ...fields } = clusters[n] ?? {};
       Object.assign(member, said && { report: report(n, said) }, fields);
     }
-    Object.assign(state, more);
+    withFields(state, more);
   });
 }
 

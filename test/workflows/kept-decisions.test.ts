@@ -38,7 +38,7 @@ describe('a replica', () => {
     const held = { group: 'kv', requestId: 'r/1', requestedMs: nowMs, isGranted: true };
     state.machine.ownership = { is: 'owned' };
     Object.assign(state, { stage: 'running', view: view(phase) });
-    state.locks = {
+    edit(state).locks = {
       groups: ['kv'],
       held: phase === 'soak' ? [] : [{ ...held, reason: null }],
       stale: [],
@@ -49,7 +49,7 @@ describe('a replica', () => {
 
   test('that is cancelled before its cutover rolls back, also where a step has failed', () => {
     const state = owned('copy');
-    state.trouble.problem = { kind: 'failed', reason: 'the disk is full', remedy: '' };
+    edit(state.trouble).problem = { kind: 'failed', reason: 'the disk is full', remedy: '' };
     cancelReplica(state);
     expect(nextOfReplica(state, nowMs)).toEqual({ do: 'change-direction', to: 'rollback' });
   });
@@ -57,7 +57,7 @@ describe('a replica', () => {
   test('whose rollout is gone is not stopped because an operator ended a pause', () => {
     const state = owned('stop');
     Object.assign(state.rollout, { coordinator: 'cluster/kv', isMember: true, isGone: true });
-    state.controls.paused = true;
+    edit(state.controls).paused = true;
     state.waiting = { kind: 'paused', reason: 'an operator paused it', remedy: '', sinceMs: nowMs };
     applyRequest(state, replicaRequests, { name: 'resume', given: { by, operationId: 'o1' } });
     expect(nextOfReplica(state, nowMs)).toMatchObject({
@@ -92,7 +92,7 @@ describe('a replica', () => {
 
   test('that has ended says how, though it was to be abandoned meanwhile', () => {
     const state = owned('ended');
-    state.decided.abandon = asked;
+    edit(state.decided).abandon = asked;
     expect(nextOfReplica(state, nowMs)).toEqual({ do: 'end', outcome: 'finalized' });
   });
 });
@@ -195,7 +195,7 @@ describe('a fleet', () => {
     });
     const request = { fleet: 'f', rolloutId: 'r', snapshot: 's', policy, requestedBy: by };
     const state = new FleetState(request, nowMs);
-    const opened = { opening: { is: 'fresh' }, total: 2, nextPage: null, announcedWaves: 9 };
+    const opened = { opening: { is: 'fresh' }, total: 2, nextPage: null, announced: 9 };
     const candidates = [0, 1].map((position) => {
       return { cluster: `c${position}`, hosts: [`m${position}`], position };
     });
@@ -220,7 +220,7 @@ test('a fleet that is resumed ends no pause of a rollout that is not its own', (
   const state = new FleetState(request, nowMs);
   const given = { position: 0, cluster: 'c0', begun: 1, hosts: ['m0'] };
   state.clusters = [Object.assign(new FleetCluster(given, nowMs), { standing: 'foreign' })];
-  state.controls.paused = true;
+  edit(state.controls).paused = true;
   applyRequest(state, fleetRequests, { name: 'resume', given: { by, operationId: 'o1' } });
   expect(state.orders).toEqual([]);
 });

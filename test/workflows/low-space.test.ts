@@ -45,10 +45,10 @@ test('a low disk is notified and watched, and trimmed once for each request [SPA
   expect(spaceEvent(state)?.text).toMatch(/--allow trim-source.*finalize kv\/n1/);
   expect(next()).toMatchObject({ do: 'wait', untilMs: nowMs + 10_000 });
   expect(next(nowMs + 10_000).do).toBe('watch-space');
-  state.controls.site = addOverrides(state, ['trim-source']);
+  edit(state.controls).site = addOverrides(state.controls, ['trim-source']);
   expect(next().do).toBe('watch-space');
   state.space.failedTrim = { reason: 'a link', resumes: 0 };
   expect([next().do, spaceEvent(state)?.text]).toEqual(['wait', expect.stringContaining('a link')]);
-  state.controls.resumes += 1;
+  edit(state.controls).resumes += 1;
   expect(next().do).toBe('watch-space');
 });

@@ -5,7 +5,7 @@ import type { Phase } from '../../core/phases.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import { nextAction } from '../../workflows/replica/next-action.ts';
 import { ReplicaState, never, type GroupLock } from '../../workflows/replica/state.ts';
-import { migration, proof, view } from './situations.ts';
+import { edit, migration, proof, view } from './situations.ts';
 
 const startMs = 1_000_000;
 const rollout = 'cluster/kv';
@@ -21,7 +21,7 @@ function state({ policy = {}, coordinator, more }: Given): ReplicaState {
   const request = { input, inputDigest: '', ...(coordinator !== undefined && { coordinator }) };
   const begun = new ReplicaState(request, startMs);
   // stop-rules.test.ts has the nodes that can be asked.
-  begun.node = {
+  edit(begun).node = {
     hasAdapter: false,
     verdict: { refusals: [], isAbsent: false, warning: null, atMs: startMs },
   };
@@ -60,7 +60,12 @@ function owned(phase: Phase, more: (state: ReplicaState) => void = () => {}) {
     one.stage = 'running';
     one.view = view(phase);
     one.soak.startedMs = startMs;
-    one.locks = { groups: ['kv'], held: phase === 'soak' ? [] : [lock], stale: [], requests: 1 };
+    edit(one).locks = {
+      groups: ['kv'],
+      held: phase === 'soak' ? [] : [lock],
+      stale: [],
+      requests: 1,
+    };
     more(one);
   };
 }
@@ -69,7 +74,7 @@ const recovery = { by: 'ann@m1', isRunning: false };
 const asked = { by: 'test', reason: 'a test' };
 const checked = (one: ReplicaState) => {
   one.machine.isChecked = true;
-  one.locks = { groups: ['kv'], held: [lock], stale: [], requests: 1 };
+  edit(one).locks = { groups: ['kv'], held: [lock], stale: [], requests: 1 };
 };
 
 /** A situation, what is known in it, and what comes next; `waits` is the kind of its wait. */
@@ -149,7 +154,7 @@ const taking: readonly Row[] = [
   ],
   [
     'what is rolled back before it has begun has nothing to undo',
-    { more: found(null, (one) => (one.decided.rollback = asked)) },
+    { more: found(null, (one) => (edit(one.decided).rollback = asked)) },
     { do: 'end', outcome: 'rolled-back' },
   ],
   [
@@ -198,15 +203,15 @@ const moving: readonly Row[] = [
   ['each phase is a step', { more: owned('copy') }, { do: 'step', phase: 'copy' }],
   [
     'a pause holds it',
-    { more: owned('copy', (one) => (one.controls.paused = true)) },
+    { more: owned('copy', (one) => (edit(one.controls).paused = true)) },
     waits('paused', { waiting: { kind: 'paused', reason: expect.any(String), remedy: 'resume' } }),
   ],
   [
     'a rollback is decided, also in a pause',
     {
       more: owned('copy', (one) => {
-        one.controls.paused = true;
-        one.decided.rollback = asked;
+        edit(one.controls).paused = true;
+        edit(one.decided).rollback = asked;
       }),
     },
     { do: 'change-direction', to: 'rollback' },
@@ -215,7 +220,7 @@ const moving: readonly Row[] = [
     'a rollback of one that soaks takes the lock first',
     {
       more: owned('soak', (one) => {
-        one.decided.rollback = asked;
+        edit(one.decided).rollback = asked;
         one.locks.groups = null;
       }),
     },
@@ -226,7 +231,7 @@ const moving: readonly Row[] = [
     {
       more: owned('copy', (one) => {
         one.view = view('copy', { direction: 'back', rollingBack: true });
-        one.decided.forward = asked;
+        edit(one.decided).forward = asked;
       }),
     },
     { do: 'change-direction', to: 'forward' },
@@ -241,7 +246,7 @@ const moving: readonly Row[] = [
     {
       policy: { approval: 'manual' },
       more: owned('swap', (one) => {
-        one.decided.approval = { digest: 'other', generation: 3, by: 'test', untilMs: never };
+        edit(one.decided).approval = { digest: 'other', generation: 3, by: 'test', untilMs: never };
       }),
     },
     waits('approval'),
@@ -251,7 +256,7 @@ const moving: readonly Row[] = [
     {
       policy: { approval: 'manual' },
       more: owned('swap', (one) => {
-        one.decided.approval = { ...proof, by: 'test', untilMs: startMs };
+        edit(one.decided).approval = { ...proof, by: 'test', untilMs: startMs };
       }),
     },
     waits('approval'),
@@ -261,7 +266,12 @@ const moving: readonly Row[] = [
     {
       policy: { approval: 'manual' },
       more: owned('swap', (one) => {
-        one.decided.approval = { ...proof, by: 'test', untilMs: never, checkedUntilMs: startMs };
+        edit(one.decided).approval = {
+          ...proof,
+          by: 'test',
+          untilMs: never,
+          checkedUntilMs: startMs,
+        };
       }),
     },
     waits('approval'),
@@ -271,7 +281,7 @@ const moving: readonly Row[] = [
     {
       policy: { approval: 'manual' },
       more: owned('swap', (one) => {
-        one.decided.approval = { ...proof, by: 'test', untilMs: never };
+        edit(one.decided).approval = { ...proof, by: 'test', untilMs: never };
       }),
     },
     { do: 'step', phase: 'swap' },
@@ -289,7 +299,7 @@ const moving: readonly Row[] = [
     {
       more: owned(
         'copy',
-        (one) => (one.trouble.problem = { kind: 'failed', reason: '', remedy: '' }),
+        (one) => (edit(one.trouble).problem = { kind: 'failed', reason: '', remedy: '' }),
       ),
     },
     waits('failed'),
@@ -298,8 +308,8 @@ const moving: readonly Row[] = [
     'abandoned, it ends whatever it waits for',
     {
       more: owned('copy', (one) => {
-        one.trouble.problem = { kind: 'failed', reason: '', remedy: '' };
-        one.decided.abandon = asked;
+        edit(one.trouble).problem = { kind: 'failed', reason: '', remedy: '' };
+        edit(one.decided).abandon = asked;
       }),
     },
     { do: 'end', outcome: 'abandoned' },
@@ -374,12 +384,15 @@ const soaking: readonly Row[] = [
   ],
   [
     'an operator ends it early',
-    { policy: { soakSeconds: 60 }, more: owned('soak', (one) => (one.decided.complete = asked)) },
+    {
+      policy: { soakSeconds: 60 },
+      more: owned('soak', (one) => (edit(one.decided).complete = asked)),
+    },
     { do: 'step', phase: 'finalize' },
   ],
   [
     'a cancelled workflow undoes nothing by itself',
-    { more: owned('soak', (one) => (one.decided.cancelled = true)) },
+    { more: owned('soak', (one) => (edit(one.decided).cancelled = true)) },
     waits('cancelled'),
   ],
 ];
@@ -397,7 +410,7 @@ describe('a migration', () => {
 
   test('its state survives JSON, between two runs', () => {
     const given = state({ coordinator: rollout, more: owned('swap') });
-    given.decided.approval = { ...proof, by: 'test', untilMs: never };
+    edit(given.decided).approval = { ...proof, by: 'test', untilMs: never };
     given.rollout.mayStopUntilMs = never;
     expect(JSON.parse(JSON.stringify(given))).toEqual(given);
   });

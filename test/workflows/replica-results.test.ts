@@ -11,7 +11,7 @@ import { groupFinding, sightOf } from '../../workflows/replica/node-checks.ts';
 import { forgetRecord, isContested } from '../../workflows/replica/ownership.ts';
 import { cancelReplica, replicaRequests } from '../../workflows/replica/requests.ts';
 import { afterEnd, afterFailure, afterOwn, afterStep } from '../../workflows/replica/results.ts';
-import { afterReversion, continueReverted, isOlder } from '../../workflows/replica/reversion.ts';
+import { afterReversion, continueReverted } from '../../workflows/replica/reversion.ts';
 import { afterRollCall } from '../../workflows/replica/second-agent.ts';
 import { watchingSpace } from '../../workflows/replica/space-watch.ts';
 import { ReplicaState } from '../../workflows/replica/state.ts';
@@ -19,17 +19,26 @@ import { replicaStatus } from '../../workflows/replica/status.ts';
 import { untilSpared } from '../../workflows/replica/stop-rules.ts';
 import { noteBeginning, noteEnd } from '../../workflows/replica/parts/steps.ts';
 import { brokenInvariants } from '../../workflows/shared/invariants.ts';
-import { migration, nowMs, proof, raft, view } from './situations.ts';
+import {
+  edit,
+  type Fields,
+  migration,
+  nowMs,
+  proof,
+  raft,
+  view,
+  withFields,
+} from './situations.ts';
 
 const asked = { operationId: '1', by: 'ann', reason: 'a test' };
 const failure = { kind: 'failed', reason: 'it failed', remedy: 'repair it' } as const;
 const lock = { group: 'kv', requestId: '1', requestedMs: nowMs, isGranted: true, reason: null };
 
 /** It owns its replica in this phase, and has not begun if that is null. */
-function at(phase: Phase | null, more: Partial<ReplicaState> = {}, policy = {}): ReplicaState {
+function at(phase: Phase | null, more: Fields<ReplicaState> = {}, policy = {}): ReplicaState {
   const state = new ReplicaState({ input: migration(policy), inputDigest: '' }, nowMs);
   if (phase !== null) afterOwn(state, { view: view(phase), control: null }, nowMs);
-  return Object.assign(state, more);
+  return withFields(state, more);
 }
 
 describe('a step that must be repeated', () => {
@@ -42,9 +51,9 @@ describe('a step that must be repeated', () => {
     const state = at('copy');
     return results.flatMap((result, i) => {
       const info = { reason: 'why', holders: 'pid 7' };
-      state.trouble.problem = null;
+      edit(state.trouble).problem = null;
       afterStep(state, { result: { ...result, step: i, info }, view: view(result.next) }, nowMs);
-      const { reason = null } = { ...(state.trouble.problem as ReplicaState['problem']) };
+      const { reason = null } = { ...(state.trouble.problem as Problem | null) };
       return reason === null ? [] : `${i + 1}: ${reason}`;
     });
   }
@@ -111,11 +120,11 @@ describe('taking the replica', () => {
     [{}, true],
     [{ hasLifted: true }, false],
   ] as const)('with %j takes the machine’s hold back: %s [OPS-16]', ([more, isPaused]) => {
-    const state = at(null, { isRequested: { pause: true, limit: false }, ...more });
+    const state = at(null, { isKnown: { pause: true, limit: false }, ...more });
     const holds = [{ kind: 'paused', by: 'ann', reason: '', atMs: 1 }] as const;
     const control = { paused: true, bytesPerSecond: 7, holds };
     afterOwn(state, { view: view('copy'), control }, nowMs);
-    expect(state).toMatchObject({ paused: isPaused, bytesPerSecond: 7 });
+    expect(state.controls).toMatchObject({ paused: isPaused, bytesPerSecond: 7 });
   });
 
   test.for([
@@ -194,7 +203,7 @@ describe('a request', () => {
     const state = at('soak', refused);
     expect(() => replicaRequests.rollback.check?.(state, asked)).not.toThrow();
     replicaRequests.cancelRollback.check?.(state, asked);
-    state.decided.forward = asked;
+    edit(state.decided).forward = asked;
     expect(() => replicaRequests.cancelRollback.check?.(state, asked)).toThrow('rolling back');
   });
 

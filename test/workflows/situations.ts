@@ -126,3 +126,25 @@ export function request(member: string, more: Partial<LeaseRequest> = {}): Lease
     ...more,
   };
 }
+
+type Owners = 'controls' | 'decided' | 'trouble' | 'steps' | 'queue' | 'waves' | 'tally';
+type Together<Parts> = (Parts extends unknown ? (part: Parts) => void : never) extends (
+  all: infer All,
+) => void
+  ? All
+  : never;
+
+/** The fields of a migration's or a fleet's state, together with those of its parts. */
+export type Fields<State> = Partial<State & Together<State[Owners & keyof State]>>;
+
+/** Sets each field in the part of the state that has it. */
+export function withFields<State extends object>(state: State, fields: Fields<State>): State {
+  const { controls, decided, trouble, steps, queue, waves, tally } = state as Record<
+    Owners,
+    object
+  >;
+  const parts = [controls, decided, trouble, steps, queue, waves, tally];
+  for (const [name, value] of Object.entries(fields))
+    Object.assign(parts.find((part) => part && name in part) ?? state, { [name]: value });
+  return state;
+}

@@ -16,7 +16,7 @@ import { afterFailure, afterRollbackCancelled, takeView } from '../../workflows/
 import { ReplicaState } from '../../workflows/replica/state.ts';
 import { replicaStatus } from '../../workflows/replica/status.ts';
 import { asked, waits } from './cluster-rows.ts';
-import { migration, nowMs, raft, request, view } from './situations.ts';
+import { edit, migration, nowMs, raft, request, view } from './situations.ts';
 
 const question = { member: 'n1', staysUp: false, isUnderWay: false, isRollback: true };
 const silent: OwnSight = { raft: null, problem: 'no answer', hasAdapter: true };
@@ -34,7 +34,7 @@ function owned(phase: Phase, seen = sight(true, true, true)): ReplicaState {
   takeView(state, view(phase), nowMs);
   state.locks.groups = ['kv'];
   const verdict = { ...stopVerdict(seen, question), atMs: nowMs };
-  state.node = { hasAdapter: seen.hasAdapter, verdict };
+  edit(state).node = { hasAdapter: seen.hasAdapter, verdict };
   return state;
 }
 
@@ -76,7 +76,7 @@ describe('a rollback', () => {
 
   test('of a node without a process passes the holder of the lock [AVAIL-2]', () => {
     const state = owned('soak', { ...silent, absence: 'no-process' });
-    state.decided.rollback = asked;
+    edit(state.decided).rollback = asked;
     state.locks.held = [{ ...lock, isGranted: false, reason: 'n2' }];
     expect(nextAction(state, nowMs)).toMatchObject({ do: 'request-lock', isForAbsent: true });
     state.node.hasAdapter = false;

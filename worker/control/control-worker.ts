@@ -60,11 +60,17 @@ export async function createControlWorker(options: {
   readonly address?: string;
   /** Has the machines' public keys. Without them, a signed rollout waits. */
   readonly keyDir?: string | undefined;
+  /** The installation has no control store, so no migration waits for one. */
+  readonly isStoreless?: boolean;
 }): Promise<ControlWorker> {
   const { connection, namespace, address, keyDir } = options;
   if (keyDir !== undefined) await readTrustedKeys(keyDir);
   const client = address === undefined ? null : await connectClient({ address, namespace });
-  const identity = controlPoller(packageVersion(), { pid: process.pid, hostname: hostname() });
+  const identity = controlPoller(
+    packageVersion(),
+    { pid: process.pid, hostname: hostname() },
+    options.isStoreless,
+  );
   const worker = await createWorker({
     connection,
     namespace,

@@ -34,6 +34,9 @@ import { writeControl } from '../../storage/binding/record/control-file.ts';
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import { nextAction, type ReplicaAction } from '../../workflows/replica/next-action.ts';
 import { foundRecord, isContested } from '../../workflows/replica/ownership.ts';
+import { decide } from '../../workflows/replica/parts/decided.ts';
+import { liftPause } from '../../workflows/replica/parts/controls.ts';
+import { dropProblem } from '../../workflows/replica/parts/trouble.ts';
 import {
   afterFailure,
   afterOwn,

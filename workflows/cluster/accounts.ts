@@ -3,7 +3,7 @@ import { clusterWorkflowId, replicaWorkflowId } from '../../core/ids.ts';
 import { unknownAuthor } from '../../core/migration/holds.ts';
 import type { Account } from '../../core/situation/answers.ts';
 import { holdsOf, noteworthy } from '../shared/holds.ts';
-import { isAdopted, isOpen, type Member } from './members.ts';
+import { isOpen, type Member } from './members.ts';
 import { clusterNameOf, retriedByResume, type ClusterState } from './state.ts';
 
 export function clusterAccounts(state: ClusterState): [Account, ...Account[]] {
@@ -73,7 +73,7 @@ function memberAccount(
   // A resume also goes to a failed migration that still runs.
   const awaitsResume = isRetried || (stage === 'failed' && isOpen(member));
   const failed = awaitsResume && ({ hasFailed: true } as const);
-  if (stage === 'failed' && report?.outcome === 'abandoned' && !isAdopted(report))
+  if (isAbandoned(member))
     return [{ subject, holds: [], abandon: unknownAuthor, ...account, ...failed, ask: spec.host }];
   // Its workflow has failed, so only the machine knows whether the node is down.
   if (stage === 'failed' && report?.failed === true && member.record.namesMigration !== undefined)

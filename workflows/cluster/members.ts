@@ -154,6 +154,11 @@ export function isAdopted(report: MemberReport | null): boolean {
   return report?.outcome === 'abandoned' && report.phase === 'ended';
 }
 
+/** Whether an operator has abandoned its migration, which its machine may still have open. */
+export function isAbandoned({ stage, report }: Member): boolean {
+  return stage === 'failed' && report?.outcome === 'abandoned' && !isAdopted(report);
+}
+
 /** Whether its migration has ended without moving it, so only a new one can. */
 export function isSpent(report: MemberReport | null): boolean {
   return report?.outcome === 'rolled-back' || isAdopted(report);

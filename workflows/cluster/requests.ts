@@ -131,7 +131,8 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       sendToAll(state, needsResume, { order: 'resume', by, ...only });
       const retried = retriedByResume(state);
       for (const member of membersAt(state, 'failed', 'rolled-back')) {
-        if (only && hasOwnHold(member)) continue;
+        // Only a resume that names the abandon undoes it, and that comes as `continuePart`.
+        if ((only && hasOwnHold(member)) || isAbandoned(member)) continue;
         // The member's machine may have refused the signed order to finalize, and would refuse it
         // again.
         if (state.signed !== undefined && member.report?.phase === 'soak') withdrawFinalize(member);

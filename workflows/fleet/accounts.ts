@@ -4,7 +4,8 @@ import { unknownAuthor } from '../../core/migration/holds.ts';
 import type { Account } from '../../core/situation/answers.ts';
 import { holdsOf, noteworthy, pauseAdvice } from '../shared/holds.ts';
 import type { FleetCluster } from './clusters.ts';
-import { clustersAt, isHeld, isResumed, type FleetState } from './state.ts';
+import { isHeld } from './parts/controls.ts';
+import { clustersAt, isResumed, type FleetState } from './state.ts';
 
 /** Limits the accounts, so that a status stays below a few tens of kB. */
 const mostAccounts = 200;

@@ -11,24 +11,31 @@ import { readWindow } from '../shared/windows.ts';
 import { fleetLine } from './audit-lines.ts';
 import { FleetCluster } from './clusters.ts';
 import { repeatRequests, restoreFailure } from './handed-over.ts';
+import {
+  addCandidates,
+  type Candidate,
+  hasBegun,
+  noteBegun,
+  noteTotal,
+  passPosition,
+} from './parts/queue.ts';
+import { addEffect, countEnded } from './parts/tally.ts';
+import { noteWave } from './parts/waves.ts';
 import { readStored } from './stored-run.ts';
 import type { FleetActions } from './next-action.ts';
 import { takeKeptHold, type FleetLog } from './requests.ts';
-import { countEnded, endCluster, noteRolledBack, skipBlocked, startAgain } from './results.ts';
+import { endCluster, noteRolledBack, skipBlocked, startAgain } from './results.ts';
 import type { ClusterRollouts } from './rollouts.ts';
 import {
   clusterNamed,
   clustersAt,
-  hasBegun,
   isResumed,
   leaveOut,
   noteEnded,
   notify,
-  passPosition,
   sendOrder,
   skipCandidate,
   wavesOf,
-  type Candidate,
   type FleetState,
 } from './state.ts';
 

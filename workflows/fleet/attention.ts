@@ -11,8 +11,9 @@ import type { Attention, RolloutWaiting } from '../messages.ts';
 import { adviceFor } from '../shared/problems.ts';
 import { holdAdvice } from './accounts.ts';
 import { isPaused, isUnread, type FleetCluster, type Stall } from './clusters.ts';
+import { isHeld } from './parts/controls.ts';
 import { rolledBackRemedy } from './results.ts';
-import { clustersAt, deadlineMsOf, isHeld, isResumed, notify, type FleetState } from './state.ts';
+import { clustersAt, deadlineMsOf, isResumed, notify, type FleetState } from './state.ts';
 
 export function attentionOf(state: FleetState, member: FleetCluster): Attention | undefined {
   const { cluster, standing, report, retry, stall, heardMs } = member;

@@ -2,14 +2,15 @@
 import type { RunFreeze } from '../../core/migration/freezes.ts';
 import { holdsBack } from '../../core/migration/hold-table.ts';
 import { freezeEndMs, type HoldQuestion, standingFreezes } from '../shared/hold-check.ts';
+import { isHeld } from './parts/controls.ts';
+import type { Candidate } from './parts/queue.ts';
+import { noteFrozen } from './parts/waves.ts';
 import {
   clustersAt,
   deadlineMsOf,
   hasSpentBudget,
-  isHeld,
   waveNumber,
   wavesOf,
-  type Candidate,
   type FleetState,
 } from './state.ts';
 

@@ -34,14 +34,14 @@ import type { ActionOf } from '../shared/actions.ts';
 import { skipMs, stallTimes } from './attention.ts';
 import { silenceMs, type FleetCluster } from './clusters.ts';
 import { freezeFinder, freezeTimes, passedOver, skipFrozenMs, type PassedOver } from './frozen.ts';
+import { isHeldFor } from './parts/controls.ts';
+import type { Candidate } from './parts/queue.ts';
 import {
-  type Candidate,
   clustersAt,
   countsOf,
   deadlineMsOf,
   type FleetState,
   hasSpentBudget,
-  isHeldFor,
   isWaveApproved,
   lacksCanary,
   waveNumber,

@@ -20,12 +20,22 @@ import { untilDurable } from '../shared/stored-run.ts';
 import { fleetAccounts, ownAccount } from './accounts.ts';
 import { fleetLine } from './audit-lines.ts';
 import { isPaused, isUnread, type FleetCluster } from './clusters.ts';
+import {
+  addFleetHold,
+  allowOverrides,
+  isHeld,
+  liftFleetHolds,
+  requestAbandon,
+  requestRollback,
+  throttleTo,
+} from './parts/controls.ts';
+import { addSkips } from './parts/queue.ts';
+import { approveWaves } from './parts/waves.ts';
 import { endCluster, isUnfollowed, receiveReport, requestFinalize } from './results.ts';
 import {
   clusterNamed,
   clustersAt,
   countsOf,
-  isHeld,
   leaveOut,
   sendOrder,
   waveNumber,
@@ -305,7 +315,9 @@ function resume(state: FleetState, wasHeld: boolean): void {
     const mayContinue = state.controls.rollback === null || member.rollingBack;
     const needsResume = wasHeld || isPaused(member);
     member.lost = 0;
-    if (!mayContinue || (member.rolledBack && !member.rollingBack)) continue;
+    // A person's rollback or abandon is undone only by a resume that names it.
+    const isAbandoned = member.absent && member.report?.outcome === 'abandoned';
+    if (!mayContinue || isAbandoned || (member.rolledBack && !member.rollingBack)) continue;
     if (member.standing === 'failed') Object.assign(member, { retry: true, isRetried: true });
     else if (needsResume) sendOrder(state, member, { order: 'resume' });
   }

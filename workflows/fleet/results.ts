@@ -7,6 +7,7 @@ import { allowsNoFailure } from '../../core/migration/fleet-plan.ts';
 import { withoutOutput } from '../../core/text/without-output.ts';
 import type { ClusterReport, Decision, SentClusterReport } from '../messages.ts';
 import { takeReport, type FleetCluster } from './clusters.ts';
+import { addEffect, noteSeen } from './parts/tally.ts';
 import {
   clusterNamed,
   deadlineMsOf,
@@ -138,7 +139,7 @@ export function rolledBackRemedy(
   { request: { fleet } }: FleetState,
   { cluster }: FleetCluster,
 ): string {
-  return `leave it so with "quorumshift fleet skip ${fleet} ${cluster}", or migrate it again with "quorumshift fleet resume ${fleet} --lift none --cluster ${cluster}"`;
+  return `leave it so with "quorumshift fleet skip ${fleet} ${cluster}", or migrate it again with "quorumshift fleet resume ${fleet} --lift none --clusters ${cluster}"`;
 }
 
 /** Whether the report is of a running cluster whose failures this rollout will never notify. */

@@ -19,11 +19,11 @@ import { Children } from '../shared/children.ts';
 import { signedFor, signedOf, takeSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import type { FleetCluster, Order } from './clusters.ts';
+import { isHeld } from './parts/controls.ts';
 import { endUnasked, loseCluster, startAgain } from './results.ts';
 import {
   clusterNamed,
   deadlineMsOf,
-  isHeld,
   isWaveApproved,
   sendOrder,
   wavesOf,

@@ -9,6 +9,7 @@ import { noticeIds } from '../shared/notices.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import { notifyOfWait } from './attention.ts';
 import { fleetLine } from './audit-lines.ts';
+import { noteWave } from './parts/waves.ts';
 import type { FleetLog } from './requests.ts';
 import { clustersAt, shownWave, waveNumber, wavesOf, type FleetState } from './state.ts';
 import { stageOf, waitingOf } from './status.ts';

@@ -28,6 +28,10 @@ import {
   type Stall,
   type Standing,
 } from './clusters.ts';
+import { Controls } from './parts/controls.ts';
+import { type Candidate, passPosition, Queue } from './parts/queue.ts';
+import { noteInWave, Tally } from './parts/tally.ts';
+import { Waves } from './parts/waves.ts';
 
 /** The payload of each update apart from its requester, by update name. */
 export interface FleetRequests {

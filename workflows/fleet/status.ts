@@ -12,6 +12,8 @@ import { fleetAccounts, holdAdvice } from './accounts.ts';
 import { attentionOf } from './attention.ts';
 import { isPaused, isUnread, reportOf, type FleetCluster, type Standing } from './clusters.ts';
 import { freezeFinder, passedOver } from './frozen.ts';
+import { isHeld } from './parts/controls.ts';
+import { knownEffect } from './parts/tally.ts';
 import { rolledBackRemedy } from './results.ts';
 import {
   clustersAt,
@@ -19,7 +21,6 @@ import {
   deadlineMsOf,
   failuresOf,
   hasSpentBudget,
-  isHeld,
   lacksCanary,
   shownWave,
   waveNumber,

@@ -12,39 +12,45 @@ import { noteRead, wasRequested } from '../shared/stored-run.ts';
 import { restoreSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import { FleetCluster } from './clusters.ts';
+import {
+  allowOverrides,
+  beginLifting,
+  restoreFleetHolds,
+  restoreRollback,
+  throttleTo,
+} from './parts/controls.ts';
+import { addSkips } from './parts/queue.ts';
+import { addEffect, noteSeen } from './parts/tally.ts';
+import { approveWaves } from './parts/waves.ts';
 import type { FleetState } from './state.ts';
 
 export function storedFleet(state: FleetState): { id: string; run: KeptFleet } {
-  const { request, signed, clusters } = state;
-  const { bytesPerSecond, rollback } = state.controls;
-  const { skip } = state.queue;
+  const { request, signed, clusters, opening, stored, tally, waves } = state;
+  const { bytesPerSecond, isLimitRemoved, rollback, liftsAll, resumedMs = 0 } = state.controls;
   const site = addOverrides(state.controls);
-  const { opening, stored } = state;
-  const { resumedMs: atMs, liftsAll } = state.controls;
   const named = (isMeant: (one: FleetCluster) => unknown): string[] =>
     clusters.filter(isMeant).map(({ cluster }) => cluster);
   const rollingBack = named((one) => one.rollingBack);
   const areFound =
     opening.is === 'fresh' || (opening.is === 'adopted' && opening.lostFrom === null);
-  const { finalizing = [], retried = [] } = (!areFound && stored) || {};
+  const { finalizing = [], retried: unfound = [] } = areFound ? {} : stored;
+  const retried = [...new Set([...unfound, ...named((one) => one.isRetried)])];
   const run: KeptFleet = {
     kind: 'fleet',
     ...(signed && { signed }),
     site: { ...site, allow: site.allow.filter(isStanding) },
     bytesPerSecond,
-    isLimitRemoved: state.controls.isLimitRemoved,
+    isLimitRemoved,
     rollback,
-    skipped: skip,
-    begunWaves: Math.max(state.waves.announced, state.stored.begunWaves),
+    skipped: state.queue.skip,
+    begunWaves: Math.max(waves.announced, stored.begunWaves),
     rollingBack: rollingBack.length > 0 ? rollingBack : stored.rollingBack,
-    approvedWaves: state.waves.approved,
+    approvedWaves: waves.approved,
     finalizing: [...new Set([...finalizing, ...named((one) => one.finalize)])],
-    retried: [...new Set([...retried, ...named((one) => one.isRetried)])],
-    ...((state.controls.isLifting || retried.length + named((one) => one.isRetried).length > 0) && {
-      resume: { liftsAll, atMs },
-    }),
-    ...(!state.tally.lacksDowntimes && { downtimeMs: state.tally.effect.downtimeMs ?? null }),
-    hasSoaked: state.tally.hasSoaked,
+    retried,
+    ...((state.controls.isLifting || retried.length > 0) && { resume: { liftsAll, atMs: resumedMs } }),
+    ...(!tally.lacksDowntimes && { downtimeMs: tally.effect.downtimeMs ?? null }),
+    hasSoaked: tally.hasSoaked,
   };
   return { id: request.rolloutId, run };
 }
@@ -52,7 +58,7 @@ export function storedFleet(state: FleetState): { id: string; run: KeptFleet } {
 /** This workflow's own requests are newer than the stored ones, and take precedence. */
 export async function readStored(
   state: FleetState,
-  takeKept: (hold: KeptHold) => void = () => {},
+  takeKept: (hold: KeptHold) => void,
 ): Promise<void> {
   const { storing, request } = state;
   if (storing.stage !== 'reading') return;

@@ -27,12 +27,13 @@ import { fleetLine } from './audit-lines.ts';
 import { begin } from './beginning.ts';
 import { holdQuestion, noteFrozenWave } from './frozen.ts';
 import { alarmMs, nextAction } from './next-action.ts';
+import { endLifting } from './parts/controls.ts';
+import { knownEffect } from './parts/tally.ts';
 import type { FleetLog } from './requests.ts';
 import { ClusterRollouts } from './rollouts.ts';
 import { sendNotices, show, showFleet, showMissing } from './shown.ts';
 import { signalInBatches } from './signal-batches.ts';
 import { clustersAt, countsOf, notify, packFleet, type FleetState } from './state.ts';
-import { knownEffect } from './status.ts';
 
 export async function migrateFleet(
   request: Parameters<typeof begin>[0],

@@ -2,7 +2,8 @@
 import type { StepPhase } from '../../core/phases.ts';
 import type { MigrationOutcome } from '../messages.ts';
 import type { ActionOf } from '../shared/actions.ts';
-import type { Acceptance, Problem } from './state.ts';
+import type { Acceptance } from './parts/decided.ts';
+import type { Problem } from './parts/trouble.ts';
 
 export interface ReplicaActions {
   /** Waits for a request, a report or the given time. */

@@ -24,10 +24,13 @@ import { probeUnlessSkipped } from './excused-probe.ts';
 import { findGroups, releaseLocks, requestLock, type LockRun } from './group-locks.ts';
 import { continueHandedOver } from './handed-over.ts';
 import { expectAlarms, noteAlarms, noteAlarmsOfStep } from './host-alarms.ts';
-import { noteLocalPause, noteRefusedStep } from './local-pause.ts';
+import { noteRefusedStep } from './local-pause.ts';
 import { nextAction, type ReplicaAction, type ReplicaActions } from './next-action.ts';
 import { checkStop, readNode } from './node-checks.ts';
 import { forgetRecord, foundRecord, isContested, isOwned } from './ownership.ts';
+import { noteLocalPause } from './parts/controls.ts';
+import { decide, withdraw } from './parts/decided.ts';
+import { dropProblem, noteProblem, noteRecordRead } from './parts/trouble.ts';
 import { noteFailedStart, repeatStart } from './repeated-start.ts';
 import {
   afterEnd,
@@ -54,7 +57,13 @@ import {
 } from './state.ts';
 import { addresseeOf, nextStepRequest } from './step-request.ts';
 import { continueStored } from './stored-run.ts';
-import { hasJustEnded, noteBeginning, noteEnd } from './parts/steps.ts';
+import {
+  hasJustEnded,
+  noteBeginning,
+  noteEnd,
+  noteFindings,
+  noteJournaled,
+} from './parts/steps.ts';
 
 /** An agent that responds within this time was not down, so something else is wrong there. */
 const atOnceMs = 1_000;
@@ -77,7 +86,7 @@ export async function attempt(
 ): Promise<unknown> {
   const { state } = run;
   const { machine, view } = state;
-const { resumes } = state.controls;
+  const { resumes } = state.controls;
   try {
     await carryOut(actions, run, action);
     if (!('waiting' in action)) machine.away = null;
@@ -409,11 +418,8 @@ function cancelRollback(state: ReplicaState): void {
 }
 
 /** The operator who allowed the step, if it needs one. The machine's journal records this. */
-function decidedBy(
-  { decided }: ReplicaState,
-  phase: StepPhase,
-): { readonly decidedBy?: string } {
-const { approval, complete } = decided;
+function decidedBy({ decided }: ReplicaState, phase: StepPhase): { readonly decidedBy?: string } {
+  const { approval, complete } = decided;
   if (phase === 'swap' && approval !== null) return { decidedBy: approval.by };
   if (phase === 'finalize' && complete !== null) return { decidedBy: complete.by };
   return {};

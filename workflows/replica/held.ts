@@ -19,7 +19,8 @@ import {
 import type { ReplicaAction } from './action.ts';
 import { whilePausedLocally } from './local-pause.ts';
 import { isOwned } from './ownership.ts';
-import { isSoaking, modeOf, phaseOf, type Problem, ReplicaState } from './state.ts';
+import type { Problem } from './parts/trouble.ts';
+import { isSoaking, modeOf, phaseOf, ReplicaState } from './state.ts';
 
 /** How long a node that was found down counts as down. */
 const downMs = 60_000;

@@ -9,7 +9,7 @@ import { defaultRescueSeconds } from '../../core/migration/rescue.ts';
 import { isInTransition } from '../../core/phases.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { untilOneIsBack } from '../shared/agent-return.ts';
-import { noteLocalPause } from './local-pause.ts';
+import { noteLocalPause } from './parts/controls.ts';
 import { modeOf, phaseOf, type ReplicaState } from './state.ts';
 import { addresseeOf } from './step-request.ts';
 

@@ -12,6 +12,7 @@ import {
 } from '../../core/migration/machine-notes.ts';
 import { waitFor } from '../shared/actions.ts';
 import type { ReplicaAction } from './action.ts';
+import { noteLocalPause } from './parts/controls.ts';
 import type { ReplicaState } from './state.ts';
 import { askAgainMs } from './stop-rules.ts';
 

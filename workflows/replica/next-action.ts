@@ -46,6 +46,7 @@ import {
   whilePaused,
 } from './held.ts';
 import type { ReadRecord } from './ownership.ts';
+import type { Problem } from './parts/trouble.ts';
 import { whileReverted } from './reversion.ts';
 import { soakEndsMs } from './soak-time.ts';
 import {
@@ -58,7 +59,6 @@ import {
   positionOf,
   requestedDirection,
   soakProblemOf,
-  type Problem,
   type ReplicaState,
 } from './state.ts';
 import { askAgainMs, sealCheckMs, untilLocked, untilSpared, untilUnsealed } from './stop-rules.ts';

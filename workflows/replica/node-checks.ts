@@ -11,6 +11,7 @@ import {
 } from '../../core/raft/stop-verdict.ts';
 import { checkGroup } from '../cluster/check-group.ts';
 import type { AgentCalls } from '../shared/agent-calls.ts';
+import { noteFindings } from './parts/steps.ts';
 import { modeOf, type ReplicaState } from './state.ts';
 import { addresseeOf } from './step-request.ts';
 

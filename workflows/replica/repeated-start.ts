@@ -12,8 +12,9 @@ import { signedOf } from '../shared/signed-orders.ts';
 import type { LockRun } from './group-locks.ts';
 import { noteRefusedStep } from './local-pause.ts';
 import { readNode } from './node-checks.ts';
+import { noteRestarted, planRestart, type Restart } from './parts/trouble.ts';
 import { afterStep } from './results.ts';
-import { phaseOf, type ReplicaState, type Restart } from './state.ts';
+import { phaseOf, type ReplicaState } from './state.ts';
 import { nextStepRequest } from './step-request.ts';
 import { noteBeginning, noteEnd } from './parts/steps.ts';
 

@@ -30,10 +30,19 @@ import {
 import { takeSigned } from '../shared/signed-orders.ts';
 import { replicaAccount } from './account.ts';
 import type { MigrationLog } from './audit-lines.ts';
+import { addPause, allowOverrides, countResume, liftPause, throttleTo } from './parts/controls.ts';
+import {
+  type Approval,
+  decide,
+  decideFirst,
+  noteCancelled,
+  type Requested,
+  withdraw,
+} from './parts/decided.ts';
+import { allowTurn, answerProblem, noteResumed } from './parts/trouble.ts';
 import { continueReverted, isReverted } from './reversion.ts';
 import { askAgentsAgain } from './second-agent.ts';
 import {
-  type Approval,
   canGoForward,
   canRollBack,
   canRollBackUnowned,
@@ -45,7 +54,6 @@ import {
   phaseOf,
   positionOf,
   type ReplicaState,
-  type Requested,
   requestedDirection,
 } from './state.ts';
 import { endedByResume, replicaStatus } from './status.ts';

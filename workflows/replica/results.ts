@@ -12,6 +12,16 @@ import { mayServe, type Phase } from '../../core/phases.ts';
 import type { MigrationOutcome } from '../messages.ts';
 import type { Failure } from '../shared/failures.ts';
 import { foundRecord } from './ownership.ts';
+import { restoreControl } from './parts/controls.ts';
+import { decide, decideFirst, expireApproval, withdraw } from './parts/decided.ts';
+import {
+  askAfter,
+  forgetHolders,
+  forgetQuestion,
+  noteProblem,
+  noteTurn,
+  type Problem,
+} from './parts/trouble.ts';
 import { noteWatched } from './soak-time.ts';
 import {
   canGoForward,
@@ -20,10 +30,9 @@ import {
   modeOf,
   phaseOf,
   SoakState,
-  type Problem,
   type ReplicaState,
 } from './state.ts';
-import { noteBeginning, noteEnd } from './parts/steps.ts';
+import { noteBeginning, noteEnd, noteRecordedReason, noteResult } from './parts/steps.ts';
 
 /** A check that finds open files is repeated after another stop; then an operator is asked. */
 const checksBeforeAsking = 3;

@@ -12,6 +12,10 @@ import { waitFor } from '../shared/actions.ts';
 import type { Failure } from '../shared/failures.ts';
 import type { ReplicaAction } from './action.ts';
 import { forgetRecord, foundRecord } from './ownership.ts';
+import { sendControlAgain } from './parts/controls.ts';
+import { decide, withdraw } from './parts/decided.ts';
+import { forgetSteps } from './parts/steps.ts';
+import { dropProblem, forgetTrouble } from './parts/trouble.ts';
 import { modeOf, phaseOf, SoakState, type ReplicaState } from './state.ts';
 
 const code = 'record.reverted';

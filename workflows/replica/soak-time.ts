@@ -6,6 +6,7 @@
  * whole if its next probe, or the soak's end, is noticed too late. Pure.
  */
 import type { KeptProgress } from '../../schemas/kept-run.ts';
+import { backdateSoak } from './parts/steps.ts';
 import { isSoaking, type ReplicaState } from './state.ts';
 
 /** A busy control plane may be this late, and a probe may take this long. */

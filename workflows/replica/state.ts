@@ -39,6 +39,10 @@ import type { Notified } from '../shared/notices.ts';
 import type { Told } from '../shared/problems.ts';
 import type { Storing } from '../shared/stored-run.ts';
 import { foundRecord, type Ownership } from './ownership.ts';
+import { Controls } from './parts/controls.ts';
+import { decide, Decided } from './parts/decided.ts';
+import { Steps } from './parts/steps.ts';
+import { type Problem, Trouble } from './parts/trouble.ts';
 
 /** A time that never comes. Unlike Infinity, it survives JSON. */
 export const never = Number.MAX_SAFE_INTEGER;

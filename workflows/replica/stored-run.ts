@@ -10,6 +10,8 @@ import type { KeptMigration, KeptProgress } from '../../schemas/kept-run.ts';
 import { restoreSigned } from '../shared/signed-orders.ts';
 import { noteRead } from '../shared/stored-run.ts';
 import { isOwned } from './ownership.ts';
+import { allowOverrides, restorePauses, throttleTo } from './parts/controls.ts';
+import { decide, decideFirst } from './parts/decided.ts';
 import { countedSoak, restoreSoak } from './soak-time.ts';
 import { canGoForward, canRollBack, isPresentProof, isSoaking, ReplicaState } from './state.ts';
 

@@ -12,7 +12,14 @@ import { afterStep, takeView } from '../../../workflows/replica/results.ts';
 import { ReplicaState } from '../../../workflows/replica/state.ts';
 import { replicaStatus } from '../../../workflows/replica/status.ts';
 import { noteBeginning } from '../../../workflows/replica/parts/steps.ts';
-import { cluster, migration, nowMs, view } from '../../workflows/situations.ts';
+import {
+  cluster,
+  type Fields,
+  migration,
+  nowMs,
+  view,
+  withFields,
+} from '../../workflows/situations.ts';
 
 const copying = {
   entriesDone: 10,
@@ -23,11 +30,11 @@ const copying = {
   paused: false,
 };
 
-function at(phase: Phase, more: Partial<ReplicaState> = {}, record: Partial<BindingView> = {}) {
+function at(phase: Phase, more: Fields<ReplicaState> = {}, record: Partial<BindingView> = {}) {
   const state = new ReplicaState({ input: migration({ soakSeconds: 60 }), inputDigest: '' }, nowMs);
   state.stage = 'running';
   takeView(state, view(phase, record), nowMs);
-  return Object.assign(state, more);
+  return withFields(state, more);
 }
 
 function seen(state: ReplicaState | null, more: Partial<ReplicaReport> = {}) {

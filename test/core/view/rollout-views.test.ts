@@ -9,11 +9,21 @@ import { rollBack } from '../../../workflows/cluster/rollbacks.ts';
 import type { ClusterState } from '../../../workflows/cluster/state.ts';
 import { clusterStatus } from '../../../workflows/cluster/status.ts';
 import { FleetCluster, type Standing } from '../../../workflows/fleet/clusters.ts';
-import { countEnded, endCluster } from '../../../workflows/fleet/results.ts';
-import { FleetState, leaveOut, passPosition, shownWave } from '../../../workflows/fleet/state.ts';
+import { passPosition } from '../../../workflows/fleet/parts/queue.ts';
+import { countEnded } from '../../../workflows/fleet/parts/tally.ts';
+import { endCluster } from '../../../workflows/fleet/results.ts';
+import { FleetState, leaveOut, shownWave } from '../../../workflows/fleet/state.ts';
 import { fleetStatus } from '../../../workflows/fleet/status.ts';
 import { asked, asksToCutOver, reports, soaks, waiting } from '../../workflows/cluster-rows.ts';
-import { cluster, edit, names, nowMs, uris } from '../../workflows/situations.ts';
+import {
+  cluster,
+  edit,
+  type Fields,
+  names,
+  nowMs,
+  uris,
+  withFields,
+} from '../../workflows/situations.ts';
 
 const formOf = (request: string): string => (request === 'resume' ? ' --lift none' : '');
 
@@ -115,11 +125,11 @@ describe('the view of a fleet', () => {
       state.clusters = [];
     };
   const set =
-    (changes: Partial<FleetState>): Step =>
+    (changes: Fields<FleetState>): Step =>
     (state) =>
-      void Object.assign(state, changes);
-  const skipRest: Step = (state) => leaveOut(Object.assign(state, { skip: ['c1', 'c2'] }));
-  const second = [begin(0, 'soaked'), set({ approvedWaves: 2 }), begin(1, 'under-way')];
+      void withFields(state, changes);
+  const skipRest: Step = (state) => leaveOut(withFields(state, { skip: ['c1', 'c2'] }));
+  const second = [begin(0, 'soaked'), set({ approved: 2 }), begin(1, 'under-way')];
   // A paused cluster reports that it soaks, although it had soaked.
   const canaryPauses = begin(0, 'soaking');
 
@@ -129,12 +139,12 @@ describe('the view of a fleet', () => {
     const given = { target: 'rocksdb:///{member}', waves, approval: 'per-wave' };
     const policy = rolloutPolicySchema.parse(given);
     const request = { fleet: 'f', rolloutId: 'r', snapshot: 's', policy, requestedBy: 'test' };
-    const state = Object.assign(new FleetState(request, nowMs), { total: 3, candidates: listed });
+    const state = withFields(new FleetState(request, nowMs), { total: 3, candidates: listed });
     state.opening = { is: 'fresh' };
     state.storing.stage = 'stored';
     for (const step of steps) {
       step(state);
-      state.waves.reached = shownWave(state);
+      edit(state.waves).reached = shownWave(state);
     }
     return fleetStatus(state, nowMs);
   }
@@ -142,7 +152,7 @@ describe('the view of a fleet', () => {
   test.for([{ stopped: asked }, { paused: true }])(
     'that is held (%#) says that its rollback waits',
     (held) => {
-      const viewWith = (changes: Partial<FleetState>) =>
+      const viewWith = (changes: Fields<FleetState>) =>
         fleetView({ run: 'running', status: statusAfter([...second, set(changes)]) });
       expect(viewWith(held).waiting?.reason).not.toContain('rollback');
       expect(viewWith({ ...held, rollback: asked })).toMatchObject({

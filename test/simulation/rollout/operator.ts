@@ -137,6 +137,7 @@ export class Operator {
     if (this.client !== null && (await this.#runPrinted(this.client, workflowId))) return;
     const remedy = remedyOf(status);
     if (remedy !== 'resume' && this.answers.isInDoubt(workflowId)) return;
+    if (!('input' in status)) await this.#undoAbandons(workflowId, status);
     const back = 'waves' in status && status.clusters.find(({ rolledBackBy }) => rolledBackBy);
     if (back && status.stage !== 'rolling-back') {
       const { cluster } = back;
@@ -155,6 +156,19 @@ export class Operator {
         const own = this.status(id);
         if (own !== undefined && waitOf(own)?.kind === 'paused') await this.request(id, 'resume');
       }
+    }
+  }
+
+  /** As the resume that names a part's abandon does. */
+  async #undoAbandons(workflowId: string, { accounts = [] }: Status): Promise<void> {
+    for (const { subject, abandon } of accounts.slice(1)) {
+      const [, cluster = '', member] = subject.split('/');
+      const parent = member === undefined ? workflowId : `cluster/${cluster}`;
+      if (!abandon || (this.client !== null && kindOf(workflowId) === 'cluster')) continue;
+      this.#world.note('operator', `undoes the abandon of ${subject}`);
+      this.#model.requested(parent, 'approve');
+      const given = { operationId: this.#server.newId(), by: 'operator', part: member ?? cluster };
+      await this.#server.update(parent, { name: 'continuePart', given }).catch(() => {});
     }
   }
 

@@ -392,7 +392,7 @@ test('a cancellation is an emergency stop, with a line in the audit log [OPS-3]'
 test('a new run asks only the running clusters that have not reported [OPS-6]', async () => {
   const fleet = await openFleet();
   const clusters: Begun[] = [{}, { said: {} }, { standing: 'failed', absent: true }];
-  const args = [{ state: packFleet(stateOf({ clusters, paused: true, announcedWaves: 1 })) }];
+  const args = [{ state: packFleet(stateOf({ clusters, paused: true, announced: 1 })) }];
   const signalled: string[] = [];
   const { pollers } = fleet.server.activities;
   const poll = pollers.get('');

@@ -248,6 +248,25 @@ describe('a fleet', () => {
     },
   );
 
+  test.each([
+    ['cluster/c1', 'fleet/prod'],
+    [member, 'cluster/c1'],
+  ])(
+    'leaves the abandoned %s to a resume that names the abandon [OPS-16]',
+    async (part, parent) => {
+      const fleet = await openFleet({ shape: 'binary' });
+      await fleet.waits(fleet.rollOut('fleet'), 'finalize');
+      await fleet.request(part, 'abandon');
+      await fleet.pass(minuteMs);
+      await fleet.request(parent, 'resume');
+      await fleet.pass(hourMs);
+      expect(fleet.server.isRunning(part)).toBe(false);
+      await fleet.resume(part);
+      await fleet.pass(minuteMs);
+      expect(fleet.server.isRunning(part)).toBe(true);
+    },
+  );
+
   test('ends as rolled back once that cluster is skipped [OPS-25]', async () => {
     const fleet = await openFleet({ shape: 'binary' });
     const run = fleet.rollOut('fleet');

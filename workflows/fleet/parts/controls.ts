@@ -1,4 +1,15 @@
 /** What operators have requested of the whole fleet. */
+import { type HeldAction, holdsBack } from '../../../core/migration/hold-table.ts';
+import type { Hold } from '../../../core/migration/holds.ts';
+import {
+  addOverrides,
+  type Override,
+  type SiteTerms,
+  type WithSiteTerms,
+} from '../../../core/migration/overrides.ts';
+import type { KeptFleet } from '../../../schemas/kept-run.ts';
+import type { Decision, Lifting } from '../../messages.ts';
+import { addHold, isSelective, liftHolds, restoreHolds } from '../../shared/holds.ts';
 
 export class Controls {
   paused = false;

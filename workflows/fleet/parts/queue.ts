@@ -1,4 +1,5 @@
 /** How far a fleet has come in the order of its pinned configuration. */
+import type { FleetCluster as Listed } from '../../../activities/contract.ts';
 
 /** A cluster that has not begun, with its position in the pinned configuration. */
 export interface Candidate extends Listed {

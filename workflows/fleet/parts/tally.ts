@@ -1,4 +1,8 @@
 /** What a fleet still knows of the clusters that have ended or soaked. The store has the rest. */
+import type { ClusterResult } from '../../../control/rollouts/rollout-table.ts';
+import { type Effect, totalEffect, type WithEffect } from '../../../core/migration/compaction.ts';
+import type { FleetStatus } from '../../../schemas/http/rollout.ts';
+import { cut } from '../clusters.ts';
 
 type Ending = 'finalized' | 'rolledBack' | 'partly' | 'skipped';
 

@@ -1,4 +1,5 @@
 /** How far a fleet's waves have been approved, begun and shown. Waves are counted from 0. */
+import type { RolloutPolicy } from '../../../schemas/rollout-policy.ts';
 
 export class Waves {
   /** The number of waves that may begin, and of those whose beginning is in the audit log. */

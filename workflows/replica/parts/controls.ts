@@ -1,4 +1,10 @@
 /** A migration's pauses, its throttle and its overrides. control.ts tells the machine of them. */
+import type { RequestedControl } from '../../../activities/messages/migration.ts';
+import { type Hold, isInherited } from '../../../core/migration/holds.ts';
+import type { LocalPause, MachineNotes } from '../../../core/migration/machine-notes.ts';
+import { addOverrides, type Override, type SiteTerms } from '../../../core/migration/overrides.ts';
+import type { Lifting, MigrateReplicaRequest, Operation } from '../../messages.ts';
+import { addHold, isSelective, liftHolds, restoreHolds } from '../../shared/holds.ts';
 
 export class Controls {
   paused = false;

@@ -1,4 +1,7 @@
 /** What operators, the rollout or the migration itself have decided, until it is carried out. */
+import type { ProofName } from '../../../activities/messages/migration.ts';
+import type { Loss } from '../../../core/migration/losses.ts';
+import type { Decision } from '../../messages.ts';
 
 export interface Requested extends Decision {
   /** It is an order of the rollout, which stores it. */

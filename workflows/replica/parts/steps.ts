@@ -1,4 +1,9 @@
 /** What a migration's checks and steps have found, and when they ran. No decision waits for it. */
+import type { Downtime } from '../../../core/migration/downtime.ts';
+import type { Phase, StepOutcome } from '../../../core/phases.ts';
+import type { TimedStep } from '../../../core/view/replica-steps.ts';
+import type { StepResult } from '../../../schemas/binding-record.ts';
+import type { Finding } from '../../../activities/contract.ts';
 
 /** Several times the number of steps in a migration with a rollback. */
 const keptSteps = 200;

@@ -1,4 +1,8 @@
 /** A migration's failures, and what it has tried by itself to keep its node up (AVAIL-3). */
+import type { Loss } from '../../../core/migration/losses.ts';
+import type { Phase } from '../../../core/phases.ts';
+import type { Waiting } from '../../../schemas/http/migration.ts';
+import type { Decision } from '../../messages.ts';
 
 export type Problem = Pick<Waiting, 'kind' | 'reason' | 'remedy' | 'code'>;
 
