@@ -6,6 +6,7 @@ import type { Override } from '../../core/migration/overrides.ts';
 import { formOf, type ResumeForm } from '../../core/situation/commands.ts';
 import type { startFleetSchema } from '../../schemas/http/rollout.ts';
 import type { Accepted, MigrateFleetResult } from '../../workflows/messages.ts';
+import type { ResumeRequest } from '../resume/resume-run.ts';
 import type {
   ApproveOptions,
   FleetListing,

@@ -8,6 +8,7 @@ import { fail } from '../../core/errors.ts';
 import { controlTaskQueue, fleetWorkflowId, isName } from '../../core/ids.ts';
 import { strictTerms, type Override } from '../../core/migration/overrides.ts';
 import type { Signed } from '../../core/signed-orders.ts';
+import { listText } from '../../core/situation/sentences.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { rolloutIdSchema } from '../../schemas/names.ts';
 import type { migrateFleet } from '../../workflows/fleet/workflow.ts';

@@ -18,6 +18,8 @@ import { runState } from '../../core/temporal/run-state.ts';
 import type { SentHold } from '../../workflows/messages.ts';
 import type { MachinePause } from '../../workflows/questions/keep-hold.ts';
 import type { PlacedRecord } from '../../workflows/questions/recall-runs.ts';
+import { goneParts } from '../resume/report-gone-parts.ts';
+import { unnoticedMs } from '../resume/report-gone-parts.ts';
 import type { LatestRun, RunSources } from '../resume/run-sources.ts';
 import { idIn } from '../run-names.ts';
 import { hasControlWorker, hasStore } from './recent-pollers.ts';

@@ -1,6 +1,7 @@
 /** The bodies of steering requests, by the names that `client/steering-requests.ts` gives them. */
 import { z } from 'zod';
 
+import { nameSchema } from '../names.ts';
 import { approveMigrationSchema } from './migration.ts';
 import {
   acceptLossSchema,

@@ -1,8 +1,10 @@
 /** Each part of a rollout's state has one owner. The types enforce that, apart from these ways. */
+import { ReplicaState } from '../../workflows/replica/state.ts';
 import { expect, test } from 'vitest';
 
 import { sourceFiles } from '../tidy/source-files.ts';
-import { cluster } from './situations.ts';
+import { described } from './fleet-states.ts';
+import { cluster, migration } from './situations.ts';
 
 test('a rollout has at most 25 fields, and a member at most 20', () => {
   const state = cluster();

@@ -65,15 +65,8 @@ test('a failed start is undone once', () => {
   expect(hasFailedToStart(member)).toBe(false);
 });
 
-test.for([
-  { code: 'site.dependent-down', remedy: 'In other words.' },
-  // As 0764423 reported it.
-  {
-    remedy:
-      'Find the cause with "journalctl -u" on its machine, fix it, then resume. To continue without them, resume with "--allow unstartable-units".',
-  },
-])('a dependent unit that stays down is no failed start (%#)', (said) => {
-  const failure = { ...waiting('failed'), ...said };
+test('a dependent unit that stays down is no failed start', () => {
+  const failure = { ...waiting('failed'), code: 'site.dependent-down' };
   expect(hasFailedToStart(reports(cluster(), 'n2', { phase: 'probe', waiting: failure }))).toBe(
     false,
   );

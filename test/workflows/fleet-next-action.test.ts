@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 
 import type { FleetCluster } from '../../workflows/fleet/clusters.ts';
 import { nextAction } from '../../workflows/fleet/next-action.ts';
-import { passPosition } from '../../workflows/fleet/parts/queue.ts';
+import { hasBegun, passPosition } from '../../workflows/fleet/parts/queue.ts';
 import { fleetRequests } from '../../workflows/fleet/requests.ts';
 import { failCluster, receiveReport, loseCluster } from '../../workflows/fleet/results.ts';
 import { type FleetState, countsOf, packFleet, unpackFleet } from '../../workflows/fleet/state.ts';
@@ -299,8 +299,7 @@ describe('a rollout of a fleet', () => {
     const packed = JSON.stringify(packFleet(state));
     const next = unpackFleet(JSON.parse(packed), nowMs);
     const kept = {
-      candidates: [],
-      nextPage: state.queue.cursor,
+      queue: { ...state.queue, candidates: [], nextPage: state.queue.cursor },
       clusters: state.clusters.map((one) =>
         one.standing === 'soaking' ? Object.assign({}, one, { hosts: [] }) : one,
       ),

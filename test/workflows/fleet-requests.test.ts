@@ -60,7 +60,10 @@ test('a resume that a later pause has overtaken lifts nothing [OPS-3]', () => {
   fleetRequests.resume.apply(state, { ...operation, pauses: 1 });
   expect(state).toEqual(described(given));
   fleetRequests.resume.apply(state, { ...operation, pauses: 2 });
-  expect(state).toMatchObject({ paused: false, clusters: [{ retry: false }, { retry: true }] });
+  expect(state).toMatchObject({
+    controls: { paused: false },
+    clusters: [{ retry: false }, { retry: true }],
+  });
   expect(ordersOf(state)).toEqual(['c0 resume']);
 });
 

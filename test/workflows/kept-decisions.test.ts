@@ -27,7 +27,17 @@ import { cancelReplica, replicaRequests } from '../../workflows/replica/requests
 import { afterOwn } from '../../workflows/replica/results.ts';
 import { ReplicaState } from '../../workflows/replica/state.ts';
 import { applyRequest } from '../../workflows/shared/requests.ts';
-import { cluster, edit, migration, names, nowMs, report, request, view } from './situations.ts';
+import {
+  cluster,
+  edit,
+  migration,
+  names,
+  nowMs,
+  report,
+  request,
+  view,
+  withFields,
+} from './situations.ts';
 
 const by = 'test';
 const asked = { by, reason: 'a test' };
@@ -76,7 +86,7 @@ describe('a replica', () => {
 
   test('that is paused refers to its machine only where no fence keeps the node down', () => {
     const asks = (phase: Phase): unknown =>
-      replicaAccount(Object.assign(owned(phase), { paused: true })).ask;
+      replicaAccount(withFields(owned(phase), { paused: true })).ask;
     expect([asks('copy'), asks('start'), asks('soak')]).toEqual([undefined, 'm1', undefined]);
   });
 
@@ -195,11 +205,11 @@ describe('a fleet', () => {
     });
     const request = { fleet: 'f', rolloutId: 'r', snapshot: 's', policy, requestedBy: by };
     const state = new FleetState(request, nowMs);
-    const opened = { opening: { is: 'fresh' }, total: 2, nextPage: null, announced: 9 };
+    const opened = { opening: { is: 'fresh' }, total: 2, nextPage: null, announced: 9 } as const;
     const candidates = [0, 1].map((position) => {
       return { cluster: `c${position}`, hosts: [`m${position}`], position };
     });
-    return Object.assign(state, opened, { candidates });
+    return withFields(state, { ...opened, candidates });
   }
 
   test('leaves out a cluster that an operator skips after the order has been read', () => {

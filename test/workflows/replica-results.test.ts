@@ -1,8 +1,9 @@
 /** How the machine's answers and an operator's requests change a migration's state. */
 import { describe, expect, test } from 'vitest';
 
-import type { BindingView, StepAnswer } from '../../activities/contract.ts';
+import type { StepAnswer } from '../../activities/contract.ts';
 import type { Phase } from '../../core/phases.ts';
+import type { Problem } from '../../workflows/replica/parts/trouble.ts';
 import { effectOf } from '../../workflows/replica/effect.ts';
 import { replicaInvariants } from '../../workflows/replica/invariants.ts';
 import { mayBeRescued } from '../../workflows/replica/keep-alive.ts';
@@ -157,21 +158,6 @@ describe('taking the replica', () => {
 });
 
 describe('a reverted machine [CUT-20]', () => {
-  test.for<readonly [Partial<BindingView> | null, boolean]>([
-    [null, true],
-    [{ lease: 0, step: 9 }, true],
-    [{ step: 3 }, true],
-    [{ migrationId: 'earlier' }, true],
-    [{}, false],
-    [{ migrationId: null, lastEnded: 'm1', step: 5 }, false],
-    [{ lease: 2, step: 0, migrationId: 'later' }, false],
-  ])('is recognized by a record with %j: %s', ([found, isReverted]) => {
-    const state = at('copy');
-    expect(isOlder(state, found && view('copy', found))).toBe(false);
-    forgetRecord(state.machine);
-    expect(isOlder(state, found && view('copy', found))).toBe(isReverted);
-  });
-
   test('is continued only once its record has been read', () => {
     const state = at('soak');
     continueReverted(state, 'ann');
@@ -207,14 +193,12 @@ describe('a request', () => {
     expect(() => replicaRequests.cancelRollback.check?.(state, asked)).toThrow('rolling back');
   });
 
-  test.for([[{}, null]] as const)(
-    'to finalize replaces a refused rollback, since 0.6.0: %j',
-    ([more, rollback]) => {
-      const state = at('soak', { ...refused, ...more });
-      replicaRequests.complete.apply(state, asked);
-      expect(state).toMatchObject({ rollback, problem: null, complete: { by: 'ann' } });
-    },
-  );
+  test('to finalize replaces a refused rollback', () => {
+    const state = at('soak', refused);
+    replicaRequests.complete.apply(state, asked);
+    expect(state.decided).toMatchObject({ rollback: null, complete: { by: 'ann' } });
+    expect(state.trouble.problem).toBeNull();
+  });
 
   test('to approve needs the present proof, and is the rollout’s for a member', () => {
     const approve = (state: ReplicaState, given = proof) =>

@@ -16,7 +16,7 @@ import { afterFailure, afterRollbackCancelled, takeView } from '../../workflows/
 import { ReplicaState } from '../../workflows/replica/state.ts';
 import { replicaStatus } from '../../workflows/replica/status.ts';
 import { asked, waits } from './cluster-rows.ts';
-import { edit, migration, nowMs, raft, request, view } from './situations.ts';
+import { edit, migration, nowMs, raft, request, view, withFields } from './situations.ts';
 
 const question = { member: 'n1', staysUp: false, isUnderWay: false, isRollback: true };
 const silent: OwnSight = { raft: null, problem: 'no answer', hasAdapter: true };
@@ -59,7 +59,7 @@ test.each([
 
 describe('a rollback', () => {
   test('that the group cannot bear waits without the lock, and can be withdrawn [AVAIL-1]', () => {
-    const state = Object.assign(owned('soak', sight(true, true, false)), { rollback: asked });
+    const state = withFields(owned('soak', sight(true, true, false)), { rollback: asked });
     expect(nextAction(state, nowMs)).toMatchObject(waits('lease', 'n3 is not healthy'));
     state.locks.held = [lock];
     expect(nextAction(state, nowMs)).toEqual({ do: 'release-locks' });
@@ -84,14 +84,14 @@ describe('a rollback', () => {
   });
 
   test('keeps the reason of the machine, which decided before the operator', () => {
-    const state = Object.assign(owned('validate'), { rollback: asked });
+    const state = withFields(owned('validate'), { rollback: asked });
     takeView(state, view('discard', { rollbackReason: 'validation failed' }), nowMs);
     expect(replicaStatus(state).reason).toBe('validation failed');
   });
 });
 
 test('a sealed server keeps its source, and the lock [AVAIL-1]', () => {
-  const state = Object.assign(owned('soak'), { complete: asked });
+  const state = withFields(owned('soak'), { complete: asked });
   expect(nextAction(state, nowMs)).toEqual({ do: 'read-node' });
   Object.assign(state.node, { readMs: nowMs, seal: { reason: 'it is sealed', sinceMs: nowMs } });
   expect(nextAction(state, nowMs)).toMatchObject(waits('soak', 'it is sealed'));
@@ -128,7 +128,7 @@ describe('a step that is refused [AVAIL-3]', () => {
   });
 
   test('in a rollback restarts the node on the target, where it waits for an operator', () => {
-    const state = Object.assign(owned('rollback-digest'), { rollback: asked });
+    const state = withFields(owned('rollback-digest'), { rollback: asked });
     expect(refuse(state, 'instance.stray-file', null)).toMatchObject({ to: 'forward' });
     afterRollbackCancelled(state);
     takeView(state, view('soak'), nowMs);

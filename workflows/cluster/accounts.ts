@@ -3,7 +3,7 @@ import { clusterWorkflowId, replicaWorkflowId } from '../../core/ids.ts';
 import { unknownAuthor } from '../../core/migration/holds.ts';
 import type { Account } from '../../core/situation/answers.ts';
 import { holdsOf, noteworthy } from '../shared/holds.ts';
-import { isOpen, type Member } from './members.ts';
+import { isAbandoned, isOpen, type Member } from './members.ts';
 import { clusterNameOf, retriedByResume, type ClusterState } from './state.ts';
 
 export function clusterAccounts(state: ClusterState): [Account, ...Account[]] {

@@ -38,6 +38,7 @@ import {
   canBeSkipped,
   canGoBack,
   hasOwnHold,
+  isAbandoned,
   isAdopted,
   isBeginning,
   isOpen,

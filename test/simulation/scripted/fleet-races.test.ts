@@ -316,7 +316,7 @@ test.each<[string, { hasEnded?: true; isThrottled?: true; isRead?: true }, unkno
   const storing = { stage: isRead ? 'stored' : 'reading', version: 0 } as const;
   const { state } = await act(fleet, { storing }, (parts) => {
     if (isThrottled) parts.log.add(fleetLine(parts.state, { action: 'throttle', reason: '' }));
-    return readStored(parts.state);
+    return readStored(parts.state, () => {});
   });
   expect([state.controls.rollback, state.controls.bytesPerSecond]).toEqual(expected);
 });
