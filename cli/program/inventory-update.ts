@@ -3,6 +3,7 @@ import { InvalidArgumentError, Option, type Command } from 'commander';
 
 import { exitCodeOf, type UpdateOutput } from '../options/update-output.ts';
 import { outputFormats } from '../text/output.ts';
+import { combining } from './lost-values.ts';
 import { onDemand } from './on-demand.ts';
 import { addConnectionOptions, addSelection } from './shared-options.ts';
 
@@ -32,7 +33,9 @@ export function addInventoryUpdate(inventory: Command): void {
       'inventory file in YAML or JSON; omit it with --api to update the current inventory',
     )
     .option('--dry-run', 'only show what would change')
-    .addOption(output.default({ format: 'text', file: null }, 'text').argParser(parseOutput))
+    .addOption(
+      combining(output).default({ format: 'text', file: null }, 'text').argParser(parseOutput),
+    )
     .addHelpText('after', help)
     .action(run(({ update }) => update));
 }
@@ -40,6 +43,9 @@ export function addInventoryUpdate(inventory: Command): void {
 /** Given twice, it names a file and a format. */
 function parseOutput(given: string, before: UpdateOutput): UpdateOutput {
   const format = outputFormats.find((name) => name === given);
+  const earlier = format === undefined ? before.file : before.format;
+  if (![null, 'text', given].includes(earlier))
+    throw new InvalidArgumentError('takes one file and one format');
   if (format !== undefined) return { ...before, format };
   if (/[./]/.test(given)) return { ...before, file: given };
   throw new InvalidArgumentError('must be text, json, jsonl, or a file such as ./new.yaml');

@@ -5,10 +5,18 @@ import type { Command, Option } from 'commander';
 
 import { fail } from '../../core/errors.ts';
 
+const selfChecking = new WeakSet<Option>();
+
+/** Marks an option whose parser combines several values, and refuses those that it would lose. */
+export function combining(option: Option): Option {
+  selfChecking.add(option);
+  return option;
+}
+
 export function refuseLostValues(command: Command): void {
   for (const child of command.commands) refuseLostValues(child);
   for (const option of command.options) {
-    if (option.required || option.optional) watch(command, option);
+    if ((option.required || option.optional) && !selfChecking.has(option)) watch(command, option);
   }
 }
 

@@ -20,14 +20,18 @@ test.for([
   ['start --soak 1h --soak=2h', '--soak'],
   ['fleet start --policy a --policy b', '--policy'],
   ['status -o json --output text', '--output'],
+  ['inventory update -o a.yaml -o b.yaml', 'one file'],
 ] as const)('%s is refused', async ([line, option]) => {
-  await expect(optionsOf(line)).rejects.toThrow(`${option} takes one value`);
+  await expect(optionsOf(line)).rejects.toThrow(
+    new RegExp(`${option} takes one value|takes ${option}`),
+  );
 });
 
 test.for([
   ['freeze create --cluster a --cluster b --cluster c', { cluster: ['a', 'b', 'c'] }],
   ['fleet start --label a=1 b=2 --label c=3', { label: ['a=1', 'b=2', 'c=3'] }],
   ['start --allow low-space --allow missing-unit', { allow: ['low-space', 'missing-unit'] }],
+  ['inventory update -o json --output a.yaml', { output: { format: 'json', file: 'a.yaml' } }],
   ['start --soak 1h --soak 60m', { soak: 3600 }],
 ] as const)('%s loses nothing', async ([line, options]) => {
   expect(await optionsOf(line)).toMatchObject(options);

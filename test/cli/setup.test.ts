@@ -20,10 +20,10 @@ async function machine() {
   onTestFinished(() => rm(root, { recursive: true }));
   const setup = async (...args: string[]) => {
     const env = { TEMPORAL_CODEC_AUTH: 'a "quoted" $word', TEMPORAL_CONFIG_FILE: undefined };
-    const { code, stdout, stderr } = await runCli(
-      ['setup', '--root', root, '--user', userInfo().username, ...args],
-      { env },
-    );
+    const user = args.includes('--user') ? [] : ['--user', userInfo().username];
+    const { code, stdout, stderr } = await runCli(['setup', '--root', root, ...user, ...args], {
+      env,
+    });
     return { code, said: stdout.toString() + stderr };
   };
   return { root, setup, read: (path: string) => readFile(join(root, 'etc', path), 'utf8') };

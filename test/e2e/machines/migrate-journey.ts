@@ -70,7 +70,8 @@ export function startMigrate(
     prefix = [],
   }: Shell = {},
 ) {
-  const args = `migrate --state-dir state -o json ${words}`.split(' ');
+  const state = words.includes('--state-dir') ? '' : '--state-dir state ';
+  const args = `migrate ${state}-o json ${words}`.split(' ');
   return started(
     words,
     cluster.network.operator.command(...inShell(cluster, variables), ...prefix, node, bin, ...args),

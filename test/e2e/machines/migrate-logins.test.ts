@@ -23,9 +23,9 @@ describe.skipIf(isMissing)('a dry run', { timeout: timeLimits.longJourney }, () 
   afterAll(() => cluster.network.close());
 
   /** @returns its exit code and its messages, after which the server has nothing of it */
-  async function dryRun(more = ''): Promise<string> {
+  async function dryRun(more = '', variables: Record<string, string> = {}): Promise<string> {
     const words = `consul --compact --dry-run --ssh admin@consul-1 ${more}`.trim();
-    const { code, text } = await startMigrate(cluster, words).ended;
+    const { code, text } = await startMigrate(cluster, words, { variables }).ended;
     await expectUninstalled(cluster);
     return `${code} ${text}`.replaceAll(/\s+/g, ' ');
   }
@@ -69,7 +69,8 @@ describe.skipIf(isMissing)('a dry run', { timeout: timeLimits.longJourney }, () 
     const bytes = await readFile('/bin/true');
     const archive = await packArchive([{ name: `${build}/bin/node`, bytes, isExecutable: true }]);
     await cluster.network.operator.run(`base64 -d >${build}.tar.gz`, archive.toString('base64'));
-    expect(await dryRun(`--node-archive ${build}.tar.gz`)).toMatch(
+    const variables = { QUORUMSHIFT_CACHE: `${cluster.network.operator.directory}/cache` };
+    expect(await dryRun(`--node-archive ${build}.tar.gz`, variables)).toMatch(
       /^[1-9].*node does not work there.*status 0.*--node-archive/,
     );
   });

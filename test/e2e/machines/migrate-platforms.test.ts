@@ -155,7 +155,7 @@ test.skipIf(isMissing)(
     const soakMs = 90_000;
     const expectUnharmed = underWrites(cluster);
     const untilStopped = await holdNext(cluster, 'ExecStopPost');
-    const migrate = startMigrate(cluster, `${command} --soak ${soakMs / 1000}`);
+    const migrate = startMigrate(cluster, command.replace('--soak 1', `--soak ${soakMs / 1000}`));
     const stopped = await migrate.before(untilStopped());
     let wake = suspend(migrate.pid);
     await stopped.run('rm /run/hold');

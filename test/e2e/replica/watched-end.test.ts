@@ -23,7 +23,8 @@ describe.skipIf(missing('temporal'))('a migration that is watched by the command
 
   async function start(name: string, ...more: readonly string[]): Promise<CliAnswer> {
     const source = await environment.unpack('basic-1', name);
-    const sides = ['--source', source, '--target', environment.uri('sqlite', `${name}-target`)];
+    const target = ['--target', environment.uri('sqlite', `${name}-target`)];
+    const sides = ['--source', source, ...(more.includes('--target') ? [] : target)];
     return cli('start', name, '--host', environment.host, '--standalone', ...sides, ...more);
   }
 
