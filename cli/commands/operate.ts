@@ -13,7 +13,7 @@ import { keepWithoutTemporal } from '../connection/local-store.ts';
 import { storeOf } from '../connection/machine-record.ts';
 import { confirmName } from '../options/confirm-name.ts';
 import { defaultHostSocket, print } from '../text/output.ts';
-import { acceptedText, rollbackText } from '../text/request-text.ts';
+import { acceptedText, rollbackText, withDurability } from '../text/request-text.ts';
 import { printRuns } from '../text/run-list.ts';
 import { goals, untilRunning, type Goal, type WaitOptions } from '../watch/after-request.ts';
 import { finalizePatienceMs, requireNotRefused } from '../watch/machine-refusal.ts';
@@ -149,13 +149,15 @@ export async function rollback(text: string, options: OperateOptions): Promise<v
 export async function approve(text: string, options: OperateOptions): Promise<void> {
   const replica = parseReplica(text);
   const digest = options.proof ?? '';
-  await withMigrations(options, async (client) => {
+  const accepted = await withMigrations(options, async (client) => {
     const { status: known } = await client.status(replica);
     const generation = known?.view?.proof?.generation ?? 0;
     const call = () => client.approve(replica, { digest, generation });
-    await confirmed(call, ({ phase }) => phase === 'swap')(client, replica, options);
+    return confirmed(call, ({ phase }) => phase === 'swap')(client, replica, options);
   });
-  print(options.output, { t: 'accepted', proof: digest }, () => `approved proof ${digest}`);
+  print(options.output, { t: 'accepted', ...accepted, proof: digest }, () =>
+    withDurability(`approved proof ${digest}`, accepted),
+  );
 }
 
 export async function throttle(

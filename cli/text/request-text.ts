@@ -46,7 +46,7 @@ export function acceptedText(accepted: Accepted): string {
   return withDurability(doneText(accepted), accepted);
 }
 
-function withDurability(text: string, { isDurable }: Accepted): string {
+export function withDurability(text: string, { isDurable }: Accepted): string {
   return isDurable === false ? `${text}\n${notDurableText}` : text;
 }
 

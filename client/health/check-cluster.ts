@@ -107,7 +107,7 @@ async function askCluster(
       const plan = run.isRunning ? null : await ask('checks', run).catch(noteError);
       if (plan !== null) plans.push(plan);
     }
-    const { inTransition = [], open = inTransition } = present.survey ?? {};
+    const { inTransition = [], open = [] } = present.survey ?? {};
     const moving = subject.members.filter(({ member }) => open.includes(member));
     const settled = inTransition.length === 0 ? open : [];
     const own = await failedRun(client, cluster, moving, settled).catch(noteError);

@@ -66,7 +66,7 @@ function problemsOf(member: Partial<SurveyedPlan['members'][number]>, days: numb
   const members = [
     { member: 'n1', host: 'm1', findings: [], size: null, problem: null, ...member },
   ];
-  const survey = { refusals: [], isMigrating: false, inTransition: [] };
+  const survey = { refusals: [], isMigrating: false, inTransition: [], open: [] };
   const runs = [{ schedule: 's', atMs: Date.now() + days * dayMs, isRunning: false }];
   const plan = { order: [], refusals: [], members, survey };
   return judgeCluster(plan, { plans: [], runs }).problems.map(({ key }) => key);
@@ -102,7 +102,7 @@ test('the check keeps what the group says of a silent member [OPS-12]', () => {
   const reason = `${problem}, and Vault still counts n1 as a voter`;
   const members = [{ member: 'n1', host: 'm1', findings: [], size: null, problem }];
   const refusals = [{ kind: 'unreachable', member: 'n1', reason }] as const;
-  const survey = { refusals, isMigrating: false, inTransition: [] };
+  const survey = { refusals, isMigrating: false, inTransition: [], open: [] };
   const { problems } = judgeCluster(
     { order: [], refusals, members, survey },
     { plans: [], runs: [] },

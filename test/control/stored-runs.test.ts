@@ -1,6 +1,9 @@
 /** What the control store says of a run whose workflow is gone, on both databases [OPS-16]. */
+import { readFileSync } from 'node:fs';
+
 import { expect, test } from 'vitest';
 
+import type { KeptVersion } from '../../control/runs/kept-run-table.ts';
 import { recallRun } from '../../control/runs/recall-run.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { storedCluster } from '../../workflows/cluster/stored-run.ts';
@@ -9,6 +12,18 @@ import { missing } from '../setup/toolchain.ts';
 import { auditFact, manyRollouts, onBothDatabases } from './open-store.ts';
 
 onBothDatabases(missing('postgres'), (withStore) => {
+  test('the soaks and requests that 0.16.0 has stored are read whole', () =>
+    withStore(async ({ runs }) => {
+      const text = readFileSync('test/golden/control/kept-runs-0.16.0.jsonl', 'utf8');
+      const lines = text.trimEnd().split('\n');
+      expect(lines).toHaveLength(6);
+      for (const [n, line] of lines.entries()) {
+        const stored = { ...(JSON.parse(line) as KeptVersion), id: `r${n}` };
+        await runs.put(stored);
+        expect(await runs.withId(stored.id)).toEqual([stored]);
+      }
+    }));
+
   test('a late attempt replaces no newer decision', () =>
     withStore(async ({ runs }) => {
       const name = { subject: 'fleet/f', id: 'r1' };

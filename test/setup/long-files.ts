@@ -79,6 +79,7 @@ export const gateAndAll: readonly string[] = [
   'e2e/failures/lost-disk.test.ts',
   'e2e/failures/process-start.test.ts',
   'e2e/failures/recover.test.ts',
+  'e2e/fleet/lossless-resume.test.ts',
   'e2e/fleet/schedules.test.ts',
   'control/fleet-health.test.ts',
   'e2e/fleet/upgrade-obstacles.test.ts',

@@ -3,12 +3,7 @@ import { ActivityFailure, ApplicationFailure, TimeoutFailure } from '@temporalio
 import { expect, test } from 'vitest';
 
 import type { Finding } from '../../activities/contract.ts';
-import {
-  filesAfterStart,
-  hasFailedWith,
-  hasRunOutOfSpace,
-  requirePassed,
-} from '../../workflows/shared/failures.ts';
+import { filesAfterStart, hasFailedWith, requirePassed } from '../../workflows/shared/failures.ts';
 
 function failure(code: string, ...details: unknown[]): ApplicationFailure {
   return ApplicationFailure.nonRetryable('ENOSPC', code, ...details);
@@ -31,10 +26,6 @@ test.each<[string, Error, string | null]>([
 test('a code is recognized inside and outside of an activity', () => {
   const errors = [failure('io.failed'), ofActivity(failure('io.failed')), failure('hook.failed')];
   expect(errors.map((one) => hasFailedWith(one, ['io.failed']))).toEqual([true, true, false]);
-});
-
-test('the message decides about a full disk if the facts do not [SPACE-6]', () => {
-  expect(hasRunOutOfSpace(failure('io.failed', {}, {}))).toBe(true);
 });
 
 const finding = { ok: false, limit: '', remedy: 'free some' };

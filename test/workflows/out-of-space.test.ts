@@ -15,8 +15,8 @@ function failureOf(work: () => Promise<unknown>): Promise<unknown> {
     .catch((error: unknown) => error);
 }
 
-test('a workflow knows a full disk by a field, unless the agent is too old to send it [SPACE-6]', async () => {
+test('a workflow knows a full disk by a field, and not by the message [SPACE-6]', async () => {
   expect(hasRunOutOfSpace(await failureOf(() => writeFile('/dev/full', 'x')))).toBe(true);
   expect(hasRunOutOfSpace(await failureOf(() => readFile('/missing/ENOSPC')))).toBe(false);
-  expect(hasRunOutOfSpace(ApplicationFailure.retryable('ENOSPC', 'io.failed', {}))).toBe(true);
+  expect(hasRunOutOfSpace(ApplicationFailure.retryable('ENOSPC', 'io.failed', {}))).toBe(false);
 });

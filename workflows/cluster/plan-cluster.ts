@@ -32,14 +32,11 @@ export interface ClusterPlan extends WithFreezes {
   /** The reasons against starting with the first member now. */
   readonly refusals: readonly Refusal[];
   readonly members: readonly MemberPlan[];
-  /**
-   * Warnings about members, which do not keep the rollout from starting. Absent from workers of
-   * earlier releases.
-   */
+  /** Warnings about members, which do not keep the rollout from starting. */
   readonly warnings?: readonly { readonly member: string; readonly reason: string }[];
 }
 
-/** What the daily check receives. Workers of earlier releases add nothing to the plan. */
+/** What the daily check receives. */
 export interface SurveyedPlan extends ClusterPlan {
   readonly members: readonly (MemberPlan & Pick<PreflightAnswer, 'isSurveyed' | 'usage'>)[];
   readonly survey?: {
@@ -47,8 +44,8 @@ export interface SurveyedPlan extends ClusterPlan {
     readonly refusals: readonly Refusal[];
     readonly isMigrating: boolean;
     readonly inTransition: readonly string[];
-    /** The members whose records have an open migration. Absent before 0.10.0. */
-    readonly open?: readonly string[];
+    /** The members whose records have an open migration. */
+    readonly open: readonly string[];
   };
 }
 

@@ -40,7 +40,7 @@ interface Machines {
   readonly waitMs?: number;
 }
 
-/** Asks only who answers. A worker of an earlier release also checks the machines. */
+/** Asks only who answers. */
 export type PingMachines = (
   given: Machines & { readonly isPing: true },
 ) => Promise<Asked<PingAnswer>[]>;

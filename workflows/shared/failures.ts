@@ -88,10 +88,7 @@ export function filesAfterStart(error: unknown): string | null {
 export function hasRunOutOfSpace(error: unknown): boolean {
   const cause = error instanceof ActivityFailure ? error.cause : error;
   const facts: unknown = cause instanceof ApplicationFailure ? cause.details?.[1] : null;
-  if (typeof facts === 'object' && facts !== null && 'isOutOfSpace' in facts)
-    return facts.isOutOfSpace === true;
-  // Earlier agents and their histories have only the system's name of the error.
-  return messageOf(cause).includes('ENOSPC');
+  return (facts as { isOutOfSpace?: unknown } | null | undefined)?.isOutOfSpace === true;
 }
 
 function kindOf(error: unknown, cause: unknown, code: ErrorCode | null): Failure['kind'] {

@@ -20,7 +20,6 @@ import { refuse } from './requests.ts';
 export interface Held {
   readonly paused: boolean;
   readonly stopped?: Authored | null;
-  /** Absent before 0.13.0. */
   holds?: readonly Hold[];
   /** The pause that an earlier workflow has left. */
   readonly heldBy?: Hold;

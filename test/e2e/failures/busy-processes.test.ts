@@ -21,7 +21,7 @@ describe.skipIf(missing('temporal'))('a process that is busy', () => {
     server = await startTestServer();
     machine = await MigrationEnvironment.create(server);
     await Promise.all([
-      processes.start('control', ['control'], machine.env),
+      processes.start('control', ['control', '--no-store'], machine.env),
       processes.start('agent', ['agent', '--config', machine.configFile], machine.env),
     ]);
   });

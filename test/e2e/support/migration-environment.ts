@@ -133,7 +133,7 @@ export class MigrationEnvironment extends ProductEnvironment {
 
   /** Starts `agent` or `control` and waits until it says that it is ready. */
   async start(name: 'agent' | 'control', ...more: readonly string[]): Promise<void> {
-    if (name === 'control') await this.launch(name, [name, ...more]);
+    if (name === 'control') await this.launch(name, [name, '--no-store', ...more]);
     else await this.launch(name, [name, '--config', this.configFile, ...more], this.#agentProgram);
   }
 

@@ -41,11 +41,6 @@ export function workflowInfo(): WorkflowRun['info'] {
   return WorkflowRun.active.info;
 }
 
-/** Every run is one of today's code. */
-export function patched(): boolean {
-  return true;
-}
-
 export function upsertSearchAttributes(
   pairs: readonly { key: Definition; value: unknown }[],
 ): void {
@@ -120,7 +115,9 @@ export function proxyActivities(options: ActivityOptions): object {
     const { signal } = CancellationScope;
     const sent = { name, request, options, signal, run };
     run.server.outputs?.noteActivity(sent);
-    const result = run.awaitServer(run.server.activities.execute(sent));
+    const answer = run.server.activities.execute(sent);
+    run.history.addCall(name, request, answer);
+    const result = run.awaitServer(answer);
     result.then(
       (value) => run.received.push(value),
       () => {},
@@ -136,13 +133,16 @@ export { proxyActivities as proxyLocalActivities };
 export function getExternalWorkflowHandle(workflowId: string) {
   const run = WorkflowRun.active;
   return {
-    signal: ({ name }: Definition, given: unknown) =>
-      run.awaitServer(run.server.signal(workflowId, { name, given })),
+    signal: ({ name }: Definition, given: unknown) => {
+      run.history.add('sent', name, given);
+      return run.awaitServer(run.server.signal(workflowId, { name, given }));
+    },
   };
 }
 
 export async function startChild(type: string, options: Omit<StartOptions, 'type'>) {
   const run = WorkflowRun.active;
   const child = await run.awaitServer(run.server.startChild({ ...options, type }));
+  run.history.add('sent', `start ${type}`, null);
   return { workflowId: options.workflowId, result: () => run.awaitServer(child.result()) };
 }

@@ -1,4 +1,5 @@
 /** Carries out the faults of a plan, each at its moment. */
+import { handOver } from '../temporal/hand-over.ts';
 import type { Server } from '../temporal/server.ts';
 import type { Agents } from './agents.ts';
 import type { ControlPlane } from './control-plane.ts';
@@ -66,6 +67,8 @@ const strikes: Readonly<Record<FaultKind, (strike: Strike) => unknown>> = {
     terminate(strike, `cluster/${strike.node.cluster}`);
   },
   'Temporal is lost': loseTemporal,
+  'the control plane is upgraded': ({ server, model }) =>
+    handOver(server, (workflowId) => model.handedOver(workflowId)),
   'operator pauses, and Temporal is lost': async (strike) => {
     await hold(strike);
     loseTemporal(strike);

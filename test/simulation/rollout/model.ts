@@ -181,6 +181,13 @@ export class Model {
     );
   }
 
+  /** Unlike a termination, a handover excuses no retry and no forgotten stop (OPS-24). */
+  handedOver(workflowId: string): void {
+    this.downtimes.startedOrLost(workflowId, false);
+    for (const [node, seen] of this.#seen)
+      if (workflowId === `replica/${node.name}`) seen.lostMs = this.#world.nowMs;
+  }
+
   /** The next run of a rollout knows only what the store has. */
   terminated(workflowId: string): void {
     this.downtimes.startedOrLost(workflowId, false);

@@ -22,6 +22,7 @@ const weights = {
   'fleet is terminated': [0, 2],
   'fleet and cluster are terminated': [0, 0],
   'Temporal is lost': [3, 3],
+  'the control plane is upgraded': [0, 0],
   'operator pauses, and Temporal is lost': [2, 2],
   'operator pauses, and the run is terminated': [2, 2],
   'operator holds during an outage': [0, 0],
@@ -114,6 +115,7 @@ export function reachableIn(scope: Scope): string[] {
     ...['finalized', 'partly', 'rolled-back'].map((outcome) => `outcome ${outcome}`),
     scope === 'fleet' ? 'cluster waits: slot' : 'replica waits: lease',
     'continue-as-new',
+    ...['migrateReplica', 'migrateCluster', 'groupLease'].map((type) => `${type} is handed over`),
     'resumed by name',
     'comes back held',
     ...['in effect', 'hold.kept', 'hold.not-on-machine'].map(
@@ -165,6 +167,7 @@ export function planOf(seed: number, scope: Scope): Plan {
     ...sometimes(3, 'operator holds during an outage'),
     ...sometimes(4, 'operator freezes'),
     ...sometimes(8, 'operator freezes during an outage'),
+    ...sometimes(3, 'the control plane is upgraded'),
   ];
   return { ...whole, faults: [...whole.faults, ...held] };
 }

@@ -206,7 +206,12 @@ export class Server implements ServerOfRun {
       this.world.reached.add('continue-as-new');
       this.#begin({ ...options, args: closing.args }, { firstRunId: firstExecutionRunId, onEnd });
     };
-    const run = new WorkflowRun({ server: this, info: { ...options.info, ...info }, onClose });
+    const run = new WorkflowRun({
+      server: this,
+      type,
+      info: { ...options.info, ...info },
+      onClose,
+    });
     this.#runs.set(workflowId, run);
     const workflow = (workflows as Record<string, unknown>)[type] as Workflow;
     const sent = overTheWire(args);

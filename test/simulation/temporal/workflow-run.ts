@@ -3,6 +3,7 @@ import { CancelledFailure, TemporalFailure, type ActivityOptions } from '@tempor
 
 import type { OutputModel } from '../output-model.ts';
 import { Activation, type World } from '../world.ts';
+import { History } from './history.ts';
 
 export interface Handler {
   readonly handle: (given: unknown) => unknown;
@@ -68,6 +69,7 @@ export function overTheWire<Value>(value: Value): Value {
 export class WorkflowRun {
   /** As in its history: its argument, and the results of its activities. */
   readonly received: unknown[] = [];
+  readonly history = new History();
   /** The memo and the search attributes that it has set. */
   readonly shown: Record<string, unknown> = {};
   /** Each fails the request of an update that has not been answered. */
@@ -78,6 +80,7 @@ export class WorkflowRun {
   static #active: WorkflowRun | null = null;
 
   readonly server: ServerOfRun;
+  readonly type: string;
   readonly info: {
     readonly workflowId: string;
     readonly runId: string;
@@ -101,10 +104,12 @@ export class WorkflowRun {
 
   constructor(given: {
     readonly server: ServerOfRun;
+    readonly type?: string;
     readonly info: WorkflowRun['info'];
     readonly onClose: (closing: Closing) => void;
   }) {
     this.server = given.server;
+    this.type = given.type ?? '';
     this.info = given.info;
     this.#onClose = given.onClose;
     this.cancelRequested = new Promise((_, reject) => (this.#cancel = reject));
@@ -160,6 +165,7 @@ export class WorkflowRun {
       do await settle();
       while (this.closing === null && this.#unblock());
       WorkflowRun.#active = null;
+      this.history.endTask();
     });
   }
 
@@ -220,8 +226,9 @@ export class WorkflowRun {
    */
   receive(message: Message): unknown {
     const handler = this.#handlers.get(message.name);
+    handler?.validator?.(message.given);
+    this.history.add(handler?.validator ? 'update' : 'signal', message.name, message.given);
     if (handler === undefined) return void this.#buffered.push(message);
-    handler.validator?.(message.given);
     const answer = handler.handle(message.given);
     if (!(answer instanceof Promise)) return answer;
     return new Promise((resolve, reject) => {
