@@ -135,6 +135,8 @@ export interface HandedOverRollout {
   readonly failed: Readonly<Record<string, string>>;
   /** Why a cluster's preflight has failed. */
   readonly preflight?: string;
+  /** The member that has won the election again after each of its step-downs. */
+  readonly heldLeader?: string;
   readonly approvedWaves?: number;
 }
 

@@ -166,6 +166,14 @@ describe('a rollout [OPS-24]', () => {
     expect(namesOf(clusterRequest(and(unapproved, ...messages)))).toEqual(names);
   });
 
+  test('lets no leader step down a third time, until a resume [AVAIL-7]', () => {
+    const reason = 'n3 is the leader again after each step-down';
+    const held = and(unapproved, call('audit', { action: 'stop', reason }));
+    expect(clusterRequest(held).handedOver?.heldLeader).toBe('n3');
+    const resumed = and(held, { ...update('resume'), at: 20_000 });
+    expect(clusterRequest(resumed).handedOver?.heldLeader).toBeUndefined();
+  });
+
   test('does not repeat a preflight that has failed', () => {
     const findings = [{ check: 'space', ok: false, measured: 'none' }];
     const refused = and(unapproved, call('preflight', {}, { findings }));

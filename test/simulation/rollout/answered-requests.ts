@@ -16,7 +16,8 @@ export class AnsweredRequests {
   mayRefuse = false;
   isStoreUp = (): boolean => true;
   readonly #server: Server;
-  readonly #approved = new Set<string>();
+  /** By workflow, how often it had ended before. A cluster that begins anew asks again. */
+  readonly #approved = new Map<string, number>();
   #approvedWave = 0;
   /** By cluster, the workflow that was asked to finalize it, and its soaking migrations then. */
   readonly #finalized = new Map<string, { by: string; migrations: readonly string[] }>();
@@ -46,7 +47,8 @@ export class AnsweredRequests {
   ): void {
     const { nowMs } = this.#server.world;
     const cluster = 'members' in before ? before.rollout.cluster : '';
-    if (action === 'approve' && 'members' in before) this.#approved.add(workflowId);
+    if (action === 'approve' && 'members' in before)
+      this.#approved.set(workflowId, this.#server.ends.get(workflowId) ?? 0);
     if (action === 'approve' && 'waves' in before)
       this.#approvedWave = Math.max(this.#approvedWave, askedWave(before));
     if (action === 'skip' && 'members' in before) this.#skipped.set(`${cluster}/${member}`, nowMs);
@@ -79,8 +81,8 @@ export class AnsweredRequests {
     if ('waves' in status && kind === 'wave-approval' && askedWave(status) <= this.#approvedWave)
       this.#forgotten(`the approval of wave ${this.#approvedWave + 1}`);
     if (!('members' in status)) return;
-    if (kind.endsWith('approval') && this.#approved.has(workflowId))
-      this.#lasts(workflowId, 'approval');
+    const isApproved = this.#approved.get(workflowId) === (this.#server.ends.get(workflowId) ?? 0);
+    if (kind.endsWith('approval') && isApproved) this.#lasts(workflowId, 'approval');
     else if (this.#overlooksFinalize(status)) this.#lasts(workflowId, 'finalize');
     else this.#idleMs.delete(workflowId);
   }

@@ -39,6 +39,8 @@ interface Seen {
   failedMs: number | null;
   /** When its workflow was last terminated. */
   lostMs?: number;
+  /** When it was handed over. Nobody hears of the failure of an attempt that began before. */
+  handedMs?: number;
   /** Its agent has brought it back, and refuses the steps of its workflow until the next `own`. */
   isRescued?: boolean;
   /** Who decided its last rollback. */
@@ -185,7 +187,7 @@ export class Model {
   handedOver(workflowId: string): void {
     this.downtimes.startedOrLost(workflowId, false);
     for (const [node, seen] of this.#seen)
-      if (workflowId === `replica/${node.name}`) seen.lostMs = this.#world.nowMs;
+      if (workflowId === `replica/${node.name}`) seen.lostMs = seen.handedMs = this.#world.nowMs;
   }
 
   /** The next run of a rollout knows only what the store has. */
@@ -306,7 +308,8 @@ export class Model {
     );
     if (name === 'own' && answer === null && isOtherOut) this.#broughtBack.add(node.cluster);
     if (!isForward(name) && !isRollback(name)) return;
-    if (answer === null && seen.isRescued !== true) seen.failedMs = this.#world.nowMs;
+    const isHeard = task.scheduledMs > (seen.handedMs ?? -Infinity);
+    if (answer === null && seen.isRescued !== true && isHeard) seen.failedMs = this.#world.nowMs;
     // If the cancelled rollback was the member's own, the policy applies to its next failure.
     const isUndone = this.#policy.onFailure !== 'hold' && !this.#orderedBack.has(node);
     // A step that fails while the node is down always leads back to the source (AVAIL-3).

@@ -21,6 +21,8 @@ import {
 
 type Workflow = (...args: unknown[]) => Promise<unknown>;
 
+type Ended = { readonly outcome?: string };
+
 const answering =
   /^(resume|continuePart|rollback|cancelRollback|skip|complete|approve|amend|accept|allow)/;
 
@@ -40,6 +42,8 @@ export class Server implements ServerOfRun {
   wakesAfterMs: (workflowId: string) => number = () => 0;
   /** Counts the starts of runs. */
   starts = 0;
+  /** By workflow, how often it has ended by itself, other than by an abandon. */
+  readonly ends = new Map<string, number>();
   /** When the last member's migration was started. */
   memberStartMs = -Infinity;
   /** When a rollout last ordered a member to finalize. */
@@ -202,6 +206,9 @@ export class Server implements ServerOfRun {
     const firstExecutionRunId = firstRunId ?? runId;
     const info = { workflowId, runId, firstExecutionRunId, continueAsNewSuggested: false };
     const onClose = (closing: Closing) => {
+      const { outcome } = (closing.as === 'completed' ? (closing.result ?? {}) : {}) as Ended;
+      if (outcome !== undefined && outcome !== 'abandoned')
+        this.ends.set(workflowId, (this.ends.get(workflowId) ?? 0) + 1);
       if (closing.as !== 'continued') return onEnd(closing);
       this.world.reached.add('continue-as-new');
       this.#begin({ ...options, args: closing.args }, { firstRunId: firstExecutionRunId, onEnd });

@@ -36,6 +36,7 @@ interface Earlier extends Signed, WithSiteTerms {
   readonly bytesPerSecond?: number | null;
   readonly rollback?: object | null;
   readonly rollsBackAll?: boolean;
+  readonly transfer?: { readonly from?: string; readonly round?: { readonly isHeld?: boolean } };
   readonly skip?: readonly string[];
   readonly approvedWaves?: number;
   readonly announcedWaves?: number;
@@ -87,6 +88,7 @@ export function clusterRequest(run: EarlierRun): MigrateClusterRequest {
   const received = receivedRequests(run);
   const resumedAt = lastAt(received.filter(({ name }) => name === 'resume'));
   const preflight = failedPreflight(run, earlier, resumedAt);
+  const heldLeader = heldLeaderOf(run, earlier, resumedAt);
   return {
     ...(run.isUnbegun && request),
     rollout: input ? { kind: 'given', input } : request.rollout,
@@ -101,6 +103,7 @@ export function clusterRequest(run: EarlierRun): MigrateClusterRequest {
       requests: unstored(run, [...keptByCluster(run, earlier), ...received]),
       failed: failedMembers(run, earlier, received, resumedAt),
       ...(preflight !== null && { preflight }),
+      ...(heldLeader !== undefined && { heldLeader }),
     },
   };
 }
@@ -256,6 +259,20 @@ function failedPreflight(run: EarlierRun, earlier: Earlier, resumedAt: number): 
   const isListed = run.listed?.state === 'waiting-failed' && run.listed.at > since;
   if (!isListed || lastAt(checks) <= since) return null;
   return [...new Set(findings)].join('; ') || 'the checks of its members have failed';
+}
+
+/** Each further step-down would cost the group an election, so only a resume allows one. */
+function heldLeaderOf(
+  run: EarlierRun,
+  { transfer }: Earlier,
+  resumedAt: number,
+): string | undefined {
+  const held = messagesOf<AuditEntry>(run, 'call', 'audit').flatMap(({ given, at }) => {
+    const [, from] = /^(\S+) is the leader again after each step-down$/.exec(given.reason) ?? [];
+    return given.action === 'stop' && at > resumedAt ? (from ?? []) : [];
+  });
+  const isKept = resumedAt === 0 && transfer?.round?.isHeld === true;
+  return held.at(-1) ?? (isKept ? transfer.from : undefined);
 }
 
 /** A cluster that is still running reports its failure again. */
