@@ -14,7 +14,7 @@ describe.skipIf(missing('temporal'))('a terminated run', { timeout: timeLimits.j
     fleet.untilReplica(replica, 'it soaks', ({ waiting }) => waiting?.kind === 'soak');
 
   beforeAll(async () => {
-    fleet = await FleetEnvironment.create({ machines: 1, clusters: ['a'], withOneLeft: ['a'] });
+    fleet = await FleetEnvironment.create({ machines: 1, clusters: ['a'] });
     await fleet.run();
     const files = await fleet.files({ finalize: 'manual', soakSeconds: 86_400 });
     await fleet.cli('fleet', 'start', 'f', '--id', 'r', ...files);
