@@ -44,5 +44,9 @@ async function storedGroup(
   const family = families.familyOf(uris);
   if (family.storedServers !== undefined) return family.storedServers(uris, { files });
   const instance = await families.open(uris, 'read-only', { files });
-  return storedPeers(instance).finally(() => instance.close());
+  try {
+    return await storedPeers(instance);
+  } finally {
+    await instance.close();
+  }
 }

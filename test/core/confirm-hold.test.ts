@@ -42,7 +42,7 @@ async function answerTo(workflowId: string, world: World): Promise<string> {
   ).then(
     () => 'confirmed',
     (error: QuorumshiftError) =>
-      `${error.code}${/ on m1/.exec(error.details['commands'] ?? '') ?? ''}`,
+      `${error.code}${/ on m1/.exec(error.details['commands'] ?? '')?.[0] ?? ''}`,
   );
   return `${code} ${Math.floor((Date.now() - beganMs) / 1000)}${signalled}`;
 }
@@ -57,7 +57,8 @@ const ofCluster = (stage: string) => ({
 const ofFleet = (...clusters: object[]) => ({ [fleet]: { clusters }, ...ofCluster('moving') });
 const moving = { cluster: 'kv', stage: 'moving', total: 3 };
 const soaking = { ...moving, stage: 'soaking' };
-const full = (last: object) => ofFleet(...Array<object>(namedClusters - 1).fill(soaking), last);
+const full = (last: object) =>
+  ofFleet(...Array.from({ length: namedClusters - 1 }, () => soaking), last);
 const held = { lease: 3, holds: [hold] };
 const unreached = 'hold.not-on-machine on m1 10 signalled';
 const early = { mayBeRescued: false, stage: 'preflight' };

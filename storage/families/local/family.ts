@@ -137,7 +137,11 @@ async function storedServers(uris: InstanceUris, how: OpenHow): Promise<StoredSe
     release: async () => {},
     defersClosed: true,
   });
-  return storedPeers(instance).finally(() => instance.close());
+  try {
+    return await storedPeers(instance);
+  } finally {
+    await instance.close();
+  }
 }
 
 async function newerSnapshot(

@@ -1,7 +1,7 @@
 /** A dry run of `migrate` on a server whose login, sudo or disk is unusual. */
 import { readFile } from 'node:fs/promises';
 
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 
 import { packArchive } from '../../../remote/runtime/archives.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
@@ -61,7 +61,8 @@ describe.skipIf(isMissing)('a dry run', { timeout: timeLimits.longJourney }, () 
     ],
   ] as const)('after %j', async ([change, undo, expected]) => {
     await server.run(change);
-    expect(await dryRun().finally(() => server.run(undo))).toMatch(expected);
+    onTestFinished(async () => void (await server.run(undo)));
+    expect(await dryRun()).toMatch(expected);
   });
 
   test('with a Node that only exits', async () => {

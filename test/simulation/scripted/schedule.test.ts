@@ -70,7 +70,7 @@ describe('a schedule’s run [OPS-13]', () => {
     expect(fleet.control.notifications[0]?.text.includes('ann has frozen everything')).toBe(
       cluster === null ? true : undefined,
     );
-    const [run] = fleet.server.runOf(watch)?.shown['runs'] as RunNews[];
+    const [run] = (fleet.server.runOf(watch)?.shown['runs'] ?? []) as RunNews[];
     const shown = scheduledRunText({ ...run, scheduledAt: '2027-01-01T00:00Z' }, 'UTC');
     const lines = [...fleet.control.auditLog.values()].filter(({ subject }) => subject === watch);
     const texts = [shown, ...lines.map(({ reason }) => reason)];
