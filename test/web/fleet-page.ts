@@ -23,9 +23,14 @@ export class FleetPage {
     const site = new FleetPage(
       ...(await Promise.all([FleetEnvironment.create(shape), TestBrowser.start()])),
     );
-    await site.fleet.run([...site.fleet.processes, 'api']);
-    await site.putInventory();
-    return site;
+    try {
+      await site.fleet.run([...site.fleet.processes, 'api']);
+      await site.putInventory();
+      return site;
+    } catch (error) {
+      await site.close();
+      throw error;
+    }
   }
 
   private constructor(fleet: FleetEnvironment, browser: TestBrowser) {
