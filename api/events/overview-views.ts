@@ -16,7 +16,7 @@ import { hasControlWorker } from '../../client/temporal/recent-pollers.ts';
 import { parseReplica } from '../../core/ids.ts';
 import { clusterView } from '../../core/view/cluster-view.ts';
 import { fleetView } from '../../core/view/fleet-view.ts';
-import { headlineOf, type Headline } from '../../core/view/headlines.ts';
+import { headlineOf } from '../../core/view/headlines.ts';
 import { replicaView } from '../../core/view/replica-view.ts';
 import {
   clusterProgress,

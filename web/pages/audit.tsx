@@ -65,10 +65,9 @@ export function Audit() {
   );
 }
 
-const actions = [
-  ...['start', 'approve', 'pause', 'stop', 'resume', 'rollback', 'complete', 'abandon', 'end'],
-  ...['fleet', 'cluster', 'migration', 'freeze', 'schedule', 'inventory', 'token', 'request'],
-];
+/** A run's own lines, and the kinds of requests, such as `fleet` for `fleet.stop`. */
+const ofRuns = ['start', 'approve', 'pause', 'stop', 'resume', 'rollback', 'complete', 'abandon'];
+const actions = [...ofRuns, 'fleet', 'cluster', 'migration', 'freeze', 'schedule', 'token'];
 
 function Filters({ apply }: { readonly apply: (filter: Filter) => void }): VNode {
   const [typed, setTyped] = useState(noFilter);
