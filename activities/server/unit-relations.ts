@@ -70,7 +70,7 @@ async function startProblem(
 }
 
 const machineEnders =
-  /^(systemd-)?(reboot|soft-reboot|poweroff|halt|kexec|exit|shutdown|rescue|emergency)\.(target|service)$/;
+  /^(systemd-)?((soft-)?reboot|poweroff|halt|kexec|exit|shutdown|rescue|emergency)\.\w+$/;
 
 /**
  * A server may exit with any status at its stop, as Consul 1.7 does with 1, so the actions for

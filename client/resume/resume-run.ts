@@ -38,7 +38,8 @@ export interface Continuer {
 
 /**
  * Null unless the run is interrupted.
- * @throws `rollout.illegal-action`, `run.not-latest`, `run.abandoned`, `auth.revival`, `usage.invalid`
+ * @throws `rollout.illegal-action`, `run.not-latest`, `run.abandoned`, `auth.revival`,
+ *   `usage.invalid`
  */
 export async function continueRun(
   continuer: Continuer,

@@ -8,9 +8,10 @@ import { labelsText } from '../../core/roles.ts';
 import { listText } from '../../core/situation/sentences.ts';
 import type { CreateFreeze, LiftedFreeze } from '../../schemas/http/freeze.ts';
 import type { ControlStore } from '../store/control-store.ts';
-import { coverageOf, type Unfrozen } from './freeze-coverage.ts';
+import { coverageOf } from './freeze-coverage.ts';
 import { periodOf } from './freeze-period.ts';
 import type { StoredFreeze } from './freeze-table.ts';
+import type { Unfrozen } from './inventory-coverage.ts';
 
 /**
  * The most standing and coming freezes. Those of everything are counted separately, so that no team

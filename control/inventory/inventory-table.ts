@@ -3,8 +3,8 @@
 import { assert, fail } from '../../core/errors.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { Blake3Hasher } from '../../storage/bulk/native-packages.ts';
-import { unfrozenBy, type Unfrozen } from '../freezes/freeze-coverage.ts';
 import { FreezeTable } from '../freezes/freeze-table.ts';
+import { unfrozenBy, type Unfrozen } from '../freezes/inventory-coverage.ts';
 import { count, text } from '../store/control-tables.ts';
 import type { Row, StoreDatabase } from '../store/store-database.ts';
 import type { EnrollmentRecord } from './enrollment-record.ts';

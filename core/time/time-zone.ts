@@ -85,7 +85,7 @@ export function isKnownZone(name: string): boolean {
  * Its `BST` is Dhaka, and its `AST` Alaska.
  */
 const foreignNames =
-  /^([^a-z]|SystemV\/|(ACT|AET|AGT|ART|AST|BET|BST|CAT|CNT|CST|CTT|EAT|ECT|IET|IST|JST|MIT|NET|NST|PLT|PNT|PRT|PST|SST|VST)$)/i;
+  /^([^a-z]|SystemV\/|((A[CEGRS]|B[ES]|C[ANST]|E[AC]|I[ES]|JS|MI|N[ES]|P[LNRS]|SS|VS)T)$)/i;
 
 /** Whether new input may name this zone. A stored name only has to be {@link isKnownZone}. */
 export function isZoneName(name: string): boolean {
