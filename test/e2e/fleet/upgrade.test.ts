@@ -192,13 +192,13 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
   test('what was moving ends without another request', long, async () => {
     for (const [cluster, outcome] of [
       ['moving', 'finalized'],
-      // Its other members had migrated before.
-      ['back', 'partly'],
+      ['back', 'rolled-back'],
     ] as const) {
       await site.untilCluster(cluster, (status) => status.outcome);
       const run = { cluster, rolloutId: `r-${cluster}` };
       expect(await site.clusters.result(run)).toMatchObject({ outcome });
     }
+    expect(await site.fleet.primaries('back')).toEqual([`${site.fleet.sources('back')[0]}/log`]);
     expect(await site.fleet.lastIndexes('moving')).toEqual([10n, 10n, 10n]);
   });
 

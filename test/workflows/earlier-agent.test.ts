@@ -1,0 +1,46 @@
+/** Which steps an agent or a storage host gets that is older than the previous release [OPS-24]. */
+import { expect, test } from 'vitest';
+
+import { requireRelease } from '../../activities/steps/live/host-release.ts';
+import { previousRelease } from '../../core/ids.ts';
+import { ReplicaStatus } from '../../host/proto/gen/storage_host_admin.ts';
+import type { ReplicaAction } from '../../workflows/replica/action.ts';
+import { noteRelease, unlessOutdated } from '../../workflows/replica/earlier-agent.ts';
+import { ReplicaState } from '../../workflows/replica/state.ts';
+import { migration, view } from './situations.ts';
+
+function given(version: string | undefined, record: ReplicaState['view'], action: ReplicaAction) {
+  const state = new ReplicaState({ input: migration(), inputDigest: '' }, 0);
+  state.view = record;
+  const nowMs = Date.now();
+  noteRelease(state, version);
+  return unlessOutdated(state, action, nowMs);
+}
+
+const live = { mode: 'live' } as const;
+
+test.for([
+  ['a new migration', null, { do: 'preflight' }],
+  ['a finalize', view('soak'), { do: 'step', phase: 'finalize' }],
+  ['a live cutover', view('swap', live), { do: 'step', phase: 'swap' }],
+] as const)('%s waits for the upgrade', ([, record, action]) => {
+  expect(given('0.14.1', record, action)).toMatchObject({ waiting: { kind: 'upgrade' } });
+  expect(given(undefined, record, action)).toEqual({ do: 'read-release' });
+  expect(given(previousRelease, record, action)).toBe(action);
+});
+
+test.for([
+  ['a stopped node’s cutover', view('swap'), { do: 'step', phase: 'swap' }],
+  ['a stop that may have begun', view('stop'), { do: 'step', phase: 'stop' }],
+  ['a rollback', view('soak'), { do: 'change-direction', to: 'rollback' }],
+  ['a live one', view('swap', { ...live, rollingBack: true }), { do: 'step', phase: 'swap' }],
+  ['a finalize that has begun', view('finalize'), { do: 'step', phase: 'finalize' }],
+] as const)('%s needs none', ([, record, action]) => {
+  for (const version of ['0.1.0', undefined]) expect(given(version, record, action)).toBe(action);
+});
+
+test('a storage host that serves a replica without counting its pauses is too old', () => {
+  expect(() => requireRelease(ReplicaStatus.create())).toThrow('must be upgraded');
+  for (const status of [{ pauses: {} }, { withProcess: true }, { refusal: 'it is fenced' }])
+    expect(() => requireRelease(ReplicaStatus.create(status))).not.toThrow();
+});
