@@ -12,6 +12,7 @@ import { ScheduleClient } from '../../../client/temporal/schedule-client.ts';
 import {
   controlTaskQueue,
   earlierTaskQueues,
+  parseReplica,
   previousRelease,
   previousTaskQueue,
   scheduleId,
@@ -194,7 +195,6 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
       ['moving', 'finalized'],
       ['back', 'rolled-back'],
     ] as const) {
-      await site.untilCluster(cluster, (status) => status.outcome);
       const run = { cluster, rolloutId: `r-${cluster}` };
       expect(await site.clusters.result(run)).toMatchObject({ outcome });
     }
@@ -241,13 +241,13 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
 
     const ended = alone.filter((one) => one !== 'back' && (one !== 'frozen' || freeze !== ''));
     for (const cluster of ended) {
-      await site.untilCluster(cluster, ({ outcome }) => outcome);
       const { outcome } = await clusters.result({ cluster, rolloutId: `r-${cluster}` });
       expect([cluster, outcome]).toEqual([cluster, 'finalized']);
     }
     for (const name of ['single/n2', 'locked/n2', 'locked/n3'])
-      await site.untilMigration(name, ({ outcome }) => outcome === 'finalized');
-    for (const name of ['f', 'g']) expect(await fleet.outcome(name)).toBe('finalized');
+      expect(await migrations.result(parseReplica(name))).toMatchObject({ outcome: 'finalized' });
+    for (const name of ['f', 'g'])
+      expect(await fleets.result(name)).toMatchObject({ outcome: 'finalized' });
     for (const cluster of [...ended, 'single', 'wave1', 'wave2', 'scheduled']) {
       expect(await fleet.primaries(cluster)).toEqual(fleet.targets(cluster));
       expect(await fleet.lastIndexes(cluster)).toEqual([10n]);
