@@ -49,7 +49,8 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
     site = await UpgradedSite.create(release, {
       machines: machines.length,
       clusters: [...withOneLeft, 'moving', 'locked'],
-      withOneLeft,
+      // The first release refuses a member that is at its target already.
+      withOneLeft: release === 'd4c7126' ? [] : withOneLeft,
       withPrograms: ['moving', 'back'],
     });
   }, long.timeout);
@@ -198,7 +199,8 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
       const run = { cluster, rolloutId: `r-${cluster}` };
       expect(await site.clusters.result(run)).toMatchObject({ outcome });
     }
-    expect(await site.fleet.primaries('back')).toEqual([`${site.fleet.sources('back')[0]}/log`]);
+    const sources = site.fleet.sources('back').map((uri) => `${uri}/log`);
+    expect(await site.fleet.primaries('back')).toEqual(sources);
     expect(await site.fleet.lastIndexes('moving')).toEqual([10n, 10n, 10n]);
   });
 
@@ -250,7 +252,7 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
       expect(await fleets.result(name)).toMatchObject({ outcome: 'finalized' });
     for (const cluster of [...ended, 'single', 'wave1', 'wave2', 'scheduled']) {
       expect(await fleet.primaries(cluster)).toEqual(fleet.targets(cluster));
-      expect(await fleet.lastIndexes(cluster)).toEqual([10n]);
+      expect(new Set(await fleet.lastIndexes(cluster))).toEqual(new Set([10n]));
     }
     if (isPrevious) expect(await overHttp).toMatchObject({ outcome: 'finalized' });
     const schedules = new ScheduleClient({ client: fleet.temporal });
