@@ -40,7 +40,9 @@ test.for([
 });
 
 test('a storage host that serves a replica without counting its pauses is too old', () => {
-  expect(() => requireRelease(ReplicaStatus.create())).toThrow('must be upgraded');
-  for (const status of [{ pauses: {} }, { withProcess: true }, { refusal: 'it is fenced' }])
-    expect(() => requireRelease(ReplicaStatus.create(status))).not.toThrow();
+  const served = ReplicaStatus.decode(new Uint8Array());
+  expect(() => requireRelease(served)).toThrow('must be upgraded');
+  const pauses = { since: '', totals: [] };
+  for (const other of [{ pauses }, { withProcess: true }, { refusal: 'it is fenced' }])
+    expect(() => requireRelease({ ...served, ...other })).not.toThrow();
 });

@@ -69,7 +69,7 @@ describe.skipIf(missing('temporal'))('beside a control worker', () => {
     await expect.poll(() => said('doctor'), { timeout: timeLimits.wait }).toMatch(text);
     const place = ['--root', fleet.path('root'), '--address', fleet.address, '--user', 'root'];
     expect(await said('setup', 'control', ...place)).toMatch(
-      /"open runs","ok":false.*replica\/stranded\/n2 would stop/,
+      /"open runs",\s*"ok": false.*replica\/stranded\/n2 would stop/s,
     );
     await fleet.kill('control');
     await fleet.run(['control']);
