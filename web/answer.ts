@@ -6,7 +6,7 @@ import { useSource, type SourceState } from './freshness.ts';
 import { repeatWhileVisible } from './visibility.ts';
 
 export interface Answer<Data> {
-  /** The last answer. It stays while a later request fails, and the page then says how old it is. */
+  /** The last answer. It stays while a later request fails, and the page then says its age. */
   readonly data: Data | null;
   /** Why there is none. */
   readonly refusal: Refusal | null;

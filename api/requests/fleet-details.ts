@@ -34,7 +34,7 @@ export async function fleetDetails(
 type Run = { readonly cluster: string; readonly rolloutId: string };
 type Reports = NonNullable<FleetDetails['reports']>;
 
-/** The report of the cluster's own screen. Without it, the view uses its last report to the fleet. */
+/** The report of the cluster's own screen. Without it, the view uses the fleet's last one. */
 async function reportOf(clusters: ClusterClient, run: Run): Promise<Reports> {
   const signal = AbortSignal.timeout(answerWithinMs);
   const report = await clusters.status(run.cluster, { signal }).catch(() => null);

@@ -9,7 +9,7 @@ import { listText } from '../../core/situation/sentences.ts';
 import type { CreateFreeze, LiftedFreeze } from '../../schemas/http/freeze.ts';
 import type { ControlStore } from '../store/control-store.ts';
 import { coverageOf } from './freeze-coverage.ts';
-import { periodOf } from './freeze-period.ts';
+import { periodOf } from '../../core/migration/freeze-period.ts';
 import type { StoredFreeze } from './freeze-table.ts';
 import type { Unfrozen } from './inventory-coverage.ts';
 

@@ -30,8 +30,8 @@ export function hasFailedRun({ problems }: { readonly problems: readonly unknown
 }
 
 /**
- * Returns the suffix that marks the next run as blocked, frozen or at risk, or an empty text. It follows
- * the time of that run.
+ * Returns the suffix that marks the next run as blocked, frozen or at risk, or an empty text. It
+ * follows the time of that run.
  */
 export function riskText(row: {
   readonly problems: readonly unknown[];

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest';
 import { FreezeClient } from '../../client/freezes/freeze-client.ts';
 import { specOf } from '../../client/temporal/schedule-spec.ts';
 import { freezesOf } from '../../control/freezes/freeze-coverage.ts';
-import { periodOf } from '../../control/freezes/freeze-period.ts';
+import { periodOf } from '../../core/migration/freeze-period.ts';
 import { parseInventory } from '../../control/inventory/inventory-file.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { policyFileSchema, requestPolicySchema } from '../../schemas/policy-file.ts';

@@ -2,7 +2,7 @@
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 
-import { periodOf } from '../../control/freezes/freeze-period.ts';
+import { periodOf } from '../../core/migration/freeze-period.ts';
 import { hasCode } from '../../core/errors.ts';
 import { zonedFreezeText } from '../../core/migration/freezes.ts';
 import { labelsOf } from '../../core/roles.ts';

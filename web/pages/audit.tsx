@@ -95,7 +95,7 @@ function Filters({ apply }: { readonly apply: (filter: Filter) => void }): VNode
 
 function Lines({ filter }: { readonly filter: Filter }): VNode {
   const known = useRef<AuditPage>({ items: [], next: null });
-  /** Lines are only added, so the newest page continues those that are shown, if it reaches them. */
+  /** Lines are only added, so the newest page continues the shown ones, if it reaches them. */
   const ask = async (): Promise<AuditPage> => {
     const page = await pageOf(filter, null);
     const { items, next } = known.current;

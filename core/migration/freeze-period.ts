@@ -1,8 +1,13 @@
 /** Reads the start and the end of a freeze, as people write them. Pure. */
-import { fail } from '../../core/errors.ts';
-import { momentText, type Freeze } from '../../core/migration/freezes.ts';
-import { dayMs, hourMs, isZoneName, minuteMs, zoneOf } from '../../core/time/time-zone.ts';
-import type { CreateFreeze } from '../../schemas/http/freeze.ts';
+import { fail } from '../errors.ts';
+import { momentText, type Freeze } from './freezes.ts';
+import { dayMs, hourMs, isZoneName, minuteMs, zoneOf } from '../time/time-zone.ts';
+
+interface WrittenPeriod {
+  readonly from?: string;
+  readonly until?: string;
+  readonly timeZone?: string;
+}
 
 const pattern =
   /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d)(:\d\d)?(\.\d+)? ?(Z|UTC|[+-]\d\d:?[0-5]\d)?)?$/i;
@@ -14,7 +19,7 @@ const lastMs = Date.UTC(10_000, 0, 1) - 1;
 
 /** A start in the past counts as now. @throws `freeze.invalid` */
 export function periodOf(
-  { from, until, timeZone = 'UTC' }: Pick<CreateFreeze, 'from' | 'until' | 'timeZone'>,
+  { from, until, timeZone = 'UTC' }: WrittenPeriod,
   nowMs: number,
 ): Pick<Freeze, 'fromMs' | 'untilMs'> {
   if (!isZoneName(timeZone))
