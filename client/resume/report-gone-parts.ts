@@ -1,6 +1,6 @@
 /**
- * Tells a rollout that the workflow of one of its parts was terminated (OPS-16). Temporal tells only
- * the run that has started the part, and a rollout asks a soaking part only once an hour.
+ * Tells a rollout that the workflow of one of its parts was terminated (OPS-16). Temporal tells
+ * only the run that has started the part, and a rollout asks a soaking part only once an hour.
  */
 import { WorkflowNotFoundError, type Client } from '@temporalio/client';
 import { clusterWorkflowId, fleetWorkflowId, rolloutIdOf } from '../../core/ids.ts';

@@ -62,7 +62,7 @@ describe('source files', () => {
     expect(linesWhere(tests, (line) => forbidden.test(line))).toEqual([]);
   });
 
-  test('read the facts of a step by their types, and keep replay in the files of rules', () => {
+  test('read the facts of a step by their types, and patch no workflow', () => {
     const source = code.filter(({ path }) =>
       /^(activities|workflows|storage\/binding\/migration)\//.test(path),
     );

@@ -1,6 +1,6 @@
 /**
- * What the handover reads from the histories that 0.15.0 wrote. A history that is cut after an event
- * is what an upgrade at that moment finds.
+ * What the handover reads from the histories that 0.15.0 wrote. A history that is cut after an
+ * event is what an upgrade at that moment finds.
  */
 import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';

@@ -10,12 +10,7 @@ import { unlessFoundDown } from './group-risk.ts';
 import { isAutomaticFinalize } from './member/ordered.ts';
 import { awaitsCutoverDown, candidateOf, Member } from './members.ts';
 import { goBack } from './rollback-rules.ts';
-import { ClusterState, membersAt, rolloutOf } from './state.ts';
-
-/** A fleet's emergency stop reaches its clusters as a pause. */
-export function isPausedFor({ controls }: ClusterState, action: HeldAction): boolean {
-  return controls.paused && holdsBack('pause', action);
-}
+import { type ClusterState, isPausedFor, membersAt, rolloutOf } from './state.ts';
 
 export function whilePaused(state: ClusterState, action: HeldAction): ClusterAction | null {
   return isPausedFor(state, action) ? paused : null;

@@ -28,7 +28,7 @@
  * member is put at risk, group-risk.ts adds `check-group` and `transfer`.
  *
  * The rules ask held.ts whether a pause, a freeze or a closed window delays their action. The
- * failure policy applies under any of them, and so do the rollbacks at a deadline or a window's end.
+ * failure policy applies under any of them, and so do rollbacks at a deadline or a window's end.
  *
  * Two things are decided outside this loop: departures.ts finds the members that are gone, and
  * replaced-members.ts gives up those that were replaced. After a workflow was lost, a resume or the
@@ -42,7 +42,6 @@ import { giveUpMs, toGiveUp } from './blocked.ts';
 import { afterRefusedFinalize } from './finalize-check.ts';
 import {
   finalizeOf,
-  isPausedFor,
   permissionOf,
   whileClosed,
   whileFrozen,
@@ -66,6 +65,7 @@ import {
 import type { Finding } from './parts/stages.ts';
 import { goBack, toRollBack } from './rollback-rules.ts';
 import {
+  isPausedFor,
   deadlineMsOf,
   goingBack,
   haveAllEnded,

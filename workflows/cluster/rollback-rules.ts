@@ -5,7 +5,6 @@ import { stopVerdict } from '../../core/raft/stop-verdict.ts';
 import { waitFor } from '../shared/actions.ts';
 import { memberWait, paused, sendAgainMs, withoutSlot, type ClusterAction } from './action.ts';
 import { atRisk, checkAgainMs, freshCheck } from './group-risk.ts';
-import { isPausedFor } from './held.ts';
 import {
   candidateOf,
   isGoingBack,
@@ -14,7 +13,7 @@ import {
   type Member,
   type Rollback,
 } from './members.ts';
-import { goingBack, membersAt, type ClusterState } from './state.ts';
+import { isPausedFor, goingBack, membersAt, type ClusterState } from './state.ts';
 
 /**
  * One at a time, the newest first. A member in progress rolls back before a member that is serving.

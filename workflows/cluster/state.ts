@@ -2,6 +2,7 @@
  * The state of a cluster rollout. It is plain JSON, so that a run that continues as new can hand
  * over all of it. Any file may read it, but each part is changed only by the file of its type.
  */
+import { type HeldAction, holdsBack } from '../../core/migration/hold-table.ts';
 import { isSpared } from '../../core/migration/compaction.ts';
 import { addOverrides, type SiteTerms } from '../../core/migration/overrides.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
@@ -294,4 +295,9 @@ export function lastReporter(
 ): Member | undefined {
   const member = memberNamed(state, name);
   return member?.report?.seq === seq && member.migrationId === migrationId ? member : undefined;
+}
+
+/** A fleet's emergency stop reaches its clusters as a pause. */
+export function isPausedFor({ controls }: ClusterState, action: HeldAction): boolean {
+  return controls.paused && holdsBack('pause', action);
 }

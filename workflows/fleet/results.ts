@@ -94,7 +94,7 @@ export function receiveReport(state: FleetState, report: SentClusterReport, nowM
   if (report.outcome !== null) receiveEnd(state, member, report, nowMs);
 }
 
-/** Sends the requests that an interrupted workflow had not sent, and forgets those that are over. */
+/** Sends the requests that an interrupted workflow had not sent, and forgets the finished ones. */
 function continueRequests(state: FleetState, member: FleetCluster, report: ClusterReport): void {
   const { standing, finalize, hasRefused } = member;
   const isSoaking = standing === 'soaking' || standing === 'soaked';

@@ -1,6 +1,6 @@
 /**
- * Real builds of earlier releases leave runs open in every kind of wait, and today's control workers
- * take them over. The gate has the previous release, and `--all` the others too.
+ * Real builds of earlier releases leave runs open in every kind of wait, and today's control
+ * workers take them over. The gate has the previous release, and `--all` the others too.
  */
 import { readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';

@@ -70,7 +70,7 @@ export function noteEnd(
   steps.timeline = [...steps.timeline.slice(0, -1), { ...last, endedMs: nowMs, outcome }];
 }
 
-/** Whether nothing was awaited since this step ended. A workflow's clock advances only in a wait. */
+/** Whether nothing was awaited since this step ended. A workflow's clock moves only in a wait. */
 export function hasJustEnded({ steps }: Whole, phase: Phase, nowMs: number): boolean {
   const last = steps.timeline.at(-1);
   return last?.phase === phase && last.endedMs === nowMs;
