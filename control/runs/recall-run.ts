@@ -40,9 +40,9 @@ export interface RecallRequest {
   readonly withDetails?: boolean | undefined;
   /** The workflow id of a cluster's fleet, whose kept holds apply to it too. */
   readonly fleet?: string | null | undefined;
-  /** Only {@link Recalled.keptHolds} is wanted. A store worker before 0.14.0 ignores it. */
+  /** Only {@link Recalled.keptHolds} is wanted. */
   readonly onlyHolds?: boolean | undefined;
-  /** With `onlyHolds`, adds {@link Recalled.freezes}. A store worker before 0.15.0 ignores it. */
+  /** With `onlyHolds`, adds {@link Recalled.freezes}. */
   readonly freezesOf?: FreezeScope | undefined;
 }
 
@@ -68,7 +68,7 @@ export interface Recalled {
     /** A kept hold of the fleet may have been passed on to the cluster's members. */
     readonly wasHeld?: boolean;
   } | null;
-  /** The kept holds that the run's workflow has to take. Absent before 0.14.0. */
+  /** The kept holds that the run's workflow has to take. */
   readonly keptHolds?: readonly KeptHold[];
   /** The standing and the coming freezes of the request's clusters. Absent if there are none. */
   readonly freezes?: readonly RunFreeze[];
@@ -80,12 +80,10 @@ export interface Recalled {
 export interface RunDetails {
   /** The store was restored since the run's start, so it may have lost decisions. */
   readonly isRestored: boolean;
-  /** The last accounts of the run's parts. Absent from a store worker before 0.13.0. */
+  /** The last accounts of the run's parts. */
   readonly parts?: readonly Account[];
   /** The pauses that the store keeps for the run's parts. */
   readonly keptParts?: readonly { readonly subject: string; readonly holds: readonly KeptHold[] }[];
-  /** For clients before 0.13.0: one of those has an abandon. */
-  readonly hasAbandonedPart: boolean;
   /** The replicas that the run may have stopped, the likely ones first. */
   readonly replicas: readonly PlacedReplica[];
   /** How many of a fleet's clusters have each outcome, are `open`, and are in the `total`. */
@@ -206,9 +204,8 @@ async function detailsOf(store: ControlStore, known: Known): Promise<RunDetails>
   const [kind] = subject.split('/');
   const of = kind === 'fleet' ? ofFleet : kind === 'cluster' ? ofCluster : ofReplica;
   const details = await of(store, known);
-  const hasAbandonedPart = details.parts?.some(({ abandon }) => abandon) === true;
   const keptParts = kind === 'replica' ? [] : await keptPartsOf(store, known);
-  return { isRestored: restores.length > 0, hasAbandonedPart, keptParts, ...details };
+  return { isRestored: restores.length > 0, keptParts, ...details };
 }
 
 async function keptPartsOf(
