@@ -189,12 +189,6 @@ export const recordedFleets: Readonly<Record<string, RecordedFleet>> = {
     runs: { 'cluster-rolled-back': clusterWorkflowId('a') },
   },
   'a fleet': { clusters: ['a', 'b', 'c'], withPrograms: [], record: recordFleet, runs: fleetRuns },
-  'orders in batches': {
-    clusters: ['a', 'b', 'c'],
-    withPrograms: [],
-    record: recordFleet,
-    runs: { 'fleet-in-batches': fleetWorkflowId('recorded') },
-  },
   'an approval in a pause': {
     clusters: ['a', 'b'],
     withPrograms: [],
