@@ -18,11 +18,13 @@ function isUnanswered(state: unknown): boolean {
 
 /** Why a run's state, or the overview, says nothing new of its workflows; null if it does. */
 export function silenceOf(state: unknown): string | null {
-  const { unanswered = null } = isUnanswered(state)
+  const { unanswered = null }: { readonly unanswered?: string | null | undefined } = isUnanswered(
+    state,
+  )
     ? (state as Report).summary
     : isRunReport(state)
       ? {}
-      : ((state ?? {}) as { readonly unanswered?: string | null });
+      : (state ?? {});
   return unanswered && `No new status has arrived, because ${unanswered}`;
 }
 

@@ -88,9 +88,11 @@ async function handle(plane: Plane, named: readonly string[], resumes: boolean):
   );
   const migrations = await pLimit(startedAtOnce).map(chosen, async (orphan) => {
     const { situation } = orphan;
-    if (situation?.next && abandonsToUndo(situation).length > 0)
-      return handled(orphan, situation.next.command);
     const rolloutId = rolloutIdOf(orphan.migrationId);
+    // A member that its rollout has given up continues from its record, if it is named.
+    const isFromRecord = rolloutId !== null && named.length > 0;
+    if (!isFromRecord && situation?.next && abandonsToUndo(situation).length > 0)
+      return handled(orphan, situation.next.command);
     if (rolloutId === null || named.length > 0)
       return handled(orphan, await attempt(() => plane.resumeMigration(orphan)));
     // Only a rollout checks the health of the group before each step of its member.

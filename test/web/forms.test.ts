@@ -35,8 +35,10 @@ describe.skipIf(isSkipped)('the forms of the page', { timeout: timeLimits.journe
 
   const label = async (cluster: string, env: string): Promise<void> => {
     const file = site.fleet.path('inventory.yaml');
-    const inventory = JSON.parse(await readFile(file, 'utf8'));
-    inventory.clusters[cluster].labels = { env };
+    const inventory: { clusters: Record<string, object> } = JSON.parse(
+      await readFile(file, 'utf8'),
+    );
+    inventory.clusters[cluster] = { ...inventory.clusters[cluster], labels: { env } };
     await writeFile(file, JSON.stringify(inventory));
     await site.putInventory();
   };
@@ -205,7 +207,11 @@ describe.skipIf(isSkipped)('the forms of the page', { timeout: timeLimits.journe
     // The control worker would record the schedule's next run within five minutes.
     const store = await openControlStore({ controlDir: site.fleet.controlDir });
     const checker = { client: site.fleet.temporal, store, notifies: false, everyMs: 86_400_000 };
-    await checkFleet(checker).finally(() => store.close());
+    try {
+      await checkFleet(checker);
+    } finally {
+      await store.close();
+    }
     await site.go(page, '/inventory');
     await shows(main(page), /weekly, in freeze \w+/);
     await site.go(page, '/freezes');

@@ -8,7 +8,7 @@ import { requestLine } from '../../workflows/cluster/audit-lines.ts';
 import { stageOf, type ClusterState } from '../../workflows/cluster/state.ts';
 import { stepDownsOf } from '../../workflows/cluster/step-downs.ts';
 import { refusalsOfSoaking } from '../../workflows/cluster/unsealing.ts';
-import { asksToCutOver, change, reports, soaks, waiting, waits } from './cluster-rows.ts';
+import { asksToCutOver, change, reports, soaks, waiting } from './cluster-rows.ts';
 import {
   allSoak,
   finalized,
@@ -24,7 +24,6 @@ import { cluster, edit, nowMs, proof, raft } from './situations.ts';
 
 const ofMember = (reason: string) => wait('member', reason, 'see the member’s own status');
 const forApproval = wait('approval', 'the first cutover waits for approval', 'approve');
-const unreported = expect.objectContaining(waits('member', 'have not reported yet'));
 
 function skippedInFleet(state: ClusterState): void {
   Object.assign(state.earlyEnd, { isSkippedInFleet: true, notBeforeMs: nowMs + 1 });

@@ -5,7 +5,7 @@ import { isUnfollowed, loseCluster, receiveReport } from '../../workflows/fleet/
 import { noteEnded, type FleetState } from '../../workflows/fleet/state.ts';
 import type { SentClusterReport } from '../../workflows/messages.ts';
 import { nowMs, report } from './fleet-rows.ts';
-import { decision, described, waiting, type Begun, type Described } from './fleet-states.ts';
+import { decision, described, type Begun, type Described } from './fleet-states.ts';
 
 type Said = Partial<SentClusterReport>;
 
@@ -27,7 +27,6 @@ const failed = (reason: string): object => ({
   ],
 });
 const back: Described = { rollback: decision, clusters: [{ rollingBack: true }] };
-const forSlot: Said = { waiting: waiting('slot') };
 
 test.each<[string, Described, Said, object]>([
   ['of another rollout is ignored', {}, { rolloutId: 'other', outcome: 'finalized' }, moving],

@@ -3,7 +3,6 @@ import { describe, expect, test } from 'vitest';
 
 import type { StepAnswer } from '../../activities/contract.ts';
 import type { Phase } from '../../core/phases.ts';
-import type { Problem } from '../../workflows/replica/parts/trouble.ts';
 import { effectOf } from '../../workflows/replica/effect.ts';
 import { replicaInvariants } from '../../workflows/replica/invariants.ts';
 import { mayBeRescued } from '../../workflows/replica/keep-alive.ts';
@@ -54,7 +53,7 @@ describe('a step that must be repeated', () => {
       const info = { reason: 'why', holders: 'pid 7' };
       edit(state.trouble).problem = null;
       afterStep(state, { result: { ...result, step: i, info }, view: view(result.next) }, nowMs);
-      const { reason = null } = { ...(state.trouble.problem as Problem | null) };
+      const { reason = null } = { ...state.trouble.problem };
       return reason === null ? [] : `${i + 1}: ${reason}`;
     });
   }

@@ -8,7 +8,8 @@ import { windowWaiting } from '../shared/windows.ts';
 import { type ClusterAction, paused } from './action.ts';
 import { unlessFoundDown } from './group-risk.ts';
 import { isAutomaticFinalize } from './member/ordered.ts';
-import { awaitsCutoverDown, candidateOf, Member } from './members.ts';
+import type { Member } from './members.ts';
+import { awaitsCutoverDown, candidateOf } from './members.ts';
 import { goBack } from './rollback-rules.ts';
 import { type ClusterState, isPausedFor, membersAt, rolloutOf } from './state.ts';
 

@@ -9,7 +9,8 @@ import { type HoldQuestion, standingFreezes } from '../shared/hold-check.ts';
 import type { ClusterAction } from './action.ts';
 import { finalizeOf } from './held.ts';
 import { type ClusterLog, takeOrder } from './requests.ts';
-import { ClusterState, memberNamed, rolloutOf } from './state.ts';
+import type { ClusterState } from './state.ts';
+import { memberNamed, rolloutOf } from './state.ts';
 
 /** Applies the hold as the original pause request, so that it counts once if both arrive. */
 export function takeKeptHold(state: ClusterState, log: ClusterLog, hold: KeptHold): void {

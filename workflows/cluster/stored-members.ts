@@ -10,10 +10,12 @@ import {
   restoreEffect,
   restoreFailure,
 } from './member/progress.ts';
-import { isOpen, isSoaking, Member, migrationEffect, type Rollback } from './members.ts';
+import type { Member } from './members.ts';
+import { isOpen, isSoaking, migrationEffect, type Rollback } from './members.ts';
 import { areFound, rollsBackAll } from './parts/stages.ts';
 import { rollBack } from './rollbacks.ts';
-import { ClusterState, lastCutover } from './state.ts';
+import type { ClusterState } from './state.ts';
+import { lastCutover } from './state.ts';
 
 export function storedMember(state: ClusterState, member: Member): KeptMember {
   const { spec, migrationId, movedAs, stage, reason, report, ordered, failure } = member;

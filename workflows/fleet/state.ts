@@ -155,7 +155,7 @@ export function packFleet(state: FleetState): PackedFleet {
   );
   return {
     ...state,
-    queue: { ...queue, candidates: [], nextPage: queue.cursor },
+    queue: Object.assign(new Queue(), queue, { candidates: [], nextPage: queue.cursor }),
     clusters: clusters.map((one) => pack(one, letters, needy.has(one))),
   };
 }

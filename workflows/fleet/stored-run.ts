@@ -11,7 +11,7 @@ import { untilStored } from '../shared/audit-log.ts';
 import { noteRead, wasRequested } from '../shared/stored-run.ts';
 import { restoreSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
-import { FleetCluster } from './clusters.ts';
+import type { FleetCluster } from './clusters.ts';
 import {
   allowOverrides,
   beginLifting,
@@ -48,7 +48,9 @@ export function storedFleet(state: FleetState): { id: string; run: KeptFleet } {
     approvedWaves: waves.approved,
     finalizing: [...new Set([...finalizing, ...named((one) => one.finalize)])],
     retried,
-    ...((state.controls.isLifting || retried.length > 0) && { resume: { liftsAll, atMs: resumedMs } }),
+    ...((state.controls.isLifting || retried.length > 0) && {
+      resume: { liftsAll, atMs: resumedMs },
+    }),
     ...(!tally.lacksDowntimes && { downtimeMs: tally.effect.downtimeMs ?? null }),
     hasSoaked: tally.hasSoaked,
   };

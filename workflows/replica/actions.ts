@@ -16,7 +16,7 @@ import {
   requirePassed,
   type Failure,
 } from '../shared/failures.ts';
-import { HoldCheck } from '../shared/hold-check.ts';
+import type { HoldCheck } from '../shared/hold-check.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
 import { noteRelease, readRelease } from './earlier-agent.ts';

@@ -10,7 +10,7 @@ import { holdLineKey } from '../../core/migration/holds.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { markers } from '../../core/text/frozen-texts.ts';
 import type { Operation } from '../messages.ts';
-import { AuditLog } from '../shared/audit-log.ts';
+import type { AuditLog } from '../shared/audit-log.ts';
 import { sha256Text } from '../shared/sha256-text.ts';
 import type { ReplicaAction } from './next-action.ts';
 import type { ReplicaState } from './state.ts';

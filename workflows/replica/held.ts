@@ -20,7 +20,8 @@ import type { ReplicaAction } from './action.ts';
 import { whilePausedLocally } from './local-pause.ts';
 import { isOwned } from './ownership.ts';
 import type { Problem } from './parts/trouble.ts';
-import { isSoaking, modeOf, phaseOf, ReplicaState } from './state.ts';
+import type { ReplicaState } from './state.ts';
+import { isSoaking, modeOf, phaseOf } from './state.ts';
 
 /** How long a node that was found down counts as down. */
 const downMs = 60_000;

@@ -14,7 +14,7 @@ import {
   keepActions,
   type KeptHold,
 } from '../../core/migration/holds.ts';
-import { AuditLog } from '../shared/audit-log.ts';
+import type { AuditLog } from '../shared/audit-log.ts';
 import { serveKeptHolds } from '../shared/hold-check.ts';
 import { holdsOf } from '../shared/holds.ts';
 import { applyRequest, isNew } from '../shared/requests.ts';

@@ -13,7 +13,8 @@ import { isOwned } from './ownership.ts';
 import { allowOverrides, restorePauses, throttleTo } from './parts/controls.ts';
 import { decide, decideFirst } from './parts/decided.ts';
 import { countedSoak, restoreSoak } from './soak-time.ts';
-import { canGoForward, canRollBack, isPresentProof, isSoaking, ReplicaState } from './state.ts';
+import type { ReplicaState } from './state.ts';
+import { canGoForward, canRollBack, isPresentProof, isSoaking } from './state.ts';
 
 /** Undefined while there is nothing to store, so that most migrations write only in their soak. */
 export function storedMigration(

@@ -21,7 +21,9 @@ test.for(['SIGKILL', 'SIGTERM'] as const)(
       )?.measured;
     expect(await measured()).toBeUndefined();
     const host = await startHost(place);
-    const whileUp = await measured().finally(() => host.end(signal));
-    expect([whileUp, await measured()]).toEqual(['it does', 'it is not running']);
+    const [whileUp] = await Promise.allSettled([measured()]);
+    await host.end(signal);
+    expect(whileUp).toEqual({ status: 'fulfilled', value: 'it does' });
+    expect(await measured()).toBe('it is not running');
   },
 );

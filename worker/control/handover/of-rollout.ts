@@ -60,6 +60,7 @@ interface Earlier extends Signed, WithSiteTerms {
   }>[];
 }
 
+// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- each caller knows its type
 function unpacked<Request>(run: EarlierRun): { request: Request; earlier: Earlier } {
   type State = Earlier & { request: Request; controls?: object; fleet?: object };
   const { state, carried, ...first } = run.argument as { state?: State; carried?: object };
