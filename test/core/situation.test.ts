@@ -154,7 +154,7 @@ const rows: [string, RunAnswers[], string[], string | null][] = [
     [
       'kv/n2 could not be checked',
       isLost,
-      'the control store was restored or lacks this run, so it may have forgotten a pause or a stop',
+      'the control store was restored or lacks this run, so it may have forgotten a pause or a stop, an approval, a finalize or the time of a soak',
       unknown,
     ],
     'cluster resume kv --if-interrupted',

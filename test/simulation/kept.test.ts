@@ -4,12 +4,19 @@ import { timeLimits } from '../setup/time-limits.ts';
 import { chosenRuns, keptRuns } from './chosen-runs.ts';
 import { runSimulator } from './run-simulator.ts';
 
-test('each plan that once failed passes', { timeout: timeLimits.journey }, async () => {
-  const chosen = chosenRuns();
-  const plans = keptRuns().flatMap((name) =>
-    chosen.includes(name) ? [] : `test/simulation/${name}`,
-  );
-  const { code, output } = await runSimulator('--replay', ...plans);
-  expect(output.trim().split('\n')).toEqual(plans.map((plan) => `${plan}: passed`));
-  expect(code).toBe(0);
-});
+/** Each part has a time limit of its own. */
+const parts = [0, 1, 2, 3];
+
+test.for(parts)(
+  'each plan that once failed passes (part %i)',
+  { timeout: timeLimits.journey },
+  async (part) => {
+    const chosen = chosenRuns();
+    const plans = keptRuns().flatMap((name, n) =>
+      chosen.includes(name) || n % parts.length !== part ? [] : `test/simulation/${name}`,
+    );
+    const { code, output } = await runSimulator('--replay', ...plans);
+    expect(output.trim().split('\n')).toEqual(plans.map((plan) => `${plan}: passed`));
+    expect(code).toBe(0);
+  },
+);

@@ -10,7 +10,7 @@ export class History {
   #events = 0;
 
   add(kind: Message['kind'], name: string, given: unknown): Message {
-    const message = { kind, name, given: structuredClone(given) ?? {}, ...this.#next() };
+    const message = { kind, name, given: given ?? {}, ...this.#next() };
     this.messages.push(message);
     return message;
   }
@@ -19,7 +19,7 @@ export class History {
   addCall(name: string, request: unknown, answer: Promise<unknown>): void {
     const call = this.add('call', name, request);
     answer.then(
-      (result) => (call.end = { ...this.#next(), result: structuredClone(result) }),
+      (result) => (call.end = { ...this.#next(), result }),
       (error: unknown) => {
         const cause = error instanceof ActivityFailure ? error.cause : null;
         if (!(cause instanceof ApplicationFailure)) return;
