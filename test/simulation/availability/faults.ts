@@ -180,6 +180,7 @@ export class Faults {
     await server.world.sleep(delayMs);
     server.world.note('fault', `${kind} (${member.member}, ${forMs / 1000} s)`);
     server.world.reached.add(`fault ${kind}`);
+    this.#targets.operator.answers.mayRefuse = true;
     await strikes[kind]({ ...this.#targets, member, choice, forMs });
     this.#pending -= 1;
   }

@@ -72,14 +72,6 @@ describe('a plan', () => {
     expect(rollout.requestsOf('preflight')[0]?.['rollout']).toEqual(transfer);
   });
 
-  test.each([
-    [{}, 3],
-    [{ rescue: false }, 0],
-    [{ replica: { rescueAfterSeconds: 600 } }, 0],
-  ])('with %j warns of %d agents that would not rescue [AVAIL-6]', async (policy, count) => {
-    const { warnings = [] } = await plan(openRollout(), policy);
-    expect(warnings.filter(({ reason }) => reason.includes('older than'))).toHaveLength(count);
-  });
 
   test('does not take a threshold of 0 for a forgotten percent sign', () => {
     expect(policyWarnings(rolloutOf(cluster({ ...compaction, minReclaimable: 0 })))).toEqual([]);

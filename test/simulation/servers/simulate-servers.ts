@@ -42,6 +42,7 @@ export class ServerSimulation implements AgentObserver, Site {
     this.agents = new Agents(this.#server, this.#groups, this);
     this.victim = this.agents.nodeOf({ cluster: 'c1', member: `n${plan.victim + 1}` });
     this.#operator = new NotifiedOperator(this.#server, this);
+    this.#operator.answers.mayRefuse = true;
   }
 
   async run(): Promise<void> {

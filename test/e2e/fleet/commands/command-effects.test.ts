@@ -37,6 +37,8 @@ const withoutCase = {
   runServices: ['setup', 'agent', 'control', 'api'],
   // Neither uses the API. e2e/machines/enroll and e2e/fleet/lost-databases test their effects.
   needTheStore: ['enroll', 'fleet pin'],
+  // It does not use the API either. e2e/fleet/upgrade tests its effect.
+  endsARelease: ['downgrade'],
 };
 
 test('every command that may change a run or a schedule has a case', () => {
