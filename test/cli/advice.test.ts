@@ -155,12 +155,14 @@ test('a finalize that is refused is repeated, and not resumed [CUT-19]', () => {
     .map(([code]) => code);
   // These have something to resume even then, or never refuse a finalize.
   expect(resuming.toSorted()).toEqual([
+    'host.too-old',
     'instance.staging',
     'migration.coordinated',
     'mirror.overtaken',
     'order.refused',
     'record.conflict',
     'record.reverted',
+    'release.runs-open',
     'replica.paused-locally',
     'rollback.refused',
     'rollout.conflict',

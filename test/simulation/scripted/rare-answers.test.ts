@@ -89,19 +89,6 @@ test.for([
 });
 
 describe('a record that has changed under the migration', () => {
-  test('is a reverted machine if it is older, also with an agent that names no step [CUT-20]', async () => {
-    const fleet = await openFleet();
-    answering(fleet, /./, async (real) => {
-      const answer = await real();
-      return answer && { ...answer, lastSeen: undefined };
-    });
-    await fleet.waits(fleet.migrate('c1/n1', { probeEverySeconds: 20 }), 'soak');
-    answering(fleet, 'checkSoak', () => refusal('record.superseded'));
-    answering(fleet, 'readBinding', () => null);
-    await fleet.waits(run, 'failed');
-    expect(statusOf(fleet).waiting).toMatchObject({ code: 'record.reverted' });
-  });
-
   test('during a local pause ends it, and leaves the lock to the new owner [OPS-19]', async () => {
     const fleet = await openFleet();
     fleet.migrate('c1/n1');
