@@ -154,6 +154,11 @@ export function isAdopted(report: MemberReport | null): boolean {
   return report?.outcome === 'abandoned' && report.phase === 'ended';
 }
 
+/** Whether its migration has ended without an operator, because its machine was reverted. */
+export function isErased({ report, details }: Member): boolean {
+  return report?.phase === null && details.account?.abandon === undefined;
+}
+
 /** Whether an operator has abandoned its migration, which its machine may still have open. */
 export function isAbandoned({ stage, report }: Member): boolean {
   return stage === 'failed' && report?.outcome === 'abandoned' && !isAdopted(report);

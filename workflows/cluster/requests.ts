@@ -41,6 +41,7 @@ import {
   isAbandoned,
   isAdopted,
   isBeginning,
+  isErased,
   isOpen,
   isSpent,
   isWaitingPaused,
@@ -133,7 +134,7 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       const retried = retriedByResume(state);
       for (const member of membersAt(state, 'failed', 'rolled-back')) {
         // Only a resume that names the abandon undoes it, and that comes as `continuePart`.
-        if ((only && hasOwnHold(member)) || isAbandoned(member)) continue;
+        if ((only && hasOwnHold(member)) || (isAbandoned(member) && !isErased(member))) continue;
         // The member's machine may have refused the signed order to finalize, and would refuse it
         // again.
         if (state.signed !== undefined && member.report?.phase === 'soak') withdrawFinalize(member);

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { DefaultLogger, NativeConnection, Runtime, Worker } from '@temporalio/worker';
 import { expect, onTestFinished, test } from 'vitest';
 
-import { hostControlTaskQueue, hostTaskQueue } from '../../../core/ids.ts';
+import { hostControlTaskQueue, hostTaskQueue, previousRelease } from '../../../core/ids.ts';
 import { sharedTemporal } from '../../setup/shared-temporal.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually, MigrationEnvironment } from '../support/migration-environment.ts';
@@ -17,7 +17,7 @@ test.skipIf(missing('temporal'))(
     const { client, replica, host } = environment;
     // As an agent of an earlier release does, it sends all the causes of an error.
     const activities = {
-      ping: async () => ({ agentId: randomUUID() }),
+      ping: async () => ({ agentId: randomUUID(), version: previousRelease }),
       readBinding: async () => null,
       preflight: () =>
         Promise.reject(new Error('the disk', { cause: new Error('x'.repeat(5_000)) })),

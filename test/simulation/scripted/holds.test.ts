@@ -175,7 +175,9 @@ test.for([cluster, member])(
     const { fleet, situation } = await withNodeDown();
     await fleet.request(name, 'abandon', { by: 'eve', reason: 'wrong target' });
     await fleet.pass(minuteMs);
-    expect((await situation()).approval).toBe('a part of it was abandoned');
+    // The resume of a running fleet leaves its abandoned parts.
+    expect((await situation()).approval).toBeNull();
+    expect((await situation(name)).approval).toBe('it was abandoned');
     fleet.server.loseAll();
     for (const asked of [run, cluster, member]) {
       const found = await situation(asked);

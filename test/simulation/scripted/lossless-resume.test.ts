@@ -242,7 +242,7 @@ describe('a fleet', () => {
         clusters: [{ outcome: 'rolled-back', rolledBackBy: 'ann', reason }],
       });
       await expect(fleet.request(run, 'resume', { clusters: ['c2'] })).rejects.toThrow('c2');
-      await fleet.request(run, 'resume', { clusters: ['c1'] });
+      await fleet.request(run, 'resume', { clusters: ['c1'], lift: [] });
       await fleet.waits(run, 'finalize');
       expect(fleet.did('stop')).toHaveLength(6);
     },
