@@ -51,6 +51,7 @@ describe.skipIf(missing('temporal'))('a terminated run', { timeout: timeLimits.j
   test('migrates a cluster that a person has rolled back only by its name [OPS-25]', async () => {
     const resume = 'fleet resume f --lift none --clusters a';
     await fleet.cli('cluster', 'rollback', 'a', '--reason', 'too slow');
+    await fleet.clusters.result('a');
     await fleet.until('f', 'it stays back', ({ counts }) => counts.rolledBack === 1);
     expect(await fleet.cli('fleet', 'status', 'f')).toContain(resume);
     const asOperator = fleet.client.resume('f', { clusters: ['a'], mayUndoAbandon: false });
