@@ -36,7 +36,7 @@ stories('a live migration begins only on a replica that it can copy whole [ROLL-
   'source gets a foreign snapshot, plan': refuses('snapshot.kept-elsewhere'),
   'node drops entries without a snapshot, plan': refuses('snapshot.kept-elsewhere'),
   'host stops, source is unreadable, host restarts, plan': rejects('it refuses the replica'),
-  [`${cutOver}, plan`]: rejects('is its mirror; finalize or roll back migration'),
+  [`${cutOver}, plan`]: rejects('is its mirror; "replica drop" removes it'),
   [`${detached}, plan`]: rejects('was detached'),
 });
 
