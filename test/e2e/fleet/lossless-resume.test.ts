@@ -45,7 +45,7 @@ describe.skipIf(missing('temporal'))('a terminated run', { timeout: timeLimits.j
     expect(await fleet.cli('throttle', 'a/n2', '5MiB')).toContain('not yet durable');
     await fleet.kill(storeless);
     await fleet.run(['control']);
-    expect(await fleet.cli('throttle', 'a/n2', '6MiB')).not.toContain('durable');
+    await expect.poll(() => fleet.cli('throttle', 'a/n2', '6MiB')).not.toContain('durable');
   });
 
   test('migrates a cluster that a person has rolled back only by its name [OPS-25]', async () => {

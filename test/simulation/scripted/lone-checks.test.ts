@@ -72,7 +72,6 @@ describe('a plan', () => {
     expect(rollout.requestsOf('preflight')[0]?.['rollout']).toEqual(transfer);
   });
 
-
   test('does not take a threshold of 0 for a forgotten percent sign', () => {
     expect(policyWarnings(rolloutOf(cluster({ ...compaction, minReclaimable: 0 })))).toEqual([]);
   });
