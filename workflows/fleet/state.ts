@@ -153,11 +153,10 @@ export function packFleet(state: FleetState): PackedFleet {
   const letters = Math.ceil(
     reasonLetters / (clustersAt(state, 'under-way', 'failed').length + needy.size),
   );
-  return {
-    ...state,
-    queue: Object.assign(new Queue(), queue, { candidates: [], nextPage: queue.cursor }),
+  return Object.assign({}, state, {
+    queue: Object.assign({}, queue, { candidates: [], nextPage: queue.cursor }),
     clusters: clusters.map((one) => pack(one, letters, needy.has(one))),
-  };
+  });
 }
 
 export function unpackFleet(packed: PackedFleet, nowMs: number): FleetState {
