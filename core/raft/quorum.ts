@@ -48,7 +48,7 @@ export interface GroupHealth {
   readonly maxLagEntries: number;
   /** Present if the policy has `smallGroup`: the most voters that the group was seen to have. */
   readonly voters?: number;
-  /** A candidate that is under way counts as stopped even if it leads. */
+  /** A candidate whose migration has begun counts as stopped even if it leads. */
   readonly assumesStop?: boolean;
   /** The names of its undeclared members. Absent if there are none. */
   readonly undeclared?: readonly string[];
