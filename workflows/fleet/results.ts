@@ -74,9 +74,18 @@ export function loseCluster(state: FleetState, member: FleetCluster, reason: str
   else failCluster(state, member, reason);
 }
 
+/**
+ * Whether it was started again after a rollback, and no new workflow has reported. The start may
+ * have found the earlier workflow, which was still closing, and whose end then counts only once.
+ */
+export function awaitsNewRun({ standing, report }: FleetCluster): boolean {
+  return standing === 'under-way' && report?.outcome === 'rolled-back';
+}
+
 export function receiveReport(state: FleetState, report: SentClusterReport, nowMs: number): void {
   const member = clusterNamed(state, report.cluster);
   if (member === undefined || report.rolloutId !== state.request.rolloutId) return;
+  if (awaitsNewRun(member) && report.outcome === 'rolled-back' && report.seq > 1) return;
   const hadFailed = member.standing === 'failed';
   if (!takeReport(member, report, nowMs)) return;
   state.news += 1;

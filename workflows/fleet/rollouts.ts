@@ -20,7 +20,7 @@ import { signedFor, signedOf, takeSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import type { FleetCluster, Order } from './clusters.ts';
 import { isHeld } from './parts/controls.ts';
-import { endUnasked, loseCluster, startAgain } from './results.ts';
+import { awaitsNewRun, endUnasked, loseCluster, startAgain } from './results.ts';
 import {
   clusterNamed,
   deadlineMsOf,
@@ -158,7 +158,8 @@ export class ClusterRollouts extends Children<Order, FleetState> {
       member.heardMs = Date.now();
       const isOurs = rolloutId === state.request.rolloutId;
       if (run !== 'running') {
-        if (member.standing === 'foreign') startAgain(state, member);
+        if (member.standing === 'foreign' || (rollback && awaitsNewRun(member)))
+          startAgain(state, member);
         else if (rollback && state.controls.rollback === null) endUnasked(state, member, rollback);
         else loseCluster(state, member, 'its workflow is gone, without a report');
       } else if (isOurs && member.standing === 'under-way') silent.push(member);

@@ -267,6 +267,29 @@ describe('a fleet', () => {
     },
   );
 
+  test.each([3, 100])(
+    'migrates that cluster again, although its workflow was still closing for %d s [OPS-25]',
+    async (seconds) => {
+      const fleet = await openFleet({ shape: 'binary' });
+      const run = fleet.rollOut('fleet');
+      await fleet.waits(run, 'finalize');
+      const { server, world } = fleet;
+      const signal = server.signal.bind(server);
+      // The cluster hears late that its last report has arrived, and closes only then.
+      server.signal = async (to, message) => {
+        await signal(to, message);
+        const { outcome } = message.given as { outcome?: unknown };
+        if (to === run && outcome === 'rolled-back') await world.sleep(seconds * 1000);
+      };
+      await fleet.request('cluster/c1', 'rollback');
+      await fleet.until(() => (fleet.status(run) as FleetStatus).counts.rolledBack === 1);
+      expect(fleet.server.isRunning('cluster/c1')).toBe(true);
+      await fleet.request(run, 'resume', { clusters: ['c1'] });
+      await fleet.pass(15 * minuteMs);
+      expect(fleet.did('stop')).toHaveLength(6);
+    },
+  );
+
   test('ends as rolled back once that cluster is skipped [OPS-25]', async () => {
     const fleet = await openFleet({ shape: 'binary' });
     const run = fleet.rollOut('fleet');
