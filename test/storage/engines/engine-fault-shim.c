@@ -85,10 +85,13 @@ static int inside(const char *path) {
   return strncmp(path, root, length) == 0 && (path[length] == '/' || path[length] == 0);
 }
 
-/* Holds the lock until leave(), unless the trace has ended meanwhile. */
-static int enter(void) {
+/*
+ * Holds the lock until leave(), unless the path's trace has ended meanwhile. A thread of an engine
+ * that was left open may wait for the lock until the next case has begun its own trace.
+ */
+static int enter(const char *path) {
   pthread_mutex_lock(&lock);
-  if (active) return 1;
+  if (active && inside(path)) return 1;
   pthread_mutex_unlock(&lock);
   return 0;
 }
@@ -106,7 +109,7 @@ static int enter_path(int directory, const char *path, char *full) {
     base[length] = 0;
     if (snprintf(full, PATH_MAX, "%s/%s", base, path) >= PATH_MAX) return 0;
   }
-  return inside(full) && enter();
+  return inside(full) && enter(full);
 }
 
 /* Locks when watched; the inode of the file. */
@@ -119,7 +122,7 @@ static unsigned long enter_file(int fd) {
   path[length] = 0;
   struct stat found;
   if (!inside(path) || fstat(fd, &found) != 0) return 0;
-  return enter() ? found.st_ino : 0;
+  return enter(path) ? found.st_ino : 0;
 }
 
 static long leave(long result) {
@@ -331,7 +334,7 @@ static ssize_t write_any(int fd, const struct iovec *parts, int count, off_t pos
 }
 
 ssize_t write(int fd, const void *bytes, size_t size) {
-  if (fd == STDOUT_FILENO && enter()) {
+  if (fd == STDOUT_FILENO && enter(root)) {
     record(bytes, size, "A");
     leave(0);
   }
