@@ -354,12 +354,13 @@ export class WorkflowCalls {
       const handle = chainHandle(this.client, run);
       options?.signal?.throwIfAborted();
       try {
-        const accepted = await this.client.withDeadline(untilMs, () =>
-          handle.executeUpdate<Accepted, [typeof argument]>(name, {
+        const accepted = await this.client.withDeadline(untilMs, async () => {
+          await separateTasks(handle);
+          return handle.executeUpdate<Accepted, [typeof argument]>(name, {
             args: [argument],
             updateId: operationId,
-          }),
-        );
+          });
+        });
         return { ...accepted, ...(idName && id !== null && { [idName]: id }) };
       } catch (error) {
         // The run has ended, or has continued as new.
@@ -386,6 +387,17 @@ function chainHandle(
   // Temporal names the first run since 1.25.
   if (firstExecutionRunId === '') return client.workflow.getHandle(workflowId, runId);
   return client.workflow.getHandle(workflowId, undefined, { firstExecutionRunId });
+}
+
+/**
+ * Puts an event into the history before an update, by a signal that no workflow handles. An update
+ * adds no event before its task. A worker that has to replay the run then merges that task with an
+ * earlier one that had no commands, and no later replay does (temporalio/sdk-rust#1146). The
+ * commands may come in another order, which leaves the run stuck after the next restart.
+ */
+function separateTasks(handle: WorkflowHandle): Promise<void> {
+  // The update reports the problem, and a run that has ended may still have its answer.
+  return handle.signal('beforeUpdate').catch(() => {});
 }
 
 export function controlUnreachable(action: string, subject: string, cause?: unknown): Error {

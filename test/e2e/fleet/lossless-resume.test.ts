@@ -48,6 +48,16 @@ describe.skipIf(missing('temporal'))('a terminated run', { timeout: timeLimits.j
     await expect.poll(() => fleet.cli('throttle', 'a/n2', '6MiB')).not.toContain('durable');
   });
 
+  test('replays after a request that a restarted worker has taken first [OPS-16]', async () => {
+    const history = await fleet.workflow('replica/a/n2').fetchHistory();
+    const failed = history.events?.flatMap((one) => one.workflowTaskFailedEventAttributes ?? []);
+    expect(failed?.map(({ failure }) => failure?.message)).not.toContainEqual(
+      expect.stringContaining('Nondeterminism'),
+    );
+    const signals = history.events?.map((one) => one.workflowExecutionSignaledEventAttributes);
+    expect(signals?.map((one) => one?.signalName)).toContain('beforeUpdate');
+  });
+
   test('migrates a cluster that a person has rolled back only by its name [OPS-25]', async () => {
     const resume = 'fleet resume f --lift none --clusters a';
     await fleet.cli('cluster', 'rollback', 'a', '--reason', 'too slow');
