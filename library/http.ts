@@ -45,6 +45,8 @@ export type { WatchOptions } from '../client/watch-runs.ts';
 export { hasCode, QuorumshiftError } from '../core/errors.ts';
 export type { ErrorCode } from '../core/errors.ts';
 export type { ReplicaName } from '../core/ids.ts';
+export type { Applied } from '../schemas/http/apply.ts';
+export type { FinalReport } from '../schemas/http/report.ts';
 export type { InstanceUris } from '../storage/contracts.ts';
 export type { ClusterPlan } from '../workflows/cluster/plan-cluster.ts';
 export type {

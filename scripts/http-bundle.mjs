@@ -30,6 +30,7 @@ export async function writeHttpBundle() {
   };
   writeFileSync(join(outDir, 'package.json'), `${JSON.stringify(manifest, null, 2)}\n`);
   cpSync(join(root, 'LICENSE'), join(outDir, 'LICENSE'));
+  cpSync(join(root, 'client', 'http', 'README.md'), join(outDir, 'README.md'));
 }
 
 async function writeModule() {

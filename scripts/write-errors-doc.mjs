@@ -27,6 +27,7 @@ const exitMeanings = {
   missed: 'the watched run ended without reaching the `--until` state',
   holdKept: 'a pause or a stop is not in effect yet, but the control store keeps it',
   holdNotOnMachine: 'the same, and it has not reached a machine whose node may be stopped',
+  differences: 'the dry run of an apply has found differences',
 };
 
 function exitCodeRows() {

@@ -8,6 +8,7 @@ import { z } from 'zod';
 
 import { agentConfigSchema } from '../dist/schemas/agent-config.js';
 import { controlConfigSchema } from '../dist/schemas/control-config.js';
+import { describedFleetFileSchema } from '../dist/schemas/fleet-file.js';
 import { hostConfigSchema } from '../dist/schemas/host-config.js';
 import { inventorySchema } from '../dist/schemas/inventory.js';
 import { describedPolicySchema } from '../dist/schemas/policy-file.js';
@@ -18,6 +19,7 @@ const schemas = {
   'agent-config.schema.json': ['Quorumshift agent configuration', agentConfigSchema],
   'host-config.schema.json': ['Quorumshift storage host configuration', hostConfigSchema],
   'inventory.schema.json': ['Quorumshift inventory', inventorySchema],
+  'fleet.schema.json': ['Quorumshift fleet file', describedFleetFileSchema],
   'rollout-policy.schema.json': ['Quorumshift rollout policy', describedPolicySchema],
   'control-config.schema.json': ['Quorumshift control configuration', controlConfigSchema],
 };

@@ -10,6 +10,7 @@ import { Inventory } from './pages/inventory.tsx';
 import { Machines } from './pages/machines.tsx';
 import { Overview } from './pages/overview.tsx';
 import { Replica } from './pages/replica.tsx';
+import { Report } from './pages/report.tsx';
 import { Schedules } from './pages/schedules.tsx';
 import { SignIn } from './pages/sign-in.tsx';
 import { Age, OldData } from './parts/age.tsx';
@@ -84,6 +85,8 @@ function pageOf(at: Route): ComponentChildren {
       return <Cluster key={at.name} name={at.name} />;
     case 'replica':
       return <Replica key={`${at.cluster}/${at.member}`} cluster={at.cluster} member={at.member} />;
+    case 'report':
+      return <Report key={location.hash} {...at} />;
     case 'start':
       return <Start key={at.names.join('/')} names={at.names} />;
     case 'machines':
@@ -117,13 +120,14 @@ function Unknown() {
 
 function titleOf(at: Route): string {
   if (at.page === 'replica') return `Replica ${at.cluster}/${at.member}`;
+  if (at.page === 'report') return `Report of ${at.kind} ${at.name}`;
   if ('name' in at) return `${capitalized(at.page)} ${at.name}`;
   if (at.page === 'start') return 'Plan and start';
   return sections.find(({ page }) => page === at.page)?.text ?? 'No such page';
 }
 
 function sectionOf({ page }: Route): Route['page'] {
-  return ['fleet', 'cluster', 'replica', 'start'].includes(page) ? 'overview' : page;
+  return ['fleet', 'cluster', 'replica', 'report', 'start'].includes(page) ? 'overview' : page;
 }
 
 /** The address names where the page is, so it cannot name a place in it. */

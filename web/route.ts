@@ -1,6 +1,8 @@
 /** Where the page is, by what stands behind `#` in its address: `#/clusters/kv`. */
 import { signal } from '@preact/signals';
 
+export type RunKind = 'fleet' | 'cluster' | 'replica';
+
 export type Route =
   | {
       readonly page:
@@ -15,6 +17,13 @@ export type Route =
   /** `#/start/cluster/kv` has the names `cluster` and `kv`. */
   | { readonly page: 'start'; readonly names: readonly string[] }
   | { readonly page: 'fleet' | 'cluster'; readonly name: string }
+  /** `#/reports/fleet/prod/r1` has the kind, the name and, except for the newest run, its id. */
+  | {
+      readonly page: 'report';
+      readonly kind: RunKind;
+      readonly name: string;
+      readonly id: string | null;
+    }
   | { readonly page: 'replica'; readonly cluster: string; readonly member: string };
 
 export const route = signal<Route>(routeOf(location.hash));
@@ -25,8 +34,12 @@ addEventListener('hashchange', () => {
 });
 
 /** Of what the API calls `replica`, `kv/n1`. */
-export function linkTo(kind: 'fleet' | 'cluster' | 'replica', name: string): string {
+export function linkTo(kind: RunKind, name: string): string {
   return `#/${kind}s/${name.split('/').map(encodeURIComponent).join('/')}`;
+}
+
+export function reportLink(kind: RunKind, name: string, id: string | null = null): string {
+  return `#/reports/${[kind, name, id ?? []].flat().map(encodeURIComponent).join('/')}`;
 }
 
 function routeOf(hash: string): Route {
@@ -37,6 +50,12 @@ function routeOf(hash: string): Route {
   if (first === 'fleets' && name !== '') return { page: 'fleet', name };
   if (first === 'clusters' && name !== '') return { page: 'cluster', name };
   if (first === 'replicas' && member !== '') return { page: 'replica', cluster: name, member };
+  if (
+    first === 'reports' &&
+    member !== '' &&
+    (name === 'fleet' || name === 'cluster' || name === 'replica')
+  )
+    return { page: 'report', kind: name, name: member, id: names[2] ?? null };
   if (first === 'start') return { page: 'start', names };
   if (first === 'machines' || first === 'freezes') return { page: first };
   if (first === 'schedules' || first === 'inventory' || first === 'audit') return { page: first };

@@ -24,6 +24,7 @@ import type {
   MemberReport,
   MemberStatus,
 } from '../schemas/http/rollout.ts';
+import type { ReportTotals } from '../schemas/http/report.ts';
 import type { MigrationInput } from '../schemas/migration.ts';
 import type { RolloutPolicy } from '../schemas/rollout-policy.ts';
 
@@ -44,6 +45,11 @@ export type MemberStage = MemberStatus['stage'];
 export type MemberSize = NonNullable<MemberStatus['size']>;
 export type FleetCounts = FleetStatus['counts'];
 export type WaveStatus = FleetStatus['waves'][number];
+
+export interface WithTotals {
+  /** Those of the run's report. Absent if the control store has none. */
+  readonly totals?: ReportTotals;
+}
 
 /* Requests. */
 
@@ -192,7 +198,7 @@ export interface MigrateReplicaRequest extends Signed, Marked, WithSiteTerms, Re
   readonly searchAttributes?: readonly string[];
 }
 
-export interface MigrateReplicaResult {
+export interface MigrateReplicaResult extends WithTotals {
   readonly outcome: MigrationOutcome;
   readonly reason: string | null;
 }
@@ -342,7 +348,7 @@ export interface MigrateClusterRequest extends Signed, WithSiteTerms, Resuming {
   readonly searchAttributes?: readonly string[];
 }
 
-export interface MigrateClusterResult {
+export interface MigrateClusterResult extends WithTotals {
   readonly outcome: RolloutOutcome;
   readonly members: Readonly<Record<string, MemberStage>>;
   readonly reason: string | null;
@@ -484,7 +490,7 @@ export interface MigrateFleetRequest extends Signed, WithSiteTerms, Resuming {
   readonly searchAttributes?: readonly string[];
 }
 
-export interface MigrateFleetResult {
+export interface MigrateFleetResult extends WithTotals {
   readonly outcome: RolloutOutcome;
   readonly counts: FleetCounts;
   readonly reason: string | null;

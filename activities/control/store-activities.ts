@@ -3,6 +3,7 @@ import { Context } from '@temporalio/activity';
 import { ScheduleNotFoundError, type Client, type ScheduleDescription } from '@temporalio/client';
 
 import { lossAction, restoreAction } from '../../control/audit/audit-chain.ts';
+import { writeReport } from '../../control/reports/write-report.ts';
 import { windowAt } from '../../control/rollouts/windows.ts';
 import { keepHold } from '../../control/runs/kept-holds.ts';
 import { openRollouts, recallRun } from '../../control/runs/recall-run.ts';
@@ -30,12 +31,14 @@ export function createStoreActivities(context: StoreContext): StoreActivities {
     readFleetPage: asActivity((request) => snapshots.page(request)),
     readClusterRollout: asActivity((request) => snapshots.cluster(request)),
     readMembership: asActivity(membershipReader(store)),
-    audit: asActivity(async (entry) => {
+    audit: asActivity(async ({ ending, ...entry }) => {
       // Anyone who can write to the namespace can call this, and those lines explain missing ones.
       if ([restoreAction, lossAction].includes(entry.action)) {
         throw fail('request.invalid', { reason: `only a restore writes "${entry.action}"` });
       }
+      const totals = ending && (await writeReport(store, entry.subject, ending));
       await store.audit.append(entry);
+      return totals;
     }),
     wasTouched: asActivity((request) => wasTouched(store, request)),
     notify: asActivity(async (notice) => {

@@ -1,4 +1,5 @@
 /** The activities of the control store, and their messages. */
+import type { RunEnding } from '../../control/reports/write-report.ts';
 import type { FleetCluster, FleetPage } from '../../control/rollouts/fleet-page.ts';
 import type { ClusterResult } from '../../control/rollouts/rollout-table.ts';
 import type { KeepAnswer, KeepRequest } from '../../control/runs/kept-holds.ts';
@@ -11,6 +12,7 @@ import type {
 } from '../../control/runs/recall-run.ts';
 import type { ScheduleObstacle } from '../../control/runs/schedule-obstacle.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
+import type { ReportTotals } from '../../schemas/http/report.ts';
 import type { MaintenanceWindow } from '../../schemas/rollout-policy.ts';
 
 export type { ClusterResult, FleetCluster, FleetPage };
@@ -26,6 +28,8 @@ export interface AuditEntry {
   readonly subject: string;
   readonly reason: string;
   readonly digests: readonly string[];
+  /** Only a run's last line has it. The store makes the run's report from it (OPS-27). */
+  readonly ending?: RunEnding;
 }
 
 export interface Notice {
@@ -93,7 +97,8 @@ export interface StoreActivities {
   }): Promise<ClusterRollout>;
   /** The proof that the cluster is part of the pinned configuration, for a signed fleet. */
   readMembership(request: { readonly snapshot: string; readonly cluster: string }): Promise<string>;
-  audit(entry: AuditEntry): Promise<void>;
+  /** @returns the totals of the report, if the line ends its run */
+  audit(entry: AuditEntry): Promise<ReportTotals | undefined>;
   /** Whether an earlier run of a cluster's rollout has requested a migration or a transfer. */
   wasTouched(request: {
     readonly subject: string;

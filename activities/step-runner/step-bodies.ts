@@ -20,6 +20,7 @@ import {
   unlessNewIsLost,
 } from '../steps/checks/copy-back-checks.ts';
 import { repeatable } from '../steps/checks/repeated-start.ts';
+import { thenMeasureCopies, thenRepeatSizes } from '../steps/checks/copy-sizes.ts';
 import { thenNoteReplacement } from '../steps/checks/replaced-vault-db.ts';
 import {
   readWholeSource,
@@ -88,10 +89,14 @@ type Table = Readonly<Partial<Record<StepPhase, Row>>>;
 const live: Table = {
   mirror: { before: [ifHostIsRecent, reportingPauses], run: startMirror },
   validate: { before: [ifHostIsRecent, reportingPauses], run: validateMirror },
-  swap: { before: [ifHostIsRecent, reportingPauses], run: cutOver },
+  swap: { before: [ifHostIsRecent, reportingPauses], run: cutOver, after: [thenMeasureCopies] },
   probe: { run: hookOn('probe', 'new'), after: [thenMeasureRoom] },
   'soak-validate': { before: [reportingPauses], run: validateInSoak },
-  finalize: { before: [reportingPauses], run: finalizeLive, after: [thenNameSurvivor] },
+  finalize: {
+    before: [reportingPauses],
+    run: finalizeLive,
+    after: [thenNameSurvivor, thenRepeatSizes],
+  },
 
   'rollback-validate': { before: [reportingPauses, unlessTargetIsFull], run: validateWayBack },
   'rollback-swap': { before: [reportingPauses, unlessTargetIsFull], run: cutBack },
@@ -124,7 +129,11 @@ const stopped: Table = {
   'digest-again': { run: readAgain },
   swap: { run: swapToNew },
   repoint: { run: repointTo('to') },
-  admit: { before: [ifNewIsSound, putVaultDbInPlace], run: admit, after: [thenNameVaultDb] },
+  admit: {
+    before: [ifNewIsSound, putVaultDbInPlace],
+    run: admit,
+    after: [thenNameVaultDb, thenMeasureCopies],
+  },
   start: {
     before: [ifNewIsSound, unlessRecovering, ifVaultDbIsThere, makeRoomForSoak],
     run: withDependents('start', 'new'),
@@ -134,7 +143,7 @@ const stopped: Table = {
     run: withDependents('probe', 'new'),
     after: [thenMeasureRoom],
   },
-  finalize: { run: finalize, after: [thenNameSurvivor, thenNoteReplacement] },
+  finalize: { run: finalize, after: [thenNameSurvivor, thenNoteReplacement, thenRepeatSizes] },
 
   'rollback-stop': {
     before: [unlessRecovering, checkWayBack, notingDependents, ifStillAbsent],

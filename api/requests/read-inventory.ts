@@ -23,11 +23,11 @@ export type InventoryReading =
   | { readonly ok: true; readonly given: GivenInventory }
   | { readonly ok: false; readonly errors: readonly FieldProblem[] };
 
-export function readInventory(bytes: Buffer): InventoryReading {
+export function readInventory(bytes: Uint8Array): InventoryReading {
   let text: string;
   let body: { inventory?: unknown; clusters?: unknown } | null;
   try {
-    text = bodyText(bytes);
+    text = bodyText(Buffer.from(bytes));
     // An inventory may be YAML, a body may not.
     body = JSON.parse(text.replace(/^\ufeff/, '')) as typeof body;
   } catch (error) {
@@ -58,7 +58,7 @@ const wrapped = storedInventorySchema
   .transform(({ inventory }) => inventory);
 
 /** Checks what GET returns, or its `inventory`, by the rules of a file. Its order is kept. */
-function checkReturned(text: string, isWrapped: boolean): CheckedInventory {
+export function checkReturned(text: string, isWrapped: boolean): CheckedInventory {
   const read = isWrapped ? checkYaml(text, wrapped) : checkYaml(text, declared);
   if (!read.ok) return read;
   const checked = checkInventory(

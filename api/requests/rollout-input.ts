@@ -1,7 +1,7 @@
 /** Builds the input of rollouts from the current inventory and the API request. */
-import type { DeclaredCluster, DeclaredInventory } from '../../control/inventory/inventory-file.ts';
+import { storedInventory } from '../../client/schedules/pinning.ts';
+import type { DeclaredCluster } from '../../control/inventory/inventory-file.ts';
 import { clusterRollouts, type Selection } from '../../control/rollouts/rollout-input.ts';
-import { fail } from '../../core/errors.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { RolloutPolicy } from '../../schemas/rollout-policy.ts';
 import { controlPlaneFamilies } from '../../storage/families/registry.ts';
@@ -26,7 +26,7 @@ export async function rolloutsOf(
   { operationId, by }: Asker,
 ): Promise<ClusterRollout[]> {
   const { policy, selection, sourced } = given;
-  const stored = await presentInventory(store);
+  const stored = await storedInventory(store);
   const clusters = stored.clusters.map((one) =>
     one.cluster === sourced?.cluster ? { ...one, ...sourced } : one,
   );
@@ -38,13 +38,4 @@ export async function rolloutsOf(
 /** The same call yields the same id, so that a retry finds the rollout that it started. */
 export function rolloutIdFor(given: Pick<RolloutGiven, 'rolloutId'>, operationId: string): string {
   return given.rolloutId ?? `r-${operationId.replaceAll('-', '').slice(0, idLetters)}`;
-}
-
-async function presentInventory(store: ApiContext['store']): Promise<DeclaredInventory> {
-  const found = await store.inventories.current();
-  if (found !== null) return found.inventory;
-  throw fail('rollout.invalid', {
-    subject: 'the inventory',
-    reason: 'no inventory is stored; set one with PUT /v1/inventory',
-  });
 }

@@ -1,5 +1,6 @@
 /** Every resource of the API. */
 import type { ApiApp, ApiContext } from '../context.ts';
+import { addApply } from './apply.ts';
 import { addAudit } from './audit.ts';
 import { addClusters } from './clusters.ts';
 import { addFleets } from './fleets.ts';
@@ -13,6 +14,7 @@ import { addOrphans } from './orphans.ts';
 import { addOverview } from './overview.ts';
 import { addProofs } from './proofs.ts';
 import { addReplicas } from './replicas.ts';
+import { addReports } from './reports.ts';
 import { addResults } from './results.ts';
 import { addSchedulePlans } from './schedule-plans.ts';
 import { addSchedules } from './schedules.ts';
@@ -32,7 +34,9 @@ export function addRoutes(app: ApiApp, context: ApiContext): void {
   addSchedules(app, context);
   addFreezes(app, context);
   addResults(app, context);
+  addReports(app, context);
   addSchedulePlans(app, context);
+  addApply(app, context);
   addOperations(app, context);
   addInventory(app, context);
   addClusterHealth(app, context);

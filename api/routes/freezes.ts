@@ -4,6 +4,7 @@ import {
   freezeIdOf,
   liftFreeze,
   plannedFreeze,
+  putFreeze,
   storedFreeze,
 } from '../../control/freezes/change-freezes.ts';
 import { freezeText, liftText, standingAt } from '../../core/migration/freezes.ts';
@@ -55,14 +56,12 @@ export function addFreezes(app: ApiApp, { store, temporal, changes, metrics }: A
       const id = freezeIdOf(operationIdFor(request));
       const by = identityOf(principalOf(request));
       const freeze = await plannedFreeze(store, request.body, { id, by });
-      const run = async () => {
-        await store.freezes.put(freeze);
-        return freezeEffect(store, temporal, freeze);
-      };
+      const run = async () => freezeEffect(store, temporal, await putFreeze(store, freeze));
       return changes.take(request, reply, () => ({
         action: 'freeze.create',
         subject: `freeze/${id}`,
         reason: freezeText(freeze),
+        audited: freeze.id === id,
         does: { digests: [], run },
       }));
     },

@@ -2,6 +2,7 @@
 import { presentSources } from '../../client/current-sources.ts';
 import { followInventory } from '../../client/schedules/follow-inventory.ts';
 import { inventoryDigest, revisionTag } from '../../control/inventory/inventory-table.ts';
+import { relocated } from '../../control/inventory/relocations.ts';
 import { selectClusters, type Selection } from '../../control/rollouts/rollout-input.ts';
 import { fail } from '../../core/errors.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
@@ -59,15 +60,7 @@ async function update(
   const asked = await clients(by).machines.replicas([...hosts].toSorted());
   const present = presentSources(families, selected, asked);
   if (dryRun || present.moved.length === 0) return { revision: null, ...present };
-  const sources = new Map(present.moved.map(({ replica, to }) => [replica, to]));
-  const clusters = before.inventory.clusters.map((one) => ({
-    ...one,
-    members: one.members.map((member) => ({
-      ...member,
-      source: sources.get(`${one.cluster}/${member.member}`) ?? member.source,
-    })),
-  }));
-  const content = canonicalJson({ ...before.inventory, clusters });
+  const content = canonicalJson(relocated(before.inventory, present.moved));
   const replacement = { content, digest: inventoryDigest(content), by, dryRun };
   const expected = [revisionTag(before)];
   const { revision } = await store.inventories.replace({ ...replacement, expected });

@@ -3,8 +3,8 @@ import type { FastifyReply } from 'fastify';
 import { z } from 'zod';
 
 import { contradicts, inventoryDifferences } from '../../client/inventory-difference.ts';
+import { putInventory } from '../../client/put-inventory.ts';
 import { followInventory, planFollowing } from '../../client/schedules/follow-inventory.ts';
-import { auditUnfrozen } from '../../control/freezes/change-freezes.ts';
 import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
 import { inventoryChanges } from '../../control/inventory/inventory-changes.ts';
 import {
@@ -31,7 +31,7 @@ import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import { answer, editorOf, type ApiApp, type ApiContext } from '../context.ts';
 import { limits } from '../limits.ts';
 import { cursorOf, placeOf } from '../requests/cursor.ts';
-import { readInventoryBody } from '../requests/inventory-body.ts';
+import { readInventoryBody } from '../requests/large-bodies.ts';
 import { ReadBody } from '../requests/json-body.ts';
 import type { GivenInventory } from '../requests/read-inventory.ts';
 import { conditionalHeaders, excludedTagsIn, problemAnswer, tagsIn } from '../route-schemas.ts';
@@ -85,20 +85,16 @@ function addPut(app: ApiApp, context: ApiContext): void {
         does: {
           digests: [digest],
           run: async () => {
-            const done = await store.inventories.replace({
-              content,
-              digest,
-              by,
-              expected,
-              excluded,
-              dryRun,
-            });
-            if (!dryRun) await auditUnfrozen(store, { ...done, by });
+            const { done, content: stored } = await putInventory(
+              store,
+              (hosts) => context.clients(by).machines.replicas(hosts),
+              { content, digest, by, expected, excluded, dryRun },
+            );
             // A large inventory takes seconds to parse.
             if ((await store.schedules.following()).length === 0) return done;
             const editor = editorOf(context, by);
             const schedules = dryRun
-              ? await planFollowing(editor, JSON.parse(content) as DeclaredInventory)
+              ? await planFollowing(editor, JSON.parse(stored) as DeclaredInventory)
               : await followInventory(editor);
             return { ...done, ...(schedules.length > 0 && { schedules }) };
           },

@@ -1,14 +1,19 @@
 /** Schedules of fleets' rollouts. */
 import {
   createSchedule,
+  previewSchedule,
+  requireRevision,
   updateSchedule,
-  withDeclarations,
+  type WholeSchedule,
 } from '../../client/schedules/edit-schedule.ts';
+import { withItsFreezes } from '../../client/schedules/plan-schedule.ts';
+import { withStored } from '../../client/schedules/stored-settings.ts';
 import { scheduleRequests, type ScheduleRequest } from '../../client/steering-requests.ts';
 import { fail, hasCode } from '../../core/errors.ts';
 import { scheduleId } from '../../core/ids.ts';
 import { settingsText } from '../../core/view/schedule-view.ts';
 import { mayReasonSchema } from '../../schemas/http/operation.ts';
+import { dryRunSchema } from '../../schemas/http/paging.ts';
 import {
   createScheduleSchema,
   putScheduleSchema,
@@ -55,7 +60,7 @@ function addReads(app: ApiApp, context: ApiContext): void {
       },
     },
     async (request) =>
-      answer({ items: await withDeclarations(context.store, await schedules.list(request.query)) }),
+      answer({ items: await withStored(context.store, await schedules.list(request.query)) }),
   );
   app.get(
     '/v1/schedules/:schedule',
@@ -71,7 +76,7 @@ function addReads(app: ApiApp, context: ApiContext): void {
     },
     async (request, reply) => {
       const found = await schedules.describe(request.params.schedule);
-      const [report = found] = await withDeclarations(context.store, [found]);
+      const [report = found] = await withStored(context.store, [found]);
       void reply.header('etag', `"${report.revision}"`);
       return answer(report);
     },
@@ -146,7 +151,14 @@ function addPut(app: ApiApp, context: ApiContext): void {
     '/v1/schedules/:schedule',
     {
       ...editing,
-      schema: { ...editSchema, summary, operationId: 'putSchedule', body: putScheduleSchema },
+      schema: {
+        ...editSchema,
+        summary,
+        description: 'With dryRun=true, the response only has the plan with its differences.',
+        operationId: 'putSchedule',
+        querystring: dryRunSchema,
+        body: putScheduleSchema,
+      },
     },
     async (request, reply) => {
       const { body, headers } = request;
@@ -162,22 +174,42 @@ function addPut(app: ApiApp, context: ApiContext): void {
       const given = { schedule, fleet, when, timeZone, overlap, followInventory, ...state };
       const expected = expectedOf(headers['if-match'], body.revision);
       const excluded = excludedTagsIn(headers['if-none-match']);
-      const put = (as: Asker) =>
-        putSchedule(context, as, { given: { ...given, policy, selection }, expected, excluded });
+      const asked = { given: { ...given, policy, selection }, expected, excluded };
+      const isDryRun = request.query.dryRun === 'true';
+      const put = async (as: Asker) =>
+        isDryRun
+          ? previewPut(context, as, asked)
+          : kept(context, await putSchedule(context, as, asked));
       return context.changes.take(request, reply, (as) => ({
         action: 'schedule.put',
         subject: scheduleId(schedule),
         reason: settingsText(body),
-        does: { digests: [], run: async () => kept(context, await put(as)) },
+        audited: !isDryRun,
+        does: { digests: [], run: () => put(as) },
       }));
     },
   );
 }
 
 interface SchedulePut {
-  readonly given: Omit<CreateSchedule, 'paused' | 'note'> & Partial<CreateSchedule>;
+  readonly given: WholeSchedule;
   readonly expected: readonly string[] | undefined;
   readonly excluded: readonly string[];
+}
+
+async function previewPut(
+  context: ApiContext,
+  { by }: Asker,
+  { given, expected, excluded }: SchedulePut,
+) {
+  const { schedule } = given;
+  const editor = editorOf(context, by);
+  const { revision, differences, plan } = await previewSchedule(editor, given);
+  const changed = revision === null || differences.length > 0;
+  if (revision !== null) await requireNoneMatch(context, schedule, excluded);
+  if (changed) requireRevision(schedule, expected, revision);
+  const whole = { ...(await withItsFreezes(editor, plan)), ...(revision && { differences }) };
+  return { schedule, revision: revision ?? '', changed, plan: whole };
 }
 
 /** Replaces the schedule, or creates it. Temporal decides between two concurrent creations. */
@@ -195,8 +227,7 @@ async function putSchedule(
   } catch (error) {
     if (!hasCode(error, 'schedule.not-found')) throw error;
   }
-  if (expected !== undefined)
-    throw fail('schedule.changed', { schedule, expected: expected.join(', '), actual: 'none' });
+  requireRevision(schedule, expected, null);
   const rollouts = await rolloutsOf(context, { policy, selection }, as);
   try {
     const source = { rollouts, selection, isFromFile: false };
@@ -217,8 +248,7 @@ async function requireMatch(
 ): Promise<void> {
   if (expected === undefined || expected.includes('*')) return;
   const { revision: actual = '' } = await clients(reader).schedules.describe(schedule);
-  if (!expected.includes(actual))
-    throw fail('schedule.changed', { schedule, expected: expected.join(', '), actual });
+  requireRevision(schedule, expected, actual);
 }
 
 /** Checks the tags of `If-None-Match`, if any. @throws `request.exists`, `schedule.not-found` */

@@ -10,6 +10,7 @@ import {
   earlierUsageMs,
   hasFailedRun,
   outcomeText,
+  problemText,
   riskText,
 } from '../../core/view/health-view.ts';
 import type { ClusterHealth } from '../../schemas/http/cluster-health.ts';
@@ -61,7 +62,7 @@ function healthText(clusters: readonly ClusterHealth[]): string {
     'next run',
   ];
   const notes = clusters.flatMap(({ cluster, problems, lastResult }) => [
-    ...problems.map(({ text }) => `${cluster}: ${text}`),
+    ...problems.map((one) => `${cluster}: ${problemText(one, Date.now())}`),
     ...(lastResult?.reason ? [`${cluster}: last result: ${lastResult.reason}`] : []),
   ]);
   return [textTable([head, ...clusters.map(cellsOf)]), '', ...notes].join('\n').trimEnd();

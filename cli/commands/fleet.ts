@@ -1,6 +1,7 @@
 /** `quorumshift fleet`: migrates many clusters in waves, and steers that rollout. */
 
 import type { ControlPlane } from '../../client/control-plane.ts';
+import { planFleet } from '../../client/fleet-estimate.ts';
 import { fleetSubject, type FleetRun } from '../../client/run-names.ts';
 import { fleetRequests as requests } from '../../client/steering-requests.ts';
 import { watchRuns } from '../../client/watch-runs.ts';
@@ -9,7 +10,6 @@ import { fail } from '../../core/errors.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
-import { planFleet } from '../fleet-estimate.ts';
 import { selectionOf, type SelectionOptions } from '../options/cluster-selection.ts';
 import { confirmName } from '../options/confirm-name.ts';
 import type { DiscoveryOptions } from '../options/discovery.ts';

@@ -33,12 +33,15 @@ const connectWithinMs = 2_000;
 const createdAtOnce = 4;
 
 export async function create(options: CreateOptions): Promise<void> {
-  const { all, cluster, label, reason, from, until, timeZone } = options;
+  const { all, cluster, label, name, reason, from, until, timeZone } = options;
+  if (name !== undefined && new Set(cluster).size > 1)
+    throw fail('usage.invalid', { reason: '--name names one freeze, so give it one --cluster' });
   if (all !== true && cluster === undefined && label === undefined)
     throw fail('usage.invalid', { reason: 'say what to freeze with --all, --cluster or --label' });
   const { parseLabels } = await import('../../control/rollouts/rollout-input.ts');
   const request = {
     reason,
+    ...(name !== undefined && { name }),
     ...(label !== undefined && { labels: parseLabels(label) }),
     ...(from !== undefined && { from }),
     ...(until !== undefined && { until }),
@@ -75,7 +78,7 @@ function createdText(created: CreatedFreeze): string {
 export async function list(options: FreezeOptions): Promise<void> {
   const freezes = await (await freezesOf(options)).list();
   const rows = freezes.map((one) => [
-    one.id,
+    one.name === undefined ? one.id : `${one.id} (${one.name})`,
     isStanding(one, Date.now()) ? 'standing' : 'coming',
     oneLine(scopeText(one)),
     momentText(one.fromMs ?? one.createdMs),

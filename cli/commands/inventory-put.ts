@@ -8,6 +8,7 @@ import { readChecked, type DeclaredInventory } from '../../control/inventory/inv
 import { exitCodes } from '../../core/error-registry.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { unfrozenText } from '../../core/view/freeze-view.ts';
+import { keptSourceText } from '../../core/view/kept-source.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { byApi, type ConnectionOptions } from '../connection/connection.ts';
 import { identity } from '../connection/identity.ts';
@@ -25,7 +26,7 @@ export async function put(file: string, options: PutOptions): Promise<void> {
   const { given, inventory } = await readChecked(families, file);
   const answer =
     (await byApi(options)?.putInventory(given, { dryRun })) ?? (await putHere(inventory, options));
-  const { revision, difference, schedules = [], unfrozen = [] } = answer;
+  const { revision, difference, schedules = [], unfrozen = [], kept = [] } = answer;
   print(options.output, { t: 'inventory-put', file, ...answer }, () => {
     const changes = (['added', 'removed', 'changed', 'reordered'] as const).flatMap((how) =>
       difference[how]?.length ? [`${how.padEnd(8)} ${difference[how].join(', ')}`] : [],
@@ -36,6 +37,7 @@ export async function put(file: string, options: PutOptions): Promise<void> {
         : `${pc.green('ok')}  revision ${revision.revision} is the current inventory`,
       ...(changes.length === 0 ? ['the same as the previous one'] : changes),
       ...unfrozen.map((one) => `${pc.yellow('unfrozen')} ${unfrozenText(one)}`),
+      ...kept.map((one) => `${pc.yellow('kept')}     ${keptSourceText(one)}`),
       ...schedules.map(followedText),
     ].join('\n');
   });
@@ -43,13 +45,14 @@ export async function put(file: string, options: PutOptions): Promise<void> {
 }
 
 /**
- * Stores the inventory without the API. It needs Temporal only if a schedule follows the inventory,
- * and then connects before it stores.
+ * Stores the inventory without the API. If a schedule follows the inventory, it connects to Temporal
+ * before it stores.
  */
 async function putHere(inventory: DeclaredInventory, options: PutOptions) {
   const { withControlStore } = await import('../options/control-store-options.ts');
   const { inventoryDigest } = await import('../../control/inventory/inventory-table.ts');
-  const { auditUnfrozen } = await import('../../control/freezes/change-freezes.ts');
+  const { putInventory } = await import('../../client/put-inventory.ts');
+  const { askMachines } = await import('../options/ask-machines.ts');
   const { dryRun = false, controlConfig } = options;
   const content = canonicalJson(inventory);
   const [digest, by] = [inventoryDigest(content), identity()];
@@ -59,21 +62,23 @@ async function putHere(inventory: DeclaredInventory, options: PutOptions) {
       const audit = async (more: { outcome?: string }): Promise<unknown> =>
         dryRun || store.audit.append({ id: randomUUID(), reason: '', ...line, ...more });
       await audit({});
-      const done = await store.inventories.replace({ content, digest, by, expected: null, dryRun });
+      const replacement = { content, digest, by, expected: null, dryRun };
+      const result = await putInventory(store, (hosts) => askMachines(options, hosts), replacement);
       await audit({ outcome: 'done' });
-      if (!dryRun) await auditUnfrozen(store, { ...done, by });
-      return done;
+      return result;
     };
     if ((await store.schedules.following()).length === 0)
-      return { ...(await replace()), schedules: [] };
+      return { ...(await replace()).done, schedules: [] };
     const { withTemporal } = await import('../options/temporal-options.ts');
     const { followInventory, planFollowing } =
       await import('../../client/schedules/follow-inventory.ts');
     const config = controlConfig === undefined ? null : await readControlConfig(controlConfig);
     return withTemporal(options, async ({ client, keyDir = config?.keyDir }) => {
       const editor = { client, store, keyDir, identity: by };
-      const done = await replace();
-      const following = dryRun ? planFollowing(editor, inventory) : followInventory(editor);
+      const { done, content: stored } = await replace();
+      const following = dryRun
+        ? planFollowing(editor, JSON.parse(stored) as DeclaredInventory)
+        : followInventory(editor);
       return { ...done, schedules: await following };
     });
   });

@@ -2,7 +2,6 @@
 import pc from 'picocolors';
 
 import { presentSources, type PresentSources } from '../../client/current-sources.ts';
-import { MachineClient } from '../../client/temporal/machine-client.ts';
 import { withSources } from '../../control/inventory/inventory-edit.ts';
 import { parseInventory, readInventoryText } from '../../control/inventory/inventory-file.ts';
 import { replaceInventory } from '../../control/inventory/replace-inventory.ts';
@@ -11,9 +10,9 @@ import { exitCodes } from '../../core/error-registry.ts';
 import { fail } from '../../core/errors.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { byApi, type ConnectionOptions } from '../connection/connection.ts';
+import { askMachines } from '../options/ask-machines.ts';
 import { selectionOf, type SelectionOptions } from '../options/cluster-selection.ts';
 import { shareWithDev } from '../options/dev-inventory.ts';
-import { withTemporal } from '../options/temporal-options.ts';
 import { exitCodeOf, type UpdateOutput } from '../options/update-output.ts';
 import { followedText } from '../text/followed-text.ts';
 import { print } from '../text/output.ts';
@@ -32,8 +31,7 @@ export async function update(file: string | undefined, options: UpdateOptions): 
   const inventory = selectClusters(whole, selectionOf(options));
   const members = inventory.clusters.flatMap((cluster) => cluster.members);
   const hosts = [...new Set(members.map(({ host }) => host))].toSorted();
-  const asked = await (plane?.replicas(hosts) ??
-    withTemporal(options, ({ client }) => new MachineClient(client).replicas(hosts)));
+  const asked = await askMachines(options, hosts);
   const present = presentSources(families, inventory, asked);
   const { moved, unsettled } = present;
   const sources = new Map(moved.map(({ replica, to }) => [replica, to]));

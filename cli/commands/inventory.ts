@@ -23,6 +23,7 @@ import { fail } from '../../core/errors.ts';
 import { problemText } from '../../schemas/parsing/yaml-file.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { byApi, type ConnectionOptions } from '../connection/connection.ts';
+import { askMachines } from '../options/ask-machines.ts';
 import { selectionOf, type SelectionOptions } from '../options/cluster-selection.ts';
 import type { DiscoveryOptions } from '../options/discovery.ts';
 import { clustersWithTargets } from '../options/rollout-input.ts';
@@ -103,13 +104,8 @@ function countsOf({ clusters }: DeclaredInventory) {
   };
 }
 
-async function readSelected(file: string, options: SelectOptions): Promise<DeclaredInventory> {
-  const inventory = await readInventory(families, file);
-  return selectClusters(inventory, selectionOf(options));
-}
-
 export async function show(file: string, options: SelectOptions): Promise<void> {
-  const inventory = await readSelected(file, options);
+  const inventory = selectClusters(await readInventory(families, file), selectionOf(options));
   print(options.output, { t: 'inventory', ...inventory }, () => {
     const rows = inventory.clusters.flatMap(({ cluster, labels, members }) =>
       members.map(({ member, host, source }, i) => {
@@ -127,22 +123,16 @@ export async function diff(
   options: SelectOptions & ConnectionOptions,
 ): Promise<void> {
   const plane = byApi(options);
-  if (plane !== null) return diffByApi(plane, file, options);
-  if (file === undefined) throw fail('usage.invalid', { reason: 'name the inventory file' });
-  const inventory = await readSelected(file, options);
+  const whole = options.label === undefined && options.clusters === undefined;
+  if (plane !== null && file === undefined && whole) return diffByApi(plane, options);
+  const given = await (file === undefined ? plane?.inventory() : readInventory(families, file));
+  if (given === undefined) throw fail('usage.invalid', { reason: 'name the inventory file' });
+  const inventory = selectClusters(given, selectionOf(options));
   const members = inventory.clusters.flatMap((cluster) => cluster.members);
   const hosts = [...new Set(members.map(({ host }) => host))].toSorted();
-  // Only a comparison needs Temporal.
-  const [{ withTemporal }, { MachineClient }] = await Promise.all([
-    import('../options/temporal-options.ts'),
-    import('../../client/temporal/machine-client.ts'),
-  ]);
-  const asked = await withTemporal(options, ({ client }) =>
-    new MachineClient(client).replicas(hosts),
-  );
+  const asked = await askMachines(options, hosts);
   const all = inventoryDifferences(families, inventory, asked);
   // For a part of the inventory, other replicas on the machines do not count as differences.
-  const whole = options.label === undefined && options.clusters === undefined;
   const differences = whole ? all : all.filter(({ kind }) => kind !== 'undeclared');
   print(options.output, { t: 'inventory-diff', file, hosts, differences }, () =>
     differenceText(differences, `${members.length} members are as declared`),
@@ -151,20 +141,8 @@ export async function diff(
   else if (asked.some(({ answer }) => answer === null)) process.exitCode = exitCodes.unreachable;
 }
 
-/**
- * The API compares its own inventory with the machines, which this command may be unable to reach.
- */
-async function diffByApi(
-  plane: HttpControlPlane,
-  file: string | undefined,
-  options: SelectOptions,
-): Promise<void> {
-  const isPart = options.label !== undefined || options.clusters !== undefined;
-  if (file !== undefined || isPart) {
-    const reason =
-      'the API compares its whole current inventory, so omit the file, --clusters and --label; "inventory put --dry-run <file>" compares a file with it';
-    throw fail('usage.invalid', { reason });
-  }
+/** The API compares its own inventory in one request. */
+async function diffByApi(plane: HttpControlPlane, options: SelectOptions): Promise<void> {
   const { revision, away, contradictions, differences } = await plane.compareInventory();
   print(options.output, { t: 'inventory-diff', revision, away, differences }, () =>
     differenceText(differences, `all members of revision ${revision} are as declared`),

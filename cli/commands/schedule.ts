@@ -8,11 +8,13 @@ import {
 import type { ScheduleReport } from '../../client/temporal/schedule-client.ts';
 import { readInventory, readPolicy } from '../../control/inventory/inventory-file.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
+import { exitCodes } from '../../core/error-registry.ts';
 import { fail, QuorumshiftError } from '../../core/errors.ts';
 import { scheduleId } from '../../core/ids.ts';
 import { isStanding } from '../../core/migration/overrides.ts';
 import { zonedText } from '../../core/text/zoned-time.ts';
 import { fleetScheduleSchema, type FleetSchedule } from '../../schemas/fleet-schedule.ts';
+import type { NextRun } from '../../schemas/http/estimate.ts';
 import { inPlainWords } from '../../schemas/parsing/plain-issue.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { byApi, withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
@@ -22,7 +24,7 @@ import { audited } from '../options/audited.ts';
 import type { ControlStoreOptions } from '../options/control-store-options.ts';
 import { selectionOf, type SelectionOptions } from '../options/cluster-selection.ts';
 import { withRollouts, type RolloutInputOptions } from '../options/rollout-input.ts';
-import { scheduleNotes, scheduleText } from '../text/fleet-text.ts';
+import { nextRunText, scheduleNotes, scheduleText } from '../text/fleet-text.ts';
 import { print, toJson, type OutputFormat } from '../text/output.ts';
 import { warn } from '../text/terminal-text.ts';
 
@@ -70,8 +72,8 @@ async function completed(
   reports: ScheduleReport[],
 ): Promise<ScheduleReport[]> {
   const complete = await withLocalStore(options, async (store) => {
-    const { withDeclarations } = await import('../../client/schedules/edit-schedule.ts');
-    return withDeclarations(store, reports);
+    const { withStored } = await import('../../client/schedules/stored-settings.ts');
+    return withStored(store, reports);
   });
   return complete ?? reports;
 }
@@ -224,6 +226,28 @@ function lineOf(report: ScheduleReport): string {
 export async function show(schedule: string, options: ScheduleOptions): Promise<void> {
   const report = await described(schedule, options);
   print(options.output, report, () => scheduleText(report));
+}
+
+type PlanOptions = ScheduleOptions & { readonly measure: number };
+
+export async function plan(schedule: string, options: PlanOptions): Promise<void> {
+  const { measure } = options;
+  const found = await (byApi(options)?.schedules.plan(schedule, { measure }) ??
+    planHere(schedule, options));
+  print(options.output, { t: 'plan', ...found }, () => nextRunText(found));
+  if (found.clusters.some(({ refusals }) => refusals.length > 0))
+    process.exitCode = exitCodes.refused;
+}
+
+async function planHere(schedule: string, options: PlanOptions): Promise<NextRun> {
+  const { withTemporal } = await import('../options/temporal-options.ts');
+  const { withControlStore } = await import('../options/control-store-options.ts');
+  const { planNextRun } = await import('../../client/schedules/plan-schedule.ts');
+  return withTemporal(options, (given) =>
+    withControlStore(options, { create: false }, (store) =>
+      planNextRun({ ...given, store, identity: identity() }, schedule, options.measure),
+    ),
+  );
 }
 
 function steer(done: string, request: ScheduleRequest) {

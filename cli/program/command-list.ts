@@ -70,6 +70,12 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
       ['fleet', 'migrate many clusters, in waves', () => import('./fleet.ts')],
       ['schedule', 'compact or migrate a fleet at set times', () => import('./schedule.ts')],
       ['freeze', 'keep new work from starting, now or on given dates', () => import('./freeze.ts')],
+      [
+        'apply',
+        'declare the inventory, schedules and freezes in one file',
+        () => import('./apply.ts'),
+      ],
+      ['report', 'show what a run that has ended did to each member', () => import('./report.ts')],
     ],
   ],
   [

@@ -2,7 +2,7 @@
 import type { Command } from 'commander';
 
 import { fleetRequests } from '../../client/steering-requests.ts';
-import { outputOption, parseCount, parseListLimit } from '../text/output.ts';
+import { outputOption, parseListLimit } from '../text/output.ts';
 import { fleetStates } from '../watch/watched-fleet.ts';
 import { addDiscovery } from './discovery.ts';
 import { onDemand } from './on-demand.ts';
@@ -12,15 +12,13 @@ import {
   addRolloutInput,
   addSelection,
   addWatchOptions,
+  measureOption,
 } from './shared-options.ts';
 import { addFleetHealth } from './fleet-health.ts';
 import { addSteering } from './steering.ts';
 
 const load = () => import('../commands/fleet.ts');
 const run = onDemand(load);
-
-/** The default number of clusters whose agents a plan queries. */
-const measuredClusters = 5;
 
 export function addCommands(program: Command): void {
   const fleet = program
@@ -43,12 +41,7 @@ export function addCommands(program: Command): void {
     files,
   );
   addControlStoreOptions(addSelection(addDiscovery(addRolloutInput(planning))))
-    .option(
-      '--measure <n>',
-      'number of clusters whose agents are asked for sizes',
-      parseCount,
-      measuredClusters,
-    )
+    .addOption(measureOption())
     .action(run(({ plan }) => plan));
   const start = onFleet('start', 'start a rollout, or continue the one with the same id', files);
   const given = addControlStoreOptions(addSelection(addDiscovery(addRolloutInput(start))));

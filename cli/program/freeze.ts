@@ -33,6 +33,7 @@ export function addCommands(program: Command): void {
       repeated,
     )
     .requiredOption('--reason <text>', 'reason that every status shows')
+    .option('--name <name>', 'a name, under which a repeated command finds the freeze')
     .option('--from <time>', 'start, such as 2027-11-25 or 2027-11-25T18:00; by default now')
     .option('--until <time>', 'end; a date includes that day; by default until it is lifted')
     .option('--time-zone <name>', 'zone of --from and --until; by default UTC')

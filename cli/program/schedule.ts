@@ -11,6 +11,7 @@ import {
   addRolloutInput,
   addSelection,
   allowOption,
+  measureOption,
 } from './shared-options.ts';
 
 const run = onDemand(() => import('../commands/schedule.ts'));
@@ -68,8 +69,13 @@ export function addCommands(program: Command): void {
     .option('--limit <n>', 'maximum number of results', parseListLimit, 100)
     .action(run(({ list }) => list));
   addControlStoreOptions(
-    onSchedule('show', 'show a schedule’s next, recent and missed runs'),
+    onSchedule('show', 'show a schedule’s next runs, and the outcomes of its recent ones'),
   ).action(run(({ show }) => show));
+  addControlStoreOptions(
+    onSchedule('plan', 'run the checks of the next run, and estimate it; changes nothing'),
+  )
+    .addOption(measureOption())
+    .action(run(({ plan }) => plan));
   addReasonForNote(onRequest('pause', '--reason "freeze"').addOption(note)).action(
     run(({ pause }) => pause),
   );

@@ -2,7 +2,7 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
 
 import { standingNames, type Override } from '../../core/migration/overrides.ts';
-import { parseDuration } from '../text/output.ts';
+import { parseCount, parseDuration } from '../text/output.ts';
 
 export function addTemporalOptions(command: Command): Command {
   return command
@@ -116,6 +116,12 @@ export function allowOption(offered: readonly Override[] = standingNames): Optio
   return new Option('--allow <name>', `override a refusal; repeatable: ${names}`).argParser(
     (text, earlier?: readonly Override[]) => [...(earlier ?? []), ...text.split(',').map(parse)],
   );
+}
+
+export function measureOption(): Option {
+  return new Option('--measure <n>', 'number of clusters whose agents are asked for sizes')
+    .argParser(parseCount)
+    .default(5);
 }
 
 export function waitAtStartOption(): Option {

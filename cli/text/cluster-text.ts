@@ -3,6 +3,7 @@ import pc from 'picocolors';
 
 import type { ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
 import { isMovedAlready } from '../../core/migration/already-migrated.ts';
+import { rolloutEstimateMs } from '../../core/migration/downtime-estimate.ts';
 import { effectText, isLeftAlone } from '../../core/migration/compaction.ts';
 import { passedText } from '../../core/migration/warnings.ts';
 import { phaseDescription } from '../../core/phases.ts';
@@ -14,7 +15,7 @@ import { doneText } from '../../core/view/run-progress.ts';
 import type { MemberPlan, ClusterPlan } from '../../workflows/cluster/plan-cluster.ts';
 import type { MemberSize, MemberStatus } from '../../workflows/messages.ts';
 import { bytesText, durationText, oneLine } from './output.ts';
-import { downtimeText, rolloutEstimateMs } from './plan-text.ts';
+import { downtimeText } from './plan-text.ts';
 import { attemptLines, isTroubled } from './status-text.ts';
 import { silentRollout } from './unresponsive-rollout.ts';
 import {

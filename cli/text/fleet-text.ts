@@ -4,7 +4,6 @@ import pc from 'picocolors';
 import type { ClusterReportSeen } from '../../client/temporal/cluster-client.ts';
 import type { FleetReport } from '../../client/temporal/fleet-client.ts';
 import type { ScheduleReport } from '../../client/temporal/schedule-client.ts';
-import type { PlannedWave } from '../../core/migration/fleet-plan.ts';
 import { freezeText, frozenRunText } from '../../core/migration/freezes.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import { zonedText } from '../../core/text/zoned-time.ts';
@@ -22,8 +21,10 @@ import {
   selectedText,
   whenText,
 } from '../../core/view/schedule-view.ts';
+import type { FleetEstimate, NextRun } from '../../schemas/http/estimate.ts';
 import { memberTree } from './cluster-text.ts';
 import { bytesText, durationText, oneLine } from './output.ts';
+import { freezeLines } from './plan-text.ts';
 import { silentRollout } from './unresponsive-rollout.ts';
 import {
   aimLines,
@@ -103,26 +104,8 @@ function clusterLines(
   ];
 }
 
-export interface FleetPlan {
-  readonly fleet: string;
-  readonly clusters: readonly {
-    readonly cluster: string;
-    readonly wave: string;
-    readonly hosts: readonly string[];
-    readonly members: number;
-    /** The cluster's size. Null if the cluster was not measured, or its agents did not respond. */
-    readonly bytes: number | null;
-    readonly refusals: readonly string[];
-    readonly warnings?: readonly string[];
-  }[];
-  readonly waves: readonly (PlannedWave & { readonly estimateMs: number })[];
-  readonly machines: number;
-  readonly bytes: number;
-  /** The assumptions behind the figures. */
-  readonly assumptions: readonly string[];
-}
-
-export function fleetPlanText({ clusters, waves, machines, assumptions }: FleetPlan): string {
+export function fleetPlanText(plan: FleetEstimate): string {
+  const { clusters, waves, machines, assumptions, gainBytes, downtimeMs } = plan;
   const lines = [`${countText(clusters.length, 'cluster')} on ${countText(machines, 'machine')}`];
   for (const { name, from, to, estimateMs } of waves) {
     lines.push(
@@ -145,7 +128,27 @@ export function fleetPlanText({ clusters, waves, machines, assumptions }: FleetP
   const left = clusters.length - (waves.at(-1)?.to ?? 0);
   const unplanned = countText(left, 'cluster is', 'clusters are');
   if (left > 0) lines.push(pc.yellow(`${unplanned} in no wave and will not be migrated`));
+  const expected = [
+    gainBytes !== null && `about ${bytesText(gainBytes)} smaller`,
+    downtimeMs === 0 && 'no downtime',
+    downtimeMs && `each stop takes at most about ${durationText(downtimeMs)}`,
+  ].filter(Boolean);
+  if (expected.length > 0) lines.push(`expected: ${expected.join(', ')}`);
   return [...lines, ...assumptions.map((text) => pc.dim(text))].join('\n');
+}
+
+export function nextRunText(plan: NextRun): string {
+  const { schedule, fleet, next, timeZone, notes, freezes } = plan;
+  const due =
+    next === null
+      ? 'has no next run, because it is paused or over. A trigger would roll out'
+      : `runs next at ${zonedText(next, timeZone)}${frozenRunText(freezes, next)}, and rolls out`;
+  return [
+    `${pc.bold(schedule)} ${due} fleet ${fleet}`,
+    fleetPlanText(plan),
+    ...notes.map((text) => `${pc.yellow('warning')} ${text}`),
+    ...freezeLines(plan),
+  ].join('\n');
 }
 
 /** How many clusters of a wave the text shows, besides the refused ones. JSON lists them all. */
@@ -165,10 +168,13 @@ export function scheduleText(report: ScheduleReport): string {
   if (report.goal) lines.push(...aimLines({ ...report.goal, from: null, outcome: null }));
   lines.push(...scheduleNotes(report).map((text) => `${pc.yellow('warning')}  ${text}`));
   if (note !== '') lines.push(`note     ${note}`);
-  if (running > 0 && recent[0]?.state !== 'waiting') lines.push('running  a run is in progress');
-  for (const run of recent.slice(0, 5)) {
+  const isShown = recent.some(({ state, progress }) => state === 'waiting' || progress);
+  if (running > 0 && !isShown) lines.push('running  a run is in progress');
+  for (const run of recent) {
     lines.push(`run      ${run.rolloutId}, ${scheduledRunText(run, report.timeZone)}`);
   }
+  if (recent.some(({ outcome }) => outcome))
+    lines.push(`report   quorumshift report ${fleet} --id <run>`);
   if (skipped > 0)
     lines.push(`skipped  ${skipped}, because the previous run was still in progress`);
   if (missed > 0) lines.push(`${pc.red('missed')}   ${missedText(schedule, missed)}`);

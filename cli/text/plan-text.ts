@@ -2,11 +2,13 @@
 import pc from 'picocolors';
 
 import type { Finding } from '../../activities/contract.ts';
-import type { Space } from '../../core/migration/compaction.ts';
-import { planEstimateMs, stopEstimateMs } from '../../core/migration/downtime-estimate.ts';
+import {
+  planEstimateMs,
+  stopEstimateMs,
+  type Sized,
+} from '../../core/migration/downtime-estimate.ts';
 import { freezeText, standingAt, type WithFreezes } from '../../core/migration/freezes.ts';
 import { isUncheckable, isWarning, passedText } from '../../core/migration/warnings.ts';
-import type { MigrationMode } from '../../core/phases.ts';
 import { isNews, planNotes } from '../../core/view/plan-notes.ts';
 import { durationText, oneLine } from './output.ts';
 
@@ -16,28 +18,9 @@ export function planEstimateText(bytes: number, limit: number | null): string {
   return durationText(planEstimateMs(bytes, limit));
 }
 
-/**
- * Between two members: the checks, a leadership transfer, and the wait until the group rates a
- * restarted server as healthy, which is 10 s at least with autopilot's defaults.
- */
-const settleMs = 20_000;
-
-interface Sized {
-  readonly mode: MigrationMode;
-  readonly bytes: number;
-  readonly space?: Pick<Space, 'workMs'> | undefined;
-}
-
 export function downtimeText({ mode, bytes, space }: Sized, limit: number | null): string {
   if (mode === 'live') return 'no downtime';
   return `downtime about ${durationText(stopEstimateMs(bytes, limit, space?.workMs))}`;
-}
-
-/** Until the last member is migrated, if nothing waits for an operator or a window. */
-export function rolloutEstimateMs(members: readonly Sized[], limit: number | null): number {
-  const memberMs = ({ mode, bytes, space }: Sized) =>
-    stopEstimateMs(bytes, limit, space?.workMs) + (mode === 'live' ? 0 : settleMs);
-  return members.reduce((sum, member) => sum + memberMs(member), 0);
 }
 
 /** One line for a check that passed; a refusal and a warning also say what to do. */

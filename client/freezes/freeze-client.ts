@@ -8,6 +8,7 @@ import {
   freezeIdOf,
   liftFreeze,
   plannedFreeze,
+  putFreeze,
   storedFreeze,
 } from '../../control/freezes/change-freezes.ts';
 import { openControlStore, type ControlStore } from '../../control/store/control-store.ts';
@@ -53,8 +54,9 @@ export class FreezeClient implements Freezes {
     return this.#withStore(async (store) => {
       const freeze = await plannedFreeze(store, request, author);
       const line = this.#lineOf('freeze.create', freeze, freezeText(freeze));
-      await auditedChange(store, line, () => store.freezes.put(freeze));
-      return freezeEffect(store, this.#options.client ?? null, freeze);
+      const put = (): Promise<Freeze> => putFreeze(store, freeze);
+      const stored = await (freeze.id === author.id ? auditedChange(store, line, put) : put());
+      return freezeEffect(store, this.#options.client ?? null, stored);
     });
   }
 

@@ -38,6 +38,8 @@ const hourMs = 3_600_000;
  */
 export async function checkFleet(checker: FleetChecker, { all = false } = {}): Promise<void> {
   const { client, store } = checker;
+  // A check is as old as the schedules and the inventory that it has read.
+  const checkedMs = Date.now();
   const { schedules, clusters } = await fleetSubjects(client, store);
   await recordSchedules(checker, schedules, all);
   const known = new Map((await store.health.clusters()).map((one) => [one.cluster, one]));
@@ -65,12 +67,20 @@ export async function checkFleet(checker: FleetChecker, { all = false } = {}): P
       !subject.runs.some(({ isRunning }) => isRunning) &&
       before?.subject !== subjectDigest(subject);
     if (isNews || hasChanged || before.dueMs <= Date.now())
-      await recordCluster(checker, subject, { before, isNews, isListed, machines, fleets });
+      await recordCluster(checker, subject, {
+        before,
+        isNews,
+        isListed,
+        machines,
+        fleets,
+        checkedMs,
+      });
   });
   for (const name of known.keys()) await store.health.forget('cluster', name);
 }
 
 interface Occasion {
+  readonly checkedMs: number;
   readonly before: ClusterCheck | undefined;
   readonly isNews: boolean;
   readonly isListed: boolean;
@@ -81,11 +91,10 @@ interface Occasion {
 async function recordCluster(
   checker: FleetChecker,
   subject: CheckSubject,
-  { before, isNews, isListed, machines, fleets }: Occasion,
+  { before, isNews, isListed, machines, fleets, checkedMs }: Occasion,
 ): Promise<void> {
   const { client, store, everyMs } = checker;
   const { cluster, runs } = subject;
-  const checkedMs = Date.now();
   const found = await checkCluster(client, subject, { known: before?.problems, machines, fleets });
   checker.signal?.throwIfAborted();
   const { health, usage, expiresMs } = found;
@@ -98,7 +107,9 @@ async function recordCluster(
   const notified = before?.notified ?? earlier.map(({ key }) => key);
   const problems =
     isPartial && present.length === 0
-      ? earlier.filter(({ key }) => notified.includes(key))
+      ? earlier
+          .filter(({ key }) => notified.includes(key))
+          .map((one) => ({ atMs: before?.checkedMs ?? checkedMs, ...one }))
       : present;
   const keys = problems.map(({ key }) => key).toSorted();
   const news = newsOf(keys, notified, found.notifiedByRun ?? []);

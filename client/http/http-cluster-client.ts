@@ -2,6 +2,7 @@
 import type { ResultOptions } from '../awaited-resume.ts';
 import type { Override } from '../../core/migration/overrides.ts';
 import { formOf, type ResumeForm } from '../../core/situation/commands.ts';
+import type { FinalReport } from '../../schemas/http/report.ts';
 import type { ClusterPlan } from '../../workflows/cluster/plan-cluster.ts';
 import type { Accepted, MigrateClusterResult } from '../../workflows/messages.ts';
 import type { ClusterRolloutRequest } from '../rollout-request.ts';
@@ -70,6 +71,11 @@ export class HttpClusterClient {
   /** Waits for the end of the run. @throws `run.failed`, `run.interrupted`, `run.not-found` */
   result(run: ClusterRun, options?: ResultOptions): Promise<MigrateClusterResult> {
     return this.#runs.result(clusterSubject(run), options);
+  }
+
+  /** Reads the report of the last run that has ended, or of this one. @throws `report.not-found` */
+  report(run: ClusterRun, options?: CallOptions): Promise<FinalReport> {
+    return this.#runs.report(clusterSubject(run), options);
   }
 
   list(options: CallOptions & { readonly limit: number }): Promise<ClusterListing[]> {

@@ -10,6 +10,7 @@ import type { DeclaredInventory } from '../../control/inventory/inventory-file.t
 import type { Selection } from '../../control/rollouts/rollout-input.ts';
 import { assert, fail } from '../../core/errors.ts';
 import { withFreezes, type WithFreezes } from '../../core/migration/freezes.ts';
+import type { Applied } from '../../schemas/http/apply.ts';
 import type { Inventory } from '../../schemas/inventory.ts';
 import type { Asked } from '../../workflows/questions/read-machines.ts';
 import type { ScheduleSource } from '../control-plane.ts';
@@ -26,6 +27,14 @@ import { HttpScheduleClient, type CreateScheduleRequest } from './http-schedule-
 
 /** How many machines are asked for their replicas at once. */
 const askedAtOnce = 8;
+
+interface ApplyOptions extends OperationOptions {
+  readonly dryRun?: boolean;
+  /** Also deletes what an earlier apply has declared, and this one does not. */
+  readonly prune?: boolean;
+  /** The file's name, for messages and the audit log. */
+  readonly file?: string;
+}
 
 export class HttpControlPlane {
   readonly migrations: HttpMigrationClient;
@@ -70,6 +79,24 @@ export class HttpControlPlane {
   /** Lists the interrupted rollouts, and the migrations that have no workflow. */
   orphans(options?: CallOptions): Promise<components['schemas']['Orphans']> {
     return this.#api.read(({ GET }, signal) => GET('/v1/orphans', { signal }), options);
+  }
+
+  /**
+   * Makes the inventory, the schedules and the freezes match a fleet's file, which is given as its
+   * text or as an object. Requires a token of role `admin`.
+   * @throws `apply.invalid`, with nothing changed; `apply.failed`; `apply.busy`
+   */
+  async apply(
+    declared: string | object,
+    { dryRun = false, prune = false, file, ...options }: ApplyOptions = {},
+  ): Promise<Applied> {
+    const content = typeof declared === 'string' ? declared : JSON.stringify(declared, null, 2);
+    const body = { content, ...(file !== undefined && { file }) };
+    const query = { dryRun: `${dryRun}`, prune: `${prune}` } as const;
+    return this.#api.change(
+      ({ POST }, header, signal) => POST('/v1/apply', { params: { header, query }, body, signal }),
+      options,
+    );
   }
 
   /** Reads the stored inventory with its ETag, for {@link putInventory}. */

@@ -5,6 +5,7 @@ import type { ResultOptions } from '../awaited-resume.ts';
 import type { Override } from '../../core/migration/overrides.ts';
 import { formOf, type ResumeForm } from '../../core/situation/commands.ts';
 import type { startFleetSchema } from '../../schemas/http/rollout.ts';
+import type { FinalReport } from '../../schemas/http/report.ts';
 import type { Accepted, MigrateFleetResult } from '../../workflows/messages.ts';
 import type { ResumeRequest } from '../resume/resume-run.ts';
 import type {
@@ -59,6 +60,11 @@ export class HttpFleetClient {
   /** Waits for the end of the run. @throws `run.failed`, `run.interrupted`, `run.not-found` */
   result(run: FleetRun, options?: ResultOptions): Promise<MigrateFleetResult> {
     return this.#runs.result(fleetSubject(run), options);
+  }
+
+  /** Reads the report of the last run that has ended, or of this one. @throws `report.not-found` */
+  report(run: FleetRun, options?: CallOptions): Promise<FinalReport> {
+    return this.#runs.report(fleetSubject(run), options);
   }
 
   list(options: CallOptions & { readonly limit: number }): Promise<FleetListing[]> {

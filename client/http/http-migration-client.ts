@@ -4,6 +4,7 @@ import type { ProofName } from '../../activities/contract.ts';
 import type { ReplicaName } from '../../core/ids.ts';
 import type { Override } from '../../core/migration/overrides.ts';
 import { formOf, type ResumeForm } from '../../core/situation/commands.ts';
+import type { FinalReport } from '../../schemas/http/report.ts';
 import type { Accepted, MigrateReplicaResult } from '../../workflows/messages.ts';
 import type { PlanAnswer } from '../../workflows/replica/plan-replica.ts';
 import type { MigrationRequest } from '../migration-request.ts';
@@ -84,6 +85,11 @@ export class HttpMigrationClient implements Migrations {
   /** Waits for the end of the run. @throws `run.failed`, `run.interrupted`, `run.not-found` */
   result(run: MigrationRun, options?: ResultOptions): Promise<MigrateReplicaResult> {
     return this.#runs.result(migrationSubject(run), options);
+  }
+
+  /** Reads the report of the last run that has ended, or of this one. @throws `report.not-found` */
+  report(run: MigrationRun, options?: CallOptions): Promise<FinalReport> {
+    return this.#runs.report(migrationSubject(run), options);
   }
 
   list(options: CallOptions & { readonly limit: number }): Promise<MigrationListing[]> {

@@ -1,6 +1,7 @@
 /** Reads, watches and awaits one run through the HTTP API, the same for each kind (OPS-15). */
 import { setTimeout as delay } from 'node:timers/promises';
 
+import type { FinalReport } from '../../schemas/http/report.ts';
 import {
   awaitedResult,
   awaitsResume,
@@ -84,6 +85,14 @@ export class HttpRuns<Report extends AnyReport, Result> {
       result: (subject) => this.#result(subject, call),
       latest: () => this.status({ ...given, id: null }, call),
     });
+  }
+
+  report(subject: RunSubject, options?: CallOptions): Promise<FinalReport> {
+    const params = paramsOf(subject);
+    return this.#api.read(
+      ({ GET }, signal) => GET(`${this.#route}/report`, { params, signal }),
+      options,
+    );
   }
 
   async #result(given: RunSubject, options?: CallOptions): Promise<Result> {

@@ -1,7 +1,8 @@
 /** Creates, shows and steers schedules through the HTTP API. */
 import type { z } from 'zod';
 
-import type { createScheduleSchema } from '../../schemas/http/schedule.ts';
+import type { NextRun } from '../../schemas/http/estimate.ts';
+import type { createScheduleSchema, SchedulePlan } from '../../schemas/http/schedule.ts';
 import type { ScheduleChange } from '../control-plane.ts';
 import type { CallOptions } from '../run-names.ts';
 import type { ScheduleRun, ScheduleRunResult } from '../schedules/schedule-run.ts';
@@ -28,6 +29,45 @@ export class HttpScheduleClient {
     const body = request as components['schemas']['CreateScheduleInput'];
     await this.#api.change(
       ({ POST }, header, signal) => POST('/v1/schedules', { params: { header }, body, signal }),
+      options,
+    );
+  }
+
+  /**
+   * Creates the schedule, or replaces all its settings but an absent `paused` and `note`. With
+   * `dryRun`, it only returns the plan, which has the differences if the schedule exists.
+   * @throws `schedule.changed` if a revision is given, and the schedule has another
+   */
+  async put(
+    request: CreateScheduleRequest & { readonly revision?: string },
+    { dryRun = false, ...options }: OperationOptions & { readonly dryRun?: boolean } = {},
+  ): Promise<{
+    readonly revision: string;
+    readonly changed: boolean;
+    readonly plan?: SchedulePlan;
+  }> {
+    const body = request as components['schemas']['PutScheduleInput'];
+    const query = { dryRun: dryRun ? 'true' : 'false' } as const;
+    const path = { schedule: request.schedule };
+    return this.#api.change(
+      ({ PUT }, header, signal) =>
+        PUT('/v1/schedules/{schedule}', { params: { path, query, header }, body, signal }),
+      options,
+    );
+  }
+
+  /** Runs the checks of the next run on its first `measure` clusters, and estimates that run. */
+  async plan(
+    schedule: string,
+    { measure = 5, ...options }: CallOptions & { readonly measure?: number } = {},
+  ): Promise<NextRun> {
+    return this.#api.change(
+      ({ POST }, header, signal) =>
+        POST('/v1/schedules/{schedule}/plan', {
+          params: { path: { schedule }, header },
+          body: { measure },
+          signal,
+        }),
       options,
     );
   }

@@ -1,19 +1,19 @@
 /** Creates and changes schedules: first in Temporal, which detects conflicts, then in the store. */
 import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
 import {
+  clusterChanges,
   pinnedClusters,
   stillSelected,
-  whyOutdated,
 } from '../../control/rollouts/outdated-schedule.ts';
-import type { Selection } from '../../control/rollouts/rollout-input.ts';
-import type { ControlStore } from '../../control/store/control-store.ts';
 import { fail, hasCode } from '../../core/errors.ts';
+import { fieldDifferences, type FieldDifference } from '../../core/text/field-differences.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { FleetSchedule } from '../../schemas/fleet-schedule.ts';
+import type { SchedulePlan } from '../../schemas/http/schedule.ts';
 import type { RolloutPolicy } from '../../schemas/rollout-policy.ts';
 import { readOrders } from '../../worker/agent/orders/grants.ts';
 import type { ScheduleChange, ScheduleGiven, ScheduleSource } from '../control-plane.ts';
-import { ScheduleClient, specOf, type ScheduleReport } from '../temporal/schedule-client.ts';
+import { ScheduleClient, specOf } from '../temporal/schedule-client.ts';
 import { revisionOf } from '../temporal/schedule-settings.ts';
 import {
   basisOf,
@@ -23,10 +23,12 @@ import {
   refusal,
   requireKey,
   rolloutsFor,
+  storedInventory,
   trustedBasis,
   type Basis,
   type Editor,
 } from './pinning.ts';
+import { schedulePlan } from './plan-schedule.ts';
 
 /**
  * Pins the configuration, and creates the schedule. A repeated call recognizes the schedule that it
@@ -56,8 +58,40 @@ interface Terms {
   readonly expected?: readonly string[] | undefined;
   /** An inventory from a file, to use instead of the stored one. */
   readonly inventory?: DeclaredInventory | undefined;
+  /** The inventory that will be stored when the change is made. */
+  readonly stored?: DeclaredInventory | undefined;
   /** The change repeats every setting, so only those that differ count as given. */
   readonly isWhole?: boolean;
+}
+
+interface Pinning {
+  readonly fleet: string;
+  readonly policy: RolloutPolicy;
+  readonly rollouts: readonly ClusterRollout[];
+  readonly source: ScheduleSource;
+}
+
+/** Reads and checks all that a change needs. */
+async function plannedUpdate(
+  editor: Editor,
+  { schedule, ...change }: ScheduleChange & { readonly schedule: string },
+  terms: Terms,
+) {
+  const schedules = new ScheduleClient(editor);
+  const present = await schedules.definition(schedule);
+  const basis = await basisOf(editor, present);
+  const { policy: _policy, selection: _selection, allow: _allow, ...settings } = change;
+  const { followInventory = basis?.followInventory ?? false } = change;
+  if (followInventory && terms.inventory !== undefined)
+    throw refusal(schedule, 'it follows the stored inventory, so omit --inventory');
+  const pinning = pinsAgain(change, basis, terms)
+    ? await pinningOf(editor, { present, basis, change, terms })
+    : null;
+  const restoresTimes =
+    (change.when ?? change.timeZone) !== undefined &&
+    (await schedules.describe(schedule)).timesInTemporal !== undefined;
+  const unpinned = { ...present, ...settings, followInventory };
+  return { present, basis, pinning, restoresTimes, unpinned };
 }
 
 /**
@@ -66,34 +100,99 @@ interface Terms {
  */
 export async function updateSchedule(
   editor: Editor,
-  { schedule, ...change }: ScheduleChange & { readonly schedule: string },
+  change: ScheduleChange & { readonly schedule: string },
   terms: Terms = {},
 ): Promise<{ schedule: string; revision: string; changed: boolean }> {
-  const schedules = new ScheduleClient(editor);
-  const present = await schedules.definition(schedule);
-  const basis = await basisOf(editor, present);
-  const { policy: _policy, selection: _selection, allow: _allow, ...settings } = change;
-  const { followInventory = basis?.followInventory ?? false } = change;
-  if (followInventory && terms.inventory !== undefined)
-    throw refusal(schedule, 'it follows the stored inventory, so omit --inventory');
-  const { source = basis?.doubt === null ? basis : null, pinned } = pinsAgain(change, basis, terms)
-    ? await pinAgain(editor, { present, basis, change, terms })
-    : {};
-  const { pinnedId, ...after } = { ...present, ...settings, followInventory, ...pinned };
+  const { schedule } = change;
+  const planned = await plannedUpdate(editor, change, terms);
+  const { present, basis, pinning, restoresTimes, unpinned } = planned;
+  const pinned = pinning && (await pin(editor, pinning.fleet, pinning.rollouts));
+  const { pinnedId, ...after } = { ...unpinned, ...pinned };
   const [before, revision] = [revisionOf(present), revisionOf(after)];
-  const { expected = ['*'] } = terms;
-  const restoresTimes =
-    (change.when ?? change.timeZone) !== undefined &&
-    (await schedules.describe(schedule)).timesInTemporal !== undefined;
   const changed = revision !== before || restoresTimes;
   if (changed) {
-    if (!expected.includes('*') && !expected.includes(before))
-      throw fail('schedule.changed', { schedule, expected: expected.join(', '), actual: before });
-    await schedules.replace(after, { revision: before, pinnedId, restoresTimes });
-    if (source !== null && (pinned !== undefined || followInventory !== basis?.followInventory))
-      await declare(editor, pinned ? after : { ...after, ...basis, followInventory }, source);
+    requireRevision(schedule, terms.expected, before);
+    await new ScheduleClient(editor).replace(after, { revision: before, pinnedId, restoresTimes });
+    const { followInventory } = after;
+    if (pinning !== null) await declare(editor, after, { ...basis, ...pinning.source });
+    else if (basis?.doubt === null && followInventory !== basis.followInventory)
+      await declare(editor, { ...after, ...basis, followInventory }, basis);
   }
   return { schedule, revision, changed };
+}
+
+/** @throws `schedule.changed` unless it is one of those that are expected */
+export function requireRevision(
+  schedule: string,
+  expected: readonly string[] | undefined,
+  actual: string | null,
+): void {
+  if (
+    expected === undefined ||
+    (actual !== null && expected.some((one) => [actual, '*'].includes(one)))
+  )
+    return;
+  const details = { schedule, expected: expected.join(', '), actual: actual ?? 'none' };
+  throw fail('schedule.changed', details);
+}
+
+/** All settings of a schedule. An absent `paused` or `note` stays as it is. */
+export type WholeSchedule = Omit<ScheduleGiven, 'paused' | 'note'> &
+  ScheduleChange &
+  Required<Pick<ScheduleChange, 'policy' | 'selection'>>;
+
+export interface SchedulePreview {
+  /** Null if the schedule does not exist. */
+  readonly revision: string | null;
+  /** Empty if it does not exist, or would not change. */
+  readonly differences: FieldDifference[];
+  readonly plan: SchedulePlan;
+}
+
+/**
+ * Tells what a creation or a replacement would do, and changes nothing.
+ * @throws as {@link updateSchedule}, and `usage.invalid` for its times
+ */
+export async function previewSchedule(
+  editor: Editor,
+  { followInventory = false, ...whole }: WholeSchedule,
+  stored?: DeclaredInventory,
+): Promise<SchedulePreview> {
+  const given = { ...whole, followInventory };
+  const planned = await plannedUpdate(editor, given, { stored, isWhole: true }).catch(
+    (error: unknown) => (hasCode(error, 'schedule.not-found') ? null : Promise.reject(error)),
+  );
+  if (planned === null) {
+    specOf(given);
+    const inventory = stored ?? (await storedInventory(editor.store));
+    const plan = schedulePlan(
+      { paused: false, ...given },
+      rolloutsFor(editor, { ...given, inventory }),
+    );
+    return { revision: null, differences: [], plan };
+  }
+  const { present, basis, pinning, restoresTimes, unpinned } = planned;
+  const after = { ...unpinned, policy: pinning?.policy ?? present.policy };
+  const pinned = await pinnedClusters(editor.store, present.snapshot);
+  const clusters = pinning?.rollouts ?? pinned;
+  const differences = fieldDifferences(
+    { ...comparedSettings(present), selection: basis?.selection },
+    {
+      ...comparedSettings(after),
+      selection: given.selection,
+      clusters: clusterChanges(pinned, clusters),
+      times: restoresTimes ? 'restored after an edit in Temporal' : null,
+    },
+  );
+  if (pinning !== null && differences.length === 0)
+    differences.push({ field: 'order', from: null, to: 'pinned and signed again' });
+  if (differences.length > 0) specOf(after);
+  return { revision: revisionOf(present), differences, plan: schedulePlan(after, clusters) };
+}
+
+function comparedSettings(given: FleetSchedule): object {
+  const { fleet, when, timeZone, overlap, paused, note, followInventory, policy } = given;
+  return { fleet, when, timeZone, overlap, paused, note, followInventory, policy };
 }
 
 /**
@@ -108,10 +207,11 @@ function pinsAgain(change: ScheduleChange, basis: Basis | null, terms: Terms): b
   return !isSame([fleet, policy, selection], [basis.fleet, basis.policy, basis.selection]);
 }
 
-async function pinAgain(
+/** Null if the present pinned configuration is the right one. */
+async function pinningOf(
   editor: Editor,
   given: { present: FleetSchedule; basis: Basis | null; change: ScheduleChange; terms: Terms },
-): Promise<{ source?: ScheduleSource; pinned?: Awaited<ReturnType<typeof pin>> }> {
+): Promise<Pinning | null> {
   const { present, basis, change, terms } = given;
   const { schedule } = present;
   const kept = (): Basis => trustedBasis(schedule, basis);
@@ -120,7 +220,8 @@ async function pinAgain(
   const isFromFile = terms.inventory !== undefined;
   if (basis?.isFromFile && !isFromFile && change.followInventory === undefined)
     throw refusal(schedule, 'it was pinned from a file, so give --inventory or --follow-inventory');
-  const inventory = terms.inventory ?? (await editor.store.inventories.current())?.inventory;
+  const inventory =
+    terms.inventory ?? terms.stored ?? (await editor.store.inventories.current())?.inventory;
   if (inventory === undefined) throw refusal(schedule, 'the control store has no inventory');
   // A new selection is checked for mistyped names. The present one may name a removed cluster.
   const isSameSelection = isSame(selection, basis?.selection ?? null);
@@ -132,7 +233,7 @@ async function pinAgain(
       [fleet, policy, isFromFile, present.snapshot],
       [basis.fleet, basis.policy, basis.isFromFile, basis.snapshot],
     );
-  if (isAsDeclared && clusters.length === 0 && (change.paused ?? present.paused)) return {};
+  if (isAsDeclared && clusters.length === 0 && (change.paused ?? present.paused)) return null;
   const chosen = isSameSelection ? { clusters } : selection;
   const rollouts = rolloutsFor(editor, { inventory, policy, selection: chosen });
   const isSigned = (basis?.signed ?? present.signed ?? editor.keyDir) !== undefined;
@@ -144,43 +245,10 @@ async function pinAgain(
       await pinnedClusters(editor.store, present.snapshot),
       rollouts.map(({ cluster, members }) => ({ cluster, members })),
     );
-  if (isCurrent) return {};
-  return { source: { selection, isFromFile }, pinned: await pin(editor, fleet, rollouts) };
+  return isCurrent ? null : { fleet, policy, rollouts, source: { selection, isFromFile } };
 }
 
 function addOverrides(policy: RolloutPolicy, more: RolloutPolicy['allow'] = []): RolloutPolicy {
   if (more.length === 0) return policy;
   return { ...policy, allow: [...new Set([...(policy.allow ?? []), ...more])] };
-}
-
-/** Adds the policy and the selection from the store, and says if a schedule is outdated. */
-export async function withDeclarations(
-  store: ControlStore,
-  reports: readonly ScheduleReport[],
-): Promise<ScheduleReport[]> {
-  if (reports.length === 0) return [];
-  const inventory = (await store.inventories.current())?.inventory;
-  const complete = async (report: ScheduleReport): Promise<ScheduleReport> => {
-    const declared = await store.schedules.declared(report.schedule);
-    const { snapshot } = declared ?? report;
-    const info = await store.snapshots.info(snapshot).catch((error: unknown) => {
-      if (hasCode(error, 'snapshot.unknown')) return null;
-      throw error;
-    });
-    if (info === null) return report;
-    const selection: Selection = declared?.selection ?? {
-      clusters: (await pinnedClusters(store, snapshot)).map(({ cluster }) => cluster),
-    };
-    const why = await whyOutdated(store, report, inventory);
-    return {
-      ...report,
-      policy: info.policy,
-      selection,
-      pinnedClusters: (await pinnedClusters(store, report.snapshot)).map(({ cluster }) => cluster),
-      followInventory: report.followInventory === true && declared?.followInventory === true,
-      outdated: why !== null,
-      notes: [...(why === null ? [] : [why]), ...(report.notes ?? [])],
-    };
-  };
-  return Promise.all(reports.map(complete));
 }

@@ -37,13 +37,24 @@ export function refusal(schedule: string, reason: string): Error {
   return fail('schedule.not-updated', { schedule, reason });
 }
 
+/** @throws `rollout.invalid` */
+export async function storedInventory(store: ControlStore): Promise<DeclaredInventory> {
+  const found = await store.inventories.current();
+  if (found !== null) return found.inventory;
+  throw fail('rollout.invalid', {
+    subject: 'the inventory',
+    reason: 'no inventory is stored; set one with PUT /v1/inventory',
+  });
+}
+
 /** Builds the rollouts of the selected clusters. @throws `rollout.invalid` */
 export function rolloutsFor(
   { identity }: Editor,
   given: { inventory: DeclaredInventory; policy: RolloutPolicy; selection: Selection },
 ): ClusterRollout[] {
+  const { inventory, policy, selection } = given;
   const name = { rolloutId: `r-${randomUUID().slice(0, 8)}`, requestedBy: identity };
-  return clusterRollouts(controlPlaneFamilies, { ...given, name });
+  return clusterRollouts(controlPlaneFamilies, { inventory, policy, selection, name });
 }
 
 /**
@@ -64,10 +75,12 @@ export async function pin(editor: Editor, fleet: string, rollouts: readonly Clus
 export function declare(
   { store }: Editor,
   { schedule, fleet, snapshot, signed, followInventory = false }: FleetSchedule,
-  { selection, isFromFile }: Pick<DeclaredSchedule, 'selection' | 'isFromFile'>,
+  source: Pick<DeclaredSchedule, 'selection' | 'isFromFile' | 'isApplied'>,
 ): Promise<void> {
+  const { selection, isFromFile, isApplied } = source;
   const declared = { fleet, snapshot, selection, isFromFile, followInventory };
-  return store.schedules.declare(schedule, { ...declared, ...(signed && { signed }) });
+  const optional = { ...(signed && { signed }), ...(isApplied && { isApplied }) };
+  return store.schedules.declare(schedule, { ...declared, ...optional });
 }
 
 /** The editor's public key. @throws unless machines would accept its signature */

@@ -26,5 +26,6 @@ export async function storedResult(
     outcome: past.outcome as ScheduleRunResult['outcome'],
     counts: { total, begun, moving: open, soaking: 0, failed: 0, finalized, rolledBack, skipped },
     reason: (past.abandon ?? (kept?.kind === 'fleet' ? kept.rollback : null))?.reason ?? null,
+    ...(details?.totals && { totals: details.totals }),
   };
 }

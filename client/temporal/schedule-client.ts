@@ -24,6 +24,8 @@ import {
   scheduleId,
   scheduleWatchWorkflowId,
 } from '../../core/ids.ts';
+import { runState } from '../../core/temporal/run-state.ts';
+import { listedHeadline } from '../../core/view/headlines.ts';
 import {
   fleetScheduleSchema,
   requestTimesSchema,
@@ -39,7 +41,7 @@ import { FreezeReader } from '../freezes/freeze-reader.ts';
 import { ownIdentity } from '../own-identity.ts';
 import { asSent, unfit } from '../request-fields.ts';
 import type { RolloutPolicyRequest } from '../rollout-request.ts';
-import type { CallOptions } from '../run-names.ts';
+import { idIn, type CallOptions } from '../run-names.ts';
 import type { ScheduleRun, ScheduleRunResult, TriggeredRun } from '../schedules/schedule-run.ts';
 import { storedResult } from '../schedules/stored-result.ts';
 import { requirePinned } from './require-pinned.ts';
@@ -249,6 +251,8 @@ export class ScheduleClient {
   async describe(schedule: string): Promise<ScheduleReport> {
     const report = reportOf(await this.#found(schedule, (handle) => handle.describe()));
     const { late = 0, runs = [] } = await this.#watched(schedule);
+    const hasRun = runs.some(({ state }) => state === 'began');
+    const open = hasRun ? await openRollout(this.#client, report.fleet) : null;
     const recent = report.recent.map((run): ScheduledRun => {
       const news = runs.find(({ rolloutId }) => rolloutId === run.rolloutId);
       if (news === undefined) return run;
@@ -259,6 +263,7 @@ export class ScheduleClient {
         state,
         ...(reason !== undefined && { reason }),
         ...(state === 'began' && { beganAt: new Date(atMs).toISOString() }),
+        ...(state === 'began' && open?.rolloutId === rolloutId && { progress: open.state }),
       };
     });
     const frozen = await this.#freezes.recent({ snapshot: report.snapshot });
@@ -379,6 +384,18 @@ export class ScheduleClient {
       throw error;
     }
   }
+}
+
+/** The fleet's last rollout, unless it has ended with an outcome. */
+async function openRollout(
+  client: Client,
+  fleet: string,
+): Promise<{ rolloutId: string | null; state: string } | null> {
+  const found = await describeWorkflow(client, fleetWorkflowId(fleet));
+  if (found === null || found.status.name === 'COMPLETED') return null;
+  const state = found.typedSearchAttributes.get({ name: 'QuorumshiftState', type: 'KEYWORD' });
+  const listed = listedHeadline({ run: runState(found.status.name), state: state ?? null });
+  return { rolloutId: idIn(found.memo), state: listed.state };
 }
 
 /** What becomes of a run that was triggered while its fleet or its schedule was busy. */

@@ -11,6 +11,7 @@ import { parseCron, serverDifference, type Cron } from '../../core/time/cron.ts'
 import { isKnownZone } from '../../core/time/time-zone.ts';
 import { plannedGoal } from '../../core/view/rollout-policy.ts';
 import { fleetScheduleSchema, type FleetSchedule } from '../../schemas/fleet-schedule.ts';
+import type { ReportTotals } from '../../schemas/http/report.ts';
 import type { RunNews } from '../../workflows/messages.ts';
 import { driftOf } from './schedule-drift.ts';
 import { revisionOf, settingsOf, type ScheduleSettings } from './schedule-settings.ts';
@@ -31,6 +32,11 @@ export interface ScheduledRun {
   readonly reason?: string;
   /** When its rollout began. */
   readonly beganAt?: string;
+  /** Until its rollout has ended: the state that a list of fleets shows. */
+  readonly progress?: string;
+  /** This and the totals come from the rollout's report in the control store. */
+  readonly outcome?: string;
+  readonly totals?: ReportTotals;
 }
 
 export interface ScheduleReport extends WithFreezes {

@@ -91,8 +91,8 @@ export async function triggeredResult(
     }
   });
   if (result.outcome === 'skipped') throw notBegunError(run, result.reason);
-  const { rolloutId, outcome, counts, reason } = result;
-  return { rolloutId, outcome, counts, reason };
+  const { rolloutId, outcome, counts, reason, totals } = result;
+  return { rolloutId, outcome, counts, reason, ...(totals && { totals }) };
 }
 
 /** @returns the run's workflow id */

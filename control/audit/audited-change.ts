@@ -8,11 +8,12 @@ import type { AuditFact } from './audit-chain.ts';
 /** Makes the change once its audit line is durable. A second line records the outcome. */
 export async function auditedChange<Result>(
   store: ControlStore,
-  change: Pick<AuditFact, 'by' | 'action' | 'subject' | 'reason'>,
+  change: Pick<AuditFact, 'by' | 'action' | 'subject' | 'reason'> &
+    Partial<Pick<AuditFact, 'role' | 'digests'>>,
   work: () => Promise<Result>,
 ): Promise<Result> {
   const id = `${change.action.split('.')[0]}/${randomUUID()}`;
-  const fact = { ...change, digests: [] };
+  const fact = { digests: [], ...change };
   await store.audit.append({ id, ...fact });
   const ended = (outcome: string) => store.audit.append({ id: `${id}/outcome`, ...fact, outcome });
   try {

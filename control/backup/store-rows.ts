@@ -26,8 +26,8 @@ export interface RowsSummary {
   readonly sha256: string;
 }
 
-/** An inventory may have megabytes. */
-const pageRows = (table: string) => (table === 'inventory' ? 1 : 1000);
+/** An inventory may have megabytes, and so may a fleet's report. */
+const pageRows = (table: string): number => ({ inventory: 1, run_report: 20 })[table] ?? 1000;
 
 /** Call it within a transaction. */
 export function* storeRows(database: StoreDatabase, version = currentVersion): Generator<StoreRow> {

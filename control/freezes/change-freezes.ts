@@ -2,16 +2,21 @@
 import { createHash, randomUUID } from 'node:crypto';
 
 import { fail } from '../../core/errors.ts';
-import { clusterWorkflowId } from '../../core/ids.ts';
-import { coversEverything, type Freeze } from '../../core/migration/freezes.ts';
+import {
+  coversEverything,
+  freezeDifferences,
+  freezeText,
+  type Freeze,
+} from '../../core/migration/freezes.ts';
 import { labelsText } from '../../core/roles.ts';
 import { listText } from '../../core/situation/sentences.ts';
 import type { CreateFreeze, LiftedFreeze } from '../../schemas/http/freeze.ts';
+import { hasHadRun } from '../runs/had-run.ts';
 import type { ControlStore } from '../store/control-store.ts';
 import { coverageOf } from './freeze-coverage.ts';
 import { periodOf } from '../../core/migration/freeze-period.ts';
 import type { StoredFreeze } from './freeze-table.ts';
-import type { Unfrozen } from './inventory-coverage.ts';
+import type { Coverage, Unfrozen } from './inventory-coverage.ts';
 
 /**
  * The most standing and coming freezes. Those of everything are counted separately, so that no team
@@ -26,51 +31,92 @@ export function freezeIdOf(operationId: string): string {
   return createHash('sha256').update(operationId).digest('hex').slice(0, 12);
 }
 
-/** Checks the request, and changes nothing. @throws `freeze.invalid` */
+/**
+ * Checks the request, and changes nothing.
+ * @returns a freeze with another id if an earlier request has created it under its name
+ * @throws `freeze.invalid`
+ */
 export async function plannedFreeze(
   store: ControlStore,
   request: CreateFreeze,
-  { id, by }: Pick<Freeze, 'id' | 'by'>,
+  author: Pick<Freeze, 'id' | 'by'>,
 ): Promise<Freeze> {
-  const stored = await store.freezes.get(id);
+  const stored = await store.freezes.get(author.id);
   if (stored !== null) return withoutLift(stored);
-  const { cluster = null, labels = null } = request;
+  const freeze = await checkedFreeze(store, request, author);
+  return sameAs(
+    freeze,
+    request.name === undefined ? null : await store.freezes.named(request.name),
+  );
+}
+
+/** Stores the freeze, or finds it under its name. @throws `freeze.invalid` */
+export async function putFreeze(
+  store: ControlStore,
+  freeze: Freeze,
+  how?: { readonly isApplied: boolean },
+): Promise<Freeze> {
+  return sameAs(freeze, await store.freezes.put(freeze, how));
+}
+
+function sameAs(freeze: Freeze, named: Freeze | null): Freeze {
+  if (named !== null && freezeDifferences(named, freeze).length > 0) throw nameTaken(named);
+  return named ?? freeze;
+}
+
+export function nameTaken(named: Freeze): Error {
+  const reason = `a different freeze has the name ${named.name}, so choose another name, or lift that one: ${freezeText(named)}`;
+  return fail('freeze.invalid', { reason });
+}
+
+/** @param coverage by default that of the stored inventory @throws `freeze.invalid` */
+export async function checkedFreeze(
+  store: ControlStore,
+  request: CreateFreeze,
+  { id, by }: Pick<Freeze, 'id' | 'by'>,
+  coverage?: Coverage,
+): Promise<Freeze> {
+  const { name, cluster = null, labels = null } = request;
   // SQLite would end the text there.
   const reason = request.reason.replaceAll('\0', '\u{fffd}');
   const createdMs = await store.freezes.now();
   const period = periodOf(request, createdMs);
-  const problem = await scopeProblem(store, { cluster, labels });
+  const problem = await scopeProblem(store, { cluster, labels }, coverage);
   if (problem !== null) throw fail('freeze.invalid', { reason: problem });
   const ofEverything = coversEverything({ cluster, labels });
   if ((await store.freezes.count({ ofEverything })) >= mostFreezes) {
     const full = `${mostFreezes} freezes are standing or coming, which is the limit: lift some, and freeze many clusters by a label`;
     throw fail('freeze.invalid', { reason: full });
   }
-  return { id, by, reason, cluster, labels, createdMs, ...period };
+  return {
+    id,
+    ...(name !== undefined && { name }),
+    by,
+    reason,
+    cluster,
+    labels,
+    createdMs,
+    ...period,
+  };
 }
 
 async function scopeProblem(
   store: ControlStore,
   scope: Pick<Freeze, 'cluster' | 'labels'>,
+  coverage: Coverage | undefined,
 ): Promise<string | null> {
   const { cluster, labels } = scope;
   if (cluster !== null && labels !== null) return 'it takes a cluster or labels, not both';
   if (cluster === null && labels === null) return null;
   if (labels !== null && Object.keys(labels).length === 0) return 'its labels are empty';
   if (Object.keys(labels ?? {}).length > mostLabels) return `it has over ${mostLabels} labels`;
-  if ((await coverageOf(store)).named(scope).length > 0) return null;
+  if ((coverage ?? (await coverageOf(store))).named(scope).length > 0) return null;
   if (cluster === null)
     return `no cluster of the stored inventory has the labels ${labelsText(labels ?? {})}`;
-  return (await isInAnyRun(store, cluster))
+  // A run may follow an inventory file instead of the stored inventory.
+  return (await hasHadRun(store, cluster)) || (await store.snapshots.hasCluster(cluster))
     ? null
     : `cluster ${cluster} is neither in the stored inventory, nor in any run or schedule`;
-}
-
-/** A run may follow an inventory file instead of the stored inventory. */
-async function isInAnyRun({ audit, snapshots }: ControlStore, cluster: string): Promise<boolean> {
-  for (const subject of [clusterWorkflowId(cluster), `replica/${cluster}`])
-    if ((await audit.page({ subject, action: 'start', limit: 1 })).length > 0) return true;
-  return snapshots.hasCluster(cluster);
 }
 
 /** @throws `freeze.not-found` */

@@ -2,7 +2,7 @@
 import type { Freeze } from '../../core/migration/freezes.ts';
 import type { Labels } from '../../core/roles.ts';
 import { count, countOrNull, text, textOrNull } from '../store/control-tables.ts';
-import type { Row, StoreDatabase } from '../store/store-database.ts';
+import { insertRows, type Row, type StoreDatabase } from '../store/store-database.ts';
 
 export interface StoredFreeze extends Freeze {
   /** Both are null unless somebody has lifted it. */
@@ -23,22 +23,50 @@ export class FreezeTable {
     this.#tables = tables;
   }
 
-  /** Durably stores the freeze, once for each id. */
-  put({ id, by, reason, cluster, labels, createdMs, fromMs, untilMs }: Freeze): void {
-    this.#tables.run(
-      `INSERT INTO change_freeze(id, by, reason, cluster, labels, created_at, from_at, until_at)
-         VALUES (?, ?, ?, ?, ?, ?, ?, ?) ON CONFLICT DO NOTHING`,
-      id,
-      by,
-      reason,
-      cluster,
-      labels && JSON.stringify(labels),
-      createdMs,
-      fromMs,
-      untilMs,
-    );
+  /**
+   * Durably stores the freeze, once for each id. An apply lifts the one that it replaces later, so
+   * its own freezes may share a name meanwhile.
+   * @returns the standing or coming freeze that has its name, instead of which nothing was stored
+   */
+  put(freeze: Freeze, { isApplied = false } = {}): Freeze | null {
+    const { id, name, by, reason, cluster, labels, createdMs, fromMs, untilMs } = freeze;
+    const holder = this.#tables.change(() => {
+      if (this.get(id) !== null) return null;
+      const others = `name = ?${isApplied ? ' AND applied IS NULL' : ''}`;
+      const [named = null] = name === undefined ? [] : this.#openWhere(others, name);
+      const row = {
+        id,
+        by,
+        reason,
+        cluster,
+        labels: labels && JSON.stringify(labels),
+        created_at: createdMs,
+        from_at: fromMs,
+        until_at: untilMs,
+        // A store that could not be converted lacks these columns, and must still take a freeze.
+        ...(name !== undefined && { name, applied: isApplied ? 1 : null }),
+      };
+      if (named === null) insertRows(this.#tables, 'change_freeze', [row]);
+      return named;
+    });
     // Another process may have stored it just now.
     this.#tables.syncLog();
+    return holder;
+  }
+
+  /** The standing or coming freeze of this name. */
+  named(name: string): Freeze | null {
+    return this.#openWhere('name = ?', name).at(-1) ?? null;
+  }
+
+  /** The standing and the coming freezes that an apply has created, oldest first. */
+  applied(): Freeze[] {
+    return this.#openWhere('applied = 1');
+  }
+
+  #openWhere(condition: string, ...values: readonly string[]): Freeze[] {
+    const sql = `SELECT * FROM change_freeze WHERE ${isOpen} AND ${condition} ORDER BY created_at, id`;
+    return this.#tables.all(sql, this.now(), ...values).map(freezeOf);
   }
 
   /** Durable when it returns. @returns false if the freeze is unknown, or was lifted already */
@@ -75,17 +103,17 @@ export class FreezeTable {
    */
   open(clusters: readonly string[] = []): Freeze[] {
     const names = clusters.length > mostNames ? [] : clusters;
-    const own = `AND (cluster IS NULL OR cluster IN (${names.map(() => '?').join(', ')}))`;
-    const sql = `SELECT * FROM change_freeze
-      WHERE ${isOpen} ${names.length === 0 ? '' : own} ORDER BY created_at, id`;
-    return this.#tables.all(sql, this.now(), ...names).map(freezeOf);
+    const own = `(cluster IS NULL OR cluster IN (${names.map(() => '?').join(', ')}))`;
+    return this.#openWhere(names.length === 0 ? 'TRUE' : own, ...names);
   }
 }
 
 function freezeOf(row: Row): Freeze {
   const labels = textOrNull(row, 'labels');
+  const name = textOrNull(row, 'name');
   return {
     id: text(row, 'id'),
+    ...(name !== null && { name }),
     by: text(row, 'by'),
     reason: text(row, 'reason'),
     cluster: textOrNull(row, 'cluster'),

@@ -1,10 +1,12 @@
 /** The last check of each cluster and schedule, and a bounded history of each cluster's size. */
+import { fleetWorkflowId } from '../../core/ids.ts';
 import type {
   ClusterHealth,
   ClusterHistory,
   StoredResult,
   StoredRun,
 } from '../../schemas/http/cluster-health.ts';
+import { ReportTable } from '../reports/report-table.ts';
 import { count, countOrNull, text, textOrNull } from '../store/control-tables.ts';
 import type { Row, StoreDatabase } from '../store/store-database.ts';
 
@@ -166,6 +168,7 @@ export class HealthTable {
          ORDER BY started_at DESC LIMIT ${shownRuns}`,
       fleet,
     );
+    const reports = new ReportTable(this.#tables).summaries(fleetWorkflowId(fleet));
     return rows.map((row) => {
       const [rolloutId, startedMs] = [text(row, 'rollout_id'), count(row, 'started_at')];
       const ended = this.#tables.all(
@@ -176,15 +179,19 @@ export class HealthTable {
         rolloutId,
       );
       const freed = ended.flatMap((one) => countOrNull(one, 'freed') ?? []);
+      const { outcome = null, totals } = reports.find(({ id }) => id === rolloutId) ?? {};
+      const recorded = freed.length === 0 ? null : freed.reduce((a, b) => a + b);
       return {
         rolloutId,
+        outcome,
+        longestDowntimeMs: totals?.longestDowntimeMs ?? null,
         startedMs,
         clusters: count(row, 'clusters'),
         outcomes: ended.map((one) => ({
           outcome: text(one, 'outcome'),
           clusters: count(one, 'clusters'),
         })),
-        freedBytes: freed.length === 0 ? null : freed.reduce((a, b) => a + b),
+        freedBytes: recorded ?? totals?.freedBytes ?? null,
       };
     });
   }

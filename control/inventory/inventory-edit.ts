@@ -11,6 +11,7 @@ import { checkYaml } from '../../schemas/parsing/yaml-file.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import { parseInventory, type DeclaredInventory } from './inventory-file.ts';
+import { relocated } from './relocations.ts';
 import { scalarText, sourceFields, sourceText } from './source-text.ts';
 
 export interface SourceChanges {
@@ -35,7 +36,8 @@ interface Splice {
  */
 export function withSources(families: FamilyRegistry, changes: SourceChanges): string {
   const { text, file } = changes;
-  const wanted = wantedInventory(parseInventory(families, text, file), changes);
+  const moves = [...changes.sources].map(([replica, to]) => ({ replica, to }));
+  const wanted = relocated(parseInventory(families, text, file), moves);
   // An alias changes with its anchor. Aliases that are then wrong are expanded.
   const anchored = new Pass(families, text, { aliases: false }).edited(wanted);
   const edited = new Pass(families, anchored, { aliases: true }).edited(wanted);
@@ -44,20 +46,6 @@ export function withSources(families: FamilyRegistry, changes: SourceChanges): s
   const problems =
     'a source has a YAML anchor that is used elsewhere: replace the alias with its value';
   throw fail('inventory.invalid', { file, problems });
-}
-
-function wantedInventory(
-  inventory: DeclaredInventory,
-  { sources }: SourceChanges,
-): DeclaredInventory {
-  const clusters = inventory.clusters.map((cluster) => ({
-    ...cluster,
-    members: cluster.members.map((member) => ({
-      ...member,
-      source: sources.get(`${cluster.cluster}/${member.member}`) ?? member.source,
-    })),
-  }));
-  return { ...inventory, clusters };
 }
 
 /** Writes out the sources that differ from the wanted ones; aliases only on request. */

@@ -7,7 +7,7 @@ import { inventorySchema, type Inventory, type InventoryCluster } from '../../sc
 import { readTextFile, unreadableFile, type TextFile } from '../../schemas/parsing/text-file.ts';
 import {
   checkYaml,
-  problemText,
+  problemsText,
   type FileProblem,
   type YamlFile,
 } from '../../schemas/parsing/yaml-file.ts';
@@ -64,11 +64,21 @@ export type CheckedPolicy =
  */
 export function checkInventory(families: FamilyRegistry, text: string): CheckedInventory {
   const checked = checkYaml(text, inventorySchema);
-  if (!checked.ok) return checked;
-  const reading = new InventoryReading(families, checked.value, checked.file);
+  return checked.ok ? declaredBy(families, checked.value, checked.file) : checked;
+}
+
+type Positions = Pick<YamlFile, 'problem' | 'keysAt'>;
+
+/** Makes the checks that follow the schema's, and fills in the defaults. */
+export function declaredBy(
+  families: FamilyRegistry,
+  given: Inventory,
+  file: Positions,
+): CheckedInventory {
+  const reading = new InventoryReading(families, given, file);
   const inventory = reading.inventory();
   if (reading.problems.length > 0) return { ok: false, problems: reading.problems };
-  return { ok: true, inventory, given: checked.value };
+  return { ok: true, inventory, given };
 }
 
 /**
@@ -143,11 +153,6 @@ export async function readPolicy(families: FamilyRegistry, path: string): Promis
   return parsePolicy(families, (await textOf(path, 'policy.invalid')).text, path);
 }
 
-/** Formats the problems, with one line for each. */
-function problemsText(problems: readonly FileProblem[]): string {
-  return problems.map(problemText).join('\n  ');
-}
-
 async function textOf(
   path: string,
   code: Extract<ErrorCode, 'inventory.invalid' | 'policy.invalid'>,
@@ -190,10 +195,10 @@ class InventoryReading {
   readonly problems: FileProblem[] = [];
   readonly #families: FamilyRegistry;
   readonly #declared: Inventory;
-  readonly #file: YamlFile;
+  readonly #file: Positions;
   readonly #places: MachinePlaces;
 
-  constructor(families: FamilyRegistry, declared: Inventory, file: YamlFile) {
+  constructor(families: FamilyRegistry, declared: Inventory, file: Positions) {
     this.#families = families;
     this.#declared = declared;
     this.#file = file;

@@ -6,10 +6,11 @@ import { Blake3Hasher } from '../../storage/bulk/native-packages.ts';
 import { FreezeTable } from '../freezes/freeze-table.ts';
 import { unfrozenBy, type Unfrozen } from '../freezes/inventory-coverage.ts';
 import { count, text } from '../store/control-tables.ts';
-import type { Row, StoreDatabase } from '../store/store-database.ts';
+import { insertRows, type Row, type StoreDatabase } from '../store/store-database.ts';
 import type { EnrollmentRecord } from './enrollment-record.ts';
 import { inventoryChanges, withCluster, type InventoryChanges } from './inventory-changes.ts';
 import type { DeclaredCluster, DeclaredInventory } from './inventory-file.ts';
+import { relocations, type Relocation } from './relocations.ts';
 
 export interface InventoryRevision {
   /** The revision's number, counted from 1. */
@@ -40,6 +41,8 @@ export interface InventoryReplacement {
   readonly excluded?: readonly string[];
   /** If true, only returns the changes. */
   readonly dryRun: boolean;
+  /** An apply gives the clusters that it or an earlier one has declared. */
+  readonly applied?: readonly string[];
 }
 
 const columns = 'revision, digest, at, by';
@@ -90,10 +93,33 @@ export class InventoryTable {
       const change = { before: before?.inventory.clusters ?? [], after: after.clusters };
       const unfrozen = unfrozenBy(change, new FreezeTable(this.#tables).open());
       const revision = dryRun ? null : this.#insert(replacement);
+      if (!dryRun) this.#noteApplied(after, replacement.applied ?? this.applied());
       return { revision, difference, ...(unfrozen.length > 0 && { unfrozen }) };
     });
     this.#tables.syncLog();
     return result;
+  }
+
+  /** The members to which this canonical JSON gives another source than the current inventory. */
+  relocations(content: string): { readonly tag: string | null; readonly members: Relocation[] } {
+    const before = this.current();
+    if (before === null) return { tag: null, members: [] };
+    const members = relocations(before.inventory, JSON.parse(content) as DeclaredInventory);
+    return { tag: revisionTag(before), members };
+  }
+
+  /** The clusters that an apply has declared, and that a later one may therefore delete. */
+  applied(): string[] {
+    const rows = this.#tables.all('SELECT cluster FROM applied_cluster ORDER BY cluster');
+    return rows.map((row) => text(row, 'cluster'));
+  }
+
+  /** A cluster that is removed by other means, and added again, is no longer an apply's. */
+  #noteApplied({ clusters }: DeclaredInventory, names: readonly string[]): void {
+    const applied = new Set(names);
+    const rows = clusters.flatMap(({ cluster }) => (applied.has(cluster) ? { cluster } : []));
+    this.#tables.run('DELETE FROM applied_cluster');
+    insertRows(this.#tables, 'applied_cluster', rows);
   }
 
   /**
@@ -117,6 +143,7 @@ export class InventoryTable {
         throw fail('inventory.changed', { expected: `one with ${name} as in the plan`, actual });
       }
       if (after === null || enrollment) this.#tables.run(`DELETE FROM ${enrollmentRow}`, name);
+      if (after === null) this.#tables.run('DELETE FROM applied_cluster WHERE cluster = ?', name);
       if (enrollment) {
         const sql = "INSERT INTO last_check VALUES ('enrollment', ?, ?)";
         this.#tables.run(sql, name, canonicalJson(enrollment));

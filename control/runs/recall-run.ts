@@ -11,6 +11,7 @@ import { authored, unknownAuthor, withHold, type KeptHold } from '../../core/mig
 import { firstDifference, rolloutDifference } from '../../core/migration/input-difference.ts';
 import type { Account } from '../../core/situation/answers.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
+import type { ReportTotals } from '../../schemas/http/report.ts';
 import { rolloutDigest } from '../../schemas/input-digest.ts';
 import type { KeptCluster, KeptRun } from '../../schemas/kept-run.ts';
 import { rolloutPolicySchema, type RolloutPolicy } from '../../schemas/rollout-policy.ts';
@@ -88,6 +89,8 @@ export interface RunDetails {
   readonly replicas: readonly PlacedReplica[];
   /** How many of a fleet's clusters have each outcome, are `open`, and are in the `total`. */
   readonly counts?: Readonly<Record<string, number>>;
+  /** Those of a fleet's report. */
+  readonly totals?: ReportTotals | undefined;
   /** A fleet's input. `root` is what its signed order covers. */
   readonly pinned?: {
     readonly snapshot: string;
@@ -228,7 +231,7 @@ async function keptPartsOf(
   return parts;
 }
 
-type OwnDetails = Pick<RunDetails, 'parts' | 'replicas' | 'counts' | 'pinned'>;
+type OwnDetails = Pick<RunDetails, 'parts' | 'replicas' | 'counts' | 'totals' | 'pinned'>;
 
 async function ofReplica(store: ControlStore, { subject, past }: Known): Promise<OwnDetails> {
   const replica = parseReplica(subject.slice('replica/'.length));
@@ -275,8 +278,10 @@ async function ofFleet(
     .toSorted((a, b) => Number(b.isMoving) - Number(a.isMoving));
   const counts: Record<string, number> = { total: clusters.length, open: open.length };
   for (const { outcome } of results) counts[outcome] = (counts[outcome] ?? 0) + 1;
+  const reports = past?.outcome === undefined ? [] : await store.reports.summaries(subject);
   return {
     counts,
+    totals: reports.find(({ id }) => id === rolloutId)?.totals,
     parts: await accountsOf(store, past, open),
     replicas: open.flatMap(replicasOf).slice(0, mostRecalledReplicas),
     pinned: { snapshot, policy, requestedBy, root },

@@ -87,15 +87,15 @@ export class OperationTable {
     });
   }
 
-  /** Extends the leases of operations that this process is still running. */
-  renew(names: readonly OperationName[]): void {
-    this.#tables.change(() => {
+  /** Extends the leases of operations that this process is still running. @returns their number */
+  renew(names: readonly OperationName[]): number {
+    return this.#tables.change(() => {
       const until = this.#tables.now() + leaseMs;
       const sql = `UPDATE operation SET lease_until = ?
         WHERE principal = ? AND key = ? AND runner = ?`;
-      for (const { principal, key } of names) {
-        this.#tables.run(sql, until, principal, key, this.#runner);
-      }
+      return names.filter(
+        ({ principal, key }) => this.#tables.run(sql, until, principal, key, this.#runner) > 0,
+      ).length;
     });
   }
 

@@ -24,6 +24,8 @@ export interface DeclaredSchedule extends Signed {
   readonly followInventory: boolean;
   /** Its clusters are those of an inventory file instead of the stored inventory. */
   readonly isFromFile: boolean;
+  /** An apply has declared it, so a later one may delete it (OPS-26). */
+  readonly isApplied?: true;
 }
 
 /** Declarations are rows without a namespace, which no store worker takes for its copies. */
@@ -66,8 +68,16 @@ export class ScheduleTable {
 
   /** The names of the schedules that follow the inventory. */
   following(): string[] {
+    return this.#namesWith('followInventory');
+  }
+
+  applied(): string[] {
+    return this.#namesWith('isApplied');
+  }
+
+  #namesWith(flag: 'followInventory' | 'isApplied'): string[] {
     return this.list(declarations).flatMap(({ name, definition }) =>
-      (JSON.parse(definition) as DeclaredSchedule).followInventory ? name : [],
+      (JSON.parse(definition) as DeclaredSchedule)[flag] ? name : [],
     );
   }
 

@@ -6,6 +6,7 @@ import type { StoreCopies } from '../backup/store-copies.ts';
 import type { FreezeTable } from '../freezes/freeze-table.ts';
 import type { InventoryTable } from '../inventory/inventory-table.ts';
 import type { NoticeTable } from '../notifications/notification-table.ts';
+import type { ReportTable } from '../reports/report-table.ts';
 import type { PinnedConfigurationTable } from '../rollouts/pinned-configuration-table.ts';
 import type { RolloutTable } from '../rollouts/rollout-table.ts';
 import type { KeptRunTable } from '../runs/kept-run-table.ts';
@@ -24,6 +25,7 @@ export interface Tables {
   readonly notices: NoticeTable;
   readonly rollouts: RolloutTable;
   readonly runs: KeptRunTable;
+  readonly reports: ReportTable;
   readonly freezes: FreezeTable;
   readonly schedules: ScheduleTable;
   readonly health: HealthTable;
@@ -39,6 +41,7 @@ export const tableNames = [
   'notices',
   'rollouts',
   'runs',
+  'reports',
   'freezes',
   'schedules',
   'health',

@@ -94,6 +94,16 @@ const versions = (auditRules: string): readonly string[] => [
     lifted_by TEXT
   ) STRICT, WITHOUT ROWID;
   `,
+  `
+  CREATE TABLE run_report(
+    subject TEXT NOT NULL, run_id TEXT NOT NULL, ended_at INTEGER NOT NULL, summary TEXT NOT NULL,
+    members TEXT NOT NULL, PRIMARY KEY(subject, run_id)
+  ) STRICT;
+  CREATE INDEX IF NOT EXISTS run_report_id ON run_report(run_id);
+  CREATE TABLE applied_cluster(cluster TEXT PRIMARY KEY) STRICT, WITHOUT ROWID;
+  ALTER TABLE change_freeze ADD COLUMN name TEXT;
+  ALTER TABLE change_freeze ADD COLUMN applied INTEGER;
+  `,
 ];
 
 /** Every table with its primary key. Backups and moves copy these, in this order. */
@@ -112,6 +122,8 @@ export const tableKeys: Readonly<Record<string, readonly string[]>> = {
   cluster_size: ['cluster', 'at'],
   kept_run: ['run_id', 'subject'],
   change_freeze: ['id'],
+  run_report: ['subject', 'run_id'],
+  applied_cluster: ['cluster'],
 };
 
 export const sqliteMigrations = versions(`

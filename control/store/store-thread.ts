@@ -10,6 +10,7 @@ import { InventoryTable } from '../inventory/inventory-table.ts';
 import { NoticeTable } from '../notifications/notification-table.ts';
 import { PostgresDatabase } from '../postgres/postgres-database.ts';
 import { markPostgres } from '../postgres/postgres-marker.ts';
+import { ReportTable } from '../reports/report-table.ts';
 import { PinnedConfigurationTable } from '../rollouts/pinned-configuration-table.ts';
 import { RolloutTable } from '../rollouts/rollout-table.ts';
 import { KeptRunTable } from '../runs/kept-run-table.ts';
@@ -84,6 +85,7 @@ class StoreThread {
         notices: new NoticeTable(database),
         rollouts: new RolloutTable(database),
         runs: new KeptRunTable(database),
+        reports: new ReportTable(database),
         freezes: new FreezeTable(database),
         health: new HealthTable(database),
         schedules: new ScheduleTable(database),

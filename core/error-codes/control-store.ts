@@ -1,5 +1,14 @@
 /** Errors of the control store, with its backups, audit log and tokens. */
-import { away, corrupt, exitCodes, invalid, refused, type ErrorDefinition } from './definition.ts';
+import {
+  away,
+  busy,
+  corrupt,
+  exitCodes,
+  invalid,
+  needsOperator,
+  refused,
+  type ErrorDefinition,
+} from './definition.ts';
 
 export const controlStoreErrors = {
   'store.unusable': {
@@ -76,6 +85,29 @@ export const controlStoreErrors = {
     message: 'Cannot start a migration of {replica}, because {reason}',
     remedy:
       'Nothing was changed. Start it after the freeze, or ask its author to run "quorumshift freeze lift <id>".',
+  },
+  'report.not-found': {
+    ...refused,
+    httpStatus: 404,
+    message: 'Cannot find a report of {subject}: {actual}',
+    remedy:
+      'A run has a report once it has ended, so see its status until then. Name a schedule’s run by its fleet, and a member of a rollout by its cluster. The store keeps the last 60 reports of each name.',
+  },
+  'apply.invalid': {
+    ...invalid,
+    message: 'Cannot apply {file}: {problems}',
+    remedy:
+      'Nothing was changed. Correct the listed lines. docs/reference/apply.md describes each key.',
+  },
+  'apply.failed': {
+    ...needsOperator,
+    message: 'Cannot finish applying {file}: {step} has failed: {reason}. Done before that: {done}',
+    remedy: 'Fix the cause, and apply the file again. That makes only the missing changes.',
+  },
+  'apply.busy': {
+    ...busy,
+    message: 'Cannot apply {file}: another apply is in progress',
+    remedy: 'Apply the file again when the other one has ended.',
   },
   'token.unknown': {
     retryable: false,

@@ -48,6 +48,7 @@ export const exitCodes = {
   missed: 13,
   holdKept: 14,
   holdNotOnMachine: 15,
+  differences: 16,
 } as const;
 
 export const refused = { retryable: false, httpStatus: 409, exitCode: exitCodes.refused } as const;

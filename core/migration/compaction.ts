@@ -61,6 +61,9 @@ export interface Effect {
   readonly freedBytes?: number;
   /** What deleting the old copy will free, while that copy exists. */
   readonly pendingBytes?: number;
+  /** The disk space of the old copy and of the new one, at the cutover. */
+  readonly bytesBefore?: number;
+  readonly bytesAfter?: number;
 }
 
 export interface WithEffect {
@@ -71,10 +74,11 @@ export interface WithEffect {
 /** The sum of the space, and the longest downtime. */
 export function totalEffect(parts: readonly (WithEffect | null)[]): WithEffect {
   const total: { -readonly [Name in keyof Effect]: number } = {};
-  for (const { downtimeMs, freedBytes, pendingBytes } of parts.map((one) => one?.effect ?? {})) {
+  for (const effect of parts.map((one) => one?.effect ?? {})) {
+    const { downtimeMs } = effect;
     if (downtimeMs !== undefined) total.downtimeMs = Math.max(total.downtimeMs ?? 0, downtimeMs);
-    if (freedBytes !== undefined) total.freedBytes = (total.freedBytes ?? 0) + freedBytes;
-    if (pendingBytes !== undefined) total.pendingBytes = (total.pendingBytes ?? 0) + pendingBytes;
+    for (const name of ['freedBytes', 'pendingBytes', 'bytesBefore', 'bytesAfter'] as const)
+      if (effect[name] !== undefined) total[name] = (total[name] ?? 0) + effect[name];
   }
   return Object.keys(total).length === 0 ? {} : { effect: total };
 }

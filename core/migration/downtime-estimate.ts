@@ -1,4 +1,6 @@
 /** How long a migration will keep its node stopped. Pure. */
+import type { MigrationMode } from '../phases.ts';
+import type { Space } from './compaction.ts';
 
 /** Bytes that are read or written for each byte of state: by a copy, a validation, a digest. */
 const passes = 5;
@@ -29,4 +31,23 @@ export function planEstimateMs(bytes: number, limit: number | null, workMs?: num
 /** How long a stopped migration of this state keeps its node down. */
 export function stopEstimateMs(bytes: number, limit: number | null, workMs?: number): number {
   return restartMs + planEstimateMs(bytes, limit, workMs);
+}
+
+/**
+ * Between two members: the checks, a leadership transfer, and the wait until the group rates a
+ * restarted server as healthy, which is 10 s at least with autopilot's defaults.
+ */
+const settleMs = 20_000;
+
+export interface Sized {
+  readonly mode: MigrationMode;
+  readonly bytes: number;
+  readonly space?: Pick<Space, 'workMs'> | undefined;
+}
+
+/** Until the last member is migrated, if nothing waits for an operator or a window. */
+export function rolloutEstimateMs(members: readonly Sized[], limit: number | null): number {
+  const memberMs = ({ mode, bytes, space }: Sized) =>
+    stopEstimateMs(bytes, limit, space?.workMs) + (mode === 'live' ? 0 : settleMs);
+  return members.reduce((sum, member) => sum + memberMs(member), 0);
 }

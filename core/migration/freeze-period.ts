@@ -34,6 +34,13 @@ export function periodOf(
   return { fromMs: fromMs > nowMs ? fromMs : null, untilMs };
 }
 
+/** Whether its end is over. @throws `freeze.invalid` */
+export function hasPassed({ until, timeZone = 'UTC' }: WrittenPeriod, nowMs: number): boolean {
+  return (
+    until !== undefined && isZoneName(timeZone) && momentOf(until, { timeZone, days: 1 }) <= nowMs
+  );
+}
+
 /** @param given.days are added to a date without a time */
 function momentOf(
   text: string,

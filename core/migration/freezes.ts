@@ -1,10 +1,13 @@
 /** A freeze keeps new work from starting in the clusters that it covers (OPS-21). Pure. */
 import { labelsText, type Labels } from '../roles.ts';
+import { fieldDifferences, type FieldDifference } from '../text/field-differences.ts';
 import { zonedText } from '../text/zoned-time.ts';
 import { holdText } from './holds.ts';
 
 export interface Freeze {
   readonly id: string;
+  /** A request with this name finds it while it is standing or coming. */
+  readonly name?: string;
   readonly by: string;
   readonly reason: string;
   /** It covers everything if both `cluster` and `labels` are null. */
@@ -87,6 +90,18 @@ export function zonedFreezeText(freeze: RunFreeze, zone: string): string {
   const until = untilMs === null ? 'without an end' : `until ${zonedMomentText(untilMs, zone)}`;
   const what = `${scopeText(freeze)}${from} ${until} (freeze ${id})`;
   return holdText({ kind: 'has frozen', by, reason }, what);
+}
+
+/** How a new freeze differs from a stored one. All starts in the past are the same. */
+export function freezeDifferences(stored: Freeze, wanted: Freeze): FieldDifference[] {
+  const fieldsOf = ({ reason, cluster, labels, fromMs, untilMs }: Freeze): object => ({
+    reason,
+    cluster,
+    labels,
+    from: fromMs === null || fromMs <= wanted.createdMs ? 'now' : momentText(fromMs),
+    until: untilMs === null ? 'no end' : momentText(untilMs),
+  });
+  return fieldDifferences(fieldsOf(stored), fieldsOf(wanted));
 }
 
 /** The reason in the audit log's lines about a lift. */

@@ -71,9 +71,9 @@ interface PlacedVaultDb {
 }
 
 interface Saving {
-  /** In place: the size of the old files less that of the new ones. */
+  /** The size of the old files less that of the new ones. */
   savedBytes: number;
-  /** In place: the disk space of each at the cutover, with `vault.db` if it was compacted. */
+  /** The disk space of each at the cutover, with `vault.db` if it was compacted. */
   bytesBefore: number;
   bytesAfter: number;
 }
@@ -105,13 +105,14 @@ interface FactsByPhase {
   validate: Validation;
   /** How long its read took, which does not count as a wait. */
   'digest-again': { digest: string | null; readingMs: number };
-  swap: Cutover;
+  /** Only a live cutover has sizes. */
+  swap: Cutover & Saving;
   /** The copy's log URI, the tag that it was parked under, and its stamp. */
   admit: { admitted: string; from: string; generation: number } & Saving & PlacedVaultDb;
   probe: Room;
   /**
-   * `deleted`, `not found`, or where it is kept. Earlier agents did not check the survivor. It has
-   * sizes only if the compacted `vault.db` has been replaced.
+   * `deleted`, `not found`, or where it is kept. Earlier agents did not check the survivor. Its
+   * sizes are those of the cutover, unless the compacted `vault.db` has been replaced.
    */
   finalize: { source: string; survivor: 'good' | 'doubtful' } & Saving;
   /** Where the target is parked. Null if the target's disk could not be written. */

@@ -33,7 +33,7 @@ const headlines: Readonly<Record<string, readonly [Tone, string]>> = {
   'waiting-frozen': ['held', 'Frozen'],
   'waiting-cancelled': ['held', 'Cancelled'],
   'waiting-upgrade': ['failed', 'Agent is too old'],
-  'waiting-host-unreachable': ['failed', 'Machine unreachable'],
+  'waiting-host-unreachable': ['failed', 'Machine or store unreachable'],
   'waiting-interrupted': ['failed', 'Interrupted'],
   'waiting-lease': ['waits', 'Waiting for its group'],
   'waiting-soak': ['soaking', 'Soaking'],
@@ -53,10 +53,14 @@ const headlines: Readonly<Record<string, readonly [Tone, string]>> = {
   'rolling-back': ['back', 'Rolling back'],
   // Without the wait of that name, the failed clusters are being retried.
   'budget-spent': ['moving', 'In progress'],
+  // A list's state of a fleet whose own wait, if any, needs nobody.
+  attention: ['failed', 'A cluster needs attention'],
   'member-rolled-back': ['asks', 'A member was rolled back'],
   stopped: ['held', 'Stopped'],
   failed: ['failed', 'Failed'],
   skipped: ['waits', 'Skipped'],
+  unchanged: ['waits', 'Unchanged'],
+  open: ['asks', 'Still open'],
   finalized: ['done', 'Finalized'],
   'rolled-back': ['back', 'Rolled back'],
   partly: ['held', 'Partly migrated'],

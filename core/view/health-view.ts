@@ -67,6 +67,16 @@ export function outcomeText({ outcome }: { readonly outcome: string }): string {
   return { finalized: 'succeeded', partly: 'partly done' }[outcome] ?? outcome.replace('-', ' ');
 }
 
+/** A problem that an earlier check has found says so, because its cause may be gone. */
+export function problemText(
+  { text, atMs }: { readonly text: string; readonly atMs?: number },
+  nowMs: number,
+): string {
+  return atMs === undefined
+    ? text
+    : `${text} (found ${ageText(nowMs - atMs)}, and not checked since)`;
+}
+
 /** Formats an age in its largest unit, such as "3 h ago". */
 export function ageText(ms: number): string {
   const minutes = Math.floor(ms / 60_000);

@@ -217,6 +217,7 @@ function nextCommand(
   const kind = waiting?.kind;
   // Its command works only on the machine, so the wait names it.
   if (waiting?.code === pausedLocally) return null;
+  if (waiting?.code === 'store.unavailable') return 'quorumshift doctor';
   if (kind === 'host-unreachable') return `quorumshift doctor --host ${input.host}`;
   const full = fullDiskAdvice(findings);
   if (full?.canRollBack && actions.includes('rollback'))

@@ -47,6 +47,7 @@ export interface ReportedRun<Status> extends WithFreezes {
 }
 
 export interface Wait {
+  readonly endsMs?: number;
   readonly kind: string;
   readonly reason: string;
   readonly remedy: string;

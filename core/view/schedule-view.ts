@@ -3,6 +3,8 @@ import type { Labels } from '../roles.ts';
 import { durationText } from '../text/amount-text.ts';
 import { oneLine } from '../text/one-line.ts';
 import { zonedText } from '../text/zoned-time.ts';
+import { headlineOf } from './headlines.ts';
+import { totalsText } from './report-view.ts';
 
 const stateTexts = {
   waiting: 'waits for another rollout',
@@ -17,13 +19,22 @@ interface Run {
   readonly state?: keyof typeof stateTexts;
   readonly reason?: string;
   readonly beganAt?: string;
+  readonly progress?: string;
+  readonly outcome?: string;
+  readonly totals?: Parameters<typeof totalsText>[0];
 }
 
 export function scheduledRunText(run: Run, timeZone: string): string {
   const { scheduledAt, state, reason, beganAt } = run;
   const because = state === 'skipped' && reason ? `, because ${oneLine(reason)}` : '';
   const result = beganAt ? `began ${zonedText(beganAt, timeZone)}` : state && stateTexts[state];
-  return `due ${zonedText(scheduledAt, timeZone)}${result ? `, ${result}` : ''}${because}`;
+  return `due ${zonedText(scheduledAt, timeZone)}${result ? `, ${result}` : ''}${because}${fateText(run)}`;
+}
+
+function fateText({ progress, outcome, totals }: Run): string {
+  const state = outcome ?? progress;
+  if (state === undefined) return '';
+  return `: ${headlineOf(state).text.toLowerCase()}${totals ? `; ${totalsText(totals)}` : ''}`;
 }
 
 type Times =

@@ -6,6 +6,7 @@ const time = z.number().describe('milliseconds since 1970');
 const problemSchema = z.object({
   key: z.string().describe('stays the same while the problem does'),
   text: z.string(),
+  atMs: time.exactOptional().describe('when it was last found, if the last check has not looked'),
 });
 
 const usageSchema = z.object({
@@ -69,6 +70,8 @@ export const scheduleRunsSchema = z
         clusters: z.number(),
         outcomes: z.array(z.object({ outcome: z.string(), clusters: z.number() })),
         freedBytes: z.number().nullable().describe('as its clusters reported it'),
+        outcome: z.string().nullable().describe('null until the run has a report'),
+        longestDowntimeMs: z.number().nullable(),
       }),
     ),
   })

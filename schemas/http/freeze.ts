@@ -7,6 +7,7 @@ import { operationOf, reasonSchema } from './operation.ts';
 export const freezeSchema = z
   .object({
     id: z.string(),
+    name: z.string().exactOptional(),
     by: z.string(),
     reason: z.string(),
     cluster: z.string().nullable().describe('it covers everything if this and "labels" are null'),
@@ -30,6 +31,7 @@ const momentSchema = z.string().max(64);
 
 export const createFreezeSchema = z
   .strictObject({
+    name: nameSchema.exactOptional().describe('a repeated request finds the freeze of this name'),
     reason: reasonSchema,
     cluster: nameSchema.exactOptional().describe('without this and "labels", it covers everything'),
     labels: z.record(nameSchema, z.string().max(256)).exactOptional(),

@@ -71,6 +71,17 @@ export type FollowedSchedule = z.infer<typeof followedScheduleSchema>;
 /** Those that follow the inventory and are affected. Absent if there are none. */
 const schedules = z.array(followedScheduleSchema).exactOptional();
 
+const keptSourceSchema = z
+  .object({
+    replica: z.string(),
+    declared: instanceUrisSchema,
+    to: instanceUrisSchema.describe('the source that is stored instead'),
+    doubt: z.string().nullable().describe('why its machine cannot tell; null if it reports "to"'),
+  })
+  .meta({ id: 'KeptSource' });
+
+export type KeptSource = z.infer<typeof keptSourceSchema>;
+
 export const putInventoryOperationSchema = operationOf(
   'PutInventoryOperation',
   z.object({
@@ -81,6 +92,10 @@ export const putInventoryOperationSchema = operationOf(
     unfrozen: z
       .array(z.object({ freeze: freezeSchema, clusters: z.array(z.string()) }))
       .describe('the clusters that leave a standing or coming freeze; absent if none')
+      .exactOptional(),
+    kept: z
+      .array(keptSourceSchema)
+      .describe('the members whose storage is not where the request says; absent if none')
       .exactOptional(),
     schedules,
   }),

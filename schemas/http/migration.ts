@@ -210,6 +210,10 @@ export const waitingFields = {
   /** The error that it waits on, or `unexpected`. Absent for other waits, and before 0.8.0. */
   code: z.string().exactOptional(),
   sinceMs: z.number(),
+  endsMs: z
+    .number()
+    .describe('of a soak: the earliest time of its end; absent while it stands still')
+    .exactOptional(),
 };
 
 export const waitingSchema = z

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { migrationInputSchema } from '../migration.ts';
 import { rolloutIdSchema } from '../names.ts';
 import { migrationStatusSchema } from './migration.ts';
+import { reportTotalsSchema } from './report.ts';
 import { fleetStatusSchema, memberStatusSchema, rolloutOutcome } from './rollout.ts';
 
 const only = 'only this run; by default, the latest';
@@ -26,7 +27,7 @@ const text = z.string().nullable();
 
 function resultOf(fields: z.ZodRawShape): z.ZodType {
   return z
-    .object({ ...fields, reason: text })
+    .object({ ...fields, reason: text, totals: reportTotalsSchema.exactOptional() })
     .nullable()
     .describe('null until the run has ended');
 }

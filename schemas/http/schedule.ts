@@ -7,6 +7,7 @@ import { requestPolicySchema } from '../policy-file.ts';
 import { rolloutPolicySchema } from '../rollout-policy.ts';
 import { freezeFields } from './freeze.ts';
 import { operationOf, reasonSchema } from './operation.ts';
+import { reportTotalsSchema } from './report.ts';
 import { fleetPlanSchema, selectionSchema } from './rollout.ts';
 
 export const scheduleParamsSchema = z.strictObject({ schedule: nameSchema });
@@ -43,6 +44,12 @@ export const scheduleSchema = z
         state: z.enum(['waiting', 'began', 'missed', 'skipped', 'dropped']).exactOptional(),
         reason: z.string().describe('why it did not begin').exactOptional(),
         beganAt: z.string().describe('when its rollout began').exactOptional(),
+        progress: z
+          .string()
+          .describe('until its rollout has ended: the state that a list of fleets shows')
+          .exactOptional(),
+        outcome: z.string().exactOptional(),
+        totals: reportTotalsSchema.exactOptional(),
       }),
     ),
     running: z.number().int(),
@@ -94,6 +101,10 @@ export const putScheduleSchema = z
   })
   .meta({ id: 'PutSchedule' });
 
+export const planScheduleSchema = z
+  .strictObject({ ...settings, paused: keptIfAbsent.paused, note: keptIfAbsent.note })
+  .meta({ id: 'PlanSchedule' });
+
 export const updateScheduleSchema = z
   .strictObject({
     ...keptIfAbsent,
@@ -109,9 +120,34 @@ export const updateScheduleSchema = z
   })
   .meta({ id: 'UpdateSchedule' });
 
+const written = z.string().nullable().describe('null if it is absent; JSON unless it is a text');
+
+export const differencesSchema = z.array(
+  z.object({ field: z.string(), from: written, to: written }).meta({ id: 'FieldDifference' }),
+);
+
+export const schedulePlanSchema = z
+  .object({
+    ...fleetPlanSchema.shape,
+    pinnedClusters: z.array(z.string()).describe('in the order of a run'),
+    paused: z.boolean(),
+    timeZone: z.string(),
+    next: z.array(z.string()).describe('the first runs; of a cron expression, within two months'),
+    notes: z.array(z.string()).describe('runs that a clock change skips or repeats'),
+    differences: differencesSchema.exactOptional().describe('present if the schedule exists'),
+  })
+  .meta({ id: 'SchedulePlan' });
+
 export const scheduleEditOperationSchema = operationOf(
   'ScheduleEditOperation',
-  z.object({ schedule: z.string(), revision: z.string(), changed: z.boolean() }),
+  z.object({
+    schedule: z.string(),
+    revision: z
+      .string()
+      .describe('in a dry run the present one, which is empty for a new schedule'),
+    changed: z.boolean(),
+    plan: schedulePlanSchema.exactOptional(),
+  }),
 );
 
 export const scheduleListSchema = z
@@ -131,13 +167,7 @@ export const scheduleOperationSchema = operationOf(
   }),
 );
 
-export const schedulePlanOperationSchema = operationOf(
-  'SchedulePlanOperation',
-  z.object({
-    ...fleetPlanSchema.shape,
-    next: z.array(z.string()).describe('the first runs; of a cron expression, within two months'),
-    notes: z.array(z.string()).describe('runs that a clock change skips or repeats'),
-  }),
-);
+export const schedulePlanOperationSchema = operationOf('SchedulePlanOperation', schedulePlanSchema);
 
+export type SchedulePlan = z.infer<typeof schedulePlanSchema>;
 export type CreateSchedule = z.infer<typeof createScheduleSchema>;

@@ -30,6 +30,7 @@ const wait = z
     remedy: z.string(),
     code: z.string().exactOptional(),
     sinceMs: moment,
+    endsMs: z.number().exactOptional().describe('of a soak: the earliest time of its end'),
   })
   .meta({ id: 'Wait' });
 
@@ -83,6 +84,8 @@ export const effectSchema = z
     downtimeMs: z.number().exactOptional().describe('from the stop to the passed probe'),
     freedBytes: count.exactOptional(),
     pendingBytes: count.exactOptional().describe('freed once the old copy is deleted'),
+    bytesBefore: count.exactOptional().describe('the disk space of the old copy at the cutover'),
+    bytesAfter: count.exactOptional().describe('that of the new copy'),
   })
   .meta({ id: 'Effect', description: 'of several members: the sums, and the longest downtime' });
 

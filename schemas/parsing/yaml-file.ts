@@ -131,6 +131,11 @@ export function problemText({ line, column, path, message }: FileProblem): strin
   return path.length === 0 ? `${where}: ${message}` : `${where}: ${path.join('.')}: ${message}`;
 }
 
+/** Formats the problems, with one line for each. */
+export function problemsText(problems: readonly FileProblem[]): string {
+  return problems.slice(0, maxProblems).map(problemText).join('\n  ');
+}
+
 /** Parses and checks; never throws for invalid content. */
 export function checkYaml<Value>(text: string, schema: z.ZodType<Value>): Checked<Value> {
   if (text.length > maxFileBytes) return refused([{ ...start, path: [], message: tooLarge }]);

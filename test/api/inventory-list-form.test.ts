@@ -2,7 +2,7 @@ import { readFile } from 'node:fs/promises';
 
 import { expect, test } from 'vitest';
 
-import { readInventoryBody } from '../../api/requests/inventory-body.ts';
+import { readInventoryBody } from '../../api/requests/large-bodies.ts';
 
 test('the manual’s list form of an inventory is accepted, and keeps its order', async () => {
   const page = await readFile('docs/reference/api.md', 'utf8');

@@ -8,6 +8,7 @@ import {
   earlierUsageMs,
   hasFailedRun,
   outcomeText,
+  problemText,
   riskText,
   urgencyOf,
 } from '../../core/view/health-view.ts';
@@ -106,7 +107,7 @@ function ClusterRows({
 }) {
   const { cluster, health, checkedMs, usage, lastResult, nextRun, problems } = row;
   const [isOpen, setOpen] = useState(false);
-  const notes = problems.map(({ text }) => text);
+  const notes = problems.map((one) => problemText(one, Date.now()));
   if (lastResult?.reason) notes.push(`Last result: ${lastResult.reason}`);
   const shown = isOpen ? notes : notes.slice(0, 2);
   return (

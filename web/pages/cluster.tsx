@@ -32,7 +32,7 @@ export function Cluster({ name }: { readonly name: string }) {
   const answered = state !== null && status !== null ? { cluster: state, status } : null;
   return (
     <>
-      <RunHead name={`Cluster ${name}`} id={id} report={state} refusal={refusal}>
+      <RunHead of="cluster" name={name} id={id} report={state} refusal={refusal}>
         <Actions
           {...runContext({ kind: 'cluster', name, id }, live)}
           {...(answered && membersContext(answered))}

@@ -28,7 +28,7 @@ export function Fleet({ name }: { readonly name: string }) {
   const { status = null, rolloutId: id } = state ?? {};
   return (
     <>
-      <RunHead name={`Fleet ${name}`} id={id} report={state} refusal={refusal}>
+      <RunHead of="fleet" name={name} id={id} report={state} refusal={refusal}>
         <Actions
           {...runContext({ kind: 'fleet', name, id }, live)}
           {...(state && status && clustersContext(state.summary, status))}

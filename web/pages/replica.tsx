@@ -35,7 +35,7 @@ export function Replica({
   const source = status === null ? 'The source' : instanceText(status.input.source);
   return (
     <>
-      <RunHead name={`Replica ${name}`} id={id} report={state} refusal={refusal}>
+      <RunHead of="replica" name={name} id={id} report={state} refusal={refusal}>
         <Actions
           {...runContext({ kind: 'replica', name, id }, live)}
           proof={status?.view?.proof ?? null}

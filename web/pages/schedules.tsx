@@ -1,6 +1,7 @@
 /** Schedules of fleets' rollouts: when they run next, and which runs were missed. */
 import { frozenRunText, zonedFreezeText } from '../../core/migration/freezes.ts';
 import { zonedText } from '../../core/text/zoned-time.ts';
+import { headlineOf } from '../../core/view/headlines.ts';
 import {
   missedText,
   scheduledRunText,
@@ -99,7 +100,7 @@ function One({ schedule, onDone }: { readonly schedule: Schedule; readonly onDon
         }}
       />
       {goal && <Goal summary={goal} />}
-      {hasRun && <ScheduleRuns schedule={name} running={schedule.running} />}
+      {hasRun && <ScheduleRuns schedule={name} fleet={fleet} running={schedule.running} />}
     </section>
   );
 }
@@ -108,6 +109,8 @@ function stateOf({ paused, running, next, recent }: Schedule) {
   if (paused) return { tone: 'held', text: 'Paused' } as const;
   if (running > 0 && recent[0]?.state === 'waiting')
     return { tone: 'waits', text: 'A run waits for another rollout' } as const;
+  const progress = recent[0]?.progress;
+  if (progress !== undefined && headlineOf(progress).tone !== 'moving') return headlineOf(progress);
   if (running > 0) return { tone: 'moving', text: 'A run is in progress' } as const;
   return { tone: 'waits', text: next.length === 0 ? 'Ended' : 'Waiting for its next run' } as const;
 }

@@ -2,7 +2,7 @@ import type { ComponentChildren, VNode } from 'preact';
 
 import type { RunView } from '../../core/view/run-view.ts';
 import type { Refusal, Schemas } from '../api.ts';
-import { linkTo } from '../route.ts';
+import { linkTo, reportLink, type RunKind } from '../route.ts';
 import { capitalized } from '../wording.ts';
 import { Families } from './goal.tsx';
 import { Badge } from './mark.tsx';
@@ -21,12 +21,14 @@ interface Report extends Pick<Schemas['Migration'], 'startedAt' | 'closedAt' | '
  * too, because an emergency stop must not wait for that.
  */
 export function RunHead({
+  of,
   name,
   id = null,
   report,
   refusal,
   children,
 }: {
+  readonly of: RunKind;
   readonly name: string;
   readonly id: string | null | undefined;
   /** Null before the first state. */
@@ -37,6 +39,8 @@ export function RunHead({
   readonly children?: ComponentChildren;
 }) {
   const [kind, parent] = report?.status?.accounts?.[0]?.parent?.split('/') ?? [];
+  // A member's migration is part of its rollout's report.
+  const hasReport = report?.summary.outcome != null && !(of === 'replica' && parent !== undefined);
   return (
     <>
       <nav class="way" aria-label="Breadcrumb">
@@ -50,13 +54,18 @@ export function RunHead({
       <div class="page-head">
         <div>
           <div class="title">
-            <h1>{name}</h1>
+            <h1>{`${capitalized(of)} ${name}`}</h1>
             {report !== null && <Badge {...report.summary.headline} />}
           </div>
           {report !== null && <Meta id={id} {...report} />}
         </div>
         {children}
       </div>
+      {hasReport && (
+        <p>
+          <a href={reportLink(of, name, id)}>Show the report of this run</a>
+        </p>
+      )}
       {report !== null && <Notes {...report} />}
       {report === null && (refusal === null ? <Loading /> : <Refused refusal={refusal} />)}
     </>

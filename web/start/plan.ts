@@ -30,7 +30,7 @@ export interface Plan extends WithFreezes {
   readonly left: readonly string[];
   /** The id of another run of this name. */
   readonly inTheWay: string | undefined;
-  readonly times: Pick<SchedulePlan, 'next' | 'notes'> | null;
+  readonly times: Pick<SchedulePlan, 'next' | 'notes' | 'differences'> | null;
 }
 
 /** The first clusters of a fleet that are checked. Each of their members reads its whole log. */

@@ -30,7 +30,6 @@ export function refusedFields(refusal: Refusal, { change }: Draft): RefusedField
   const found: RefusedFields = {
     ...(code.startsWith('uri.') && { target: refusal.message }),
     ...(isOfMember && { target: `for ${details['subject']}: ${details['reason']}` }),
-    ...(code === 'schedule.exists' && { schedule: 'a schedule of this name exists already' }),
   };
   for (const [key, places] of Object.entries(pointers)) {
     const problem = refusal.at(...places);

@@ -46,6 +46,10 @@ export function Review(reviewed: Reviewed) {
     const fields = refusal && refusedFields(refusal, draft);
     if (fields !== null) reviewed.back(fields);
   }, [refusal]);
+  useEffect(() => {
+    if (plan?.times?.differences)
+      reviewed.back({ schedule: 'a schedule of this name exists already' });
+  }, [plan]);
   const all = plan?.waves.flatMap((wave) => wave.clusters) ?? [];
   const unchecked = all.slice(plan?.checked.length);
   const checkNext = (known: Plan, name: string) =>

@@ -211,12 +211,16 @@ export function memberEffect(member: Member): WithEffect {
 
 /** A new workflow of the migration lacks the results of the steps that an earlier one has run. */
 export function migrationEffect({ report, earlierEffect = {} }: Member): Effect {
-  const { pendingBytes, ...lasting } = earlierEffect;
+  const { pendingBytes, downtimeMs: earlierMs = 0, ...space } = earlierEffect;
   const { effect = {}, rollingBack, outcome } = report ?? {};
-  const isGone = rollingBack === true || outcome === 'rolled-back' || 'freedBytes' in effect;
-  const downtimeMs = Math.max(lasting.downtimeMs ?? 0, effect.downtimeMs ?? 0);
-  const pending = pendingBytes !== undefined && !isGone && { pendingBytes };
-  return { ...lasting, ...pending, ...effect, ...(downtimeMs > 0 && { downtimeMs }) };
+  const isBack = rollingBack === true || outcome === 'rolled-back';
+  const downtimeMs = Math.max(earlierMs, effect.downtimeMs ?? 0);
+  const pending = pendingBytes !== undefined && !('freedBytes' in effect) && { pendingBytes };
+  return {
+    ...(!isBack && { ...space, ...pending }),
+    ...effect,
+    ...(downtimeMs > 0 && { downtimeMs }),
+  };
 }
 
 export function memberStatus(member: Member): MemberStatus {

@@ -36,7 +36,7 @@
  */
 import { isSpared } from '../../core/migration/compaction.ts';
 import type { RolloutPolicy } from '../../schemas/rollout-policy.ts';
-import { waitFor } from '../shared/actions.ts';
+import { lastEnd, waitFor } from '../shared/actions.ts';
 import { memberWait, paused, sendAgainMs, withoutSlot, type ClusterAction } from './action.ts';
 import { giveUpMs, toGiveUp } from './blocked.ts';
 import { afterRefusedFinalize } from './finalize-check.ts';
@@ -460,7 +460,8 @@ function toSoak(state: ClusterState, nowMs: number): ClusterAction {
   if (left.length > 0) {
     const reason = `${left.map(({ spec }) => spec.member).join(', ')} soak${lowSpaceText(state)}`;
     const remedy = 'wait, finalize or roll back';
-    return waitFor({ kind: 'soak', reason, remedy });
+    const end = lastEnd(left.map(({ report }) => report?.waiting));
+    return waitFor({ kind: 'soak', reason, remedy, ...end });
   }
   const unwell = soaking.filter(({ report }) => report?.soakProblem != null);
   const byFleet = finalize === 'per-wave' && state.fleet.coordinator !== null;

@@ -27,6 +27,7 @@ import { clusterActions } from './actions.ts';
 import { clusterLine } from './audit-lines.ts';
 import { begin } from './beginning.ts';
 import { watchDepartures } from './departures.ts';
+import { endedMember } from './ended-members.ts';
 import { heldActionOf, holdQuestion } from './kept-holds.ts';
 import { askAtOnce } from './member/contact.ts';
 import { isGone } from './member/removal.ts';
@@ -102,14 +103,17 @@ async function migrate(
     for (const member of state.members.filter(isOpen)) await migrations.release(member);
   }
   const why = reason === null ? '' : `: ${reason}`;
-  const end = `${(state.rollout ?? unreadRollout(state)).rolloutId}: ${outcome}${why}`;
-  log.add(clusterLine(state, { action: 'end', reason: end, key: runId }));
+  const { rolloutId: id } = state.rollout ?? unreadRollout(state);
+  log.add({
+    ...clusterLine(state, { action: 'end', reason: `${id}: ${outcome}${why}`, key: runId }),
+    ending: { id, outcome, reason, endedMs: Date.now(), members: state.members.map(endedMember) },
+  });
   await condition(() => log.isWritten && isStored());
   becomeEnded(state, outcome);
   await condition(() => migrations.areDelivered && isReported() && isShown() && isNotified());
   await condition(allHandlersFinished);
   const members = state.members.map(({ spec, stage }) => [spec.member, stage] as const);
-  return { outcome, reason, members: Object.fromEntries(members) };
+  return { outcome, reason, members: Object.fromEntries(members), ...state.log.ended };
 }
 
 function whyEnded(state: ClusterState): string | null {

@@ -66,15 +66,20 @@ export function show(state: FleetState, log: FleetLog, nowMs: number): void {
 }
 
 export function showFleet(state: FleetState): () => boolean {
-  const values = () => {
-    const { waiting } = state;
-    return {
-      QuorumshiftState: waiting === null ? stageOf(state) : `waiting-${waiting.kind}`,
-      QuorumshiftWave: wavesOf(state)[shownWave(state)]?.name ?? 'done',
-    };
-  };
+  const values = () => ({
+    QuorumshiftState: listedState(state),
+    QuorumshiftWave: wavesOf(state)[shownWave(state)]?.name ?? 'done',
+  });
   const { searchAttributes = [] } = state.request;
   return keepShown(searchAttributes, { values, isOver: () => state.outcome !== null });
+}
+
+/** A cluster may fail while others continue, and a list must not call that "in progress". */
+function listedState(state: FleetState): string {
+  const { waiting, outcome, clusters } = state;
+  const isCalm = outcome === null && waitRuleOf(waiting?.kind).person === 'never';
+  if (isCalm && clusters.some(({ report }) => report?.attention !== undefined)) return 'attention';
+  return waiting === null ? stageOf(state) : `waiting-${waiting.kind}`;
 }
 
 /** Sends notifications through the store, one at a time, until the workflow ends. */

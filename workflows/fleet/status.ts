@@ -6,6 +6,7 @@ import { listText } from '../../core/situation/sentences.ts';
 import { countText } from '../../core/text/amount-text.ts';
 import type { Tally } from '../../core/view/wave-view.ts';
 import type { ClusterReport, FleetStatus, RolloutWaiting, WaveStatus } from '../messages.ts';
+import { lastEnd } from '../shared/actions.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
 import { windowWaiting } from '../shared/windows.ts';
 import { fleetAccounts, holdAdvice } from './accounts.ts';
@@ -285,7 +286,8 @@ function ofSoak(state: FleetState): Reason | null {
   }
   if (!isDue) {
     const reason = `${countText(soaking, 'cluster is', 'clusters are')} soaking`;
-    return { kind: 'soak', reason, remedy: resumeRemedy(state) ?? 'wait' };
+    const end = lastEnd(clustersAt(state, 'soaking').map(({ report }) => report?.waiting));
+    return { kind: 'soak', reason, remedy: resumeRemedy(state) ?? 'wait', ...end };
   }
   const reason = `${countText(soaked, 'cluster has', 'clusters have')} soaked; the sources are kept until finalize`;
   return { kind: 'finalize', reason, remedy: 'finalize, or roll back' };

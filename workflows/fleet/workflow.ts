@@ -91,7 +91,9 @@ async function migrate(
   if (outcome === 'abandoned') state.waiting = null;
   const { rolloutId } = state.request;
   const key = workflowInfo().runId;
-  log.add(fleetLine(state, { action: 'end', reason: outcome, key }));
+  const reason = (state.controls.abandon ?? state.controls.rollback)?.reason ?? null;
+  const ending = { id: rolloutId, outcome, reason, endedMs: Date.now() };
+  log.add({ ...fleetLine(state, { action: 'end', reason: outcome, key }), ending });
   const end = [
     `the rollout ${rolloutId} has ended: ${outcome}`,
     totalEffectText(knownEffect(state).effect),
@@ -99,8 +101,7 @@ async function migrate(
   notify(state, 'ended', end.filter(Boolean).join('; '));
   const isQuiet = () => log.isWritten && state.notices.length === 0 && isShown();
   await condition(() => isQuiet() && rollouts.areDelivered && isStored() && allHandlersFinished());
-  const reason = (state.controls.abandon ?? state.controls.rollback)?.reason ?? null;
-  return { outcome, counts: countsOf(state), reason };
+  return { outcome, counts: countsOf(state), reason, ...state.log.ended };
 }
 
 /**

@@ -5,6 +5,7 @@
  */
 import { workflowInfo } from '@temporalio/workflow';
 
+import type { AuditEntry } from '../../activities/contract.ts';
 import { replicaWorkflowId } from '../../core/ids.ts';
 import { holdLineKey } from '../../core/migration/holds.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
@@ -12,10 +13,11 @@ import { markers } from '../../core/text/frozen-texts.ts';
 import type { Operation } from '../messages.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
 import { sha256Text } from '../shared/sha256-text.ts';
+import { effectOf } from './effect.ts';
 import type { ReplicaAction } from './next-action.ts';
-import type { ReplicaState } from './state.ts';
+import { modeOf, type ReplicaState } from './state.ts';
 
-interface Line {
+interface Line extends Pick<AuditEntry, 'ending'> {
   /** Defaults to the migration itself. */
   readonly by?: string;
   readonly action: string;
@@ -88,12 +90,20 @@ export class MigrationLog {
   }
 
   ended(): void {
-    const { input, outcome, reason: why } = this.#state;
-    const reason = `${input.migrationId}: ${outcome ?? 'failed'}${why === null ? '' : `: ${why}`}`;
-    this.#add({ action: 'end', reason, key: workflowInfo().firstExecutionRunId });
+    const state = this.#state;
+    const { migrationId: id, replica, host } = state.input;
+    const fate = { outcome: state.outcome ?? 'failed', reason: state.reason };
+    const figures = { effect: effectOf(state).effect, isLive: modeOf(state) === 'live' };
+    const members = [{ member: replica.member, host, ...fate, ...figures }];
+    this.#add({
+      action: 'end',
+      reason: `${id}: ${fate.outcome}${fate.reason === null ? '' : `: ${fate.reason}`}`,
+      key: workflowInfo().firstExecutionRunId,
+      ending: { id, ...fate, endedMs: Date.now(), members },
+    });
   }
 
-  #add({ by = 'quorumshift', action, reason, digests: more = [], key }: Line): void {
+  #add({ by = 'quorumshift', action, reason, digests: more = [], key, ending }: Line): void {
     if (!this.#state.isAudited) return;
     const { input, inputDigest } = this.#state;
     const subject = replicaWorkflowId(input.replica);
@@ -102,7 +112,7 @@ export class MigrationLog {
     // The store reads the machine from the id of a `start` line. For a pause, see `holdLineKey`.
     const suffix = { start: `/${input.host}`, pause: `/${key}` }[action] ?? '';
     const id = `${subject}/${input.migrationId}/${said}${suffix}`;
-    this.#log.add({ id, by, action, subject, reason, digests });
+    this.#log.add({ id, by, action, subject, reason, digests, ...(ending && { ending }) });
   }
 }
 

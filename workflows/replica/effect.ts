@@ -22,10 +22,14 @@ function timeOf(state: ReplicaState): Effect {
 
 function spaceOf({ view, input, steps }: ReplicaState): Effect {
   const { results } = steps;
-  const saved = results
-    .flatMap((result) => factsOf(result, 'admit', 'finalize')?.savedBytes ?? [])
-    .at(-1);
-  if (saved === undefined || view?.rollingBack || (saved <= 0 && !input.policy.compact)) return {};
+  const { savedBytes, bytesBefore, bytesAfter } =
+    results
+      .map((result) => factsOf(result, 'swap', 'admit', 'finalize'))
+      .findLast((facts) => facts?.savedBytes !== undefined) ?? {};
+  if (savedBytes === undefined || view?.rollingBack) return {};
+  const sizes = bytesBefore !== undefined &&
+    bytesAfter !== undefined && { bytesBefore, bytesAfter };
+  if (savedBytes <= 0 && !input.policy.compact) return { ...sizes };
   const isDeleted = results.some((result) => factsOf(result, 'finalize')?.source === 'deleted');
-  return { [isDeleted ? 'freedBytes' : 'pendingBytes']: Math.max(0, saved) };
+  return { ...sizes, [isDeleted ? 'freedBytes' : 'pendingBytes']: Math.max(0, savedBytes) };
 }

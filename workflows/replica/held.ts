@@ -72,10 +72,10 @@ export function whileFrozen(
   const isUnknown = problem !== null && !areHoldsFresh(state, nowMs) && !goesWithoutStore(state);
   const why = whyHeld(isUnknown ? ['unknown'] : [], action);
   if (problem === null || why === null) return null;
-  const { kind, reason, remedy } = storeWaiting(problem.reason);
+  const { reason, remedy, ...wait } = storeWaiting(problem.reason);
   const allow = `quorumshift resume ${replicaText(state.input.replica)} --lift none --allow unknown-freezes`;
   const advice = `${remedy}; if you know that it is not frozen, run "${allow}"`;
-  return waitFor({ kind, reason: `${why}; ${reason}`, remedy: advice }, alarmMs);
+  return waitFor({ ...wait, reason: `${why}; ${reason}`, remedy: advice }, alarmMs);
 }
 
 /** As {@link whileFrozen}, before a step that puts the member at risk. */

@@ -35,7 +35,7 @@ import {
   type Phase,
   type StepPhase,
 } from '../../core/phases.ts';
-import { waitFor, waitingSince } from '../shared/actions.ts';
+import { lastEnd, waitFor, waitingSince } from '../shared/actions.ts';
 import type { ReplicaAction } from './action.ts';
 import { unlessOutdated } from './earlier-agent.ts';
 import {
@@ -346,7 +346,8 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
     const longer = soak.unwatchedMs === undefined ? '' : ', not counting the time without probes';
     const anew = soak.isCountedAnew ? ', counted anew because its earlier time was not stored' : '';
     const reason = `the replica runs on the target for ${durationText(policy.soakSeconds * 1000)}${anew}${longer}${alarms}${but}`;
-    return waitFor({ kind: 'soak', reason, remedy: 'wait, finalize or roll back' }, untilMs);
+    const remedy = 'wait, finalize or roll back';
+    return waitFor({ kind: 'soak', reason, remedy, ...lastEnd([{ endsMs }]) }, untilMs);
   }
   if (mayAutoFinalize)
     return (

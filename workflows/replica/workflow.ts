@@ -90,5 +90,5 @@ async function migrate(
   await lastNotice();
   await condition(() => outbox.isEmpty && isReported() && isShown() && allHandlersFinished());
   if (state.outcome === null) throw refusal;
-  return { outcome: state.outcome, reason: state.reason };
+  return { outcome: state.outcome, reason: state.reason, ...state.log.ended };
 }

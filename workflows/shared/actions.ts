@@ -27,6 +27,14 @@ export function waitFor<const Reason>(waiting: Reason, untilMs = Infinity) {
   return { do: 'wait', waiting, untilMs } as const;
 }
 
+/** The end of the last of these soaks. It is absent if one of them has no known end. */
+export function lastEnd(soaks: readonly ({ readonly endsMs?: number } | null | undefined)[]): {
+  readonly endsMs?: number;
+} {
+  const endsMs = Math.max(...soaks.map((one) => one?.endsMs ?? Infinity));
+  return Number.isFinite(endsMs) ? { endsMs } : {};
+}
+
 interface Shown {
   readonly kind: string;
   readonly reason: string;

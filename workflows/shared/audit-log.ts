@@ -5,7 +5,7 @@
 import { CancellationScope, condition, sleep } from '@temporalio/workflow';
 
 import type { AuditEntry } from '../../activities/contract.ts';
-import type { Decision, RolloutWaiting } from '../messages.ts';
+import type { Decision, RolloutWaiting, WithTotals } from '../messages.ts';
 import { failureOf, hasFailedWith } from './failures.ts';
 import { storeCalls } from './store-calls.ts';
 import { untilNews } from './wait-for-event.ts';
@@ -38,6 +38,8 @@ export interface LogState<Request> {
   problem: { readonly reason: string; readonly sinceMs: number } | null;
   /** Set while the store answers, but lacks the pinned configuration. */
   missing?: Omit<RolloutWaiting, 'kind'> | undefined;
+  /** The store's answer to the run's last line. */
+  ended?: WithTotals;
 }
 
 interface Logged<Request> {
@@ -109,8 +111,12 @@ export class AuditLog<Request> {
       await condition(() => log.lines.length > 0 && this.#isOpen());
       const [line] = log.lines;
       if (line === undefined) continue;
-      await untilStored(state, () => storeCalls(lineMs).audit(line.entry));
-      this.#durable.add(line.entry.id);
+      const { entry } = line;
+      // The report of a large fleet takes longer than a line.
+      const calls = entry.ending === undefined ? storeCalls(lineMs) : storeCalls();
+      const totals = await untilStored(state, () => calls.audit(entry));
+      if (totals) log.ended = { totals };
+      this.#durable.add(entry.id);
       log.lines = log.lines.slice(1);
       state.news += 1;
       if (line.request !== undefined) this.#apply(line.request);
@@ -168,9 +174,10 @@ export function unlessAbandoned<Result>(
 /** Returns the wait for the control store, as a status shows it. */
 export function storeWaiting(
   reason: string,
-): Pick<RolloutWaiting, 'reason' | 'remedy'> & { readonly kind: 'host-unreachable' } {
+): Pick<RolloutWaiting, 'reason' | 'remedy' | 'code'> & { readonly kind: 'host-unreachable' } {
   return {
     kind: 'host-unreachable',
+    code: 'store.unavailable',
     reason: `waiting for the control plane’s store: ${reason}`,
     remedy: 'start "quorumshift control --config <file>"',
   };

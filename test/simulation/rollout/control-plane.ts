@@ -9,6 +9,7 @@ import { createStoreActivities } from '../../../activities/control/store-activit
 import type { AuditPageRequest } from '../../../control/audit/audit-table.ts';
 import type { KeptVersion, RunName } from '../../../control/runs/kept-run-table.ts';
 import type { ControlStore } from '../../../control/store/control-store.ts';
+import type { FinalReport } from '../../../schemas/http/report.ts';
 import { storeTaskQueue } from '../../../core/ids.ts';
 import type { Freeze } from '../../../core/migration/freezes.ts';
 import type { ClusterRollout } from '../../../schemas/cluster-rollout.ts';
@@ -44,6 +45,8 @@ export class ControlPlane {
   readonly keptRuns = new Map<string, KeptVersion>();
   /** By id, those that are not lifted. */
   readonly freezes = new Map<string, Freeze>();
+  /** The newest report of each subject. */
+  readonly reports = new Map<string, FinalReport>();
   readonly store: ControlStore;
   onAudit: (entry: AuditEntry) => void = () => {};
   readonly #server: Server;
@@ -169,6 +172,11 @@ function storeOf(rollouts: readonly ClusterRollout[], control: ControlPlane): Co
       get: async ({ subject, id }: RunName) => kept.get(`${subject} ${id}`) ?? null,
       subjects: async () => [...kept.values()].map(({ subject }) => subject),
       withId: async (id: string) => [...kept.values()].filter((one) => one.id === id),
+    },
+    reports: {
+      put: async (report: FinalReport) => void control.reports.set(report.subject, report),
+      withId: async (id: string) => [...control.reports.values()].filter((one) => one.id === id),
+      summaries: async (subject: string) => [control.reports.get(subject) ?? []].flat(),
     },
     freezes: {
       now: async () => Date.now(),

@@ -57,7 +57,9 @@ export function countEnded({ tally }: Whole, outcome: ClusterResult['outcome']):
   tally.ended[name === 'partly' ? 'skipped' : name] += 1;
 }
 
-export function addEffect({ tally }: Whole, effect: Effect = {}): void {
+/** It omits the sizes, which a resumed fleet would know for only some clusters. */
+export function addEffect({ tally }: Whole, given: Effect = {}): void {
+  const { bytesBefore: _before, bytesAfter: _after, ...effect } = given;
   tally.effect = totalEffect([tally, { effect }]).effect ?? {};
 }
 

@@ -1,19 +1,21 @@
 /**
  * Estimates what a fleet's rollout would do, from inventory, policy and the reports of some agents.
  */
-import type { Clusters } from '../client/control-plane.ts';
 import { messageOf } from '../core/errors.ts';
 import { isLeftAlone } from '../core/migration/compaction.ts';
+import { rolloutEstimateMs, stopEstimateMs } from '../core/migration/downtime-estimate.ts';
 import { planWaves } from '../core/migration/fleet-plan.ts';
 import type { Refusal } from '../core/raft/quorum.ts';
+import { bytesText } from '../core/text/amount-text.ts';
 import type { ClusterRollout } from '../schemas/cluster-rollout.ts';
-import type { FleetPlan } from './text/fleet-text.ts';
-import { bytesText } from './text/output.ts';
-import { rolloutEstimateMs } from './text/plan-text.ts';
+import type { FleetEstimate } from '../schemas/http/estimate.ts';
+import type { Clusters } from './control-plane.ts';
 
 interface Measured {
   readonly bytes: number | null;
   readonly estimateMs?: number;
+  readonly gainBytes?: number;
+  readonly downtimeMs?: number;
   readonly refusals: readonly string[];
   readonly warnings: readonly string[];
 }
@@ -24,7 +26,7 @@ export async function planFleet(given: {
   readonly rollouts: readonly ClusterRollout[];
   readonly measure: number;
   readonly clusters: Clusters;
-}): Promise<FleetPlan> {
+}): Promise<FleetEstimate> {
   const { fleet, rollouts, measure, clusters } = given;
   const measured = new Map<string, Measured>();
   for (const rollout of rollouts.slice(0, measure)) {
@@ -33,10 +35,15 @@ export async function planFleet(given: {
   const known = [...measured.values()].flatMap(({ bytes }) => (bytes === null ? [] : [bytes]));
   const meanBytes = known.reduce((sum, bytes) => sum + bytes, 0) / Math.max(1, known.length);
   const bytesOf = ({ cluster }: ClusterRollout) => measured.get(cluster)?.bytes ?? meanBytes;
+  const gains = [...measured.values()].flatMap(({ gainBytes }) => gainBytes ?? []);
+  const downtimes = [...measured.values()].flatMap(({ downtimeMs }) => downtimeMs ?? []);
   const policy = rollouts[0]?.policy;
   const waves = planWaves(policy?.waves ?? [], rollouts.length);
+  const meanGain = gains.reduce((sum, bytes) => sum + bytes, 0) / gains.length;
   return {
     fleet,
+    gainBytes: gains.length === 0 ? null : Math.round(meanGain * (waves.at(-1)?.to ?? 0)),
+    downtimeMs: downtimes.length === 0 ? null : Math.max(...downtimes),
     waves: waves.map((wave) => ({ ...wave, estimateMs: estimateMs(wave) })),
     clusters: rollouts.map((rollout, position) => ({
       cluster: rollout.cluster,
@@ -44,6 +51,8 @@ export async function planFleet(given: {
       hosts: [...new Set(rollout.members.map(({ host }) => host))],
       members: rollout.members.length,
       bytes: measured.get(rollout.cluster)?.bytes ?? null,
+      gainBytes: measured.get(rollout.cluster)?.gainBytes ?? null,
+      downtimeMs: measured.get(rollout.cluster)?.downtimeMs ?? null,
       refusals: measured.get(rollout.cluster)?.refusals ?? [],
       warnings: measured.get(rollout.cluster)?.warnings ?? [],
     })),
@@ -82,14 +91,18 @@ async function measureCluster(clusters: Clusters, rollout: ClusterRollout): Prom
         .filter(({ ok }) => !ok)
         .map(({ check, measured }) => `${member}: ${check}: ${measured}`),
     ]);
+    const moved = left.flatMap(({ size }) => size ?? []);
+    const stops = moved
+      .filter(({ mode }) => mode !== 'live')
+      .map(({ bytes, space }) => stopEstimateMs(bytes, limit, space?.workMs));
+    const gainBytes = moved.reduce((sum, { space }) => sum + (space?.reclaimableBytes ?? 0), 0);
     return {
       bytes: isWhole ? sizes.reduce((sum, size) => sum + size, 0) : null,
       ...(isWhole && {
-        estimateMs: rolloutEstimateMs(
-          left.flatMap(({ size }) => size ?? []),
-          limit,
-        ),
+        estimateMs: rolloutEstimateMs(moved, limit),
+        downtimeMs: Math.max(0, ...stops),
       }),
+      ...(isWhole && members.some(({ size }) => size?.space) && { gainBytes }),
       refusals: [...refusals.map(lineOf), ...findings],
       warnings: warnings.map(lineOf),
     };

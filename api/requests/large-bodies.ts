@@ -1,0 +1,42 @@
+/** Parses and validates a body that may be large, without blocking other requests. */
+import { Worker } from 'node:worker_threads';
+
+import pLimit from 'p-limit';
+
+import { limits } from '../limits.ts';
+import { UnfitFields } from '../problems.ts';
+import { readers } from './body-readers.ts';
+import type { GivenInventory } from './read-inventory.ts';
+
+type Readers = typeof readers;
+
+/** Large bodies are parsed one at a time, because each needs many times its size in memory. */
+const largeBodies = pLimit(1);
+
+/** Parses and validates a request's inventory. @throws UnfitFields */
+export async function readInventoryBody(bytes: Buffer): Promise<GivenInventory> {
+  const reading = await readBy('readInventory', bytes);
+  if (reading.ok) return reading.given;
+  throw new UnfitFields(reading.errors);
+}
+
+/** Calls a reader, in a thread if the body is large. That is its first argument. */
+export async function readBy<Name extends keyof Readers>(
+  reader: Name,
+  ...args: Parameters<Readers[Name]>
+): Promise<ReturnType<Readers[Name]>> {
+  const reading: unknown =
+    args[0].length <= limits.bodyBytes
+      ? Reflect.apply(readers[reader], null, args)
+      : await largeBodies(() => inThread({ reader, args }));
+  return reading as ReturnType<Readers[Name]>;
+}
+
+function inThread(workerData: object): Promise<unknown> {
+  const file = new URL('./reader-thread.js', import.meta.url);
+  const thread = new Worker(file, { name: 'body', workerData });
+  return new Promise((resolve, reject) => {
+    thread.once('message', resolve).once('error', reject);
+    thread.once('exit', () => reject(new Error('the thread that reads a body has ended')));
+  });
+}

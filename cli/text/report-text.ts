@@ -1,0 +1,80 @@
+/** A run's report, for people and for spreadsheets. */
+import { stringify } from 'csv-stringify/sync';
+import pc from 'picocolors';
+
+import { momentText } from '../../core/migration/freezes.ts';
+import { subjectText } from '../../core/situation/commands.ts';
+import { headlineOf } from '../../core/view/headlines.ts';
+import { figureNames, figureTexts, sizesText, totalsText } from '../../core/view/report-view.ts';
+import type { FinalReport, ReportedMember } from '../../schemas/http/report.ts';
+import { oneLine } from './output.ts';
+import { textTable } from './text-table.ts';
+import { headlineText } from './view-text.ts';
+
+const proofLetters = 12;
+
+export function reportText(report: FinalReport): string {
+  const { subject, id, outcome, reason, startedMs, startedBy, approvedBy, totals } = report;
+  const facts = {
+    reason,
+    started: startedMs === null ? null : `${momentText(startedMs)} by ${startedBy}`,
+    approved: approvedBy.length === 0 ? null : `by ${approvedBy.join(', ')}`,
+    ended: momentText(report.endedMs),
+    total: totalsText(totals),
+    size: sizesText(totals),
+  };
+  const rows = report.members.map((one) => [
+    `${one.cluster}/${one.member}`,
+    one.host,
+    one.outcome,
+    ...figureTexts(one),
+    one.proof?.slice(0, proofLetters) ?? '-',
+    oneLine(one.reason ?? ''),
+  ]);
+  return [
+    `${pc.bold(subjectText(subject))}  ${id}  ${headlineText(headlineOf(outcome))}`,
+    ...Object.entries(facts).flatMap(([name, value]) =>
+      value === null ? [] : `${name.padEnd(8)} ${oneLine(value)}`,
+    ),
+    '',
+    textTable([['member', 'machine', 'outcome', ...figureNames, 'proof', 'reason'], ...rows]),
+  ].join('\n');
+}
+
+const memberColumns: readonly (keyof ReportedMember)[] = [
+  'cluster',
+  'member',
+  'host',
+  'outcome',
+  'bytesBefore',
+  'bytesAfter',
+  'freedBytes',
+  'downtimeMs',
+  'proof',
+  'reason',
+];
+
+/** Each row repeats its run, so that the files of several runs can be joined. */
+export function reportCsv(report: FinalReport): string {
+  const { subject, id, outcome, startedBy, approvedBy, endedMs } = report;
+  const run = {
+    run: subject,
+    runId: id,
+    runOutcome: outcome,
+    endedAt: new Date(endedMs).toISOString(),
+    startedBy,
+    approvedBy: approvedBy.join('; '),
+  };
+  return stringify(
+    report.members.map((member) => ({ ...run, ...member })),
+    {
+      header: true,
+      columns: [...Object.keys(run), ...memberColumns],
+      // Excel reads UTF-8 only after a byte-order mark, and would evaluate a text such as "=1+1".
+      bom: true,
+      escape_formulas: true,
+      quoted_string: true,
+      cast: { string: (text) => oneLine(text).trim() },
+    },
+  );
+}

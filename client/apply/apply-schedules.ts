@@ -1,0 +1,154 @@
+/** Compares the schedules of a fleet's file with those in Temporal. It resumes none. */
+import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
+import {
+  clusterChanges,
+  pinnedClusters,
+  stillSelected,
+} from '../../control/rollouts/outdated-schedule.ts';
+import { hasCode, QuorumshiftError } from '../../core/errors.ts';
+import { scheduleId } from '../../core/ids.ts';
+import type { WithFreezes } from '../../core/migration/freezes.ts';
+import { isZoneName } from '../../core/time/time-zone.ts';
+import { settingsText } from '../../core/view/schedule-view.ts';
+import type { FileSchedule } from '../../schemas/fleet-file.ts';
+import type { FleetSchedule } from '../../schemas/fleet-schedule.ts';
+import { copySchedule } from '../../worker/control/keep-schedules.ts';
+import { createSchedule, previewSchedule, updateSchedule } from '../schedules/edit-schedule.ts';
+import { basisOf, declare, rolloutsFor, trustedBasis, type Editor } from '../schedules/pinning.ts';
+import { ScheduleClient } from '../temporal/schedule-client.ts';
+import {
+  noteRefusal,
+  prunes,
+  type ApplyStep,
+  type FleetFile,
+  type Planning,
+} from './apply-plan.ts';
+
+/** The control plane as the rest of the apply leaves it. */
+interface Outlook {
+  readonly inventory: DeclaredInventory;
+  readonly freezesOf: (clusters: readonly string[]) => WithFreezes;
+}
+
+export async function planSchedules(
+  planning: Planning,
+  declared: FleetFile['schedules'],
+  outlook: Outlook,
+): Promise<{ deletions: ApplyStep[]; puts: ApplyStep[] }> {
+  const { editor } = planning;
+  const [deletions, puts]: [ApplyStep[], ApplyStep[]] = [[], []];
+  if (declared === null) return { deletions, puts };
+  for (const [name, given] of Object.entries(declared)) {
+    try {
+      puts.push(...(await planSchedule(planning, name, given, outlook)));
+    } catch (error) {
+      noteRefusal(planning, ['schedules', name, ...keyOf(error, given)], error);
+    }
+  }
+  for (const name of await editor.store.schedules.applied()) {
+    if (Object.hasOwn(declared, name) || (await definitionOf(editor, name)) === null) continue;
+    if (prunes(planning, `schedule ${name}`)) deletions.push(deletionOf(editor, name));
+  }
+  return { deletions, puts };
+}
+
+/** The setting that a refusal is about. */
+function keyOf(error: unknown, { timeZone }: FileSchedule): string[] {
+  if (!(error instanceof QuorumshiftError)) return [];
+  if (error.code === 'usage.invalid') return [isZoneName(timeZone) ? 'when' : 'timeZone'];
+  if (error.code !== 'rollout.invalid') return [];
+  const { subject, reason } = error.details;
+  return [`${subject} ${reason}`.includes('the inventory') ? 'selection' : 'policy'];
+}
+
+function definitionOf(editor: Editor, schedule: string): Promise<FleetSchedule | null> {
+  return new ScheduleClient(editor)
+    .definition(schedule)
+    .catch((error: unknown) =>
+      hasCode(error, 'schedule.not-found') ? null : Promise.reject(error),
+    );
+}
+
+async function planSchedule(
+  { editor, notes }: Planning,
+  schedule: string,
+  { paused, note, reason, followInventory = false, ...rest }: FileSchedule,
+  { inventory, freezesOf }: Outlook,
+): Promise<ApplyStep[]> {
+  const { when, policy, selection } = rest;
+  if ('at' in when && Date.parse(when.at) <= Date.now()) {
+    notes.push(`schedule ${schedule} is ignored, because its time has passed`);
+    return [];
+  }
+  const present = await definitionOf(editor, schedule);
+  if (present?.paused && !paused)
+    notes.push(`schedule ${schedule} stays paused until "quorumshift schedule resume ${schedule}"`);
+  // The note of a paused schedule says who has paused it, and why.
+  const state = present?.paused
+    ? {}
+    : { ...(paused && { paused }), ...(note !== undefined && { note }) };
+  const given = { schedule, ...rest, followInventory, ...state };
+  const { revision, differences, plan } = await previewSchedule(editor, given, inventory);
+  const isChanged = revision === null || differences.length > 0;
+  if (present !== null && !isChanged && !followInventory) {
+    const pinned = await pinnedClusters(editor.store, present.snapshot);
+    const missed = clusterChanges(pinned, stillSelected(inventory, selection));
+    if (missed !== null)
+      notes.push(
+        `schedule ${schedule} does not follow the inventory, which ${missed}. Set "followInventory", or run "quorumshift schedule update ${schedule}"`,
+      );
+  }
+  if (!isChanged && (await editor.store.schedules.declared(schedule))?.isApplied) return [];
+  const run = async (): Promise<void> => {
+    if (revision === null) {
+      const { policy: _policy, selection: _selection, ...settings } = given;
+      const rollouts = rolloutsFor(editor, { inventory, policy, selection });
+      const source = { rollouts, selection, isFromFile: false };
+      await createSchedule(editor, { paused: false, note: '', ...settings }, source);
+    } else if (isChanged) {
+      await updateSchedule(editor, given, { expected: [revision], isWhole: true });
+    }
+    await markApplied(editor, schedule);
+    await keepCopy(editor, schedule);
+  };
+  const action = revision === null ? 'create' : isChanged ? 'update' : 'adopt';
+  const planned = isChanged && { plan: { ...plan, ...freezesOf(plan.pinnedClusters) } };
+  return [
+    {
+      changes: [{ action, kind: 'schedule', name: schedule, differences, ...planned }],
+      line: {
+        action: 'schedule.put',
+        subject: scheduleId(schedule),
+        reason: settingsText({ ...given, reason }),
+      },
+      run,
+    },
+  ];
+}
+
+async function markApplied(editor: Editor, schedule: string): Promise<void> {
+  const present = await new ScheduleClient(editor).definition(schedule);
+  const basis = trustedBasis(schedule, await basisOf(editor, present));
+  await declare(editor, { ...present, ...basis }, { ...basis, isApplied: true });
+}
+
+function deletionOf(editor: Editor, name: string): ApplyStep {
+  return {
+    changes: [{ action: 'delete', kind: 'schedule', name, differences: [] }],
+    line: {
+      action: 'schedule.delete',
+      subject: scheduleId(name),
+      reason: 'it is no longer declared',
+    },
+    run: async () => {
+      await new ScheduleClient(editor).delete(name);
+      await editor.store.schedules.declare(name, null);
+      await keepCopy(editor, name);
+    },
+  };
+}
+
+/** If this fails, the store worker makes the copy a little later. */
+function keepCopy(editor: Editor, schedule: string): Promise<unknown> {
+  return copySchedule(editor, schedule).catch(() => {});
+}

@@ -1,0 +1,128 @@
+/**
+ * Builds and stores the report of a run that ends (OPS-27). The workflow says what became of its
+ * members. The audit log adds the people and the proofs, which a resumed workflow may not know. A
+ * fleet has forgotten its ended clusters, so its members come from their reports.
+ */
+import { clusterWorkflowId } from '../../core/ids.ts';
+import type { Effect } from '../../core/migration/compaction.ts';
+import type { FinalReport, ReportedMember, ReportTotals } from '../../schemas/http/report.ts';
+import type { AuditLine } from '../audit/audit-chain.ts';
+import { pinnedClusters } from '../rollouts/outdated-schedule.ts';
+import type { ClusterResult } from '../rollouts/rollout-table.ts';
+import type { ControlStore } from '../store/control-store.ts';
+
+export interface EndedMember extends Pick<
+  ReportedMember,
+  'member' | 'host' | 'outcome' | 'reason'
+> {
+  readonly effect: Effect | undefined;
+  /** Its node was not stopped. */
+  readonly isLive: boolean;
+}
+
+export interface RunEnding extends Pick<FinalReport, 'id' | 'outcome' | 'reason' | 'endedMs'> {
+  /** Absent for a fleet. */
+  readonly members?: readonly EndedMember[];
+}
+
+type Parts = Pick<FinalReport, 'members' | 'approvedBy'>;
+
+export async function writeReport(
+  store: ControlStore,
+  subject: string,
+  { members: own, ...ending }: RunEnding,
+): Promise<ReportTotals> {
+  const all = await store.audit.latest({ subject, actions: ['start', 'approve', 'cutover'] });
+  const lines = all.filter(({ id }) => id.startsWith(`${subject}/${ending.id}/`));
+  const start = lines.find(({ action }) => action === 'start');
+  const [kind, name = ''] = subject.split('/');
+  const parts: Parts =
+    kind === 'fleet'
+      ? await partsOfFleet(store, name, ending.id)
+      : { approvedBy: [], members: (own ?? []).map((one) => rowOf(name, one, lines)) };
+  const approvers = lines.filter(({ action }) => action === 'approve').map(({ by }) => by);
+  const report = {
+    subject,
+    ...ending,
+    startedMs: start === undefined ? null : Date.parse(start.at),
+    startedBy: start?.by ?? null,
+    // A fleet passes its own approvals on to its clusters.
+    approvedBy: [...new Set([...approvers, ...parts.approvedBy])].filter((by) => by !== subject),
+    totals: totalsOf(parts.members),
+    members: parts.members,
+  };
+  await store.reports.put(report);
+  return report.totals;
+}
+
+function rowOf(cluster: string, ended: EndedMember, lines: readonly AuditLine[]): ReportedMember {
+  const { member, host, outcome, reason, effect = {}, isLive } = ended;
+  const cutover = lines.findLast(
+    ({ action, subject, reason: text }) =>
+      action === 'cutover' && (subject.startsWith('replica/') || text.startsWith(`${member} (`)),
+  );
+  const { bytesBefore = null, bytesAfter = null, freedBytes, downtimeMs } = effect;
+  return {
+    cluster,
+    member,
+    host,
+    outcome,
+    reason,
+    bytesBefore,
+    bytesAfter,
+    freedBytes: freedBytes ?? (bytesBefore === null ? null : 0),
+    downtimeMs: downtimeMs ?? (isLive && cutover !== undefined ? 0 : null),
+    proof: cutover?.digests[1] ?? null,
+  };
+}
+
+async function partsOfFleet(store: ControlStore, fleet: string, rolloutId: string): Promise<Parts> {
+  const snapshot = await store.rollouts.pinned({ fleet, rolloutId });
+  const pinned = snapshot === null ? [] : await pinnedClusters(store, snapshot);
+  const clusters = pinned.map(({ cluster }) => cluster);
+  const recorded = await store.rollouts.results({ fleet, rolloutId, clusters });
+  const results = new Map(recorded.map((one) => [one.cluster, one]));
+  const reports = new Map((await store.reports.withId(rolloutId)).map((one) => [one.subject, one]));
+  const begun = new Set((await store.runs.withId(rolloutId)).map(({ subject }) => subject));
+  const parts = pinned.map(({ cluster, members }): Parts => {
+    const subject = clusterWorkflowId(cluster);
+    const fate = fateOf(results.get(cluster), begun.has(subject));
+    const rows = members.map((one) => rowOf(cluster, { ...one, ...fate }, []));
+    return reports.get(subject) ?? { members: rows, approvedBy: [] };
+  });
+  return {
+    members: parts.flatMap(({ members }) => members),
+    approvedBy: parts.flatMap(({ approvedBy }) => approvedBy),
+  };
+}
+
+/** What became of the members of a cluster that has no report. */
+function fateOf(
+  result: ClusterResult | undefined,
+  hasBegun: boolean,
+): Omit<EndedMember, 'member' | 'host'> {
+  const unknown = { effect: undefined, isLive: false };
+  const { outcome = 'skipped', reason = null } = result ?? {};
+  if (outcome !== 'skipped') return { ...unknown, outcome, reason };
+  if (hasBegun)
+    return { ...unknown, outcome: 'open', reason: reason ?? 'its cluster continues alone' };
+  return { ...unknown, outcome, reason: reason ?? 'the rollout has ended before its turn' };
+}
+
+function totalsOf(members: readonly ReportedMember[]): ReportTotals {
+  const fold = (
+    field: 'bytesBefore' | 'bytesAfter' | 'freedBytes' | 'downtimeMs',
+    combine = (a: number, b: number): number => a + b,
+  ): number | null => {
+    const known = members.flatMap((one) => one[field] ?? []);
+    return known.length === 0 ? null : known.reduce((a, b) => combine(a, b));
+  };
+  return {
+    members: members.length,
+    finalized: members.filter(({ outcome }) => outcome === 'finalized').length,
+    bytesBefore: fold('bytesBefore'),
+    bytesAfter: fold('bytesAfter'),
+    freedBytes: fold('freedBytes'),
+    longestDowntimeMs: fold('downtimeMs', Math.max),
+  };
+}

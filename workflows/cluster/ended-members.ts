@@ -1,0 +1,23 @@
+/** What became of a rollout's members, for its report (OPS-27). Pure. */
+import type { EndedMember } from '../../control/reports/write-report.ts';
+import { candidateOf, memberEffect, type Member } from './members.ts';
+
+export function endedMember(member: Member): EndedMember {
+  const { spec, report } = member;
+  return {
+    member: spec.member,
+    host: spec.host,
+    outcome: outcomeOf(member),
+    reason: member.reason ?? report?.reason ?? null,
+    effect: memberEffect(member).effect,
+    isLive: candidateOf(member).staysUp || member.checked.size?.mode === 'live',
+  };
+}
+
+function outcomeOf(member: Member): string {
+  const { stage, report } = member;
+  // After a resume, only its stored effect shows that this rollout has migrated a member.
+  if (stage === 'finalized' && report === null && !memberEffect(member).effect) return 'unchanged';
+  if (stage === 'pending') return 'skipped';
+  return stage === 'moving' || stage === 'soaking' ? 'open' : stage;
+}
