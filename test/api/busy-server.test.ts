@@ -22,7 +22,7 @@ describe.skipIf(missing('temporal'))('a busy server', () => {
 
   afterAll(() => api.close());
 
-  test('answers /healthz while as many requests as it takes wait for their bodies', async () => {
+  test('answers /healthz while the maximum number of requests wait for their bodies', async () => {
     const tokens = [await api.token('operate'), await api.token('operate')];
     const sockets = Array.from({ length: limits.requests }, (_, i) =>
       unfinished(api.url, tokens[i % 2] ?? ''),

@@ -49,7 +49,7 @@ function server() {
   return { gate, call, fill, release };
 }
 
-test('one token takes half of the requests, and all of them keep no hold out', async () => {
+test('one token gets half of the request slots, and a pause is accepted even if all are taken', async () => {
   const { gate, call, fill, release } = server();
   await fill(read, 'a', limits.requests / 2);
   expect(await call(read, 'a')).toContain('100 requests per token');
@@ -66,7 +66,7 @@ test('one token takes half of the requests, and all of them keep no hold out', a
   expect(await call(read, 'a')).toBe('ok');
 });
 
-test('without authentication, the one caller takes all of them', async () => {
+test('without authentication, the only caller gets all request slots', async () => {
   const { call, fill } = server();
   await fill(read, 'none', limits.requests - 1);
   expect(await call(read, 'none')).toBe('ok');

@@ -31,7 +31,7 @@ describe.skipIf(missing('temporal'))('the typed client of the API', () => {
     await environment.close();
   });
 
-  test('plans, starts, watches, steers and lists as the one that speaks to Temporal does', async () => {
+  test('plans, starts, watches, steers and lists like the Temporal client', async () => {
     const { replica } = environment;
     const source = await environment.unpack('node-killed', 'a');
     const target = environment.uri('rocksdb', 'b');
@@ -120,7 +120,7 @@ describe.skipIf(missing('temporal'))('the typed client of the API', () => {
     expect((await api.problem('GET', '/v1/migrations/kv/nobody/proofs')).status).toBe(404);
   }
 
-  test('what the server refuses is the same error here; so is a server that is not there', async () => {
+  test('throws the server’s own error for a refusal, and reports a server that is down', async () => {
     await expect(client.status({ cluster: 'kv', member: 'nobody' })).rejects.toMatchObject({
       code: 'migration.not-found',
       details: { replica: 'kv/nobody' },
@@ -160,7 +160,7 @@ describe.skipIf(missing('temporal'))('the typed client of the API', () => {
     await watch.return(undefined);
   });
 
-  test('commands go through it where QUORUMSHIFT_API names it, with the identity of the token', async () => {
+  test('serves the commands if QUORUMSHIFT_API is set, under the token’s identity', async () => {
     const { replica } = environment;
     const name = `${replica.cluster}/${replica.member}`;
     const source = environment.uri('local', 'a');

@@ -8,7 +8,7 @@ import { missing } from '../setup/toolchain.ts';
 import { ApiProcess } from './api-process.ts';
 
 test.skipIf(missing('temporal'))(
-  'waiting reads end, and keep neither a freeze nor an emergency stop out [OPS-20] [OPS-21]',
+  'while Temporal hangs, reads time out, and a freeze and an emergency stop are accepted [OPS-20] [OPS-21]',
   async () => {
     const server = await startTestServer();
     onTestFinished(() => server.kill());

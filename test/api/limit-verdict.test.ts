@@ -152,7 +152,7 @@ describe('a grant with labels [AUTH-2]', () => {
     expect(refusal(given)).toContain(reason);
   });
 
-  test('is asked again only if nothing but silence stands against it', () => {
+  test('gets a retryable refusal only if a silent agent is the only obstacle', () => {
     const reach = (host: string, answer: { replicas: []; processes: [] } | null) =>
       reachOf(
         [

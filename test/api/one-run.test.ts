@@ -278,7 +278,7 @@ describe.skipIf(missing('temporal'))('a client', () => {
     expect(await result).toMatchObject(abandoned('ahead'));
   });
 
-  test('sees the runs of schedules that are due together skip, or take an id of their own', async () => {
+  test('finds that runs of schedules which are due together are skipped, or get different ids', async () => {
     const due = new Date(Math.floor(Date.now() / 1000) * 1000);
     const runDue = async (schedule: string, overlap: 'skip' | 'buffer-one', state: string) => {
       await createSchedule(schedule, 'shared', overlap);
@@ -307,7 +307,7 @@ describe.skipIf(missing('temporal'))('a client', () => {
     );
   });
 
-  test('retries with one key, but never what could reach another run [OPS-15]', async () => {
+  test('retries with the same key, but never repeats a request that could reach another run [OPS-15]', async () => {
     const proxy = await FaultyProxy.before(url);
     const { migrations, schedules } = new HttpControlPlane(proxy);
     const sentKeys = () =>

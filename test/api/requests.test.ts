@@ -17,7 +17,7 @@ const start = {
   standalone: { note: 'alone' },
 };
 
-describe.skipIf(missing('temporal'))('a request that is wrong is told what is', () => {
+describe.skipIf(missing('temporal'))('an invalid request', () => {
   let api: ApiProcess;
 
   beforeAll(async () => {
@@ -26,7 +26,7 @@ describe.skipIf(missing('temporal'))('a request that is wrong is told what is', 
 
   afterAll(() => api.close());
 
-  test('fields: each one by its pointer, with our code and a remedy', async () => {
+  test('is refused with the pointer of each wrong field, an error code and a remedy', async () => {
     const { status, headers, body } = await api.problem('POST', '/v1/migrations', {
       body: {
         ...start,
@@ -48,7 +48,7 @@ describe.skipIf(missing('temporal'))('a request that is wrong is told what is', 
     ]);
   });
 
-  test('a scheme that no family could have: by its field, with the code of URIs', async () => {
+  test('with an impossible URI scheme is refused with its field and the error code for URIs', async () => {
     const body = { ...start, target: 'floppy disk:///a' };
     const answer = await api.problem('POST', '/v1/migrations', { body });
     expect(answer.status).toBe(400);
@@ -58,7 +58,7 @@ describe.skipIf(missing('temporal'))('a request that is wrong is told what is', 
     });
   });
 
-  test('unknown parameters are refused, also where none are known', async () => {
+  test('with an unknown parameter is refused, even on a route that has no parameters', async () => {
     for (const path of [
       '/v1/migrations?sort=up',
       '/healthz?x=1',
@@ -75,7 +75,7 @@ describe.skipIf(missing('temporal'))('a request that is wrong is told what is', 
     expect(body.errors).toMatchObject([{ in: 'query', pointer: '/limit' }]);
   });
 
-  test('a cursor is good for the list and the filters that it was made for', async () => {
+  test('with the cursor of another list or other filters is refused', async () => {
     const forged = Buffer.from(JSON.stringify({ of: 'x', at: 'y' })).toString('base64url');
     for (const cursor of [forged, 'AAAA']) {
       const { status, body } = await api.problem('GET', `/v1/migrations?cursor=${cursor}`);
@@ -83,7 +83,7 @@ describe.skipIf(missing('temporal'))('a request that is wrong is told what is', 
     }
   });
 
-  test('a body that is no JSON, too deep, too large, of another type, or not there', async () => {
+  test('is refused if its body is not JSON, too deep, too large, of another type, or missing', async () => {
     const answers = await Promise.all([
       api.problem('POST', '/v1/migrations', { body: '{"replica":' }),
       api.problem('POST', '/v1/migrations', { body: '['.repeat(100) + ']'.repeat(100) }),
@@ -105,7 +105,7 @@ describe.skipIf(missing('temporal'))('a request that is wrong is told what is', 
     ]);
   });
 
-  test('a key given twice, by its pointer: of two values the last one would count', async () => {
+  test('with a duplicate key is refused with that key’s pointer', async () => {
     const body =
       '{ "replica": { "a": [{ "b": "}" }, { "b": 1 }] }, "host": "a", "ho\\u0073t": "b" }';
     const answer = await api.problem('POST', '/v1/migrations', { body });
@@ -115,7 +115,7 @@ describe.skipIf(missing('temporal'))('a request that is wrong is told what is', 
     ]);
   });
 
-  test('a body in UTF-8, with a byte-order mark or without; no other bytes', async () => {
+  test('is refused unless its body is UTF-8, with or without a byte-order mark', async () => {
     const json = JSON.stringify({ ...start, host: 'm\u{e4}' });
     const asked = [`\u{feff}${json}`, json].map((text) => Buffer.from(text));
     for (const body of asked) {
@@ -127,7 +127,7 @@ describe.skipIf(missing('temporal'))('a request that is wrong is told what is', 
     expect(detail).toContain('it is not UTF-8');
   });
 
-  test('what there is not: resources, methods, replicas, operations', async () => {
+  test('for an unknown resource, method, replica or operation is refused', async () => {
     expect((await api.problem('GET', '/v1/nothing')).body.code).toBe('request.not-found');
     const deleted = await api.problem('DELETE', '/v1/migrations');
     expect(deleted.status).toBe(405);
@@ -144,7 +144,7 @@ describe.skipIf(missing('temporal'))('a request that is wrong is told what is', 
     expect((await api.problem('GET', '/v1/migrations/%zz/n1')).status).toBe(400);
   });
 
-  test('a URL that is too long, headers that are too large, bytes that are no HTTP', async () => {
+  test('is refused if its URL is too long, its headers are too large, or it is not HTTP', async () => {
     const long = await api.problem('GET', `/v1/migrations?cursor=${'a'.repeat(limits.urlBytes)}`);
     expect(`${long.status} ${long.body.code}`).toBe('414 request.url-too-long');
     const large = await raw(api.url, `GET / HTTP/1.1\r\nx: ${'a'.repeat(limits.headerBytes)}\r\n`);
@@ -153,7 +153,7 @@ describe.skipIf(missing('temporal'))('a request that is wrong is told what is', 
     expect(noise).toMatch(/^HTTP\/1.1 400 [^]*application\/problem\+json/);
   });
 
-  test('the key of a change is asked for before its body is read', async () => {
+  test('without an idempotency key is refused before its body is read', async () => {
     for (const key of [null, 'two words', 'a'.repeat(201)]) {
       const { status, body } = await api.problem('POST', '/v1/migrations', { key, body: {} });
       expect(`${status} ${body.code}`).toBe('400 idempotency.key-missing');
@@ -161,8 +161,8 @@ describe.skipIf(missing('temporal'))('a request that is wrong is told what is', 
   });
 });
 
-describe.skipIf(missing('temporal'))('the server keeps itself up', () => {
-  test('more requests than the rate allows are refused, with the time to wait', async () => {
+describe.skipIf(missing('temporal'))('the API server', () => {
+  test('refuses requests above the rate limit, and says how long to wait', async () => {
     const api = await ApiProcess.start(await sharedTemporal(), { requestsPerMinute: 5 });
     try {
       const other = await api.token('view');
@@ -178,7 +178,7 @@ describe.skipIf(missing('temporal'))('the server keeps itself up', () => {
     }
   });
 
-  test('beyond its many requests under way it says so, and takes the next when those that do not come are cut off', async () => {
+  test('refuses requests above its concurrency limit, and accepts more once stalled ones time out', async () => {
     const api = await ApiProcess.start(await sharedTemporal());
     const tokens = [await api.token('operate'), await api.token('operate')];
     const { hostname, port } = new URL(api.url);
@@ -217,7 +217,7 @@ describe.skipIf(missing('temporal'))('the server keeps itself up', () => {
     }
   });
 
-  test('health, readiness and metrics; ended in order, with exit code 0', async () => {
+  test('serves health, readiness and metrics, and shuts down with exit code 0', async () => {
     const api = await ApiProcess.start(await sharedTemporal());
     try {
       expect((await api.get('/healthz', { token: null })).body).toEqual({ alive: true });

@@ -37,7 +37,7 @@ describe.skipIf(missing('temporal'))('roles', () => {
     await api.close();
   });
 
-  test('every route takes its role and those above it, and refuses all others', async () => {
+  test('every route accepts its role and the higher ones, and refuses all others', async () => {
     const { port } = server.app.server.address() as AddressInfo;
     const past = Date.now() - 1;
     const tokens: [string, string | null][] = [
@@ -62,7 +62,7 @@ describe.skipIf(missing('temporal'))('roles', () => {
     expect(server.routes.length).toBeGreaterThan(20);
   });
 
-  test('a start that asks nobody for its cutovers takes a token that may approve them; a plan any', async () => {
+  test('a start without approvals needs the role approve, but its plan does not', async () => {
     const operator = await api.token('operate');
     const approver = await api.token('approve');
     const target = 'rocksdb:///data/{member}';
@@ -128,7 +128,7 @@ describe.skipIf(missing('temporal'))('roles', () => {
     expect(documented.toSorted()).toEqual(routes.toSorted());
   });
 
-  test('a token that is revoked counts no more, at once; all refusals read the same', async () => {
+  test('a revoked token is refused at once, with the same message as any other invalid token', async () => {
     const token = await api.token('admin');
     expect((await api.get('/v1/hosts', { token })).status).toBe(200);
     const id = (await api.store.tokens.verify(token))?.id ?? '';
@@ -144,7 +144,7 @@ describe.skipIf(missing('temporal'))('roles', () => {
     expect(refused[0]?.headers.get('www-authenticate')).toBe('Bearer');
   });
 
-  test('without tokens it listens on the loopback interface alone, and says so', async () => {
+  test('without tokens, the API listens only on loopback, and says so', async () => {
     const temporal = await sharedTemporal();
     await expect(
       ApiProcess.start(temporal, { authentication: 'off', listen: '0.0.0.0:0' }),

@@ -29,7 +29,7 @@ async function* statesOf(url: string): AsyncGenerator {
   }
 }
 
-test('whoever comes second gets the state at once, without another read', async () => {
+test('a second client gets the state at once, without another read', async () => {
   let reads = 0;
   // The second read never ends.
   const url = await serve(() => {
@@ -44,7 +44,7 @@ test('whoever comes second gets the state at once, without another read', async 
   await other.return(undefined);
 });
 
-test('a run that is over, and of which no worker has said what it came to, is asked again', async () => {
+test('a run that has ended is read again until a worker reports its outcome', async () => {
   const answers: Seen[] = [{ state: 'silent', ended: true, isSilent: true }];
   const url = await serve(async () => answers.pop() ?? { state: 'finalized', ended: true });
   const states: unknown[] = [];

@@ -39,7 +39,7 @@ function expected(route: string, { role, team }: Holder): string | null {
   return team === 'a' ? null : 'auth.cluster';
 }
 
-describe.skipIf(missing('temporal'))('every route, role and limit', () => {
+describe.skipIf(missing('temporal'))('every combination of route, role and limit', () => {
   let teams: TwoTeams;
   const holders: Holder[] = [];
 

@@ -179,6 +179,9 @@ test.each([
   ['unchecked', { ok: true, status: 'unchecked', measured: 'no answer', remedy: '' }],
   ['passed', { ok: true, status: 'passed', measured: 'not checked: a path of that name' }],
   ['warning', { ok: true, status: 'failed' }],
-] as const)('a check is %s by its status, or else by its texts: %j', (status, check) => {
-  expect(checkStatus(check)).toBe(status);
-});
+] as const)(
+  'a check counts as %s by its status, or by its texts if it has no status: %j',
+  (status, check) => {
+    expect(checkStatus(check)).toBe(status);
+  },
+);

@@ -14,7 +14,7 @@ import { program, runCli } from './run-cli.ts';
 /** Nothing listens there. */
 const noTemporal = { TEMPORAL_ADDRESS: `127.0.0.1:${await freePort()}` };
 
-describe('what a user gets wrong', () => {
+describe('when a user makes a mistake', () => {
   let directory: string;
   let image: string;
 
@@ -46,7 +46,7 @@ describe('what a user gets wrong', () => {
 
   afterAll(() => rm(directory, { recursive: true, force: true }));
 
-  test('sound storage under a wrong name is not called damaged, but by its own', async () => {
+  test('intact storage under the wrong scheme is reported with its right URI, and not as damaged', async () => {
     for (const made of ['sqlite', 'rocksdb']) {
       const target = at(made, `is-${made}`);
       expect((await runCli(['import', '--image', image, target])).code).toBe(0);
@@ -65,7 +65,7 @@ describe('what a user gets wrong', () => {
     }
   });
 
-  test('a relative path where the working directory has white space leads to no other place', async () => {
+  test('a relative local URI is refused if the working directory has white space', async () => {
     const cwd = join(directory, 'my node');
     unpackFixture('full-1', join(cwd, 'a'));
     const inspected = await runCli(['inspect', 'local://./a'], { cwd });
@@ -102,7 +102,7 @@ describe('what a user gets wrong', () => {
       /--source is required, because there is no record of .*kv\/n1/,
     ],
     ['a name that is no replica', ['pause', 'n1'], /not a replica name/],
-  ])('%s is a usage error, told as every other', async (_what, args, says) => {
+  ])('%s is reported like every other usage error', async (_what, args, says) => {
     const { code, said } = await refusal(args);
     expect(code).toBe(2);
     expect(said).toMatchObject({ code: 'usage.invalid', message: expect.stringMatching(says) });
@@ -114,7 +114,7 @@ describe('what a user gets wrong', () => {
     ['an empty file', 'empty.qsi', 5, 'image.corrupt'],
     ['another file', 'text.qsi', 5, 'image.corrupt'],
   ])(
-    '%s as the image: nothing is made for it [IMG-5] [BOOT-1]',
+    'importing %s as an image creates nothing [IMG-5] [BOOT-1]',
     async (_what, name, code, error) => {
       const before = await readdir(directory);
       const found = await refusal(['import', '--image', `{dir}/${name}`, 'rocksdb://{dir}/target']);
@@ -126,34 +126,34 @@ describe('what a user gets wrong', () => {
   test.each([
     ['an image without a directory', ['export', 'local://{dir}/a', '--image', '{dir}/no/x']],
     ['a place that cannot be made', ['import', '--image', '{dir}/a.qsi', 'rocksdb:///proc/none']],
-  ])('%s: what the machine refused is no defect of ours', async (_what, args) => {
+  ])('a refusal by the operating system is not reported as a defect: %s', async (_what, args) => {
     const before = await readdir(directory);
     expect(await refusal(args)).toMatchObject({ code: 1, said: { code: 'io.failed' } });
     expect(await readdir(directory)).toEqual(before);
   });
 
   test.each(['local://{dir}/a.qsi', 'sqlite://{dir}/a.qsi/b'])(
-    'an instance in the place of a file, or below one, is refused: %s',
+    'an instance at the path of a file, or below a file, is refused: %s',
     async (target) => {
       const found = await refusal(['import', '--image', '{dir}/a.qsi', target]);
       expect(found).toMatchObject({ code: 3, said: { code: 'path.file-in-way' } });
     },
   );
 
-  test('metadata inside the log is refused: one place would be two [CUT-7]', async () => {
+  test('a metadata directory inside the log directory is refused [CUT-7]', async () => {
     const target = ['local://{dir}/target', '--meta', 'local://{dir}/target/log/meta'];
     const found = await refusal(['import', '--image', '{dir}/a.qsi', ...target]);
     expect(found).toMatchObject({ code: 2, said: { code: 'uri.invalid' } });
     expect(await readdir(directory)).not.toContain('target');
   });
 
-  test('a shared LevelDB that is damaged is said to be', async () => {
+  test('a damaged shared LevelDB is reported as damaged', async () => {
     const uris = ['--meta', 'local-merged://{dir}/shared', '--group', 'g_1'];
     const found = await refusal(['inspect', 'local://{dir}/a', ...uris]);
     expect(found).toMatchObject({ code: 5, said: { code: 'data.corrupt' } });
   });
 
-  test('a database that is empty, or of another program, is said to be damaged', async () => {
+  test('an empty database, or that of another program, is reported as damaged', async () => {
     const { code } = await runCli(['import', '--image', image, at('sqlite', 'emptied')]);
     expect(code).toBe(0);
     await writeFile(join(directory, 'emptied/db/state.sqlite'), '');
@@ -162,7 +162,7 @@ describe('what a user gets wrong', () => {
   });
 
   test.each(['status', 'list', 'pause', 'resume', 'rollback', 'finalize', 'abandon'])(
-    '%s without Temporal: exit code 7, and what works without',
+    '%s without Temporal exits with code 7, and names the commands that still work',
     async (command) => {
       const args = command === 'list' ? [] : ['kv/n1'];
       const yes = command === 'finalize' ? ['--yes'] : [];
@@ -173,7 +173,7 @@ describe('what a user gets wrong', () => {
     },
   );
 
-  test('a replica whose record is missing, or damaged: exit codes 3 and 5', async () => {
+  test('a missing record gives exit code 3, and a damaged one exit code 5', async () => {
     expect(await refusal(['status', '--local', 'kv/none'])).toMatchObject({
       code: 3,
       said: { code: 'record.missing' },
@@ -218,12 +218,12 @@ sys.stdout.buffer.write(shown)
 sys.exit(os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1]))
 `;
 
-describe.skipIf(missing('python3'))('the question of complete, on a terminal', () => {
+describe.skipIf(missing('python3'))('the confirmation of finalize on a terminal', () => {
   test.each([
     ['Ctrl-C', '\u0003', 'no name was typed, nothing was finalized'],
     ['Ctrl-D', '\u0004', 'no name was typed, nothing was finalized'],
     ['another name', 'kv/n2\r', '"kv/n2" is not kv/n1'],
-  ])('answered by %s finalizes nothing, and says so', async (_what, typed, said) => {
+  ])('that is answered by %s finalizes nothing, and says so', async (_what, typed, said) => {
     const command = [process.execPath, program, 'finalize', 'kv/n1'];
     const child = spawn('python3', ['-c', onTerminal, typed, ...command], {
       stdio: ['pipe', 'pipe', 'inherit'],

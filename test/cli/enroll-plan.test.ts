@@ -68,7 +68,7 @@ describe('a machine', () => {
     }
   });
 
-  test('that has lost its receipt is enrolled again, and then removed whole', () => {
+  test('that has lost its receipt is enrolled again, and can then be removed completely', () => {
     const machine = enrolled();
     delete machine.files[receiptPath('consul')];
     expect(machine.apply().apply(machine.removal()).files).toEqual({});
@@ -122,7 +122,7 @@ describe('a machine', () => {
     );
   });
 
-  test('gets root only with a reason, and never under its storage host', () => {
+  test('runs its agent as root only if necessary, and is refused if its storage host has another user', () => {
     const machine = new PaperMachine();
     machine.facts = { hasPolkit: false };
     expect(machine.plan()).toMatchObject({
@@ -343,7 +343,7 @@ test('no name of a machine or a cluster is given twice [ENROLL-4]', async () => 
   await expect(names('consul', [{ ...own, key: null }], ['another'])).rejects.toThrow('stop it');
 });
 
-test('agents get the way to Temporal, and only the credentials that are named [ENROLL-3]', async () => {
+test('agents get Temporal’s address, and only the credentials that an option names [ENROLL-3]', async () => {
   onTestFinished(() => void vi.unstubAllEnvs());
   vi.stubEnv('TEMPORAL_API_KEY', 'ours');
   vi.stubEnv('TEMPORAL_GRPC_META_AUTHORIZATION', 'ours');

@@ -8,24 +8,27 @@ import { defaultFamilies } from '../../storage/families/registry.ts';
 const families = defaultFamilies();
 const token = { lease: 0, step: 0, attempt: 0 };
 
-describe('an instance is shown as commands take it', () => {
-  test.each(['local:///data/a', 'rocksdb:///data/b c', 'sqlite:///data/log'])('%s', (uri) => {
-    const primary = { uris: families.expand(uri), parkedTag: null };
-    const record = bindingRecordSchema.parse({
-      format: 'quorumshift-binding/1',
-      replica: { cluster: 'kv', member: 'n1' },
-      revision: 1,
-      generation: 1,
-      lease: 0,
-      token,
-      primary,
-      migration: null,
-      lastEnded: null,
-    });
-    expect(localText(record, { served: null })).toContain(`${uri} (at its path)`);
-  });
+describe('an instance is shown in the form that commands accept', () => {
+  test.each(['local:///data/a', 'rocksdb:///data/b c', 'sqlite:///data/log'])(
+    'for the short URI %s',
+    (uri) => {
+      const primary = { uris: families.expand(uri), parkedTag: null };
+      const record = bindingRecordSchema.parse({
+        format: 'quorumshift-binding/1',
+        replica: { cluster: 'kv', member: 'n1' },
+        revision: 1,
+        generation: 1,
+        lease: 0,
+        token,
+        primary,
+        migration: null,
+        lastEnded: null,
+      });
+      expect(localText(record, { served: null })).toContain(`${uri} (at its path)`);
+    },
+  );
 
-  test('by its log, where the three places have no short URI', () => {
+  test('by its log URI, if its three locations have no short URI', () => {
     const uris = { ...families.expand('local:///data/a'), log: 'local:///ssd/log' };
     expect(instanceText(uris)).toBe('local:///ssd/log');
     expect(instanceText({ ...families.expand('local:///data/a'), groupId: 'g_0' })).toBe(

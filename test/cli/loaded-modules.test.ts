@@ -15,7 +15,7 @@ test.each([
   { args: ['status'] },
   { args: ['start', 'kv/n1', '--no-such-option'] },
   { args: ['fleet', 'status', 'prod', '--until', 'nonsense'] },
-])('$args loads only what reads arguments', async ({ args }) => {
+])('$args loads only the modules that parse arguments', async ({ args }) => {
   expect(await packagesOf(args)).toEqual(always);
 });
 

@@ -191,7 +191,7 @@ test.for<readonly [string, string, Sight, Wish]>([
   expect(move.do === 'ask' ? move.question : move.do).toBe(expected);
 });
 
-test('a retry waits for its failure, and serves for no later one', () => {
+test('a requested retry waits for its failure, and does not apply to a later failure', () => {
   const after = (sight: Sight, wish = again) => wishAfter(nextMove(sight, wish), sight, wish).retry;
   for (const sight of [without(null), waiting(null), waiting('member')])
     expect(after(sight)).toEqual(again.retry);

@@ -51,7 +51,7 @@ describe('SSH', () => {
     [['ssh://admin@a:2222'], 'b', 'ssh://admin@b:2222'],
     [['admin@a', 'n2=root@alias'], 'b', 'root@alias'],
     [['admin@a', '10.0.0.2=root@alias'], '10.0.0.2', 'root@alias'],
-  ] as const)('with %j reaches %s as %s', ([ssh, address, expected]) => {
+  ] as const)('with the option %j reaches the address %s as %s', ([ssh, address, expected]) => {
     expect(destinationOf({ ssh }, 'n2', address)).toBe(expected);
   });
 
@@ -76,7 +76,7 @@ describe('SSH', () => {
 });
 
 describe('refusals', () => {
-  test('keep another operator and another goal off an open migration', () => {
+  test('keep another operator, and a command with another goal, from changing an open migration', () => {
     const job = { goal: 'vault --to wal', operator: identity(), runId: 'lost' };
     const options = { program: 'vault', output: 'text' } as const;
     expect(whyNotOwn(job, options)).toBeNull();
@@ -87,7 +87,7 @@ describe('refusals', () => {
 });
 
 describe('output', () => {
-  test('has one line in a pipe each time that an event begins', () => {
+  test('to a pipe has one line each time that an event begins', () => {
     const pipe = new PassThrough({ encoding: 'utf8' });
     const display = new Display(pipe);
     for (const text of ['up', 'up', 'down', 'up'])
@@ -100,7 +100,7 @@ describe('output', () => {
     ['darwin', 'migrate vault', /without --ssh cannot run on macOS/],
     ['darwin', 'migrate vault --ssh m1 --cluster /', /never been run on a Mac/],
     ['darwin', 'enroll vault --ssh m1', /macOS; run it on the control machine/],
-  ] as const)('on %s, "%s" says what works there', ([platform, words, text]) => {
+  ] as const)('on %s for "%s" says what works on that platform', ([platform, words, text]) => {
     const asOther = `data:text/javascript,Object.defineProperty(process,"platform",{value:"${platform}"})`;
     const args = ['--import', asOther, 'bin/quorumshift.mjs', ...words.split(' ')];
     expect(() => execFileSync(process.execPath, args, { stdio: 'pipe' })).toThrow(text);

@@ -33,6 +33,6 @@ test.for([
   ['start --allow low-space --allow missing-unit', { allow: ['low-space', 'missing-unit'] }],
   ['inventory update -o json --output a.yaml', { output: { format: 'json', file: 'a.yaml' } }],
   ['start --soak 1h --soak 60m', { soak: 3600 }],
-] as const)('%s loses nothing', async ([line, options]) => {
+] as const)('%s keeps every value', async ([line, options]) => {
   expect(await optionsOf(line)).toMatchObject(options);
 });

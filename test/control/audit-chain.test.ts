@@ -6,7 +6,7 @@ import { appendMany, entry } from './audit-entries.ts';
 import { alter, onBothDatabases, openAgain, tamper } from './open-store.ts';
 
 onBothDatabases(missing('postgres'), (withStore) => {
-  test('lines follow each other, by whichever process; one id is written once [I18]', () =>
+  test('lines from several processes form one chain, and each id is written once [I18]', () =>
     withStore(async (store, controlDir) => {
       const other = await openAgain(controlDir);
       const first = await store.audit.append(entry('a', { role: 'admin' }));
@@ -21,7 +21,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
       await other.close();
     }));
 
-  test('the same id that tells something else is refused, and nothing is written', () =>
+  test('a different line with an id that is already used is refused, and nothing is written', () =>
     withStore(async (store) => {
       await store.audit.append(entry('a'));
       await expect(store.audit.append(entry('a', { reason: 'another' }))).rejects.toMatchObject({
@@ -58,7 +58,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
     ['the first lines removed', 'DELETE FROM audit WHERE seq < 3', 'line 1: it is numbered 3'],
     ['the end cut off', 'DELETE FROM audit WHERE seq > 7', 'ends with line 7, but'],
     ['everything cut off', 'DELETE FROM audit', 'ends with line 0, but'],
-  ])('%s: found, and named', (_what, sql, says) =>
+  ])('verification finds and names %s', (_what, sql, says) =>
     withStore(async (store, controlDir) => {
       await appendMany(store, 10);
       expect(await verifyStore(store)).toMatchObject({ ok: true, lines: 10 });
@@ -68,7 +68,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
     }),
   );
 
-  test('goes on behind a fault, and names each', () =>
+  test('verification continues after a fault, and names every fault', () =>
     withStore(async (store, controlDir) => {
       await appendMany(store, 30);
       const sql =
@@ -101,7 +101,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
       expect(await verifyStore(store)).toMatchObject({ ok: true, lines: 6, explained: [] });
     }));
 
-  test('is listed in pages, by who, what, of which subject, and when', () =>
+  test('lines are listed in pages, and filtered by actor, action, subject and time', () =>
     withStore(async (store) => {
       await store.audit.append(entry('1'));
       await store.audit.append(entry('2', { subject: 'replica/kv/n1', by: 'bob' }));

@@ -18,7 +18,7 @@ import {
 } from './open-store.ts';
 
 onBothDatabases(missing('postgres'), (withStore) => {
-  test('two writers killed again and again: everything they called durable is there, and the chain is whole [I18]', () =>
+  test('two writers that are killed repeatedly lose no durable line, and leave an intact chain [I18]', () =>
     withStore(async (store, controlDir) => {
       const durable: string[] = [];
       for (let round = 0; round < 8; round += 1) {
@@ -50,7 +50,7 @@ describe('the files of the audit log', () => {
     return line;
   }
 
-  test('lines that an earlier release hashed before they were cut are whole; one altered since is not', () =>
+  test('lines that an earlier release hashed before truncating them verify, unless they were altered', () =>
     withSqlite(async (store, controlDir) => {
       let head: AuditHead = await store.audit.append(entry('a'));
       for (const reason of ['cut \u{d83d}', 'a\0b', '\u{d83d}\u{d83c} two']) {
@@ -70,7 +70,7 @@ describe('the files of the audit log', () => {
       });
     }));
 
-  test('a database that was put back from before: nothing is written after it until somebody has looked', () =>
+  test('after an older database is put back, nothing is written until the loss is recorded', () =>
     withSqlite(async (store, controlDir) => {
       await appendMany(store, 5);
       await store.close();
@@ -93,7 +93,7 @@ describe('the files of the audit log', () => {
       await restored.close();
     }));
 
-  test('a head that a power loss tore: the one before it counts; one that cannot be read is said to be so', () =>
+  test('a head that a power loss tore falls back to the previous one, and an unreadable head is reported', () =>
     withSqlite(async (store, controlDir) => {
       await appendMany(store, 5);
       const head = join(controlDir, 'audit.head');
@@ -112,7 +112,7 @@ describe('the files of the audit log', () => {
       });
     }));
 
-  test('all of it written anew shows against a head that was kept elsewhere, and only there', () =>
+  test('a completely rewritten log is detected only against a head that was kept elsewhere', () =>
     withSqlite(async (store, controlDir) => {
       await appendMany(store, 5);
       const { head } = await verifyStore(store);
@@ -128,7 +128,7 @@ describe('the files of the audit log', () => {
       await forged.close();
     }));
 
-  test('an export is verified without the store; what was changed in it is found', () =>
+  test('an export is verified without the store, and a change to it is detected', () =>
     withSqlite(async (store, controlDir) => {
       await appendMany(store, 2500);
       const lines: string[] = [];

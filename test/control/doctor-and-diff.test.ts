@@ -56,13 +56,13 @@ describe.skipIf(missing('temporal'))('a machine and its inventory', () => {
     return { code, said };
   }
 
-  test('diff: as declared', async () => {
+  test('diff finds no difference if the replicas are where the inventory says', async () => {
     await declare(environment.uri('sqlite', 'b'));
     const { code, said } = await ask('inventory', 'diff', inventory);
     expect({ code, differences: said.differences }).toEqual({ code: 0, differences: [] });
   });
 
-  test('diff: elsewhere, of no record, on a machine that does not answer, and what is not declared', async () => {
+  test('diff reports replicas that are elsewhere, have no record, are unreachable or are undeclared', async () => {
     const { host } = environment;
     const other = `      other: { host: ${host}, source: "local:///other" }
   away:
@@ -97,7 +97,7 @@ describe.skipIf(missing('temporal'))('a machine and its inventory', () => {
     expect(part.code).toBe(0);
   });
 
-  test('update: the place after the migration is written; a member whose machine is away stays', async () => {
+  test('update writes the location after a migration, and keeps a member whose machine is down', async () => {
     const { host, replica } = environment;
     const target = environment.uri('sqlite', 'b');
     const away = `      away: { host: no-such-machine, source: "local:///away" } # as it was\n`;
@@ -129,7 +129,7 @@ describe.skipIf(missing('temporal'))('a machine and its inventory', () => {
     });
   });
 
-  test('diff: hundreds of replicas are asked for in pages', async () => {
+  test('diff requests hundreds of replicas in pages', async () => {
     const root = join(environment.stateDir, 'replicas', 'many');
     for (let i = 0; i < 100; i += 1) await mkdir(join(root, `n${i}`), { recursive: true });
     await declare(environment.uri('sqlite', 'b'));
@@ -137,7 +137,7 @@ describe.skipIf(missing('temporal'))('a machine and its inventory', () => {
     expect(said.differences.filter(({ kind }) => kind === 'undeclared')).toHaveLength(100);
   });
 
-  test('doctor: what is there is ok; a machine that is away, and an open state directory, are problems with a remedy', async () => {
+  test('doctor passes a working machine, and gives remedies for one that is down and for an open state directory', async () => {
     const { host, stateDir } = environment;
     const names = ['--host', `${host},no-such-machine`];
     await chmod(stateDir, 0o777);
@@ -175,7 +175,7 @@ describe.skipIf(missing('temporal'))('a machine and its inventory', () => {
     expect(await behind(packageVersion())).toEqual([]);
   });
 
-  test('doctor: names the machine whose agent lacks a family of the policy', async () => {
+  test('doctor names the machine whose agent lacks a family of the policy', async () => {
     const { host, data } = environment;
     const [inventory, policy] = [join(data, 'one.yaml'), join(data, 'lmdb.yaml')];
     const members = { n1: { host, raftId: 'n1', source: `local://${data}/one` } };
@@ -187,7 +187,7 @@ describe.skipIf(missing('temporal'))('a machine and its inventory', () => {
     expect(of(`family "lmdb" on ${host}`)).toMatchObject({ ok: false });
   });
 
-  test('doctor: a namespace that is not there is named with the command that makes it', async () => {
+  test('doctor names a missing namespace, with the command that creates it', async () => {
     const { code, said } = await ask('doctor', '--namespace', 'no-such-namespace');
     expect(code).toBe(8);
     expect(said.checks.at(-1)).toMatchObject({
@@ -196,7 +196,7 @@ describe.skipIf(missing('temporal'))('a machine and its inventory', () => {
     });
   });
 
-  test('doctor: a namespace without search attributes and workers: the command that registers them', async () => {
+  test('doctor reports a namespace without search attributes and workers, with the command that registers them', async () => {
     const namespace = `bare-${process.pid}`;
     await environment.temporal.connection.workflowService.registerNamespace({
       namespace,
@@ -213,7 +213,7 @@ describe.skipIf(missing('temporal'))('a machine and its inventory', () => {
       expect(remedy).toContain(`--name ${name} --type Keyword`);
   });
 
-  test('doctor: two agents of one machine name, as by a copied agent.json, are named', async () => {
+  test('doctor names two agents that share a machine name', async () => {
     const { host, root, configFile } = environment;
     const copied = {
       ...JSON.parse(await readFile(configFile, 'utf8')),

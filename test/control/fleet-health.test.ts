@@ -22,7 +22,7 @@ import {
 const dayMs = 86_400_000;
 
 onBothDatabases(missing('postgres'), (withStore) => {
-  test('the history is bounded, a run shows what it freed, and an old check vouches for nothing', () =>
+  test('the history of sizes is bounded, a run shows what it freed, and an outdated check does not count', () =>
     withStore(async (store, controlDir) => {
       const nowMs = Date.now();
       const old = Array.from({ length: keptSizes }, (_, at) => `('a', ${at}, 1, 0)`);
@@ -92,7 +92,7 @@ test('a certificate is a problem if it ends before the next run; a stopped serve
     expect(unread.at(-1)).toMatchObject({ check: 'kv token', ok: false });
   }));
 
-test('an agent that is away, or does not know the check, does not pass it [OPS-12]', () => {
+test('an agent that is down, or does not know the check, does not pass it [OPS-12]', () => {
   expect(problemsOf({ problem: 'it does not answer' }, 1)).toEqual(['n1/unreachable']);
   expect(problemsOf({}, 1)).toEqual(['n1/release']);
 });
@@ -110,7 +110,7 @@ test('the check keeps what the group says of a silent member [OPS-12]', () => {
   expect(problems).toEqual([{ key: 'n1/unreachable', text: `n1: ${reason}` }]);
 });
 
-test('the check notifies only of what a run has not [OPS-12]', () => {
+test('the check notifies only of problems that no run has notified of [OPS-12]', () => {
   const run = { reason: '', command: '', lostMember: 'n2' };
   const byRun = keysNotifiedBy(run);
   const lost = ['/failed', '/not-as-declared', 'n2/unreachable'];

@@ -46,7 +46,7 @@ async function declare(store: ControlStore, labels: Record<string, Labels>, dryR
   return store.inventories.replace({ content, digest, by: 'ann', expected: null, dryRun });
 }
 
-test('the standing freeze that ends last comes first, and the coming one that begins next', () => {
+test('the current freeze that ends last is listed first, and so is the future one that begins next', () => {
   const all = [
     freezeOf('ended', { untilMs: 10 }),
     freezeOf('short', { untilMs: 11 }),
@@ -119,7 +119,7 @@ test('the store’s clock decides, whatever the clock of its client shows', () =
     expect([freezes, nowMs >= realMs && nowMs < later]).toEqual([[freeze], true]);
   }));
 
-test('freezes have a limit, which keeps no freeze of everything out', () =>
+test('the number of freezes is limited, but other freezes never block a freeze of all clusters', () =>
   withStore(async (store) => {
     await declare(store, { c0: {} });
     const plan = (scope: object) =>

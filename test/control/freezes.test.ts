@@ -30,7 +30,7 @@ test.each([
   ],
   [{ until: '2027-07-02T14:00+14:00' }, '- 07-02T00:00'],
   [{ until: '2027-07-02T06:00:00.000-0530', ...berlin }, '- 07-02T11:30'],
-])('%j lasts %s', (given, period) => {
+])('a freeze with %j covers the period %s', (given, period) => {
   const { fromMs, untilMs } = periodOf(given, nowMs);
   expect(`${iso(fromMs)} ${iso(untilMs)}`).toBe(period);
 });
@@ -56,7 +56,7 @@ test.each([
   ['NST', false],
   ['SystemV/EST5', false],
 ])(
-  'a new window or schedule may have the zone %s: %s, and a stored one may',
+  'a new window or schedule accepts the zone %s only if it is an IANA name (%s), and a stored one always does',
   (timeZone, isName) => {
     const policy = { target: 'sqlite:///a', windows: [{ from: '01:00', to: '02:00', timeZone }] };
     const schemas = [policyFileSchema, requestPolicySchema, rolloutPolicySchema];

@@ -57,7 +57,7 @@ async function webhook(
   }
 }
 
-describe('notices', () => {
+describe('notifications', () => {
   test('that quote a user cannot mention a channel, disguise a link or steer a terminal [OPS-18]', () =>
     withStore((store) =>
       webhook([], async (url, got) => {
@@ -75,7 +75,7 @@ describe('notices', () => {
       }),
     ));
 
-  test('a hook gets each once, on its standard input', () =>
+  test('reach a hook once each, on its standard input', () =>
     withStore(async (store, controlDir) => {
       const file = join(controlDir, 'got');
       await store.notices.put({ ...notice, id: 'a' });
@@ -95,7 +95,7 @@ describe('notices', () => {
       });
     }));
 
-  test('a hook gets its own variables, and none of our credentials', () =>
+  test('run a hook with its own variables, and without Quorumshift’s credentials', () =>
     withStore(async (store) => {
       const names = ['TEMPORAL_API_KEY', 'QUORUMSHIFT_API_TOKEN', 'PGSSLPASSWORD', 'PAGER_TOKEN'];
       for (const name of names) process.env[name] = name;
@@ -107,7 +107,7 @@ describe('notices', () => {
       });
     }));
 
-  test('a webhook that refuses is asked again, another process too; then it is over', () =>
+  test('that a webhook refuses are sent again, also by another process, until it accepts them', () =>
     withStore((store) =>
       webhook([500, 503], async (webhookUrl, got) => {
         await store.notices.put({ ...notice, id: 'a' });
@@ -126,7 +126,7 @@ describe('notices', () => {
     ['that fails', ['sh', '-c', 'echo no route >&2; exit 3'], /exited with 3: no route/],
     ['that hangs', ['sh', '-c', 'sleep 60 & wait'], /did not exit within 3000 ms/],
     ['that does not exist', ['/no/such/hook'], /ENOENT/],
-  ])('a hook %s is named, and does not stop the next notice', (_what, exec, says) =>
+  ])('name a hook %s, which does not stop the next notification', (_what, exec, says) =>
     withStore(async (store) => {
       await store.notices.put({ ...notice, id: 'a' });
       await store.notices.put({ ...notice, id: 'b' });

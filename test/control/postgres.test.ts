@@ -48,7 +48,7 @@ test.each([
   ['postgres://a,b/qs', true],
   ['postgres:///qs?host=a,b', true],
   ['postgres://q,s@a/q,s?application_name=a,b', false],
-])('%s has several hosts: %s', (url, isRefused) => {
+])('the URL %s is refused for having several hosts: %s', (url, isRefused) => {
   const message = postgresSchema.safeParse({ url }).error?.issues[0]?.message;
   expect(message).toEqual(isRefused ? expect.stringContaining('only one is supported') : undefined);
 });

@@ -87,7 +87,7 @@ describe('the store of an earlier release [OPS-23]', () => {
         expect([database.version(), saved()]).toMatchObject([currentVersion, [{ schema: 5 }]]);
       }));
 
-    test('takes a freeze and a revocation unconverted if no backup can be saved', () =>
+    test('accepts a freeze and a revocation without a conversion if no backup can be saved', () =>
       withStore(async (store, controlDir) => {
         const { database } = await setBack(store);
         const absent = join(controlDir, 'absent');

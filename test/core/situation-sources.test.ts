@@ -190,7 +190,7 @@ test('an abandon is the cause even if its author is shown elsewhere', () => {
   ]);
 });
 
-test('a machine that a cluster would ask is asked although its migration answers', () => {
+test('a machine that the cluster wants queried is queried even if its migration answers', () => {
   const own = { subject: 'replica/kv/n1', holds: [], isDown: false };
   const status = { accounts: [{ subject: own.subject, ask: 'm1' }] };
   const migrations = [{ run: 'running', status: { accounts: [own] } }];

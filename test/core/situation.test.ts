@@ -205,21 +205,27 @@ test.each([
   ['start-back', true, 'in-transition', false],
   ['probe', false, 'in-transition', true],
   ['soak', undefined, 'open', false],
-] as const)('a record in phase %s, with a process: %s', (phase, hasProcess, migration, isDown) => {
-  const placed = { replica: { cluster: 'kv', member: 'n2' }, host: 'm1', record: view(phase) };
-  const given = { ...placed, ...(hasProcess !== undefined && { hasProcess }) };
-  expect(recordedFacts(given, 'm1')).toEqual({ migration, isDown });
-});
+] as const)(
+  'a record in phase %s (process running: %s) shows whether the node is down',
+  (phase, hasProcess, migration, isDown) => {
+    const placed = { replica: { cluster: 'kv', member: 'n2' }, host: 'm1', record: view(phase) };
+    const given = { ...placed, ...(hasProcess !== undefined && { hasProcess }) };
+    expect(recordedFacts(given, 'm1')).toEqual({ migration, isDown });
+  },
+);
 
 test.each([
   [true, false],
   [undefined, true],
-])('a rollback after a failed stop, with a process: %s', (hasProcess, isDown) => {
-  const record = { ...view('discard'), isUnstopped: true };
-  const placed = { replica: { cluster: 'kv', member: 'n2' }, host: 'm1', record };
-  const given = { ...placed, ...(hasProcess && { hasProcess }) };
-  expect(recordedFacts(given, 'm1')).toMatchObject({ isDown });
-});
+])(
+  'a rollback after a failed stop (process running: %s) shows whether the node is down',
+  (hasProcess, isDown) => {
+    const record = { ...view('discard'), isUnstopped: true };
+    const placed = { replica: { cluster: 'kv', member: 'n2' }, host: 'm1', record };
+    const given = { ...placed, ...(hasProcess && { hasProcess }) };
+    expect(recordedFacts(given, 'm1')).toMatchObject({ isDown });
+  },
+);
 
 test('an interrupted run offers a resume, unless its parent continues it', () => {
   const offered = (...runs: RunAnswers[]): unknown => {
@@ -235,7 +241,7 @@ test.each([
   [null, 'accepted'],
   ['nothing', 'changed nothing, because that was done already'],
   ['resumed', 'accepted\nit retries what failed; no pause was lifted'],
-] as const)('the answer to a request that did %s', (did, text) => {
+] as const)('the answer to a request with the result %s says what was done', (did, text) => {
   const resumed = did && { did, lifted: [], holds: [], down: [], unchecked: [], store: null };
   expect(acceptedText({ fresh: true, ...(resumed && { resumed }) })).toBe(text);
 });

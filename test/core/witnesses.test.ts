@@ -61,7 +61,7 @@ describe('a witness [ROLL-3]', () => {
     expect(successor(group(given))).toBe('b');
   });
 
-  test('is not a member whose index is 1', () => {
+  test('is not assumed just because a peer id has the index 1', () => {
     expect(successor(group({ peers: ids(':0', ':0', ':1') }))).toBe('c');
   });
 

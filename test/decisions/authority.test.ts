@@ -49,7 +49,7 @@ describe('a stored input is signed again only if a trusted order covers it [OPS-
     ['cluster/c0', 'its own order', ofCluster],
     ['cluster/c0', 'its fleet’s order', ofFleet('f')],
     ['fleet/f', 'its own order', ofFleet('f')],
-  ])('%s with %s', (subject, _, sign) =>
+  ])('%s is signed again with %s', (subject, _, sign) =>
     withStore(async (store, directory) => {
       const [first, keyDir] = [join(directory, 'first'), join(directory, 'second')];
       const [firstKey, key] = [await createSigningKey(first), await createSigningKey(keyDir)];
@@ -138,7 +138,7 @@ describe('a lost run needs an approver if it may have been abandoned [AUTH-1]', 
     ['start, abandon', 'approve'],
     ['start, restore', 'approve'],
     ['restore, start', 'operate'],
-  ])('%s: %s', (story, role) => play(story.split(', '), role));
+  ])('after %s, it needs the role %s', (story, role) => play(story.split(', '), role));
 });
 
 describe('a limited start keeps off the target of a fleet’s later wave [AUTH-2]', () => {
@@ -165,20 +165,24 @@ describe('a limited start keeps off the target of a fleet’s later wave [AUTH-2
     // The fleet uses this path on another machine.
     ['running', '/new/c0/n2', null],
     ['closed', '/new/c0/n1', null],
-  ])('a %s fleet, and a start with the target %s', (state, path, refusal) =>
-    withStore(async (store) => {
-      const temporal = temporalWith({ [state]: await store.snapshots.put([input]) });
-      const migrations = new MigrationClient({ client: temporal });
-      const context: unknown = { store, temporal, clients: () => ({ machines, migrations }) };
-      const body = {
-        ...startMigrationSchema.parse({ replica, target: `sqlite://${path}` }),
-        migrationId: 'm1',
-      };
-      const change = { kind: 'start-migration', ...replica, request: 'start', body } as const;
-      const footprint = await new FootprintReader(context as ReaderContext, clusters).read(change);
-      expect(limitRefusal({ team: 'own' }, { ...footprint, request: 'start' }, clusters)).toEqual(
-        refusal,
-      );
-    }),
+  ])(
+    'beside a %s fleet, a start with the target %s is refused only if the fleet has pinned that path',
+    (state, path, refusal) =>
+      withStore(async (store) => {
+        const temporal = temporalWith({ [state]: await store.snapshots.put([input]) });
+        const migrations = new MigrationClient({ client: temporal });
+        const context: unknown = { store, temporal, clients: () => ({ machines, migrations }) };
+        const body = {
+          ...startMigrationSchema.parse({ replica, target: `sqlite://${path}` }),
+          migrationId: 'm1',
+        };
+        const change = { kind: 'start-migration', ...replica, request: 'start', body } as const;
+        const footprint = await new FootprintReader(context as ReaderContext, clusters).read(
+          change,
+        );
+        expect(limitRefusal({ team: 'own' }, { ...footprint, request: 'start' }, clusters)).toEqual(
+          refusal,
+        );
+      }),
   );
 });

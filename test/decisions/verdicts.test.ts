@@ -248,7 +248,7 @@ test.for<[string, string, GroupHealth | OwnSight, Partial<StopQuestion>?]>([
   expect(refusals.map(({ kind }) => kind).join(' ') || allowed).toBe(expected);
 });
 
-test('a group is small by its members or its voters, and shrunken only then [AVAIL-1]', () => {
+test('a group with fewer than three voters is small, and a larger one never counts as shrunken [AVAIL-1]', () => {
   expect([1, 2, 3].map((voters) => isSmall({ ...group({}, {}, {}), voters }))).toEqual([
     true,
     true,

@@ -11,7 +11,7 @@ import { makeDevPlace, startDev } from './support/dev-process.ts';
 import { eventually } from './support/eventually.ts';
 
 test.skipIf(missing('temporal'))(
-  'what dev’s commands say of a machine, a left process and the inventory is true [OPS-7]',
+  'under dev, commands report a machine, a leftover process and the inventory correctly [OPS-7]',
   async () => {
     const place = await makeDevPlace();
     const { root, stateDir } = place;

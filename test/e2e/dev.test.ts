@@ -15,7 +15,7 @@ const run = promisify(execFile);
 const noHooks = { stop: 'none', repoint: 'none', start: 'none', probe: 'none' };
 
 describe.skipIf(missing('temporal'))('dev', () => {
-  test('that cannot have an agent ends with the reason, and its server with it', async () => {
+  test('whose agent cannot start exits with the reason, and stops its server', async () => {
     const place = await makeDevPlace();
     await mkdir(place.stateDir);
     await writeFile(join(place.stateDir, 'agent-id'), 'no uuid');
@@ -23,7 +23,7 @@ describe.skipIf(missing('temporal'))('dev', () => {
     expect(await pidsNaming(place.root)).toEqual([]);
   });
 
-  test('takes the place of a killed one, and its tokens hold; a second one beside it is refused', async () => {
+  test('replaces a killed dev and keeps its tokens, but is refused beside a running one', async () => {
     const place = await makeDevPlace();
     const killed = await startDev(place);
     const made = await place.cli('token', 'create', 'ada', '--role', 'view', '-o', 'json');
@@ -40,7 +40,7 @@ describe.skipIf(missing('temporal'))('dev', () => {
     expect(await pidsNaming(place.root)).toEqual([]);
   });
 
-  test('starts its own server where TEMPORAL_ADDRESS names its own place, as in a shell for commands, and ends when that is killed', async () => {
+  test('starts its own server if TEMPORAL_ADDRESS names its own address, and exits when that server is killed', async () => {
     const place = await makeDevPlace();
     const dev = await startDev(place, { TEMPORAL_ADDRESS: `127.0.0.1:${place.port}` });
     expect((await place.cli('list')).code).toBe(0);
@@ -89,7 +89,7 @@ describe.skipIf(missing('temporal'))('dev', () => {
     await second.end('SIGTERM');
   });
 
-  test('whose agent dies again and again in a step says so, and status too', async () => {
+  test('reports an agent that dies repeatedly in a step, and so does status', async () => {
     const place = await makeDevPlace();
     const stop = join(place.root, 'stop');
     await writeFile(stop, '#!/bin/sh\nkill -9 $PPID\nsleep 1\n', { mode: 0o755 });

@@ -124,7 +124,7 @@ async function recordCluster(environment: ClusterEnvironment): Promise<void> {
   await lease.result();
 }
 
-describe('the workflow of today', () => {
+describe('the current workflow code', () => {
   test.runIf(update)(
     'writes the histories of a schedule anew',
     { timeout: timeLimits.journey },

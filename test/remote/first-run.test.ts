@@ -117,7 +117,7 @@ describe('a machine’s obstacles', () => {
     );
   });
 
-  test('name no directory on the same full disk, and leave only the memory [SPACE-7]', () => {
+  test('suggest no directory on the same full disk, and allow a trim from memory if that fits [SPACE-7]', () => {
     const facts = `${fit}free=0 4096\nusable=/srv\nfree:/srv=0 4096\n`;
     expect(obstaclesIn(facts, needs).join()).toContain('on another disk');
     const more = ['memory=900000 1024', 'memory=9000 1024', 'has=job', 'lacks=tar'];
@@ -134,7 +134,7 @@ describe('a machine’s obstacles', () => {
     ['owner=0 drwxrwxr-x. 0 /opt', false],
     ['owner=0 lrwxrwxrwx 0 /opt', false],
     ['owner=0 drwxrwxrwx 0 /opt\nhas=job', false],
-  ] as const)('include %j: %s', ([lines, isRefused]) => {
+  ] as const)('include the permissions %j: %s', ([lines, isRefused]) => {
     expect(obstaclesIn(`${fit}has=runtime\n${lines}`, needs)).toHaveLength(Number(isRefused));
   });
 

@@ -219,7 +219,7 @@ test('a lost session returns through the ControlMaster if a new login is refused
   await staying;
 });
 
-test('a call that reads is given up, and one that changes is not', async () => {
+test('a call that only reads times out, but one that changes the machine does not', async () => {
   const session = `import { Peer } from '${resolve('dist/remote/peer.js')}';
     let finish;
     new Peer(process.stdin, process.stdout, {

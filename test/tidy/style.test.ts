@@ -51,7 +51,7 @@ describe('source files', () => {
     expect(linesWhere(code, tooLong)).toEqual([]);
   });
 
-  test('hold no work that was put off', () => {
+  test('contain no marker of unfinished work', () => {
     const marks = /\b(TODO|FIXME|XXX|HACK)\b/;
     expect(linesWhere(others, (line) => marks.test(line))).toEqual([]);
   });

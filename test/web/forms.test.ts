@@ -56,7 +56,7 @@ describe.skipIf(isSkipped)('the forms of the page', { timeout: timeLimits.journe
 
   afterAll(() => site.close());
 
-  test('a token is taken with quotation marks, and a wrong one is named as wrong', async () => {
+  test('a token in quotation marks is accepted, and a wrong one is reported', async () => {
     const page = await site.browser.open(`${site.fleet.apiUrl}/#token=qs_nobody`);
     await shows(page.getByRole('alert'), 'The server does not know this token.');
     await page.goto(`${site.fleet.apiUrl}/#token=qs_…`);
@@ -95,7 +95,7 @@ describe.skipIf(isSkipped)('the forms of the page', { timeout: timeLimits.journe
     await shows(page.locator('.log'), /freeze.create[^]*ada/);
   });
 
-  test('a problem stands at its field, whether the page or the server finds it', async () => {
+  test('an error is shown at its field, whether the page or the server finds it', async () => {
     const page = await site.open('/start/cluster/nobody');
     await shows(problemOf(page, 'Cluster'), 'The inventory has no cluster "nobody"');
     expect(await button(page, 'Run the checks').isDisabled()).toBe(true);

@@ -8,7 +8,7 @@ import { TestBrowser } from './browser.ts';
 import { button, fill, shows } from './fleet-page.ts';
 
 test.skipIf(missing('temporal') || missing('chromium'))(
-  'a live member sends its approver to the cluster, keeps its mirror, and misses its storage host',
+  'the page of a live member sends its approver to the cluster, gives no advice to drop its mirror, and reports a missing storage host',
   { timeout: timeLimits.journey },
   async () => {
     const [demo, browser] = await Promise.all([startDemo(), TestBrowser.start()]);

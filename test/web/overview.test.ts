@@ -44,7 +44,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))('the web page', () =
     return list.getByRole('listitem').filter({ hasText: `${cluster}/${member}` });
   };
 
-  test('asks for a token, refuses a wrong one, and keeps the right one in its tab alone', async () => {
+  test('asks for a token, refuses a wrong one, and keeps the right one only in its tab', async () => {
     const page = await browser.open(api.url);
     const field = page.getByLabel('API token');
     await field.fill('qs_nobody');
@@ -64,7 +64,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))('the web page', () =
     expect(browser.complaints.filter((text) => !text.startsWith(refused))).toEqual([]);
   });
 
-  test('signs in by an address, which keeps no token; shows what waits for a person, and why', async () => {
+  test('signs in through a URL and removes the token from it, and shows what waits for a person and why', async () => {
     const page = await signedIn();
     await waiting(page).getByText(needsApproval).waitFor();
     await waiting(page).getByText('the cutover needs approval of proof').waitFor();
@@ -81,7 +81,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))('the web page', () =
     expect(new Set(await page.evaluate<number[]>(hidden))).toEqual(new Set([0]));
   });
 
-  test('follows changes, and goes on after the API was away', async () => {
+  test('follows changes, and continues after the API was down', async () => {
     const page = await signedIn();
     await waiting(page).getByText(needsApproval).waitFor();
     await api.end('SIGKILL');
@@ -94,7 +94,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))('the web page', () =
     await environment.client.resume(environment.replica);
   });
 
-  test('goes on after responses that are not the API’s own', async () => {
+  test('continues after responses that are not the API’s own', async () => {
     const proxy = await FaultyProxy.before(api.url);
     const page = await browser.open(`${proxy.url}/#token=${await api.token('view')}`);
     await waiting(page).getByText(needsApproval).waitFor();

@@ -180,7 +180,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
       expect(await accessibilityProblems(page)).toEqual([]);
     });
 
-    test('is rolled back, with the reason in the audit log; who may not sees why', async () => {
+    test('is rolled back with its reason in the audit log, and a user without the role is told why not', async () => {
       const viewer = await open('/clusters/users', 'view');
       await viewer.getByText('Your role is view, which does not allow').waitFor();
       const button = viewer.getByRole('button', { name: 'Roll back', exact: true });

@@ -11,11 +11,14 @@ test.for([
   ['GetWorkflowExecutionHistory', undefined, 70_000],
   ['PollWorkflowExecutionUpdate', undefined, 70_000],
   ['DescribeWorkflowExecution', 99_000, 99_000],
-] as const)('%s with the deadline %s ends at %i', ([method, deadline, expected]) => {
-  const clock = vi.spyOn(Date, 'now').mockReturnValue(0);
-  onTestFinished(() => clock.mockRestore());
-  const options = { deadline, method_definition: { path: `/WorkflowService/${method}` } };
-  const next = vi.fn<NextCall>();
-  callDeadlines(8_000)(options as InterceptorOptions, next);
-  expect(next).toHaveBeenCalledWith({ ...options, deadline: expected });
-});
+] as const)(
+  'a call of %s with the deadline %s times out after %i ms',
+  ([method, deadline, expected]) => {
+    const clock = vi.spyOn(Date, 'now').mockReturnValue(0);
+    onTestFinished(() => clock.mockRestore());
+    const options = { deadline, method_definition: { path: `/WorkflowService/${method}` } };
+    const next = vi.fn<NextCall>();
+    callDeadlines(8_000)(options as InterceptorOptions, next);
+    expect(next).toHaveBeenCalledWith({ ...options, deadline: expected });
+  },
+);

@@ -182,7 +182,7 @@ describe('a rollout [OPS-24]', () => {
     expect(clusterRequest(unapproved).handedOver?.preflight).toBeUndefined();
   });
 
-  test('has a slot of its fleet only once that gives it another', () => {
+  test('has a slot in its fleet only after the fleet grants a new one', () => {
     expect(clusterRequest(whole('open-cluster-canary'))).toMatchObject({
       rollout: { kind: 'snapshot' },
       coordinator: 'fleet/stopped',

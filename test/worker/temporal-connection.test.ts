@@ -21,7 +21,7 @@ import { missing } from '../setup/toolchain.ts';
 const tries = 11;
 
 test.skipIf(missing('temporal'))(
-  'a client whose server stays away goes on trying it, so that it is there soon after the server',
+  'a client keeps trying a server that is down, and reconnects soon after it returns',
   async () => {
     const server = await startTestServer();
     const client = await connectClient(server);

@@ -53,7 +53,7 @@ async function status(client: Client, workflowId: string): Promise<string> {
 }
 
 describe.skipIf(missing('temporal'))('a development server', () => {
-  test('killed or stopped and started again on its file and port, it knows its workflows', async () => {
+  test('keeps its workflows when it is killed or stopped, and restarted on the same file and port', async () => {
     const first = await start();
     const port = Number(first.address.split(':')[1]);
     await withClient(first, (client) => startWorkflow(client, 'before-kill'));
@@ -71,7 +71,7 @@ describe.skipIf(missing('temporal'))('a development server', () => {
     expect(await withClient(third, (client) => status(client, 'before-stop'))).toBe('RUNNING');
   });
 
-  test('on a port that is taken, the error holds the last words of the server', async () => {
+  test('on a port that is taken fails with the server’s last output', async () => {
     const port = Number(started.at(-1)?.address.split(':')[1]);
     await expect(start({ port })).rejects.toMatchObject({
       code: 'temporal.start-failed',
@@ -81,7 +81,7 @@ describe.skipIf(missing('temporal'))('a development server', () => {
     });
   });
 
-  test('asked for its migrations before there was one, says so', async () => {
+  test('that has had no migration lists none', async () => {
     const env = { TEMPORAL_ADDRESS: started.at(-1)?.address };
     const listed = await runCli(['list'], { env });
     expect(listed).toMatchObject({ code: 0, stderr: '' });
@@ -117,7 +117,7 @@ describe.skipIf(missing('temporal'))('a server whose port is taken after the che
   });
 });
 
-test('a server that prints more than a pipe holds continues, and its last words are reported', async () => {
+test('a server that prints more than a pipe holds continues, and its last output is reported', async () => {
   const bin = join(scratch, 'talkative');
   const script = '#!/bin/sh\nseq 200000; seq 200000 >&2; echo the schema is too new >&2\n';
   await writeFile(bin, script, { mode: 0o755 });
@@ -126,7 +126,7 @@ test('a server that prints more than a pipe holds continues, and its last words 
   );
 });
 
-test('a program that is not there fails to start at once, by name', async () => {
+test('a missing program fails to start at once, and is named', async () => {
   const bin = join(scratch, 'absent');
   const failing = startTemporalServer({ bin, dbFile: join(scratch, 'unused.db') });
   await expect(failing).rejects.toMatchObject({

@@ -22,7 +22,7 @@ test('a fleet has at most 25 fields, and a migration at most 35', () => {
   expect(Object.keys(migrating).length).toBeLessThanOrEqual(35);
 });
 
-test('only the owners in parts/ and member/, and state.ts, get past `readonly`', () => {
+test('only the owners in parts/ and member/, and state.ts, write to `readonly` state', () => {
   const getsPast = sourceFiles(['.ts'])
     .filter(({ path }) => /^workflows\/cluster\/[^/]+$/.test(path))
     .filter(({ text }) => /Object\.assign\(|Reflect\.set\(|-readonly/.test(text));

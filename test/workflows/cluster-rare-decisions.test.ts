@@ -258,7 +258,7 @@ test.each([
   [null, 2],
   ['no answer', 1],
 ])(
-  'a Vault leader, which hides its term, has stepped down unless that failed: %s',
+  'a Vault leader, which reports no term, counts as stepped down unless the request failed: %s',
   (problem, n) => {
     const state = cluster({}, (one) =>
       change(one, 'n1', { raft: { ...raft('n1'), program: 'vault' } }),

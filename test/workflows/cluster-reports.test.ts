@@ -50,12 +50,15 @@ describe('a report', () => {
   test.each([
     ['storage', 'r-b1', 'r-b1'],
     ['binary', 'r-s1', null],
-  ] as const)('to a member in its %s step, from %s, is adopted as %s', (step, from, adopted) => {
-    const state = cluster({ shape: 'staged' });
-    edit(memberOf(state, 'n2')).step = step;
-    receiveReport(state, report('n2', { migrationId: from }), nowMs);
-    expect(memberOf(state, 'n2').migrationId).toBe(adopted);
-  });
+  ] as const)(
+    'for a member in its %s step, from the migration %s, is adopted as %s',
+    (step, from, adopted) => {
+      const state = cluster({ shape: 'staged' });
+      edit(memberOf(state, 'n2')).step = step;
+      receiveReport(state, report('n2', { migrationId: from }), nowMs);
+      expect(memberOf(state, 'n2').migrationId).toBe(adopted);
+    },
+  );
 
   test('of a restarted run voids its permission', () => {
     const state = cluster({}, moves);
@@ -64,7 +67,7 @@ describe('a report', () => {
     expect(reports(state, 'n2', { phase: null }).ordered.granted).toBeNull();
   });
 
-  test('loses a resumed failure, and shows a record', () => {
+  test('does not bring back a failure that was resumed, and shows that a record exists', () => {
     const state = cluster();
     sendOrder(state, reports(state, 'n2', fails), { order: 'resume', by: 'test' });
     expect(memberOf(state, 'n2').report?.waiting).toBeNull();

@@ -53,7 +53,7 @@ describe('n2 is to roll back while n3 is down [ROLL-6]', () => {
     expect(nextAction(state, nowMs)).toEqual(afterN3('why', Infinity));
   });
 
-  test('a resume restarts the lost run of n3, but no run that is in nobody’s way', () => {
+  test('a resume restarts the lost run of n3, but no run that blocks nobody', () => {
     const retried = (sent: Reports) =>
       retriedByResume(besideN3(sent)).map((one) => one.spec.member);
     expect([retried([{}, runFails]), retried([runFails])]).toEqual([['n3'], []]);

@@ -285,16 +285,19 @@ describe('a rollout of a fleet', () => {
     ['waited before it did', { waiting: forSlot, slotMs: 0 }, 60_000, 'under-way'],
     ['failed since', { stage: 'failed', slotMs: nowMs }, 1, 'failed'],
     ['failed, and will never hear of it', { stage: 'failed', slotMs: 0 }, 600_000, 'failed'],
-  ] as const)('of a cluster that %s', (_, said, afterMs, standing) => {
-    const state = fleet({}, () => {});
-    const [member = fail()] = begin(state, 'under-way');
-    member.namedSlotMs = nowMs;
-    receiveReport(state, report(0, said), nowMs + afterMs);
-    expect(member.standing).toBe(standing);
-    expect(member.report).not.toHaveProperty('slotMs');
-  });
+  ] as const)(
+    'derives the state of a cluster that %s from its report and its slot',
+    (_, said, afterMs, standing) => {
+      const state = fleet({}, () => {});
+      const [member = fail()] = begin(state, 'under-way');
+      member.namedSlotMs = nowMs;
+      receiveReport(state, report(0, said), nowMs + afterMs);
+      expect(member.standing).toBe(standing);
+      expect(member.report).not.toHaveProperty('slotMs');
+    },
+  );
 
-  test('is handed to the next run whole: what soaks in a few letters', () => {
+  test('passes its whole state to the next run, with soaking clusters in a short form', () => {
     const state = fleet({}, (one) => begin(one, 'soaking', 'under-way', 'failed'));
     const packed = JSON.stringify(packFleet(state));
     const next = unpackFleet(JSON.parse(packed), nowMs);
@@ -308,7 +311,7 @@ describe('a rollout of a fleet', () => {
     expect(packed).toContain('[0,"c0",1,"soaking"]');
   });
 
-  test('with a thousand failures of many words it still fits a message; few keep every word', () => {
+  test('with a thousand long failures still fits a message, and keeps the full text of a few', () => {
     const reason = 'x'.repeat(4000);
     const waiting = { kind: 'stopped', reason, remedy: 'resume', sinceMs: nowMs } as const;
     const handedOver = (count: number) => {

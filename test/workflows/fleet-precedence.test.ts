@@ -70,7 +70,7 @@ test.each([
   [['free'], to('roll-back', 'c0')],
   [[], wait],
 ])(
-  'behind a hundred blocked rollbacks, a cluster on the machines %j leads to %j',
+  'behind a hundred blocked rollbacks, a cluster on the machines %j gets the action %j',
   (hosts, next) => {
     const blocked = Array.from({ length: 100 }, (): Begun => ({
       standing: 'soaked',

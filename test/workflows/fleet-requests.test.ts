@@ -74,11 +74,14 @@ test('a resume reaches the clusters that are paused, also by a member', () => {
   expect(ordersOf(state)).toEqual(['c0 resume', 'c1 resume']);
 });
 
-test.each([true, false])('a failed cluster is continued only without a workflow: %s', (absent) => {
-  const state = described({ clusters: [{ standing: 'failed', absent }] });
-  fleetRequests.continuePart.apply(state, { ...operation, part: 'c0' });
-  expect(state).toEqual(described({ clusters: [{ standing: 'failed', absent, retry: absent }] }));
-});
+test.each([true, false])(
+  'a failed cluster is continued only if it has no workflow (absent: %s)',
+  (absent) => {
+    const state = described({ clusters: [{ standing: 'failed', absent }] });
+    fleetRequests.continuePart.apply(state, { ...operation, part: 'c0' });
+    expect(state).toEqual(described({ clusters: [{ standing: 'failed', absent, retry: absent }] }));
+  },
+);
 
 test.each([
   [true, 1],

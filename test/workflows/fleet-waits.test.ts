@@ -145,7 +145,7 @@ test.each<[string, Described, boolean]>([
 
 const blocked: Begun = { standing: 'foreign', reason: 'it is taken', stall: { sinceMs: 0 } };
 
-test('a pause restarts the patience with a cluster of another rollout [ROLL-7]', () => {
+test('a pause restarts the time after which a cluster of another rollout is skipped [ROLL-7]', () => {
   const state = described({ policy: replacesCanary, clusters: [blocked], paused: true });
   noteStalls(state, nowMs);
   expect(state.clusters[0]?.stall).toBeUndefined();

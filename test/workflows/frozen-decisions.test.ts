@@ -24,13 +24,16 @@ test.for([
   ['live', freeze, waits],
   ['live', { ...freeze, fromMs: nowMs + 1 }, { do: 'permit' }],
   ['stopped', freeze, { do: 'permit' }],
-] as const)('a %s member asks to cut over (%#)', ([mode, known, action]) => {
-  const state = cluster({ approval: 'none' }, (one) => {
-    edit(reports(one, 'n2', asksToCutOver).checked).mode = mode;
-    edit(one.freezes).known = [known];
-  });
-  expect(nextOfCluster(state, nowMs)).toMatchObject(action);
-});
+] as const)(
+  'a freeze that has begun delays the cutover of a %s member only if it is live (%#)',
+  ([mode, known, action]) => {
+    const state = cluster({ approval: 'none' }, (one) => {
+      edit(reports(one, 'n2', asksToCutOver).checked).mode = mode;
+      edit(one.freezes).known = [known];
+    });
+    expect(nextOfCluster(state, nowMs)).toMatchObject(action);
+  },
+);
 
 test('a freeze ends by the store’s clock', () => {
   const state = cluster({}, (one) => Object.assign(one.freezes, { known: [freeze], skewMs: 400 }));
@@ -53,17 +56,20 @@ test.for([
   ['one that is up', 'stopped', 'stop', { ...seen(false), held: [] }, waits],
   ['one that is down', 'stopped', 'stop', seen(true, 1), { do: 'step' }],
   ['one that was down long ago', 'stopped', 'stop', seen(true, 60_000), { do: 'check-stop' }],
-] as const)('a single migration before %s', ([, mode, phase, known, action]) => {
-  const input = migration({ probeEverySeconds: null, approval: 'none' });
-  const state = new ReplicaState({ input, inputDigest: '', notifies: true }, nowMs);
-  const { held, ...node } = { held: [lock], ...known };
-  Object.assign(state, {
-    stage: 'running',
-    view: view(phase, { mode }),
-    node: { hasAdapter: false, ...node },
-    locks: { groups: ['kv'], held, stale: [], requests: 1 },
-    freezes: { known: [freeze], askedMs: nowMs, skewMs: 0 },
-  });
-  Object.assign(state.machine, { ownership: { is: 'owned' }, mode });
-  expect(nextOfReplica(state, nowMs)).toMatchObject(action);
-});
+] as const)(
+  'a single migration before %s waits only if a freeze covers that step',
+  ([, mode, phase, known, action]) => {
+    const input = migration({ probeEverySeconds: null, approval: 'none' });
+    const state = new ReplicaState({ input, inputDigest: '', notifies: true }, nowMs);
+    const { held, ...node } = { held: [lock], ...known };
+    Object.assign(state, {
+      stage: 'running',
+      view: view(phase, { mode }),
+      node: { hasAdapter: false, ...node },
+      locks: { groups: ['kv'], held, stale: [], requests: 1 },
+      freezes: { known: [freeze], askedMs: nowMs, skewMs: 0 },
+    });
+    Object.assign(state.machine, { ownership: { is: 'owned' }, mode });
+    expect(nextOfReplica(state, nowMs)).toMatchObject(action);
+  },
+);

@@ -84,7 +84,7 @@ describe('a replica', () => {
     expect(nextOfReplica(state, nowMs)).toEqual({ do: 'step', phase: 'finalize' });
   });
 
-  test('that is paused refers to its machine only where no fence keeps the node down', () => {
+  test('that is paused has its machine queried only if no fence keeps the node down', () => {
     const asks = (phase: Phase): unknown =>
       replicaAccount(withFields(owned(phase), { paused: true })).ask;
     expect([asks('copy'), asks('start'), asks('soak')]).toEqual([undefined, 'm1', undefined]);
@@ -100,7 +100,7 @@ describe('a replica', () => {
     },
   );
 
-  test('that has ended says how, though it was to be abandoned meanwhile', () => {
+  test('that has ended reports its outcome, even if an abandon was requested meanwhile', () => {
     const state = owned('ended');
     edit(state.decided).abandon = asked;
     expect(nextOfReplica(state, nowMs)).toEqual({ do: 'end', outcome: 'finalized' });
@@ -126,7 +126,7 @@ describe('a cluster', () => {
     expect(nextOfCluster(state, nowMs)).toMatchObject({ do: 'roll-back', member: 'n3' });
   });
 
-  test('that is rolled back ends so, though an operator had to resume it for one member', () => {
+  test('ends as rolled back, even if an operator had to resume one member’s rollback', () => {
     const state = cluster();
     begun(state, 'n2', { phase: 'soak' });
     begun(state, 'n3', { phase: 'soak' });
@@ -153,7 +153,7 @@ describe('a cluster', () => {
     expect(nextOfCluster(state, nowMs)).toMatchObject({ do: 'handle-failure', member: 'n2' });
   });
 
-  test('finds a second try that waits for its lock, while the record names the first', () => {
+  test('finds a second attempt that waits for its lock, while the record names the first', () => {
     const state = cluster();
     edit(state.stages).lifecycle = { is: 'finding', hasAsked: true, away: [] };
     const member = memberNamed(state, 'n2');
@@ -168,7 +168,7 @@ describe('a cluster', () => {
     expect(nextOfCluster(state, nowMs)).toEqual({ do: 'go-on' });
   });
 
-  test('waits for the end of a member that its record says was rolled back, and tries it anew', () => {
+  test('waits for the end of a member whose record says that it was rolled back, and retries it', () => {
     const state = cluster();
     edit(state.stages).lifecycle = { is: 'finding', hasAsked: true, away: [] };
     const member = memberNamed(state, 'n2');
@@ -212,7 +212,7 @@ describe('a fleet', () => {
     return withFields(state, { ...opened, candidates });
   }
 
-  test('leaves out a cluster that an operator skips after the order has been read', () => {
+  test('omits a cluster that an operator skips after the order has been read', () => {
     const state = fleet();
     applyRequest(state, fleetRequests, {
       name: 'skip',
@@ -235,7 +235,7 @@ test('a fleet that is resumed ends no pause of a rollout that is not its own', (
   expect(state.orders).toEqual([]);
 });
 
-test('the lock of a group tells a request that is repeated again why it waits', () => {
+test('the lock of a group answers a repeated request with the reason for its wait', () => {
   const state = new GroupState({ group: 'kv' }, nowMs);
   const first = request('n1');
   takeRequest(state, first);

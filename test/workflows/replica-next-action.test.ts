@@ -408,7 +408,7 @@ describe('a migration', () => {
     });
   });
 
-  test('its state survives JSON, between two runs', () => {
+  test('keeps its state through JSON, from one run to the next', () => {
     const given = state({ coordinator: rollout, more: owned('swap') });
     edit(given.decided).approval = { ...proof, by: 'test', untilMs: never };
     given.rollout.mayStopUntilMs = never;

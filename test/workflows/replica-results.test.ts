@@ -75,9 +75,12 @@ describe('a step that must be repeated', () => {
     expect(askedAfter(Array.from({ length: 6 }, () => result))).toEqual(reasons);
   });
 
-  test.for(['look', 'rollback-look'] as const)('counts anew once a %s has passed', (did) => {
-    expect(askedAfter([held, held, { did, outcome: 'done', next: 'copy' }, held])).toEqual([]);
-  });
+  test.for(['look', 'rollback-look'] as const)(
+    'has its repetitions counted anew once a %s has passed',
+    (did) => {
+      expect(askedAfter([held, held, { did, outcome: 'done', next: 'copy' }, held])).toEqual([]);
+    },
+  );
 });
 
 test.for([
@@ -110,16 +113,19 @@ describe('taking the replica', () => {
     ['soak', {}, complete],
     ['soak', { reversion }, null],
     ['copy', {}, null],
-  ] as const)('in %s with %j leaves this of an early finalize: %j', ([phase, more, left]) => {
-    const state = at(null, { complete, ...more });
-    afterOwn(state, { view: view(phase), control: null }, nowMs);
-    expect(state.decided.complete).toEqual(left);
-  });
+  ] as const)(
+    'in the phase %s with %j keeps or drops an early finalize: %j',
+    ([phase, more, left]) => {
+      const state = at(null, { complete, ...more });
+      afterOwn(state, { view: view(phase), control: null }, nowMs);
+      expect(state.decided.complete).toEqual(left);
+    },
+  );
 
   test.for([
     [{}, true],
     [{ hasLifted: true }, false],
-  ] as const)('with %j takes the machine’s hold back: %s [OPS-16]', ([more, isPaused]) => {
+  ] as const)('with %j restores the machine’s pause: %s [OPS-16]', ([more, isPaused]) => {
     const state = at(null, { isKnown: { pause: true, limit: false }, ...more });
     const holds = [{ kind: 'paused', by: 'ann', reason: '', atMs: 1 }] as const;
     const control = { paused: true, bytesPerSecond: 7, holds };
@@ -130,16 +136,19 @@ describe('taking the replica', () => {
   test.for([
     [view('soak'), {}, expect.stringContaining('adopted')],
     [null, {}, null],
-  ] as const)('that was abandoned there names an adoption only by its record: %$', (row) => {
-    const [found, more, reason] = row;
-    const state = at(null, more);
-    state.machine.ownership = { is: 'read', isContested: false, found };
-    afterEnd(state, 'abandoned');
-    expect([nextAction(state, nowMs), state.reason]).toEqual([
-      { do: 'end', outcome: 'abandoned' },
-      reason,
-    ]);
-  });
+  ] as const)(
+    'that was abandoned on its machine reports an adoption only if its record shows one: %$',
+    (row) => {
+      const [found, more, reason] = row;
+      const state = at(null, more);
+      state.machine.ownership = { is: 'read', isContested: false, found };
+      afterEnd(state, 'abandoned');
+      expect([nextAction(state, nowMs), state.reason]).toEqual([
+        { do: 'end', outcome: 'abandoned' },
+        reason,
+      ]);
+    },
+  );
 
   test('ends as superseded if its record is gone', () => {
     const state = at('copy');
@@ -235,12 +244,12 @@ describe('the check of the group [AVAIL-2]', () => {
     [{}, 'passed', 'the others are a majority'],
     [{ isAbsent: true }, 'passed', 'it does not vote now'],
     [{ warning: 'one voter' }, 'warning', 'one voter'],
-  ] as const)('with %j is %s', ([more, status, measured]) => {
+  ] as const)('with the verdict %j has the status %s', ([more, status, measured]) => {
     const remedy = status === 'passed' ? '' : expect.stringContaining('bear the stop');
     expect(groupFinding({ ...verdict, ...more })).toMatchObject({ status, measured, remedy });
   });
 
-  test('takes an earlier agent’s answer of the node for an adapter', () => {
+  test('assumes an adapter if an earlier agent returns the node’s state', () => {
     const hasAdapter = (answer: object) =>
       sightOf(answer as Parameters<typeof sightOf>[0]).hasAdapter;
     expect([raft('n1'), null].map((one) => hasAdapter({ raft: one }))).toEqual([true, false]);

@@ -26,7 +26,7 @@ function failedIn(phase: 'start' | 'finalize'): ReplicaState {
   return state;
 }
 
-test('a replica that does not start on its target: the rollback is offered, as long as there is one', () => {
+test('a replica that does not start on its target offers the rollback for as long as that is possible', () => {
   expect(failedIn('start').trouble.problem).toMatchObject({
     code: 'hook.failed',
     reason: 'exit code 1: why',
@@ -35,7 +35,7 @@ test('a replica that does not start on its target: the rollback is offered, as l
   expect(failedIn('finalize').trouble.problem?.remedy).toBe('Repair it.');
 });
 
-test('a member that was seen while it was down is not shown as down once it has gone on', () => {
+test('a member that was seen while it was down is not shown as down once it has continued', () => {
   const state = cluster();
   const member = memberNamed(state, 'n2');
   if (member === undefined) throw new Error('there is no n2');

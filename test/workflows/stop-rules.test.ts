@@ -52,13 +52,16 @@ test.each([
   ['it does not answer', silent, 'no'],
   ['it is sealed', { ...silent, absence: 'sealed' }, 'yes'],
   ['there is no adapter', { ...silent, hasAdapter: false }, 'yes'],
-] as const)('may a member be stopped? %s [AVAIL-1]', (_situation, seen, expected) => {
-  const { refusals, warning } = stopVerdict(seen, question);
-  expect(refusals.length > 0 ? 'no' : warning === null ? 'yes' : 'warning').toBe(expected);
-});
+] as const)(
+  'the verdict on stopping a member is right for this group: %s [AVAIL-1]',
+  (_situation, seen, expected) => {
+    const { refusals, warning } = stopVerdict(seen, question);
+    expect(refusals.length > 0 ? 'no' : warning === null ? 'yes' : 'warning').toBe(expected);
+  },
+);
 
 describe('a rollback', () => {
-  test('that the group cannot bear waits without the lock, and can be withdrawn [AVAIL-1]', () => {
+  test('that would cost the group its quorum waits without the lock, and can be cancelled [AVAIL-1]', () => {
     const state = withFields(owned('soak', sight(true, true, false)), { rollback: asked });
     expect(nextAction(state, nowMs)).toMatchObject(waits('lease', 'n3 is not healthy'));
     state.locks.held = [lock];
@@ -74,7 +77,7 @@ describe('a rollback', () => {
     expect(nextAction(state, nowMs + 60_000).do).toBe('check-stop');
   });
 
-  test('of a node without a process passes the holder of the lock [AVAIL-2]', () => {
+  test('of a node without a process does not wait for the holder of the lock [AVAIL-2]', () => {
     const state = owned('soak', { ...silent, absence: 'no-process' });
     edit(state.decided).rollback = asked;
     state.locks.held = [{ ...lock, isGranted: false, reason: 'n2' }];
@@ -90,7 +93,7 @@ describe('a rollback', () => {
   });
 });
 
-test('a sealed server keeps its source, and the lock [AVAIL-1]', () => {
+test('a sealed server is not finalized, and keeps the group’s lock [AVAIL-1]', () => {
   const state = withFields(owned('soak'), { complete: asked });
   expect(nextAction(state, nowMs)).toEqual({ do: 'read-node' });
   Object.assign(state.node, { readMs: nowMs, seal: { reason: 'it is sealed', sinceMs: nowMs } });

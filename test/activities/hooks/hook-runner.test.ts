@@ -94,13 +94,16 @@ describe('a hook', () => {
   it.each([
     ['echo secret; exit 3', /exit code 3$/],
     ['echo secret; echo why >&2; exit 3', /exit code 3: why$/],
-  ])('or another command that runs %j reports only standard error [OPS-7]', async (script, end) => {
-    await expect(runHook(shell(script))).rejects.toThrow(end);
-    const command = { exec: ['sh', '-c', script], timeoutMs: 60_000, maxOutputBytes: 100 };
-    await expect(runCommand(command)).rejects.toThrow(end);
-  });
+  ])(
+    'or another command that runs %j and fails reports only its standard error [OPS-7]',
+    async (script, end) => {
+      await expect(runHook(shell(script))).rejects.toThrow(end);
+      const command = { exec: ['sh', '-c', script], timeoutMs: 60_000, maxOutputBytes: 100 };
+      await expect(runCommand(command)).rejects.toThrow(end);
+    },
+  );
 
-  it('that prints without end leaves the end of it, and tells that when it fails', async () => {
+  it('that prints without end keeps only the end of its output, which its failure reports', async () => {
     const noise = 'yes 12345678 | head -c 36000000';
     // What is printed in the very moment of a cut may be lost: its last words come a while later.
     const words = 'sleep 1; echo last line; echo why >&2; exit 3';
@@ -114,7 +117,7 @@ describe('a hook', () => {
     expect(kept[1]?.endsWith('why\n')).toBe(true);
   });
 
-  it('is cut short while it runs', async () => {
+  it('has its output file truncated while it still runs', async () => {
     const running = runHook(
       shell(`yes 12345678 | head -c 40000000; echo > ${directory}/printed; sleep 60`, {
         timeoutMs: 30_000,
@@ -140,7 +143,7 @@ describe('a hook', () => {
   it.each([
     ['exit code 3: no such unit', shell('echo no such unit >&2; exit 3')],
     ['ended by SIGKILL', shell('kill -9 $$')],
-  ])('that ends badly fails with "%s"', async (actual, run) => {
+  ])('that exits abnormally fails with "%s"', async (actual, run) => {
     const message = `The stop hook of c1/m1 failed: ${actual}`;
     await expect(runHook({ ...run, ledgerPath })).rejects.toMatchObject({
       code: 'hook.failed',
@@ -153,7 +156,7 @@ describe('a hook', () => {
     await expect(runHook(run)).rejects.toThrow('exit code 127');
   });
 
-  it('that takes too long is killed with everything that it began [OPS-7]', async () => {
+  it('that takes too long is killed with every process that it started [OPS-7]', async () => {
     const stubborn = `trap '' TERM; (trap '' TERM; echo $$ > ${directory}/first; sh -c 'echo $$ > ${directory}/below; sleep 60; sleep 60') & wait; sleep 60; sleep 60`;
     await expect(runHook(shell(stubborn, { timeoutMs: 3_000 }))).rejects.toMatchObject({
       code: 'hook.failed',
@@ -176,7 +179,7 @@ describe('a hook', () => {
     await expect(runHook(shell('true', { signal: cancel.signal }))).rejects.toThrow('cancelled');
   });
 
-  it('that leaves a process behind ends, but the next one waits until that is gone [OPS-7]', async () => {
+  it('that leaves a process behind ends, but the next hook waits until that process is gone [OPS-7]', async () => {
     await runHook(shell(`sleep 60 & echo $! > ${directory}/pid`));
     const pid = await marker('pid');
     expect(isAlive(pid)).toBe(true);
@@ -191,7 +194,7 @@ describe('a hook', () => {
     expect([await exists('second'), await exists('third')]).toEqual([false, true]);
   });
 
-  it('that starts the node in the background holds up nothing, and keeps its output [OPS-7]', async () => {
+  it('that starts the node in the background blocks nothing, and keeps its output [OPS-7]', async () => {
     const node = `(while [ -d ${directory} ]; do echo node; sleep 0.01; done) &`;
     await runHook(shell(`${node} echo $! > ${directory}/pid`, { hook: 'start' }));
     expect(await waitForPreviousHook({ files, ledgerPath, timeoutMs: 0 })).toBe(true);
@@ -200,7 +203,7 @@ describe('a hook', () => {
     expect(isAlive(await marker('pid'))).toBe(true);
   });
 
-  it('that hands over to a session of its own does not hold up the next one', async () => {
+  it('that starts a process in a new session does not block the next hook', async () => {
     await runHook(shell(`setsid sh -c 'echo $$ > ${directory}/pid; exec sleep 60' &`));
     const pid = await marker('pid');
     await waitForPreviousHook({ files, ledgerPath, timeoutMs: 10_000 });
@@ -228,21 +231,24 @@ describe('a hook', () => {
   it.each([
     ['boot', { bootId: 'another' }],
     ['start time', { startTicks: '1' }],
-  ])('recorded with another %s is gone, whoever has its pid now', async (_what, other) => {
-    await runHook(shell('true'));
-    const ledger = JSON.parse(await readFile(ledgerPath, 'utf8'));
-    const stranger = spawn('/bin/sleep', ['60'], { detached: true, stdio: 'ignore' });
-    const { pid = -1 } = stranger;
-    const startTicks = (await readFile(`/proc/${pid}/stat`, 'utf8')).split(' ')[21];
-    const same = { ...ledger, pid, startTicks, gone: false };
-    await writeFile(ledgerPath, JSON.stringify(same));
-    await expect(runHook(shell('true'))).rejects.toMatchObject({ code: 'hook.still-running' });
-    await writeFile(ledgerPath, JSON.stringify({ ...same, ...other }));
-    await killPreviousHook({ files, ledgerPath, graceMs: 0 });
-    await runHook(shell('true'));
-    expect(isAlive(pid)).toBe(true);
-    stranger.kill('SIGKILL');
-  });
+  ])(
+    'that was recorded with another %s counts as gone, whichever process has its pid now',
+    async (_what, other) => {
+      await runHook(shell('true'));
+      const ledger = JSON.parse(await readFile(ledgerPath, 'utf8'));
+      const stranger = spawn('/bin/sleep', ['60'], { detached: true, stdio: 'ignore' });
+      const { pid = -1 } = stranger;
+      const startTicks = (await readFile(`/proc/${pid}/stat`, 'utf8')).split(' ')[21];
+      const same = { ...ledger, pid, startTicks, gone: false };
+      await writeFile(ledgerPath, JSON.stringify(same));
+      await expect(runHook(shell('true'))).rejects.toMatchObject({ code: 'hook.still-running' });
+      await writeFile(ledgerPath, JSON.stringify({ ...same, ...other }));
+      await killPreviousHook({ files, ledgerPath, graceMs: 0 });
+      await runHook(shell('true'));
+      expect(isAlive(pid)).toBe(true);
+      stranger.kill('SIGKILL');
+    },
+  );
 });
 
 /** Starts `script` in a Node process with the runner. Returns its pid and a promise of its exit. */
@@ -265,7 +271,7 @@ function moduleUrl(path: string): string {
 }
 
 describe('an agent that is killed', () => {
-  it('after the record, before the gate opens, has run nothing [OPS-1] [OPS-7]', async () => {
+  it('after it has recorded a hook, but before it has released it, has run nothing [OPS-1] [OPS-7]', async () => {
     const { ended } = await inAgent(`
       const dies = { ...nodeFileLayer, syncDirectory: () => process.kill(process.pid, 'SIGKILL') };
       await shell('touch ${directory}/ran', dies);`);
@@ -275,7 +281,7 @@ describe('an agent that is killed', () => {
     expect(await exists('ran')).toBe(false);
   });
 
-  it('before the record has run nothing [OPS-1] [OPS-7]', async () => {
+  it('before it has recorded a hook has run nothing [OPS-1] [OPS-7]', async () => {
     const { ended } = await inAgent(`
       const dies = { ...nodeFileLayer, rename: () => process.kill(process.pid, 'SIGKILL') };
       await shell('touch ${directory}/ran', dies);`);

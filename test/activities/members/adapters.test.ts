@@ -74,7 +74,7 @@ describe('an adapter that runs a command', () => {
     return adapterOf({ kind: 'exec', status: { exec, timeoutSeconds } });
   }
 
-  test('takes the view that it prints, every u64 exact, what it says besides left out', async () => {
+  test('reads the printed state with every u64 exact, and ignores other fields', async () => {
     const printed = JSON.stringify({ ...view, uptime: 7 });
     expect(await status(`printf '%s' '${printed}'`).view()).toEqual(view);
   });
@@ -93,29 +93,29 @@ describe('an adapter that runs a command', () => {
     expect(await problemOf(status(script))).toMatch(said);
   });
 
-  test('says that a program is not there', async () => {
+  test('reports a program that does not exist', async () => {
     const adapter = adapterOf({ kind: 'exec', status: { exec: [join(directory, 'none')] } });
     expect(await problemOf(adapter)).toMatch(/none cannot be started: .*ENOENT/);
   });
 
-  test('kills one that runs too long, with what it has started', async () => {
+  test('kills a command that runs too long, with the processes that it started', async () => {
     const script = `sleep 60 & echo $! > ${directory}/pid; wait`;
     expect(await problemOf(status(script, 0.5))).toMatch(/ran longer than 0.5 s and was killed/);
     const pid = (await readFile(join(directory, 'pid'), 'utf8')).trim();
     await eventually('the child is gone', () => isGone(pid));
   });
 
-  test('kills one whose answer has no end, in memory that it does not fill', async () => {
+  test('kills a command whose output never ends, without filling the memory', async () => {
     expect(await problemOf(status('yes'))).toMatch(/printed more than 262144 bytes/);
   });
 
-  test('sees which member is meant, and nothing of the variables of the agent', async () => {
+  test('passes the cluster and the member to the command, but none of the agent’s variables', async () => {
     vi.stubEnv('AGENTS_SECRET', 'secret');
     const script = `echo "$QUORUMSHIFT_CLUSTER/$QUORUMSHIFT_MEMBER [$AGENTS_SECRET]" >&2; exit 1`;
     expect(await problemOf(status(script))).toContain('kv/n1 []');
   });
 
-  test('tells the leader to hand over to whom it is given', async () => {
+  test('passes the new leader to the command that transfers the leadership', async () => {
     const exec = ['/bin/sh', '-c', `printf '%s' "$QUORUMSHIFT_TO" > ${directory}/to`];
     const never = { exec: ['false'] };
     const adapter = adapterOf({ kind: 'exec', status: never, transferLeadership: { exec } });
@@ -155,7 +155,7 @@ describe('an adapter over HTTP', () => {
     };
   }
 
-  test('takes the view from the object "raft", every u64 exact', async () => {
+  test('reads the state from the field "raft", with every u64 exact', async () => {
     const adapter = await asking(statusOf({ id: 'n1', term: 1e300, raft: view }));
     expect(await adapter.view()).toEqual(view);
   });
@@ -164,7 +164,7 @@ describe('an adapter over HTTP', () => {
     expect(await problemOf(await asking(statusOf({ raft })))).toMatch(said);
   });
 
-  test('says what else was answered', async () => {
+  test('reports an unexpected response', async () => {
     const adapter = await asking((_request, response) => response.writeHead(503).end('no leader'));
     expect(await problemOf(adapter)).toBe('it responded with status 503: no leader');
     await expect(adapter.transferLeadership?.('n2')).rejects.toThrow(
@@ -172,7 +172,7 @@ describe('an adapter over HTTP', () => {
     );
   });
 
-  test('follows no redirect: another member would answer for this one', async () => {
+  test('follows no redirect, because another member would answer', async () => {
     const adapter = await asking(({ url }, response) => {
       if (url === '/elsewhere') response.end(JSON.stringify({ raft: view }));
       else response.writeHead(307, { location: '/elsewhere' }).end();
@@ -190,7 +190,7 @@ describe('an adapter over HTTP', () => {
     expect(await problemOf(await asking(answer, 0.3))).toBe('it did not answer within 0.3 s');
   });
 
-  test('gives one up whose answer has no end', async () => {
+  test('gives up on a response that never ends', async () => {
     const adapter = await asking((_request, response) => {
       const more = () => {
         while (response.write(Buffer.alloc(64 * 1024, 32)));
@@ -220,7 +220,7 @@ describe('an adapter over HTTP', () => {
 });
 
 describe("the agent's configuration", () => {
-  test('of before has no adapters, and is valid', () => {
+  test('without adapters is valid, and gives a replica none', () => {
     const hooks = { stop: { exec: ['systemctl', 'stop', 'kv'] } };
     const config = agentConfigSchema.parse({ ...agent, hooks, replicas: { 'kv/n1': { hooks } } });
     expect(configuredAdapters(config)({ cluster: 'kv', member: 'n1' })).toBeNull();

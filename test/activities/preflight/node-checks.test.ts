@@ -18,7 +18,7 @@ const input = migrationInput('m1', {
   target: families.expand('wal:///r'),
 });
 
-test('a check that fails refuses, and one that cannot tell has not passed [ROLL-2]', async () => {
+test('a failed check refuses the migration, and an inconclusive one does not pass [ROLL-2]', async () => {
   const { plan } = await planMachine();
   const hooks = {
     stop: checked('echo it is down >&2; exit 77'),
@@ -39,7 +39,7 @@ test('a check that fails refuses, and one that cannot tell has not passed [ROLL-
   ]);
 });
 
-test('the checks of a rollback get the sides that its hooks get', async () => {
+test('the checks of a rollback get the same source and target as its hooks', async () => {
   const { context } = await planMachine();
   const hook = checked('echo $QUORUMSHIFT_DIRECTION $QUORUMSHIFT_FAMILY >&2; exit 1');
   const config = { ...context.config, hooks: hooksSchema.parse({ stop: hook, repoint: hook }) };
@@ -121,21 +121,24 @@ test.for([
     },
     /warning with cleanup_dead_servers.*1m0s/,
   ],
-] as const)('a rollout of %s to WAL (%#) [ROLL-2]', async ([kind, answers, expected]) => {
-  const { url } = await standIn(answers);
-  const clusters = { [replica.cluster]: { adapter: { kind, url } } };
-  const config = agentConfigSchema.parse({ host: 'm', roots: ['/r'], clusters });
-  const { findings, check } = gatherFindings();
-  await checkServer(
-    { config, families },
-    { input: { ...input, standalone: null }, rollout: { stopLeader: false } },
-    check,
-  );
-  const lines = findings
-    .filter(({ check, remedy }) => remedy !== '' && check !== 'tested version')
-    .map(({ ok, measured }) => `${ok ? 'warning' : 'refused'} ${measured}`);
-  expect(lines.join('\n')).toMatch(expected);
-});
+] as const)(
+  'a rollout of %s to WAL passes, warns or is refused according to the server (%#) [ROLL-2]',
+  async ([kind, answers, expected]) => {
+    const { url } = await standIn(answers);
+    const clusters = { [replica.cluster]: { adapter: { kind, url } } };
+    const config = agentConfigSchema.parse({ host: 'm', roots: ['/r'], clusters });
+    const { findings, check } = gatherFindings();
+    await checkServer(
+      { config, families },
+      { input: { ...input, standalone: null }, rollout: { stopLeader: false } },
+      check,
+    );
+    const lines = findings
+      .filter(({ check, remedy }) => remedy !== '' && check !== 'tested version')
+      .map(({ ok, measured }) => `${ok ? 'warning' : 'refused'} ${measured}`);
+    expect(lines.join('\n')).toMatch(expected);
+  },
+);
 
 test.for([
   ['nomad', nomad('1.3.16'), 'Nomad 1.4 to 1.11, and not with Nomad 1.3'],
@@ -181,7 +184,7 @@ test.for([
   },
 );
 
-test('a shrunken group spares a member only for a rollback or with consent [SITE-5]', async () => {
+test('a member of a shrunken group is stopped only for a rollback or with the override [SITE-5]', async () => {
   const { url } = await standIn({ ...consul('1.21.0', { BootstrapExpect: 3 }), ...two });
   const raft = await serverPrograms.consul
     .adapter({ kind: 'consul', url, timeoutSeconds: 4 })

@@ -57,17 +57,20 @@ test.for([
     '1 0 nomad agent, 2 1 nomad executor, 3 2 task, 4 0 nomad logmon, 5 1 driver',
     /^refused: .* ends nomad \(2\), task \(3\), bec/,
   ],
-] as const)('a unit with KillMode=%s and %s: %s [SITE-11]', async ([mode, lines, expected]) => {
-  const processes = lines.split(', ').map((line) => processOf(line));
-  const server = processes.find(({ argv }) => argv[1] === 'agent');
-  const contents = {
-    unit: new Unit(`Id=u\nMainPID=1\nKillMode=${mode}`),
-    program: server?.name === 'nomad' ? 'nomad' : 'consul',
-    serverPid: server?.pid ?? 0,
-    processes,
-  } as const;
-  expect(await verdictOf(() => requireOwnUnit(contents))).toMatch(expected);
-});
+] as const)(
+  'the check of a unit with KillMode=%s and the processes %s reports %s [SITE-11]',
+  async ([mode, lines, expected]) => {
+    const processes = lines.split(', ').map((line) => processOf(line));
+    const server = processes.find(({ argv }) => argv[1] === 'agent');
+    const contents = {
+      unit: new Unit(`Id=u\nMainPID=1\nKillMode=${mode}`),
+      program: server?.name === 'nomad' ? 'nomad' : 'consul',
+      serverPid: server?.pid ?? 0,
+      processes,
+    } as const;
+    expect(await verdictOf(() => requireOwnUnit(contents))).toMatch(expected);
+  },
+);
 
 async function apiOf(kind: 'consul' | 'nomad', answers: Answers): Promise<ServerApi> {
   return new ServerApi(serverAccessSchema.parse({ kind, url: (await standIn(answers)).url }));
@@ -90,11 +93,14 @@ test.for([
     `KillSignal=2\n${command('ExecStartPost', 'nomad node eligibility -enable -self')}`,
     /^warned: .*drains it/,
   ],
-] as const)('Nomad with %j and %j: %s [SITE-12]', async ([config, shown, expected]) => {
-  const api = await apiOf('nomad', nomad('1.11.3', config));
-  const manner = await stopManner({ unit: new Unit(`Id=u\n${shown}`), stopHook: '' });
-  expect(await verdictOf(() => nomadWork(api, manner))).toMatch(expected);
-});
+] as const)(
+  'the check of a Nomad server with %j and %j reports %s [SITE-12]',
+  async ([config, shown, expected]) => {
+    const api = await apiOf('nomad', nomad('1.11.3', config));
+    const manner = await stopManner({ unit: new Unit(`Id=u\n${shown}`), stopHook: '' });
+    expect(await verdictOf(() => nomadWork(api, manner))).toMatch(expected);
+  },
+);
 
 test('the only Nomad server keeps the allocations of its own client [SITE-12]', async () => {
   const alone = { 'operator/raft/configuration': { Servers: [{}] } };
@@ -107,7 +113,7 @@ test.for([
   ['2', 8600, /^warned: .*the 2 services/],
   ['0', 53, /^refused: .*port 53/],
 ] as const)(
-  'Consul with %s services and DNS on %i: %s [SITE-12]',
+  'the check of a Consul server with %s services and DNS on port %i reports %s [SITE-12]',
   async ([services, port, text]) => {
     const self = { Stats: { agent: { services } }, DebugConfig: { DNSPort: port } };
     const api = await apiOf('consul', { 'agent/self': self });

@@ -32,6 +32,9 @@ test.each([
   ['consul', [1, 10, 0], 'reload them'],
   ['nomad', [1, 11, 3], 'reload them'],
   ['vault', [1, 19, 0], 'restart them'],
-] as const)('%s %j takes the setting if you %s', (program, version, remedy) => {
-  expect(trailingLogWarning({ program, files: [], version }, busy)?.remedy).toContain(remedy);
-});
+] as const)(
+  'the warning for %s %j advises to change the setting and %s',
+  (program, version, remedy) => {
+    expect(trailingLogWarning({ program, files: [], version }, busy)?.remedy).toContain(remedy);
+  },
+);

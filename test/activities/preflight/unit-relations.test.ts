@@ -50,6 +50,6 @@ test.for([
   ['OnFailure=mail.service reboot.target', /^failed: .*it has OnFailure=reboot.target$/],
   ['OnFailure=mail@u.service', /^warning: u has OnFailure=mail@u.service/],
   ['OnSuccess=a.service, StartLimitAction=reboot', /^warning: .*a.service and StartLimitAction/],
-] as const)('a unit with %s: %s [SITE-16]', async ([settings, expected]) => {
+] as const)('the check of a unit with %s reports %s [SITE-16]', async ([settings, expected]) => {
   expect(await verdictOf(async () => requireQuietEnd(unitOf('u', settings)))).toMatch(expected);
 });

@@ -73,12 +73,15 @@ test.for([
   [`KillMode=process, ${command('ExecStop', '/bin/kill $MAINPID')}`, 'sh vault', /^failed/],
   [`KillMode=process, ${command('ExecStop', 'vault operator step-down')}`, 'sh vault', /^failed/],
   [`KillMode=process, ${command('ExecStop', '/opt/halt')}`, 'sh vault', /^unchecked: .*ExecStop/],
-] as const)('the stop of %j with %s: %s [SITE-13]', async ([settings, names, expected]) => {
-  const processes = chainOf(names);
-  const unit = unitWith(`${settings}, MainPID=1`);
-  const contents = { unit, program: 'vault', serverPid: processes.length, processes } as const;
-  expect(await verdictOf(() => requireCleanStop(contents))).toMatch(expected);
-});
+] as const)(
+  'the check of stopping a unit with %j and the processes %s reports %s [SITE-13]',
+  async ([settings, names, expected]) => {
+    const processes = chainOf(names);
+    const unit = unitWith(`${settings}, MainPID=1`);
+    const contents = { unit, program: 'vault', serverPid: processes.length, processes } as const;
+    expect(await verdictOf(() => requireCleanStop(contents))).toMatch(expected);
+  },
+);
 
 test.for([
   ['process', 'sudo consul', { interrupts: true, terminates: false }],
@@ -86,16 +89,19 @@ test.for([
   ['process', 'bao consul', { interrupts: false, terminates: true }],
   ['process', 'sh consul', { interrupts: true, terminates: false }],
   ['control-group', 'su consul', { interrupts: true, terminates: true }],
-] as const)('SIGINT with KillMode=%s through %s: %j [SITE-5]', async ([mode, names, manner]) => {
-  const unit = unitWith(`KillMode=${mode}, KillSignal=2, MainPID=1`);
-  const received = signalsReceived({
-    unit,
-    program: 'consul',
-    serverPid: 2,
-    processes: chainOf(names),
-  });
-  expect(await stopManner({ unit, stopHook: '' }, received)).toMatchObject(manner);
-});
+] as const)(
+  'with KillMode=%s and the processes %s, SIGINT reaches the server as %j [SITE-5]',
+  async ([mode, names, manner]) => {
+    const unit = unitWith(`KillMode=${mode}, KillSignal=2, MainPID=1`);
+    const received = signalsReceived({
+      unit,
+      program: 'consul',
+      serverPid: 2,
+      processes: chainOf(names),
+    });
+    expect(await stopManner({ unit, stopHook: '' }, received)).toMatchObject(manner);
+  },
+);
 
 /** Starts a shell whose child stands in for the server. */
 async function wrapped(shell: string, script: string) {
@@ -124,13 +130,16 @@ test.for([
   ['bash', 2, 'trap "kill $!" INT; SERVER & wait', /^unchecked/],
   ['bash', 15, 'trap "kill $!" EXIT; SERVER & wait', /^unchecked/],
   ['sh', 2, '. /dev/null; SERVER; :', /^unchecked/],
-] as const)('a real %s at signal %i in %j: %s [SITE-13]', async ([shell, signal, script, text]) => {
-  const { pid, ...seen } = await wrapped(shell, script);
-  const unit = unitWith(`KillMode=process, KillSignal=${signal}, MainPID=${pid}`);
-  expect(await verdictOf(() => requireCleanStop({ unit, program: 'vault', ...seen }))).toMatch(
-    text,
-  );
-});
+] as const)(
+  'the check of a real %s that gets signal %i in the script %j reports %s [SITE-13]',
+  async ([shell, signal, script, text]) => {
+    const { pid, ...seen } = await wrapped(shell, script);
+    const unit = unitWith(`KillMode=process, KillSignal=${signal}, MainPID=${pid}`);
+    expect(await verdictOf(() => requireCleanStop({ unit, program: 'vault', ...seen }))).toMatch(
+      text,
+    );
+  },
+);
 
 test.for<readonly [ProgramName, string, string, RegExp, Version?]>([
   ['consul', 'Type=simple', '', /^passed/],
@@ -165,7 +174,7 @@ test.for([
   ['activating', 'after', true],
   ['failed', 'before', true],
 ] as const)(
-  'in a unit that is %s, and began %s its server, that is a stray: %s [SITE-14]',
+  'if a unit is %s and started %s its server, the server counts as a stray process: %s [SITE-14]',
   async ([state, when, isStray]) => {
     const nowUs = process.hrtime.bigint() / 1000n;
     const { serverPid: pid } = await wrapped('sh', 'SERVER; :');
@@ -176,7 +185,7 @@ test.for([
   },
 );
 
-test('only an idle unit that returns by itself is no dependent [SITE-2]', () => {
+test('a dependent unit is ignored only if it is idle and starts again by itself [SITE-2]', () => {
   const all = [true, false].flatMap((isIdle) =>
     [true, false].map((returns) => ({ name: 'u', obstacle: null, isIdle, returns })),
   );

@@ -178,11 +178,14 @@ test.each([
   ['runs', true, 1_000, '25 % of 4.0 KiB, 1.0 KiB/s, 3 s left'],
   ['waits for a retry', false, 1_000, '25 % of 4.0 KiB, 0 B/s'],
   ['has lost its agent', true, 20_000, '25 % of 4.0 KiB, 0 B/s'],
-])('the progress of a copy that %s', (_what, taken, agoMs, text) => {
-  const attempt = { taken, heartbeatAt: new Date(nowMs - agoMs).toISOString() };
-  const progress = currentProgress(copying, { attempt, nowMs });
-  expect(progress && progressView(progress).text).toBe(text);
-});
+])(
+  'a copy that %s shows a rate and a remaining time only while it makes progress',
+  (_what, taken, agoMs, text) => {
+    const attempt = { taken, heartbeatAt: new Date(nowMs - agoMs).toISOString() };
+    const progress = currentProgress(copying, { attempt, nowMs });
+    expect(progress && progressView(progress).text).toBe(text);
+  },
+);
 
 test('a pending choice of loss is named in place of resume, also by the rollout', () => {
   const failed = waits('failed');

@@ -27,12 +27,15 @@ test.for([
   ['fleet', 'approve', 'frozen', null],
   ['replica', 'approve', 'frozen', null],
   ['replica', 'rollback', 'paused', expect.stringContaining('the migration is paused')],
-] as const)('%s %s while %s waits because %s [OPS-25]', ([kind, request, hold, why]) => {
-  const holds = hold === 'paused' || hold === 'stopped' ? [{ kind: hold, ...author }] : [];
-  const run = {
-    summary: { waiting: null, mode: 'stopped' },
-    situation: ownSituation([{ subject: subjects[kind], holds }]),
-    freezes: hold === 'frozen' ? [freeze] : [],
-  };
-  expect(whyRequestWaits(run, { kind, request, nowMs: 1 })).toEqual(why);
-});
+] as const)(
+  'the request %s %s under the hold "%s" has this reason to wait: %s [OPS-25]',
+  ([kind, request, hold, why]) => {
+    const holds = hold === 'paused' || hold === 'stopped' ? [{ kind: hold, ...author }] : [];
+    const run = {
+      summary: { waiting: null, mode: 'stopped' },
+      situation: ownSituation([{ subject: subjects[kind], holds }]),
+      freezes: hold === 'frozen' ? [freeze] : [],
+    };
+    expect(whyRequestWaits(run, { kind, request, nowMs: 1 })).toEqual(why);
+  },
+);

@@ -78,22 +78,26 @@ describe('the view of a cluster', () => {
       ],
     ];
 
-  test.each(rows)('that is %s', (headline, prepare, actions, next) => {
-    const state = cluster({ approval: 'per-cluster' }, prepare);
-    const action = state.stages.lifecycle.is === 'ended' ? null : nextAction(state, nowMs);
-    if (action && 'waiting' in action) edit(state).waiting = { ...action.waiting, sinceMs: nowMs };
-    const view = clusterView({
-      run: 'running',
-      status: clusterStatus(state, nowMs),
-      migrations: [],
-    });
-    expect([view.headline.state, view.actions.join(' '), view.next]).toEqual([
-      headline,
-      actions,
-      next && `quorumshift cluster ${next} kv${formOf(next)}`,
-    ]);
-    expect(view).toMatchObject({ from: 'local', to: 'rocksdb:///{member}' });
-  });
+  test.each(rows)(
+    'that is %s has that headline, and offers the matching actions',
+    (headline, prepare, actions, next) => {
+      const state = cluster({ approval: 'per-cluster' }, prepare);
+      const action = state.stages.lifecycle.is === 'ended' ? null : nextAction(state, nowMs);
+      if (action && 'waiting' in action)
+        edit(state).waiting = { ...action.waiting, sinceMs: nowMs };
+      const view = clusterView({
+        run: 'running',
+        status: clusterStatus(state, nowMs),
+        migrations: [],
+      });
+      expect([view.headline.state, view.actions.join(' '), view.next]).toEqual([
+        headline,
+        actions,
+        next && `quorumshift cluster ${next} kv${formOf(next)}`,
+      ]);
+      expect(view).toMatchObject({ from: 'local', to: 'rocksdb:///{member}' });
+    },
+  );
 
   test('that was abandoned does not claim that its members are as they last reported', () => {
     const state = cluster({}, (begun) => reports(begun, 'n2'));

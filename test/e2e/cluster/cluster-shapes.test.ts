@@ -38,7 +38,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
     return Promise.all(environment.members.map((member) => environment.runsNextProgram(member)));
   }
 
-  test('in two stages under load, both with the leader last: refused while a hook is missing; one whose new program does not come up goes back alone; abandoned half way it goes on [ROLL-1] [ROLL-2] [ROLL-3] [ROLL-5] [ROLL-6] [I14]', async () => {
+  test('in two stages is refused without a hook, rolls back only a member whose new program fails, and continues after an abandon [ROLL-1] [ROLL-2] [ROLL-3] [ROLL-5] [ROLL-6] [I14]', async () => {
     const { kv, client, members } = environment;
     const order = await environment.inOrder();
     const [, second = '', leader = ''] = order;
@@ -117,7 +117,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
   });
 
   test.runIf(isLong)(
-    'of programs alone, under load: planned as such, the leader last, no write is lost [ROLL-1] [ROLL-3] [ROLL-4] [ROLL-5]',
+    'that only upgrades programs takes the leader last, and loses no write under load [ROLL-1] [ROLL-3] [ROLL-4] [ROLL-5]',
     async () => {
       const { kv, client, members } = environment;
       const order = await environment.inOrder();
@@ -143,7 +143,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
   );
 
   test.runIf(isLong)(
-    'goes back as a whole where the policy says so: a member’s probe fails after its cutover, and all are where they were, the newest first [ROLL-6] [OPS-2]',
+    'rolls all members back, the newest first, if a probe fails after a cutover and the policy says so [ROLL-6] [OPS-2]',
     async () => {
       const { kv, client } = environment;
       const [first = '', second = '', leader = ''] = await environment.inOrder();
@@ -174,7 +174,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
   );
 
   test.runIf(isLong)(
-    'whose window closes while a member waits for approval: under "detach" its mirror goes, and what is left waits for the next window by name [ROLL-6] [OPS-3]',
+    'with "detach" drops the mirror of a member that awaits approval when the window closes, and waits for the next window [ROLL-6] [OPS-3]',
     { timeout: timeLimits.journey },
     async () => {
       const { client } = environment;
@@ -225,7 +225,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
   );
 
   test.runIf(isLong)(
-    'begins when its window opens; one that closes before a cutover holds the mirror, which goes on in the next [ROLL-6] [OPS-3]',
+    'begins when its window opens, and keeps a mirror until the next window if it closes before the cutover [ROLL-6] [OPS-3]',
     { timeout: timeLimits.journey },
     async () => {
       const { client } = environment;
@@ -261,7 +261,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a rollout of a cluster', 
   );
 
   test.runIf(isLong)(
-    'in two stages whose second is rolled back: the storages stay moved, it has come to "partly", and goes on when it is started again [ROLL-1] [ROLL-6]',
+    'whose second stage is rolled back keeps the migrated storage, ends as "partly", and continues at a new start [ROLL-1] [ROLL-6]',
     async () => {
       const { client, members } = environment;
       // An earlier test may have left it running. A new file would fail the first stage's probes.

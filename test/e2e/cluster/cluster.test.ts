@@ -16,7 +16,7 @@ import { ClusterEnvironment, stagesOf } from './cluster-environment.ts';
 import { memberOf, stage, waitsForWord } from './cluster-looks.ts';
 import { isExhaustive } from '../../setup/sampling.ts';
 
-describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a workflow', () => {
+describe.skipIf(missing('temporal') || missing('go'))('in the rollout of a cluster', () => {
   let environment: ClusterEnvironment;
 
   beforeAll(async () => {
@@ -30,7 +30,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
     status.refusals.some((refusal) => refusal.kind === kind && refusal.member === member);
 
   test(
-    'under load: the leader last, no election but its transfer, nothing lost, each decision on record with its proof [ROLL-3] [ROLL-4] [ROLL-5] [I14] [OPS-4] [I18]',
+    'under load, the leader goes last, its transfer is the only election, no write is lost, and each decision is audited [ROLL-3] [ROLL-4] [ROLL-5] [I14] [OPS-4] [I18]',
     { timeout: timeLimits.journey },
     async () => {
       const { kv, client, members } = environment;
@@ -111,7 +111,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
   );
 
   test(
-    'a member that is down, lags or stands half way, and a change of the group that is not committed, are waited for, by name, before a start or a cutover [ROLL-2] [ROLL-3] [I14]',
+    'a start or a cutover waits for, and names, a member that is down, lags or is in transition, and a pending membership change [ROLL-2] [ROLL-3] [I14]',
     { timeout: timeLimits.journey },
     async () => {
       const { kv, client, migrations } = environment;
@@ -174,7 +174,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
 
   // What each decision is, tables prove (test/workflows); that they fit, the simulator.
   test.runIf(isLong)(
-    'paused while a member’s probe runs, abandoned when it soaks, started again and resumed: that member goes on, too [ROLL-5] [OPS-3]',
+    'a member that was paused during its probe continues after an abandon and a resume [ROLL-5] [OPS-3]',
     { timeout: timeLimits.journey },
     async () => {
       const { kv, client } = environment;
@@ -215,7 +215,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
   );
 
   test(
-    'a member goes back by itself: the cluster stops; it is tried again, then all are rolled back, the newest first [ROLL-6] [OPS-3]',
+    'a member’s own rollback stops the rollout, which can retry it, and then roll all back, the newest first [ROLL-6] [OPS-3]',
     { timeout: timeLimits.journey },
     async () => {
       const { client, migrations } = environment;
@@ -295,7 +295,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
   );
 
   test.runIf(isLong)(
-    'one member is rolled back, one left out, and the mixed state abandoned: started again it goes on, until its deadline [ROLL-5] [ROLL-6] [OPS-3]',
+    'after a member’s rollback, a skip and an abandon, the continued run proceeds until its deadline [ROLL-5] [ROLL-6] [OPS-3]',
     { timeout: timeLimits.journey },
     async () => {
       const { client, migrations } = environment;
@@ -384,7 +384,7 @@ describe.skipIf(missing('temporal') || missing('go'))('a cluster migrates by a w
   );
 
   test.runIf(isExhaustive)(
-    'terminated with a member in each state, and everything killed at once: started again with its id it goes on [OPS-1] [OPS-6]',
+    'a run that is terminated with a member in each state, while every process is killed, continues under its id [OPS-1] [OPS-6]',
     { timeout: timeLimits.journey },
     async () => {
       const { kv, client, members } = environment;

@@ -12,7 +12,7 @@ import { seed } from '../../setup/sampling.ts';
 
 const isSkipped = missing('temporal') || missing('go') || !isLong;
 
-describe.skipIf(isSkipped)('a cluster of five nodes, of which one only learns', () => {
+describe.skipIf(isSkipped)('a cluster of five nodes, one of which is a learner', () => {
   let environment: ClusterEnvironment;
 
   beforeAll(async () => {
@@ -23,7 +23,7 @@ describe.skipIf(isSkipped)('a cluster of five nodes, of which one only learns', 
   afterAll(async () => environment.close());
 
   test(
-    'migrates under load, the learner first and the leader last, with the control worker, an agent and a host killed at random; nothing is lost [ROLL-3] [ROLL-5] [OPS-1] [I14]',
+    'migrates under load with the learner first and the leader last, and loses nothing while its processes are killed at random [ROLL-3] [ROLL-5] [OPS-1] [I14]',
     { timeout: timeLimits.journey },
     async () => {
       console.log(`seed ${seed}`);

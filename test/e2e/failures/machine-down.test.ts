@@ -35,7 +35,7 @@ describe.skipIf(missing('temporal'))(
       await server.kill();
     });
 
-    test('gives a preflight the time to read the log, and a hook that of the one before too [OPS-7]', async () => {
+    test('allows a preflight the time to read the log, and a hook the time to wait for the previous hook [OPS-7]', async () => {
       const replica = await MigratingReplica.create(environment, 'limits');
       await replica.end(await replica.begin(), 'finalized');
       const handle = environment.temporal.workflow.getHandle(replicaWorkflowId(replica.replica));
@@ -52,7 +52,7 @@ describe.skipIf(missing('temporal'))(
       }
     });
 
-    test('does not cut over on an old check of its group, nor back after the end of the window that it was approved for', async () => {
+    test('does not cut over on an outdated health check, or after the window of its approval has ended', async () => {
       const { client, temporal } = environment;
       const replica = await MigratingReplica.create(environment, 'late');
       const running = await replica.begin({ approval: 'manual' });
@@ -83,7 +83,7 @@ describe.skipIf(missing('temporal'))(
       await replica.end(running, 'finalized');
     });
 
-    test('costs no more events the longer it is away, and is noticed when it is back [OPS-1]', async () => {
+    test('adds no history events while the machine stays down, and notices when it is back [OPS-1]', async () => {
       const { client, temporal } = environment;
       const replica = await MigratingReplica.create(environment, 'absent');
       await environment.kill('agent');
@@ -107,7 +107,7 @@ describe.skipIf(missing('temporal'))(
       await replica.end(running, 'finalized');
     });
 
-    test('finalizes where that was ordered before it was known that the replica soaks [OPS-1]', async () => {
+    test('obeys an order to finalize that arrived before it knew that the replica soaks [OPS-1]', async () => {
       const { client, temporal } = environment;
       const replica = await MigratingReplica.create(environment, 'early');
       const running = await replica.begin({ finalize: 'manual' });
@@ -129,7 +129,7 @@ describe.skipIf(missing('temporal'))(
 
     // A machine that takes no work is noticed after a minute.
     test.runIf(isLong)(
-      'waits for it when it goes away just as the replica is to be adopted again [OPS-1]',
+      'waits for a machine that goes down just before the replica is taken over again [OPS-1]',
       async () => {
         const { client, temporal } = environment;
         const replica = await MigratingReplica.create(environment, 'away');

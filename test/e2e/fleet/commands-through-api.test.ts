@@ -77,7 +77,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
       { limitMs: timeLimits.journey },
     );
 
-  test('an inventory must be there; the one of a file must be the same', long, async () => {
+  test('a stored inventory is required, and an inventory file must match it', long, async () => {
     const none = await as('operate', 'cluster', 'plan', 'a', ...policy);
     expect(none.code).toBe(2);
     const file = environment.path('inventory.yaml');
@@ -120,7 +120,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
   });
 
   test(
-    'a cluster is rolled out, watched and steered, by roles; what is refused is said so',
+    'a cluster is rolled out, watched and steered according to roles, and refusals are reported',
     long,
     async () => {
       const start = ['cluster', 'start', 'a', ...policy, '--id', 'r1'];
@@ -182,7 +182,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
   );
 
   test(
-    'a fleet is started from the inventory that is there, stopped, shown as a tree, taken back',
+    'a fleet is started from the stored inventory, stopped, shown as a tree, and rolled back',
     long,
     async () => {
       const started = await json('operate', 'fleet', 'start', 'f', ...policy, '--clusters', 'b');
@@ -237,7 +237,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
     expect((await as('view', 'schedule', 'show', 's')).code).toBe(3);
   });
 
-  test('without an API, or with a URL that is none, a command says what it lacks', async () => {
+  test('a command without an API, or with an invalid URL, says what it lacks', async () => {
     const away = ['cluster', 'status', 'a', '--api', `http://127.0.0.1:${nobodysPort}`];
     expect((await as('view', ...away)).stderr).toContain('error [api.unreachable]');
     const wrong = await as('view', 'fleet', 'list', '--api', 'nonsense');
@@ -246,7 +246,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
     expect(none.stderr).toContain('--inventory is required');
   });
 
-  test('the typed clients are those that the commands have', async () => {
+  test('the commands use the same typed clients as programs do', async () => {
     const plane = new HttpControlPlane({
       url: environment.apiUrl,
       token: tokens.get('view') ?? '',

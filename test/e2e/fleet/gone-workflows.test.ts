@@ -12,7 +12,7 @@ import { lostRollback } from './lost-rollback.ts';
 
 const long = { timeout: timeLimits.journey };
 
-describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come again', () => {
+describe.skipIf(missing('temporal'))('when a rollout’s workflows are lost and restarted', () => {
   let environment: FleetEnvironment;
 
   beforeAll(async () => {
@@ -58,19 +58,23 @@ describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come aga
     expect((await environment.clusters.result(cluster)).outcome).toBe('rolled-back');
   };
 
-  test('a member that cannot be told anything is adopted [OPS-6]', long, async () => {
-    // The run that has started it would hear of its end.
-    await environment.leaveAtCutover('a');
-    await start('a', { approval: 'per-cluster' });
-    const member = await untilOneWaits('a');
-    await memberOf('a', member).terminate('test');
-    await environment.clusters.approve('a');
-    await environment.clusters.resume('a');
-    await untilAllSoak('a');
-    await memberOf('a', member).terminate('test');
-    await rollBack('a');
-    expect(await environment.primaries('a')).toEqual(environment.sources('a'));
-  });
+  test(
+    'a member whose workflow is gone is taken over at the next request [OPS-6]',
+    long,
+    async () => {
+      // The run that has started it would hear of its end.
+      await environment.leaveAtCutover('a');
+      await start('a', { approval: 'per-cluster' });
+      const member = await untilOneWaits('a');
+      await memberOf('a', member).terminate('test');
+      await environment.clusters.approve('a');
+      await environment.clusters.resume('a');
+      await untilAllSoak('a');
+      await memberOf('a', member).terminate('test');
+      await rollBack('a');
+      expect(await environment.primaries('a')).toEqual(environment.sources('a'));
+    },
+  );
 
   test('a member in transition is resumed only with its rollout [AVAIL-5]', long, async () => {
     const { replica } = await environment.leaveAtCutover('d', 'lost');
@@ -83,7 +87,7 @@ describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come aga
     await untilAllSoak('d');
   });
 
-  test('a member that is started again waits for its turn to go back [ROLL-3]', long, async () => {
+  test('a restarted member waits for its turn to roll back [ROLL-3]', long, async () => {
     await start('f');
     await untilAllSoak('f');
     await environment.changeViews('f', { changePending: true });
@@ -109,13 +113,13 @@ describe.skipIf(missing('temporal'))('a rollout whose workflows go, and come aga
 
   // How a fleet goes back, fleet.test.ts has always; how a run follows a lost one, the first test.
   test.runIf(isLong)(
-    'a fleet’s way back that a cluster has lost is told to its next run [OPS-6]',
+    'a fleet sends its rollback again to a cluster that has lost it [OPS-6]',
     long,
     () => lostRollback.record(environment),
   );
 
   test(
-    'what moves goes on, and back, while others fail their checks [ROLL-2] [OPS-3]',
+    'a member in progress continues and rolls back while other members fail their checks [ROLL-2] [OPS-3]',
     long,
     async () => {
       const { clusters } = environment;

@@ -49,7 +49,7 @@ describe.skipIf(missing('temporal'))('the orders of a fleet', () => {
     await expect.poll(batches).toContainEqual(['cluster/b']);
   });
 
-  test('mean nothing to another rollout of the cluster', async () => {
+  test('are ignored by another rollout of the cluster', async () => {
     const fleet = await rollOut({ names: ['a'], doomed: [] }, haveMoved);
     const cluster = fleet.temporal.workflow.getHandle(clusterWorkflowId('a'));
     const ofEarlier = { rolloutId: 'earlier', operationId: 'late', by: 'fleet/earlier' };

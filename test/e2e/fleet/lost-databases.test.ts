@@ -103,50 +103,54 @@ describe.skipIf(missing('temporal'))('a control plane that has lost a database',
     },
   );
 
-  test('without Temporal’s, schedules return and open migrations are resumed', long, async () => {
-    const files = await environment.files({});
-    for (const name of ['deleted', 'weekly']) {
-      await environment.cli('schedule', 'create', name, '--fleet', 'prod', ...files, ...yearly);
-    }
-    const [source = '', target = ''] = [environment.sources('d')[0], environment.targets('d')[0]];
-    const replica = { cluster: 'd', member: 'n1' };
-    const standalone = { by: 'test', note: 'a test' };
-    const given = { migrationId: 'm1', replica, host: 'm1', source, target, standalone };
-    await environment.migrations.start({ ...given, policy: { finalize: 'manual' } });
-    await environment.untilReplica(replica, 'it soaks', ({ phase }) => phase === 'soak');
-    const store = await openControlStore(environment);
-    const keeps = (names: string) => async () => {
-      const kept = await store.schedules.list(environment.temporal.options.namespace);
-      return kept.flatMap(({ name }) => (name === 'once' ? [] : name)).join() === names;
-    };
-    await eventually('all are copied', keeps('deleted,weekly'));
-    await environment.cli('backup', environment.path('late'));
-    await schedules.delete('deleted');
-    await eventually('the deletion is copied', keeps('weekly'));
-    await store.close();
-    const actionOf = async () =>
-      (await environment.temporal.schedule.getHandle(scheduleId('weekly')).describe()).action;
-    const before = [await schedules.describe('weekly'), await actionOf()];
-    expect(await said('orphans', '--host', 'm1')).toMatch(/^0 no migration/);
+  test(
+    'after the loss of Temporal’s database, schedules are recreated and open migrations are resumed',
+    long,
+    async () => {
+      const files = await environment.files({});
+      for (const name of ['deleted', 'weekly']) {
+        await environment.cli('schedule', 'create', name, '--fleet', 'prod', ...files, ...yearly);
+      }
+      const [source = '', target = ''] = [environment.sources('d')[0], environment.targets('d')[0]];
+      const replica = { cluster: 'd', member: 'n1' };
+      const standalone = { by: 'test', note: 'a test' };
+      const given = { migrationId: 'm1', replica, host: 'm1', source, target, standalone };
+      await environment.migrations.start({ ...given, policy: { finalize: 'manual' } });
+      await environment.untilReplica(replica, 'it soaks', ({ phase }) => phase === 'soak');
+      const store = await openControlStore(environment);
+      const keeps = (names: string) => async () => {
+        const kept = await store.schedules.list(environment.temporal.options.namespace);
+        return kept.flatMap(({ name }) => (name === 'once' ? [] : name)).join() === names;
+      };
+      await eventually('all are copied', keeps('deleted,weekly'));
+      await environment.cli('backup', environment.path('late'));
+      await schedules.delete('deleted');
+      await eventually('the deletion is copied', keeps('weekly'));
+      await store.close();
+      const actionOf = async () =>
+        (await environment.temporal.schedule.getHandle(scheduleId('weekly')).describe()).action;
+      const before = [await schedules.describe('weekly'), await actionOf()];
+      expect(await said('orphans', '--host', 'm1')).toMatch(/^0 no migration/);
 
-    const loseTemporal = async (meanwhile?: () => Promise<void>) => {
-      await environment.killAll();
-      await meanwhile?.();
-      await environment.restartServer({ emptied: true });
-      await environment.run();
-      return eventually('it is back', () => schedules.describe('weekly').catch(() => null));
-    };
-    expect([await loseTemporal(), await actionOf()]).toEqual(before);
-    await expect(schedules.describe('deleted')).rejects.toThrow('deleted');
-    const inventory = ['--inventory', environment.path('inventory.yaml')];
-    expect(await said('orphans', ...inventory)).toMatch(/^8 .*d\/n1 +m1 +m1 +soak +unknown/s);
-    expect(await said('orphans', ...inventory, '--resume')).toMatch(/^0 .*resumed/s);
-    await environment.untilReplica(replica, 'it soaks again', ({ phase }) => phase === 'soak');
-    await expect
-      .poll(() => said('audit', 'list', '-o', 'json'))
-      .toContain('resumed from its record');
+      const loseTemporal = async (meanwhile?: () => Promise<void>) => {
+        await environment.killAll();
+        await meanwhile?.();
+        await environment.restartServer({ emptied: true });
+        await environment.run();
+        return eventually('it is back', () => schedules.describe('weekly').catch(() => null));
+      };
+      expect([await loseTemporal(), await actionOf()]).toEqual(before);
+      await expect(schedules.describe('deleted')).rejects.toThrow('deleted');
+      const inventory = ['--inventory', environment.path('inventory.yaml')];
+      expect(await said('orphans', ...inventory)).toMatch(/^8 .*d\/n1 +m1 +m1 +soak +unknown/s);
+      expect(await said('orphans', ...inventory, '--resume')).toMatch(/^0 .*resumed/s);
+      await environment.untilReplica(replica, 'it soaks again', ({ phase }) => phase === 'soak');
+      await expect
+        .poll(() => said('audit', 'list', '-o', 'json'))
+        .toContain('resumed from its record');
 
-    await loseTemporal(() => restore('late'));
-    expect(await schedules.describe('deleted')).toMatchObject({ paused: true });
-  });
+      await loseTemporal(() => restore('late'));
+      expect(await schedules.describe('deleted')).toMatchObject({ paused: true });
+    },
+  );
 });

@@ -191,7 +191,7 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
     },
   );
 
-  test('what was moving ends without another request', long, async () => {
+  test('runs that were in progress end without another request', long, async () => {
     for (const [cluster, outcome] of [
       ['moving', 'finalized'],
       ['back', 'rolled-back'],

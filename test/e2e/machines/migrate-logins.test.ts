@@ -59,13 +59,13 @@ describe.skipIf(isMissing)('a dry run', { timeout: timeLimits.longJourney }, () 
       'usermod -s /bin/sh admin',
       /^0 /,
     ],
-  ] as const)('after %j', async ([change, undo, expected]) => {
+  ] as const)('reports why the login fails after %j', async ([change, undo, expected]) => {
     await server.run(change);
     onTestFinished(async () => void (await server.run(undo)));
     expect(await dryRun()).toMatch(expected);
   });
 
-  test('with a Node that only exits', async () => {
+  test('reports an uploaded Node that only exits', async () => {
     const build = `node-${process.version}-linux-${process.arch}`;
     const bytes = await readFile('/bin/true');
     const archive = await packArchive([{ name: `${build}/bin/node`, bytes, isExecutable: true }]);

@@ -41,7 +41,7 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault')).for(
   [3, '952c719', 'finalize', 'finalized'],
   [1, '952c719', 'rollback', 'rolled-back'],
 ] as const)(
-  '%i servers continue after %s, and %s',
+  'a migration of %i servers that release %s began continues, and ends by %s',
   { timeout: timeLimits.longJourney },
   async ([size, release, decision, outcome]) => {
     const bin = await earlierRelease(release);

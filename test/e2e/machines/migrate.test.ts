@@ -17,7 +17,7 @@ import { withoutLinux } from './other-platforms.ts';
 const command = 'vault --to wal --ssh admin@vault-1 --soak 1 --yes';
 
 test.skipIf(missing('machines') || missing('temporal') || missing('vault') || missing('cc'))(
-  'one command moves Vault to WAL and back and finalizes a compaction, although it has nothing of Linux, is killed and loses its state [AVAIL-6]',
+  'migrate moves Vault to WAL and back and finalizes a compaction without Linux’s tools, although it is killed and loses its state [AVAIL-6]',
   { timeout: timeLimits.longJourney },
   async () => {
     const cluster = await InstalledCluster.start('vault', { shared: installation() });

@@ -116,7 +116,7 @@ describe.skipIf(lacksMachines || missing('vault'))('a Vault server behind a shel
     expect(text).not.toContain('set KillMode=process');
   });
 
-  test('a lost requirement, a reboot at a failure and a deaf runuser are refused [SITE-13] [SITE-15] [SITE-16]', async () => {
+  test('a missing required unit, a reboot on failure, and a runuser that ignores the signal are refused [SITE-13] [SITE-15] [SITE-16]', async () => {
     const needed = '/etc/systemd/system/needed.service';
     const write = () => first.write(needed, '[Service]\nExecStart=/bin/sleep infinity\n');
     await write();

@@ -42,7 +42,7 @@ describe.skipIf(missing('temporal'))('a supervised replica that runs', () => {
     await environment.close();
   });
 
-  test('is moved to rocksdb, votes and appends there, is rolled back, and serves on a fresh source with all of it [CUT-6] [CUT-7] [I4] [I10]', async () => {
+  test('that votes and appends on rocksdb keeps all of that after a rollback to a fresh source [CUT-6] [CUT-7] [I4] [I10]', async () => {
     await migrate('manual');
     expect(await replica.state()).toMatchObject({ log: target });
     await replica.vote('10.0.0.2:8100:0:0');
@@ -69,7 +69,7 @@ describe.skipIf(missing('temporal'))('a supervised replica that runs', () => {
     });
   });
 
-  test('is rolled back after the cutover without a write: the old source comes back byte for byte [CUT-6] [CUT-7] [I12]', async () => {
+  test('gets its old source back byte for byte if it is rolled back before any write to the target [CUT-6] [CUT-7] [I12]', async () => {
     await migrate('manual');
     const parked = await parkedBytes();
     await environment.client.rollback(environment.replica, 'test');
@@ -85,7 +85,7 @@ describe.skipIf(missing('temporal'))('a supervised replica that runs', () => {
     });
   });
 
-  test('is finalized on rocksdb and serves there with all of it; its old places stay fenced [CUT-7] [CUT-8]', async () => {
+  test('serves its whole state on rocksdb after finalize, and its old paths stay fenced [CUT-7] [CUT-8]', async () => {
     await migrate('manual');
     await replica.append('on-b');
     await environment.client.finalize(environment.replica);

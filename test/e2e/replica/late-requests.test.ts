@@ -22,7 +22,7 @@ describe.skipIf(missing('temporal'))('a migration whose workflow is cancelled', 
 
   afterAll(() => environment.close());
 
-  test('before the swap it rolls back [OPS-2]', async () => {
+  test('before the cutover rolls back [OPS-2]', async () => {
     const replica = await MigratingReplica.create(environment, 'cancelled-early');
     const running = await replica.begin({ approval: 'manual' });
     await untilWaiting(replica, 'approval');
@@ -30,7 +30,7 @@ describe.skipIf(missing('temporal'))('a migration whose workflow is cancelled', 
     await replica.end(running, 'rolled-back');
   });
 
-  test('after the swap it holds and asks; completed, it ends on the target [OPS-2]', async () => {
+  test('after the cutover waits for a decision, and ends on the target when it is finalized [OPS-2]', async () => {
     const replica = await MigratingReplica.create(environment, 'cancelled-late');
     const running = await replica.begin({ finalize: 'manual' });
     await untilWaiting(replica, 'finalize');
@@ -42,7 +42,7 @@ describe.skipIf(missing('temporal'))('a migration whose workflow is cancelled', 
   });
 });
 
-describe.skipIf(missing('temporal'))('a rollback that is asked for', () => {
+describe.skipIf(missing('temporal'))('a rollback that is requested', () => {
   let environment: MigrationEnvironment;
 
   beforeAll(async () => {
@@ -55,7 +55,7 @@ describe.skipIf(missing('temporal'))('a rollback that is asked for', () => {
 
   afterAll(() => environment.close());
 
-  test('while finalize runs is refused, and finalize ends; who asked for it is on record [CUT-8] [OPS-4]', async () => {
+  test('during finalize is refused, and finalize ends and records who requested it [CUT-8] [OPS-4]', async () => {
     const replica = await MigratingReplica.create(environment, 'asked-late');
     const { client } = environment;
     const running = await replica.begin({ finalize: 'manual' });
@@ -74,7 +74,7 @@ describe.skipIf(missing('temporal'))('a rollback that is asked for', () => {
     ]);
   });
 
-  test('while a step runs that then fails is carried out, without another word [OPS-2]', async () => {
+  test('during a step that then fails is carried out without another request [OPS-2]', async () => {
     const failing = await MigrationEnvironment.create({
       ...(await sharedTemporal()),
       hooks: (root) => {
@@ -99,7 +99,7 @@ describe.skipIf(missing('temporal'))('a rollback that is asked for', () => {
     expect(settled).toMatchObject({ outcome: 'rolled-back' });
   });
 
-  test('after a finalize that found no target is taken: the way back had stayed open [CUT-6] [CUT-8]', async () => {
+  test('after a finalize that found no target is accepted [CUT-6] [CUT-8]', async () => {
     const replica = await MigratingReplica.create(environment, 'target-away');
     const { client } = environment;
     const running = await replica.begin({ finalize: 'manual' });
@@ -117,7 +117,7 @@ describe.skipIf(missing('temporal'))('a rollback that is asked for', () => {
   });
 });
 
-describe.skipIf(missing('temporal'))('a rollback that is given up', () => {
+describe.skipIf(missing('temporal'))('a rollback that is cancelled', () => {
   let environment: MigrationEnvironment;
 
   beforeAll(async () => {
@@ -130,7 +130,7 @@ describe.skipIf(missing('temporal'))('a rollback that is given up', () => {
 
   afterAll(() => environment.close());
 
-  test('while it copies back soaks on the target again, and ends there [CUT-5] [CUT-6]', async () => {
+  test('during its copy back returns to the soak on the target, and ends there [CUT-5] [CUT-6]', async () => {
     const { client } = environment;
     const replica = await MigratingReplica.create(environment, 'given-up');
     const running = await replica.begin({ finalize: 'manual' });
@@ -153,7 +153,7 @@ describe.skipIf(missing('temporal'))('a rollback that is given up', () => {
     await replica.end(written, 'finalized');
   });
 
-  test('does not end the soak that begins anew by what was said of the one before [CUT-6]', async () => {
+  test('begins a new soak, which the results of the previous soak do not end [CUT-6]', async () => {
     const { client } = environment;
     const replica = await MigratingReplica.create(environment, 'completed-before');
     const running = await replica.begin({ finalize: 'manual' });

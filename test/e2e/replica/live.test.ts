@@ -36,7 +36,7 @@ const killedIn: Readonly<Record<string, readonly Phase[]>> = isLong
       'storage host': ['swap', 'rollback-swap'],
     };
 
-describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', () => {
+describe.skipIf(missing('temporal'))('the migration of a live replica', () => {
   let server: TemporalServer;
   /** Of all tests; it is killed, and no other may take over. */
   let plane: MigrationEnvironment;
@@ -116,7 +116,7 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
     );
   };
 
-  test('local to rocksdb to sqlite while it is written: no write fails, the sources are retired behind fences [CUT-1] [CUT-7] [CUT-8]', async () => {
+  test('from local to rocksdb to sqlite fails no write, and leaves the sources behind fences [CUT-1] [CUT-7] [CUT-8]', async () => {
     const writer = write();
     const { client } = environment;
     await client.start(input('rocksdb', { id: 'm1' }));
@@ -141,7 +141,7 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
   });
 
   test.runIf(isExhaustive)(
-    'of a process that opens its storage itself: it gives it to the host when the migration begins [CUT-7]',
+    'makes a process that opens its own storage hand it over to the storage host [CUT-7]',
     async () => {
       const { replica, stateDir } = environment;
       const uri = environment.uri('local', 'a');
@@ -159,7 +159,7 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
   );
 
   test.runIf(isLong)(
-    'begun while its storage host is away: it waits for it by name, and goes on [OPS-1] [ROLL-2]',
+    'waits for a storage host that is down, names it, and then continues [OPS-1] [ROLL-2]',
     async () => {
       await host.end('SIGKILL');
       await environment.client.start(input('sqlite'));
@@ -171,7 +171,7 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
     },
   );
 
-  test('approved by its proof, then rolled back in the soak: nothing that was written since is lost [EQ-3] [CUT-4] [CUT-5] [DUAL-4] [I10]', async () => {
+  test('that is approved and then rolled back in the soak loses no write [EQ-3] [CUT-4] [CUT-5] [DUAL-4] [I10]', async () => {
     const writer = write();
     const { client, replica } = environment;
     await client.start(input('sqlite', { policy: { approval: 'manual', finalize: 'manual' } }));
@@ -197,7 +197,7 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
   });
 
   test.runIf(mayMount())(
-    'the disk of its target fills in the soak: the status names it and the rollback, which works [CUT-5] [DUAL-10]',
+    'whose target’s disk fills in the soak reports that, and can roll back [CUT-5] [DUAL-10]',
     async () => {
       const disk = join(environment.data, 'disk');
       await mkdir(disk);
@@ -239,7 +239,7 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
 
   // In the gate, decisions/live has these steps, and simulation/live wipes disks.
   test.runIf(isExhaustive)(
-    'the way back is lost in the soak: a rollback goes back into a fresh instance [DUAL-8] [CUT-5] [I3]',
+    'whose source is lost in the soak rolls back into a fresh instance [DUAL-8] [CUT-5] [I3]',
     async () => {
       const { client, replica } = environment;
       const writer = write();
@@ -266,7 +266,7 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
   );
 
   test.runIf(isExhaustive)(
-    'it soaks: both are compared now and then; a lost way back is said, and complete ends it [EQ-2] [DUAL-8]',
+    'compares both sides during the soak, reports a lost source, and can still be finalized [EQ-2] [DUAL-8]',
     async () => {
       const { client, replica } = environment;
       const writer = write();
@@ -293,7 +293,7 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
   );
 
   test.runIf(isExhaustive)(
-    'rolled back before the cutover, another migration takes its place; its proof gets too old, and is made anew [EQ-2]',
+    'can follow one that was rolled back before its cutover, and renews a proof that has expired [EQ-2]',
     async () => {
       const { client, replica } = environment;
       await client.start(input('rocksdb', { id: 'first', policy: { approval: 'manual' } }));
@@ -316,7 +316,7 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
   );
 
   test.runIf(isExhaustive)(
-    'appends are slower than the policy allows in the soak, or the probe fails: it rolls back by itself [OPS-2] [CUT-5]',
+    'rolls back by itself if appends are too slow in the soak, or the probe fails [OPS-2] [CUT-5]',
     async () => {
       const { client, store } = environment;
       const writer = write();
@@ -346,7 +346,7 @@ describe.skipIf(missing('temporal'))('a live replica migrates by a workflow', ()
 
   // In the gate, simulation/live kills agents and storage hosts, and e2e/demo kills real ones.
   test.runIf(isExhaustive).each(['agent', 'storage host', 'control'] as const)(
-    'kill -9 of the %s in its phases, to the soak and back: it ends as without [OPS-1] [CUT-5] [I1] [I13]',
+    'has the same result if the %s is killed in its phases, forward and in the rollback [OPS-1] [CUT-5] [I1] [I13]',
     { timeout: timeLimits.journey },
     async (who) => {
       const { client, replica, store } = environment;

@@ -35,7 +35,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
 
   afterAll(() => environment.close());
 
-  test('sees every check that refuses, at once, and nothing has changed on disk [ROLL-2]', async () => {
+  test('sees all failed checks at once, and nothing has changed on disk [ROLL-2]', async () => {
     const source = await environment.unpack('basic-1', 'refused');
     await mkdir(join(environment.root, 'outside'));
     await symlink(join(environment.root, 'outside'), join(environment.data, 'link'));
@@ -62,7 +62,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     expect(await treeBytes(environment.root)).toEqual(before);
   });
 
-  test('has a plan as text and as JSON, which changes nothing', async () => {
+  test('gets a plan as text and as JSON, which changes nothing', async () => {
     const source = await environment.unpack('node-clean', 'planned');
     const other = await environment.unpack('basic-1', 'in-use');
     const before = await treeBytes(environment.root);
@@ -113,7 +113,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     expect(await treeBytes(environment.root)).toEqual(before);
   });
 
-  test('pauses a copy, changes its rate, and rolls it back: it stands still, obeys, and the source is as before [OPS-3] [CUT-5] [I12]', async () => {
+  test('can pause, throttle and roll back a copy, which leaves the source unchanged [OPS-3] [CUT-5] [I12]', async () => {
     const { client, replica } = environment;
     const directory = join(environment.data, 'big');
     writeBraftDirectory({
@@ -174,7 +174,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     expect(await treeBytes(directory)).toEqual(before);
   });
 
-  test('finds a migration by what it was started with, where the namespace has the attributes', async () => {
+  test('finds a migration by its search attributes, if the namespace has them', async () => {
     const { host, replica, temporal: client } = environment;
     const [source, target] = [environment.uri('local', 'none'), environment.uri('sqlite', 'found')];
     await environment.client.start(environment.input({ source, target, id: 'found' }));
@@ -188,7 +188,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     });
   });
 
-  test('starts a migration where the namespace has none of the attributes, and is told that no control worker answers there', async () => {
+  test('can start a migration in a namespace without search attributes, and is told that no control worker answers', async () => {
     const namespace = `bare-${process.pid}`;
     await environment.temporal.workflowService.registerNamespace({
       namespace,
@@ -224,7 +224,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     }
   });
 
-  test('is told who still holds a file of the source, ends it, resumes, and it goes on [CUT-7]', async () => {
+  test('is told which process holds a file of the source, and can resume after ending it [CUT-7]', async () => {
     const { client, replica } = environment;
     const source = environment.uri('local', 'big');
     const file = await open(join(environment.data, 'big', 'log', 'log_meta'));
@@ -247,7 +247,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     expect(await environment.outcome()).toMatchObject({ outcome: 'finalized' });
   });
 
-  test('is told that the machine does not answer, starts its agent, and it goes on [OPS-1]', async () => {
+  test('is told that the machine does not answer, and the migration continues once its agent starts [OPS-1]', async () => {
     const { client, replica } = environment;
     await environment.kill('agent');
     const source = environment.uri('sqlite', 'held-b');
@@ -265,7 +265,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     expect(await client.status(replica)).toMatchObject({ migrationId: 'away', run: 'completed' });
   });
 
-  test('who abandons a migration is told that it is not over, and how to go on; another one is refused till then [OPS-3] [OPS-6]', async () => {
+  test('who abandons a migration is told how to continue it, and another migration is refused until then [OPS-3] [OPS-6]', async () => {
     const { client, replica } = environment;
     const source = environment.uri('local', 'reached');
     const target = environment.uri('rocksdb', 'abandoned-b');
@@ -304,7 +304,7 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     expect((await cli(status, env)).stdout.toString()).not.toContain('not finished');
   });
 
-  test('is told that a namespace is not there', async () => {
+  test('is told that a namespace does not exist', async () => {
     const answer = await cli(['list'], { TEMPORAL_NAMESPACE: 'not-there' });
     expect(answer).toMatchObject({ code: 7 });
     expect(answer.stderr).toContain('error [temporal.unavailable]');

@@ -16,7 +16,7 @@ import { eventually, MigrationEnvironment } from '../support/migration-environme
 import { runCli } from '../support/run-cli.ts';
 import { isExhaustive } from '../../setup/sampling.ts';
 
-describe.skipIf(missing('temporal'))('the program of a replica that runs', () => {
+describe.skipIf(missing('temporal'))('the program of a running replica', () => {
   let environment: MigrationEnvironment;
   let replica: SupervisedReplica;
   let programs: string;
@@ -48,7 +48,7 @@ describe.skipIf(missing('temporal'))('the program of a replica that runs', () =>
     await environment.close();
   });
 
-  test('is replaced, with the agent killed in every phase: it serves with the new one and forgets nothing; a plan then needs no source [ROLL-1] [ROLL-2] [ROLL-4] [OPS-1] [I4] [I13]', async () => {
+  test('is replaced without losing state although the agent is killed in every phase, and a later plan needs no source [ROLL-1] [ROLL-2] [ROLL-4] [OPS-1] [I4] [I13]', async () => {
     const asked = ['--host', environment.host, '--binary', '--allow', 'unchecked-group'];
     const unknown = await runCli(environment, ['start', name, ...asked, '--standalone']);
     expect(unknown).toMatchObject({
@@ -94,7 +94,7 @@ describe.skipIf(missing('temporal'))('the program of a replica that runs', () =>
   });
 
   test.runIf(isExhaustive)(
-    'is put back from the soak, with the agent killed in every phase: what was written since stays [ROLL-1] [ROLL-6] [CUT-5] [OPS-1]',
+    'is rolled back from the soak with all later writes, although the agent is killed in every phase [ROLL-1] [ROLL-6] [CUT-5] [OPS-1]',
     async () => {
       await start();
       await soaks();
@@ -113,7 +113,7 @@ describe.skipIf(missing('temporal'))('the program of a replica that runs', () =>
     },
   );
 
-  test('is put back where the new one does not come up: it serves with the one of before [ROLL-6]', async () => {
+  test('is restored if the new program does not start [ROLL-6]', async () => {
     const broken = `import { writeFileSync } from 'node:fs';
       writeFileSync('${join(programs, 'broken')}', '');
       process.exit(1);`;
@@ -129,7 +129,7 @@ describe.skipIf(missing('temporal'))('the program of a replica that runs', () =>
     await servesAll('v1');
   });
 
-  test('is recovered on its machine without the agent, to the new one and back again [OPS-6] [ROLL-4]', async () => {
+  test('is upgraded and rolled back by recover, without the agent [OPS-6] [ROLL-4]', async () => {
     await arm('replace');
     await start();
     await eventually('its hook runs', async () => (await heldPhase()) === 'replace');
@@ -219,7 +219,7 @@ describe.skipIf(missing('temporal'))('the program of a replica with a storage ho
     await environment.close();
   });
 
-  test('is replaced while the host stays; one that is killed meanwhile serves again [ROLL-1] [OPS-1]', async () => {
+  test('is replaced while the storage host keeps running, and serves again if it is killed meanwhile [ROLL-1] [OPS-1]', async () => {
     const before = await environment.store.read();
     const source = environment.uri('local', 'a');
     const input = { ...environment.input({ source, target: source }), mode: 'binary' as const };

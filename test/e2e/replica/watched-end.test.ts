@@ -7,7 +7,7 @@ import { missing } from '../../setup/toolchain.ts';
 import { MigrationEnvironment } from '../support/migration-environment.ts';
 import { runCli, type CliAnswer } from '../support/run-cli.ts';
 
-describe.skipIf(missing('temporal'))('a migration that is watched by the command line', () => {
+describe.skipIf(missing('temporal'))('a command that watches a migration', () => {
   let environment: MigrationEnvironment;
 
   beforeAll(async () => {
@@ -34,7 +34,7 @@ describe.skipIf(missing('temporal'))('a migration that is watched by the command
     return lines.map((line) => line.split(' ').slice(2).join(' '));
   }
 
-  test('ends with 0 where only "complete" is left, and once it is finalized', async () => {
+  test('exits with 0 when only finalize is left, and when the migration is finalized', async () => {
     const started = await start('kept', '--wait');
     expect(started).toMatchObject({ code: exitCodes.ok, stderr: '' });
     expect(changes(started).at(-1)).toMatch(/^waiting, finalize: /);
@@ -51,7 +51,7 @@ describe.skipIf(missing('temporal'))('a migration that is watched by the command
     expect(missed).toMatchObject({ code: exitCodes.missed });
   });
 
-  test('ends with a code of its own where it is rolled back, abandoned or refused', async () => {
+  test('exits with a distinct code if the migration is rolled back, abandoned or refused', async () => {
     const toApproval = ['--approval', 'manual', '--until', 'approval'];
     expect(await start('back', ...toApproval)).toMatchObject({ code: exitCodes.ok });
     expect(await cli('rollback', 'back')).toMatchObject({ code: exitCodes.ok });

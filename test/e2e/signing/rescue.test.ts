@@ -9,7 +9,7 @@ import { eventually } from '../support/eventually.ts';
 import { enforceSigning, signedCli } from './signing-fleet.ts';
 
 test.skipIf(missing('temporal') || !isLong)(
-  'stopped members come back without their rollouts, and somebody is told [AVAIL-6] [OPS-14]',
+  'stopped members are restarted without their rollouts, and a notification is sent [AVAIL-6] [OPS-14]',
   { timeout: timeLimits.longJourney },
   async () => {
     const clusters = ['a', 'b', 'alone'];

@@ -56,7 +56,7 @@ describe.skipIf(missing('temporal'))(
     const waits = (cluster: string, kind: string) =>
       teams.fleet.untilCluster(cluster, kind, ({ waiting }) => waiting?.kind === kind);
 
-    test('come back by their names, as they were left', async () => {
+    test('are resumed by their names, in the state in which they were left', async () => {
       const { fleet } = teams;
       const orders = { cluster: 'orders', rolloutId: 'own', policy };
       await post(team, 'clusters', orders);

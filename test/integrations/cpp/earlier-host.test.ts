@@ -11,9 +11,9 @@ import { StoreDriver } from './store-driver.ts';
 /** Both may have to be built first. */
 const buildsMs = 900_000;
 
-describe.skipIf(missing('cpp'))('a host of an earlier release', () => {
+describe.skipIf(missing('cpp'))('a storage host of an earlier release', () => {
   test.runIf(isLong)(
-    'serves a store of the C++ client, and its upgrade costs no call',
+    'serves a store of the C++ client, and no call fails during its upgrade',
     async () => {
       await cppPrograms();
       const place = await makeHostPlace({ n1: 'rocksdb' });

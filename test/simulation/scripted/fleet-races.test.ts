@@ -89,7 +89,7 @@ describe('a cluster that is found running [OPS-6]', () => {
     ['finalized', 'during the look-up', { standing: 'ended', absent: false }],
     ['abandoned', 'during the look-up', { standing: 'failed', absent: true }],
     ['abandoned', 'before the answer to the start', { standing: 'failed', absent: true }],
-  ] as const)('keeps the end %s that it reports %s', async (outcome, when, expected) => {
+  ] as const)('keeps the outcome %s that it reports %s', async (outcome, when, expected) => {
     const { state, sent } = await act(await withCluster(), {}, async (parts) => {
       const started = parts.rollouts.start(parts.member);
       if (when === 'during the look-up') await condition(() => parts.member.standing === 'foreign');
@@ -342,7 +342,7 @@ describe('the end of a fleet’s run', () => {
     [true, false, 'continued'],
     [false, true, 'completed'],
     [true, true, 'completed'],
-  ])('that is long: %s, or abandoned: %s, cuts no request off', async (isLong, isAbandoned, as) => {
+  ])('cuts no request off (long history: %s, abandoned: %s)', async (isLong, isAbandoned, as) => {
     const fleet = await waitingFleet();
     const run = fleet.server.runOf(prod);
     const refusal = slowSkip(fleet);
@@ -362,24 +362,30 @@ describe('the end of a fleet’s run', () => {
   test.each([
     [1_500, undefined],
     [1_501, 'continued'],
-  ])('after %i events is %s', async (historyLength, as) => {
-    const fleet = await waitingFleet();
-    const run = fleet.server.runOf(prod);
-    Object.assign(run?.info ?? {}, { historyLength });
-    await fleet.request(prod, 'pause');
-    expect(run?.closing?.as).toBe(as);
-  });
+  ])(
+    'is decided by its history, and after %i events the result is %s',
+    async (historyLength, as) => {
+      const fleet = await waitingFleet();
+      const run = fleet.server.runOf(prod);
+      Object.assign(run?.info ?? {}, { historyLength });
+      await fleet.request(prod, 'pause');
+      expect(run?.closing?.as).toBe(as);
+    },
+  );
 
-  test.each(['is down', 'refuses it'])('while the store %s has no start [OPS-16]', async (how) => {
-    const fleet = await openFleet();
-    const open = (): Promise<never> => Promise.reject(new Error('the disk is full'));
-    if (how === 'refuses it') Object.assign(fleet.control.store.rollouts, { open });
-    fleet.control.storeDownUntilMs = fleet.world.nowMs + 1_000;
-    fleet.control.afterNotification = () => fleet.world.sleep(5_000);
-    await fleet.request(fleet.rollOut('fleet'), 'abandon');
-    expect(await fleet.ends(prod)).toBe('abandoned');
-    expect(fleet.audited(prod)).toBe('abandon end');
-  });
+  test.each(['is down', 'refuses it'])(
+    'that is abandoned while the store %s has no start line in the audit log [OPS-16]',
+    async (how) => {
+      const fleet = await openFleet();
+      const open = (): Promise<never> => Promise.reject(new Error('the disk is full'));
+      if (how === 'refuses it') Object.assign(fleet.control.store.rollouts, { open });
+      fleet.control.storeDownUntilMs = fleet.world.nowMs + 1_000;
+      fleet.control.afterNotification = () => fleet.world.sleep(5_000);
+      await fleet.request(fleet.rollOut('fleet'), 'abandon');
+      expect(await fleet.ends(prod)).toBe('abandoned');
+      expect(fleet.audited(prod)).toBe('abandon end');
+    },
+  );
 });
 
 test('a cancellation is an emergency stop, with a line in the audit log [OPS-3]', async () => {

@@ -84,17 +84,20 @@ describe('a frozen cluster', () => {
   test.for([
     ['cluster', 'per-cluster'],
     ['fleet', 'per-wave'],
-  ] as const)('of a %s is finalized by an operator, but not %s', async ([scope, finalize]) => {
-    const { fleet, freezing } = await open({ finalize, soakSeconds: 600 });
-    const root = fleet.rollOut(scope);
-    await fleet.waits(cluster, 'soak');
-    freezing.create();
-    await fleet.waits(cluster, 'frozen');
-    await fleet.pass(hourMs);
-    expect(fleet.did('finalize')).toEqual([]);
-    await fleet.request(root, 'complete');
-    expect(await fleet.ends(root)).toBe('finalized');
-  });
+  ] as const)(
+    'of a %s is finalized by an operator, but not by the policy %s',
+    async ([scope, finalize]) => {
+      const { fleet, freezing } = await open({ finalize, soakSeconds: 600 });
+      const root = fleet.rollOut(scope);
+      await fleet.waits(cluster, 'soak');
+      freezing.create();
+      await fleet.waits(cluster, 'frozen');
+      await fleet.pass(hourMs);
+      expect(fleet.did('finalize')).toEqual([]);
+      await fleet.request(root, 'complete');
+      expect(await fleet.ends(root)).toBe('finalized');
+    },
+  );
 
   test('rolls back, and its new workflow is frozen too', async () => {
     const { fleet, freezing } = await open();

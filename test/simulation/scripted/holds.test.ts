@@ -47,31 +47,36 @@ test.for([
   [cluster, 'terminated'],
   [member, 'lost'],
   [member, 'terminated'],
-] as const)('the pause of %s outlasts the stop of a fleet that was %s', async ([paused, cause]) => {
-  const { fleet, situation, followTwice } = await withNodeDown();
-  await fleet.request(paused, 'pause', pause);
-  await fleet.request(run, 'stop', stop);
-  await fleet.pass(minuteMs);
-  const held = { authors: ['ann', 'bob'], down: ['c1/n1'] };
-  for (const name of [run, cluster, member]) expect(await situation(name)).toMatchObject(held);
-  if (cause === 'lost') fleet.server.loseAll();
-  else fleet.server.terminate(run);
-  for (const name of [run, cluster, member]) expect(await situation(name)).toMatchObject(held);
+] as const)(
+  'the pause of %s stays after the stop of a fleet that was %s is lifted',
+  async ([paused, cause]) => {
+    const { fleet, situation, followTwice } = await withNodeDown();
+    await fleet.request(paused, 'pause', pause);
+    await fleet.request(run, 'stop', stop);
+    await fleet.pass(minuteMs);
+    const held = { authors: ['ann', 'bob'], down: ['c1/n1'] };
+    for (const name of [run, cluster, member]) expect(await situation(name)).toMatchObject(held);
+    if (cause === 'lost') fleet.server.loseAll();
+    else fleet.server.terminate(run);
+    for (const name of [run, cluster, member]) expect(await situation(name)).toMatchObject(held);
 
-  expect(await followTwice(member)).toEqual(['continued', 'nothing']);
-  expect(await situation()).toMatchObject(held);
-  expect(await followTwice()).toEqual(['resumed', 'nothing']);
-  await fleet.pass(10 * minuteMs);
-  const left = await situation();
-  expect(left).toMatchObject({ holds: [{ subject: paused, ...pause }], down: ['c1/n1'] });
-  expect(fleet.did('start')).toEqual([]);
-  expect(fleet.control.notifications.map(({ text }) => text).join()).toContain(left.next?.command);
-  for (const name of [run, cluster, member])
-    expect((await situation(name)).startedMs).toBeLessThan(fleet.world.nowMs - 15 * minuteMs);
-  expect(await followTwice()).toEqual(['resumed', 'nothing']);
-  expect(await fleet.ends(run)).toBe('finalized');
-  expect(fleet.status(run)?.effect?.downtimeMs).toBeGreaterThan(15 * minuteMs);
-});
+    expect(await followTwice(member)).toEqual(['continued', 'nothing']);
+    expect(await situation()).toMatchObject(held);
+    expect(await followTwice()).toEqual(['resumed', 'nothing']);
+    await fleet.pass(10 * minuteMs);
+    const left = await situation();
+    expect(left).toMatchObject({ holds: [{ subject: paused, ...pause }], down: ['c1/n1'] });
+    expect(fleet.did('start')).toEqual([]);
+    expect(fleet.control.notifications.map(({ text }) => text).join()).toContain(
+      left.next?.command,
+    );
+    for (const name of [run, cluster, member])
+      expect((await situation(name)).startedMs).toBeLessThan(fleet.world.nowMs - 15 * minuteMs);
+    expect(await followTwice()).toEqual(['resumed', 'nothing']);
+    expect(await fleet.ends(run)).toBe('finalized');
+    expect(fleet.status(run)?.effect?.downtimeMs).toBeGreaterThan(15 * minuteMs);
+  },
+);
 
 test('two people who continue a stopped fleet at once both learn that it stays stopped', async () => {
   const { fleet, client, situation } = await withNodeDown();

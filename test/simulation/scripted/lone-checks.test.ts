@@ -36,18 +36,21 @@ describe('a plan', () => {
     return rollout.inside(() => planCluster({ ...input, members: input.members.slice(0, size) }));
   };
 
-  test.each([[['n3']], [[]]])('orders only the members that are worth it: %j', async (worth) => {
-    const rollout = openRollout();
-    reclaims(rollout, worth);
-    rollout.seen['n1'] = { raft: null, problem: 'no answer' };
-    const { order, members, refusals } = await plan(rollout, compaction);
-    const spared = members.flatMap(({ member, skipped }) => (skipped ? member : []));
-    expect([order, spared]).toEqual([
-      worth,
-      names.filter((one) => !worth.some((it) => it === one)),
-    ]);
-    expect(refusals.length > 0).toBe(worth.length > 0);
-  });
+  test.each([[['n3']], [[]]])(
+    'lists only the members that are worth compacting: %j',
+    async (worth) => {
+      const rollout = openRollout();
+      reclaims(rollout, worth);
+      rollout.seen['n1'] = { raft: null, problem: 'no answer' };
+      const { order, members, refusals } = await plan(rollout, compaction);
+      const spared = members.flatMap(({ member, skipped }) => (skipped ? member : []));
+      expect([order, spared]).toEqual([
+        worth,
+        names.filter((one) => !worth.some((it) => it === one)),
+      ]);
+      expect(refusals.length > 0).toBe(worth.length > 0);
+    },
+  );
 
   test.each([
     ['stopped', ['the group has two voters, and accepts no writes while a voter is stopped']],
@@ -66,11 +69,14 @@ describe('a plan', () => {
   test.each([
     [2, undefined],
     [3, { stopLeader: false }],
-  ])('with smallGroup checks the transfer of %d members as %j', async (size, transfer) => {
-    const rollout = openRollout();
-    await plan(rollout, { smallGroup: true }, size);
-    expect(rollout.requestsOf('preflight')[0]?.['rollout']).toEqual(transfer);
-  });
+  ])(
+    'with smallGroup and %d members checks the leadership transfer as %j',
+    async (size, transfer) => {
+      const rollout = openRollout();
+      await plan(rollout, { smallGroup: true }, size);
+      expect(rollout.requestsOf('preflight')[0]?.['rollout']).toEqual(transfer);
+    },
+  );
 
   test('does not take a threshold of 0 for a forgotten percent sign', () => {
     expect(policyWarnings(rolloutOf(cluster({ ...compaction, minReclaimable: 0 })))).toEqual([]);
@@ -184,11 +190,14 @@ describe('the search for earlier migrations', () => {
   test.each([
     [3, 'asked'],
     [4, 'heard'],
-  ])('asks a workflow that never reports %d times, and then has %s it', async (times, contact) => {
-    const rollout = openRollout();
-    rollout.running.add('replica/kv/n2');
-    expect((await find(rollout, () => {}, times)).contact.state).toBe(contact);
-  });
+  ])(
+    'asks a workflow that never reports %d times, and then marks it as %s',
+    async (times, contact) => {
+      const rollout = openRollout();
+      rollout.running.add('replica/kv/n2');
+      expect((await find(rollout, () => {}, times)).contact.state).toBe(contact);
+    },
+  );
 
   test('keeps a newer migration than the one that the record has ended', async () => {
     const rollout = openRollout();
@@ -261,13 +270,16 @@ describe('the notification of a failure [OPS-18]', () => {
   test.each([
     [null, 'resume'],
     ['discard', ''],
-  ] as const)('stands while a restarted rollback reads its record: %s', async (phase, remedy) => {
-    const state = cluster({}, (one) => reports(one, 'n2', { phase }));
-    edit(memberOf(state, 'n2').turn).is = 'back';
-    Object.assign(state.notices.problem, { remedy: 'resume', atMs: nowMs });
-    await openRollout().inside(() => reportProblems(state));
-    expect(state.notices.problem.remedy).toBe(remedy);
-  });
+  ] as const)(
+    'stays while a restarted rollback reads its record (phase %s)',
+    async (phase, remedy) => {
+      const state = cluster({}, (one) => reports(one, 'n2', { phase }));
+      edit(memberOf(state, 'n2').turn).is = 'back';
+      Object.assign(state.notices.problem, { remedy: 'resume', atMs: nowMs });
+      await openRollout().inside(() => reportProblems(state));
+      expect(state.notices.problem.remedy).toBe(remedy);
+    },
+  );
 });
 
 test('a pause replaces a shown failure that is over, unless the leader is held', async () => {

@@ -81,14 +81,17 @@ describe('a finalize [CUT-19]', () => {
     [{ by: 'ada' }, ['n1 allow', 'n2 allow', 'n3 allow']],
     [{ by: 'ada', isAutomatic: true }, []],
     [{ by: fleetId }, []],
-  ] as const)('overlooks an unhealthy node only for an operator: %j', async (how, allowed) => {
-    const { orders } = await finalize((state) => {
-      inFleet(state);
-      edit(state.finalizing).mayBeUnhealthy = true;
-      for (const member of state.members) decideFinalize(member, how);
-    });
-    expect(orders).toEqual([...allowed, ...all].toSorted());
-  });
+  ] as const)(
+    'allows an unhealthy node only if an operator has requested it: %j',
+    async (how, allowed) => {
+      const { orders } = await finalize((state) => {
+        inFleet(state);
+        edit(state.finalizing).mayBeUnhealthy = true;
+        for (const member of state.members) decideFinalize(member, how);
+      });
+      expect(orders).toEqual([...allowed, ...all].toSorted());
+    },
+  );
 });
 
 test.each<[string, Setup, string[]]>([
@@ -164,7 +167,7 @@ describe('the order of a rollout’s actions', () => {
     expect(rollout.orders).toEqual(['n2 rollback', 'n2 resume']);
   });
 
-  test('a permission to stop counts as a possible record', async () => {
+  test('after a permission to stop, the member’s record may name the migration', async () => {
     const rollout = openRollout();
     const state = cluster({}, (one) => reports(one, 'n2', { phase: null }));
     await rollout.does(state, async (run) => {

@@ -87,7 +87,7 @@ describe('a skip', () => {
     expect(state).toEqual(inProgress());
   });
 
-  test('releases a member that another migration has, and a pause does not reach that', () => {
+  test('releases a member that another migration owns, which a pause does not reach', () => {
     const state = cluster({}, (one) => reports(one, 'n2', { migrationId: 'by-hand' }));
     clusterRequests.pause.apply(state, operation);
     clusterRequests.skip.apply(state, { ...operation, member: 'n2' });
@@ -105,13 +105,16 @@ describe('a resume', () => {
   test.each([
     [{ lift: [] }, 'failed'],
     [{}, 'moving'],
-  ])('with %j leaves a failed member that an operator has paused %s [OPS-16]', (form, stage) => {
-    const state = cluster({}, (one) => reports(one, 'n2', fails));
-    const holds = [{ kind: 'paused', by: 'ada', reason: '' }] as const;
-    edit(memberOf(state, 'n2').details).account = { subject: 'replica/kv/n2', holds };
-    clusterRequests.resume.apply(state, { ...operation, ...form });
-    expect(memberOf(state, 'n2').stage).toBe(stage);
-  });
+  ])(
+    'with %j puts a failed member that an operator has paused into the stage %s [OPS-16]',
+    (form, stage) => {
+      const state = cluster({}, (one) => reports(one, 'n2', fails));
+      const holds = [{ kind: 'paused', by: 'ada', reason: '' }] as const;
+      edit(memberOf(state, 'n2').details).account = { subject: 'replica/kv/n2', holds };
+      clusterRequests.resume.apply(state, { ...operation, ...form });
+      expect(memberOf(state, 'n2').stage).toBe(stage);
+    },
+  );
 
   test.each([
     ['soak', null],
@@ -162,7 +165,7 @@ describe('a cluster of a fleet', () => {
     [{ order: 'pause', rolloutId: 'r' }, 'pause'],
     [{ order: 'abandon', reason: '', ifUnread: true }, ''],
     [{ order: 'abandon', reason: '' }, 'abandon'],
-  ] as const)('that was amended answers %j with the line "%s"', async (order, line) => {
+  ] as const)('that was amended audits the order %j as "%s"', async (order, line) => {
     const rollout = openRollout();
     const state = cluster({}, amended);
     await rollout.does(state, ({ log }) => takeOrder(state, log, { ...operation, ...order }));
@@ -174,17 +177,20 @@ describe('a cluster of a fleet', () => {
   test.each([
     [fleetId, false],
     ['ada', true],
-  ])('whose resume is being stored takes a kept pause by %s: %s [OPS-20]', async (by, paused) => {
-    const rollout = openRollout();
-    const state = cluster({}, inFleet);
-    await rollout.does(state, ({ log }) => {
-      takeOrder(state, log, { ...operation, order: 'resume' });
-      takeKeptHold(state, log, { ...hold, by });
-    });
-    expect(state.controls.paused).toBe(paused);
-  });
+  ])(
+    'whose resume is being stored applies a queued pause by %s: %s [OPS-20]',
+    async (by, paused) => {
+      const rollout = openRollout();
+      const state = cluster({}, inFleet);
+      await rollout.does(state, ({ log }) => {
+        takeOrder(state, log, { ...operation, order: 'resume' });
+        takeKeptHold(state, log, { ...hold, by });
+      });
+      expect(state.controls.paused).toBe(paused);
+    },
+  );
 
-  test('asks again for kept pauses if a resume has overtaken the answer [OPS-20]', async () => {
+  test('asks again for queued pauses if a resume has overtaken the answer [OPS-20]', async () => {
     const rollout = openRollout();
     const state = cluster({}, inFleet);
     rollout.answers['recallRun'] = () => {
@@ -202,38 +208,46 @@ describe('a cluster of a fleet', () => {
 });
 
 describe('a rollout that has not read its configuration', () => {
-  test.each([fleetId, null])('can only be abandoned, and tells %s or notifies', async (fleet) => {
-    const rollout = openRollout();
-    rollout.answers['readClusterRollout'] = () => new Promise(() => {});
-    await rollout.start({ rollout: { ...pinned, rolloutId: 'r' }, coordinator: fleet });
-    await expect(rollout.send('pause')).rejects.toThrow(
-      'Cannot pause cluster kv: it must have started, but it is still loading its configuration',
-    );
-    expect(rollout.reports).toEqual([]);
-    await rollout.send('abandon');
-    const result = { outcome: 'abandoned', reason: 'a test', members: {} };
-    expect(rollout.run.closing).toEqual({ as: 'completed', result });
-    expect(rollout.reports.at(-1)?.['outcome']).toBe(fleet ? 'abandoned' : undefined);
-    expect(rollout.notified).toEqual(fleet ? [] : ['the rollout r has ended: abandoned (a test)']);
-  });
+  test.each([fleetId, null])(
+    'can only be abandoned, and reports that to its fleet (%s) or else notifies',
+    async (fleet) => {
+      const rollout = openRollout();
+      rollout.answers['readClusterRollout'] = () => new Promise(() => {});
+      await rollout.start({ rollout: { ...pinned, rolloutId: 'r' }, coordinator: fleet });
+      await expect(rollout.send('pause')).rejects.toThrow(
+        'Cannot pause cluster kv: it must have started, but it is still loading its configuration',
+      );
+      expect(rollout.reports).toEqual([]);
+      await rollout.send('abandon');
+      const result = { outcome: 'abandoned', reason: 'a test', members: {} };
+      expect(rollout.run.closing).toEqual({ as: 'completed', result });
+      expect(rollout.reports.at(-1)?.['outcome']).toBe(fleet ? 'abandoned' : undefined);
+      expect(rollout.notified).toEqual(
+        fleet ? [] : ['the rollout r has ended: abandoned (a test)'],
+      );
+    },
+  );
 
   test.each([
     [null, 'r', 'start'],
     [asked, undefined, ''],
-  ])('takes its id from there, unless an abandon came with it: %j', async (abandon, id, lines) => {
-    const rollout = openRollout();
-    const state = new states.ClusterState({ rollout: pinned, coordinator: fleetId }, nowMs);
-    rollout.answers['readClusterRollout'] = async () => {
-      await rollout.world.sleep(15_000);
-      edit(state.controls).abandon = abandon;
-      return cluster().rollout;
-    };
-    await rollout.does(state, async (run) => clusterActions['read-rollout'](run, {}));
-    expect([state.rollout?.rolloutId, rollout.audited]).toEqual([id, lines]);
-  });
+  ])(
+    'takes its id from the configuration, unless it was abandoned meanwhile: %j',
+    async (abandon, id, lines) => {
+      const rollout = openRollout();
+      const state = new states.ClusterState({ rollout: pinned, coordinator: fleetId }, nowMs);
+      rollout.answers['readClusterRollout'] = async () => {
+        await rollout.world.sleep(15_000);
+        edit(state.controls).abandon = abandon;
+        return cluster().rollout;
+      };
+      await rollout.does(state, async (run) => clusterActions['read-rollout'](run, {}));
+      expect([state.rollout?.rolloutId, rollout.audited]).toEqual([id, lines]);
+    },
+  );
 });
 
-test('the standing names no wait while the rollout checks its group again', async () => {
+test('the query clusterStanding names no wait while the rollout checks its group again', async () => {
   const rollout = openRollout();
   const state = cluster({}, (one) => [shows(one, 'health'), (edit(one.checks).group = null)]);
   rollout.silent.add('n3');

@@ -32,16 +32,19 @@ describe('a refused call', () => {
   test.for([
     [true, 'finalized'],
     [false, 'rolled-back'],
-  ] as const)('that a resume has crossed (%s) ends as %s', async ([isResumed, outcome]) => {
-    const fleet = await openFleet();
-    const copies = answering(fleet, 'copy', (real, count) =>
-      count > 0 ? real() : fleet.world.sleep(10_000).then(() => refusal('io.failed')),
-    );
-    fleet.migrate('c1/n1', { finalize: 'auto' });
-    await fleet.until(() => copies.length > 0);
-    if (isResumed) await fleet.request(run, 'resume');
-    expect(await fleet.ends(run)).toBe(outcome);
-  });
+  ] as const)(
+    'ends the migration according to whether a resume arrived meanwhile (%s), as %s',
+    async ([isResumed, outcome]) => {
+      const fleet = await openFleet();
+      const copies = answering(fleet, 'copy', (real, count) =>
+        count > 0 ? real() : fleet.world.sleep(10_000).then(() => refusal('io.failed')),
+      );
+      fleet.migrate('c1/n1', { finalize: 'auto' });
+      await fleet.until(() => copies.length > 0);
+      if (isResumed) await fleet.request(run, 'resume');
+      expect(await fleet.ends(run)).toBe(outcome);
+    },
+  );
 
   test('for lack of a signature drops the rollback, which a resume does not repeat', async () => {
     const fleet = await openFleet();
@@ -275,7 +278,7 @@ test('a run that continues from the record keeps its pause, also at a retry of t
   await fleet.waits(run, 'soak');
 });
 
-test('a kept pause that arrives twice is recorded once, and stays lifted [OPS-20]', async () => {
+test('a queued pause that arrives twice is recorded once, and stays lifted [OPS-20]', async () => {
   const fleet = await openFleet();
   await fleet.waits(fleet.migrate('c1/n1'), 'soak');
   const hold = { kind: 'paused', by: 'ann', reason: '', operationId: 'kept', atMs: 1 };
@@ -300,11 +303,14 @@ describe('a plan', () => {
     ['binary', 'manual', ['approval: warning', group]],
     ['binary', 'none', [group]],
     ['live', 'manual', [group]],
-  ] as const)('of a %s migration with approval %s adds %j', async ([mode, approval, added]) => {
-    const fleet = await openFleet();
-    answering(fleet, 'preflight', adding({ mode, findings: [] }));
-    expect(await warningsOf(fleet, fleet.inputOf('c1/n1', { approval }))).toEqual(added);
-  });
+  ] as const)(
+    'of a %s migration with the approval %s adds the findings %j',
+    async ([mode, approval, added]) => {
+      const fleet = await openFleet();
+      answering(fleet, 'preflight', adding({ mode, findings: [] }));
+      expect(await warningsOf(fleet, fleet.inputOf('c1/n1', { approval }))).toEqual(added);
+    },
+  );
 
   test('checks no group for a standalone migration, or without an adapter', async () => {
     const fleet = await openFleet();

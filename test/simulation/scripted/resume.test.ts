@@ -291,7 +291,7 @@ describe('an interrupted fleet [OPS-16]', () => {
   });
 });
 
-describe('an id alone adopts nothing [OPS-17]', () => {
+describe('a matching id alone takes no run over [OPS-17]', () => {
   test.each([
     ['the store', { soakSeconds: 60 }, 'policy.soakSeconds was 120, and is now 60'],
     ['the store', { finalize: 'per-cluster' }, 'policy.finalize was "manual", and is now'],
@@ -350,7 +350,7 @@ describe('an id alone adopts nothing [OPS-17]', () => {
     { from: '00:30', to: '23:00' },
   ];
 
-  test('a start that crosses a member’s last report does not bring its spent id back', async () => {
+  test('a start that overlaps a member’s last report does not reuse the id of its ended migration', async () => {
     const fleet = await openFleet({ finalize: 'per-cluster', windows });
     const [run, member] = [fleet.rollOut('cluster'), 'replica/c1/n1'];
     const start = vi.spyOn(fleet.server, 'start');
@@ -366,7 +366,7 @@ describe('an id alone adopts nothing [OPS-17]', () => {
     expect(await fleet.ends(run)).toBe('finalized');
   });
 
-  test('a member that its window has sent back begins again after its rollout was lost', async () => {
+  test('a member that was rolled back at a window’s end begins again after its rollout was lost', async () => {
     const fleet = await openFleet({ finalize: 'per-cluster', windows });
     const run = fleet.rollOut('cluster');
     await fleet.after('c1/n1 stop');

@@ -190,7 +190,7 @@ describe.skipIf(missing('go'))('a new copy [EQ-3]', () => {
     expect(await verify(zeroed, [...sides, '--force'])).toMatch(/^0 equal/);
   });
 
-  test('in use is refused for a listed leaf that is not read, but not for a torn meta page', async () => {
+  test('that is in use is refused if its free list names a leaf, but not for a torn meta page', async () => {
     const { path, bytes } = await copyOfLog('boltdb', 'raft.db');
     const families = defaultFamilies();
     const uris = families.expand(`boltdb://${dirname(path)}`);
@@ -224,7 +224,7 @@ describe.skipIf(missing('go'))('a new copy [EQ-3]', () => {
     await expect(boltDatabase.compare?.(source, asCopy, unpaced)).rejects.toThrow(lost);
   });
 
-  test('is not required of a source, so that a copy repairs its list of free pages', async () => {
+  test('gets a correct list of free pages even if that of its source is damaged', async () => {
     const { path, bytes } = await copyOfVaultDb();
     const before = await boltDatabase.digest({ files, path }, unpaced);
     writeFileSync(path, listing(bytes, [2n]));

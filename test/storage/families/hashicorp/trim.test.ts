@@ -67,7 +67,7 @@ describe.skipIf(missing('go'))('a trim [SPACE-5]', () => {
     await oracle('digest-buckets', path);
   });
 
-  test('has read beforehand exactly what the holes leave', async () => {
+  test('leaves exactly the bytes that its check has read beforehand', async () => {
     const { vaultDb } = await dataDirectory(await scratch());
     const foreseen = await withBoltFile(files, vaultDb, async (file) => {
       const masked = maskedFile(file.handle, (await surveyPages(file, async () => {})).holes);
