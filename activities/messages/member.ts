@@ -38,7 +38,7 @@ export interface MemberRequest extends Omit<Addressee, 'agentId'> {
 }
 
 export interface TransferRequest extends MemberRequest, Signed {
-  /** The rollout whose order allows it; absent from earlier releases. */
+  /** The rollout whose order allows it. */
   readonly rolloutId?: string;
   /** Raft id of the member that is to lead. */
   readonly to: string;

@@ -8,7 +8,7 @@ import type { MachineClient } from './machine-client.ts';
 export interface MachineSurvey {
   /** With the inputs of their open migrations. */
   readonly replicas: readonly HostedReplica[];
-  /** Empty if the agent or the control worker is older than 0.11.0. */
+  /** Empty if the agent is older than 0.11.0. */
   readonly processes: readonly ReplicaProcess[];
 }
 

@@ -1,4 +1,4 @@
-/** A report's `interruption`: the part of its situation that releases before 0.13.0 know. */
+/** A report's `interruption`: the part of its situation that describes an interrupted run. */
 import type { Hold } from '../migration/holds.ts';
 import type { Cause } from '../situation/answers.ts';
 import { resumeCommand, subjectText } from '../situation/commands.ts';

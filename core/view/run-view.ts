@@ -3,8 +3,7 @@
  * or a rollout. Each of them only lays it out, so they cannot disagree.
  *
  * A view is a pure function of a report. It holds moments and no "time left", so it changes only
- * when the run does. Fields that workflows of earlier releases do not report are optional in the
- * reports, and the view then says less rather than guessing.
+ * when the run does. If a report lacks an optional field, the view says less rather than guessing.
  */
 import { clusterWorkflowId, replicaText, replicaWorkflowId, type ReplicaName } from '../ids.ts';
 import { effectText, totalEffectText, type WithEffect } from '../migration/compaction.ts';
@@ -68,7 +67,6 @@ export interface ReportedStatus extends WithEffect {
   readonly paused: boolean;
   /** The pause of an earlier workflow. */
   readonly heldBy?: Hold | undefined;
-  /** Absent before 0.13.0, whose workflows know only the plain resume. */
   readonly accounts?: readonly Pick<Account, 'subject' | 'holds'>[] | undefined;
   readonly actions: readonly string[];
   readonly outcome: string | null;

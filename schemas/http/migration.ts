@@ -207,7 +207,7 @@ export const waitingKinds = [
 export const waitingFields = {
   reason: z.string(),
   remedy: z.string(),
-  /** The error that it waits on, or `unexpected`. Absent for other waits, and before 0.8.0. */
+  /** The error that it waits on, or `unexpected`. Absent for other waits. */
   code: z.string().exactOptional(),
   sinceMs: z.number(),
   endsMs: z
@@ -242,7 +242,7 @@ export const migrationStatusSchema = z
     compensations: z.array(phase),
     actions: z.array(z.string()),
     outcome: z.enum(['finalized', 'rolled-back', 'abandoned', 'superseded']).nullable(),
-    /** Why it was rolled back or abandoned. Earlier releases lack this and the following fields. */
+    /** Why it was rolled back or abandoned. */
     reason: z.string().nullable().exactOptional(),
     /** A decision that has been accepted, and that the machine's record does not show yet. */
     requested: z.enum(['rollback', 'finalize']).nullable().exactOptional(),

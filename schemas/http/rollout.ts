@@ -242,7 +242,7 @@ const clusterStatusSchema = z
     paused: z.boolean(),
     heldBy: holdSchema.exactOptional(),
     accounts: accountsSchema.exactOptional(),
-    /** The current throttle. Absent from earlier releases. */
+    /** The current throttle. */
     bytesPerSecond: z.number().nullable().exactOptional(),
     actions: z.array(z.string()),
     outcome: rolloutOutcome.nullable(),
