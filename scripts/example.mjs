@@ -4,7 +4,7 @@ import { join } from 'node:path';
 
 import { build, install, launch, LauncherError, requireNode, root, run, tool } from './prepare.mjs';
 
-const names = ['migrate', 'resume-cutover', 'schedule-fleet', 'own-workflow/worker'];
+const names = ['migrate', 'approve', 'resume-cutover', 'schedule-fleet', 'own-workflow/worker'];
 
 await launch(async () => {
   requireNode();

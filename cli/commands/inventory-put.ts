@@ -45,8 +45,8 @@ export async function put(file: string, options: PutOptions): Promise<void> {
 }
 
 /**
- * Stores the inventory without the API. If a schedule follows the inventory, it connects to Temporal
- * before it stores.
+ * Stores the inventory without the API. If a schedule follows the inventory, it connects to
+ * Temporal before it stores.
  */
 async function putHere(inventory: DeclaredInventory, options: PutOptions) {
   const { withControlStore } = await import('../options/control-store-options.ts');

@@ -14,11 +14,11 @@ Compact or migrate one cluster, without a control plane:
 Schedule a fleet of clusters, with an installed control plane:
   setup     install the control plane and its API, once
   enroll    add a cluster to the fleet, over SSH
-  schedule  compact or migrate the fleet at set times, by a policy file such as
-            compaction.yaml, which you copy from docs/operate/schedule-fleet.md
+  apply     declare schedules and freezes in a file such as fleet.yaml, which
+            you copy from docs/operate/schedule-fleet.md
+  schedule  plan, show, trigger or pause one schedule
   fleet     start, watch, stop or roll back many clusters; "cluster" for one
-    $ quorumshift schedule create weekly --fleet prod --cron "0 3 * * sun" \\
-        --policy compaction.yaml --control-config /etc/quorumshift/control.yaml
+    $ quorumshift apply fleet.yaml --dry-run
 
 Resume an interrupted migration (if "migrate" began it, repeat that command):
   status    show what happened to a node, and the command to run next

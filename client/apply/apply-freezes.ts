@@ -1,4 +1,4 @@
-/** Compares the freezes of a fleet's file with the stored ones. It changes none that a person made. */
+/** Compares the freezes of a fleet's file with the stored ones. It changes only its own. */
 import { randomUUID } from 'node:crypto';
 
 import {

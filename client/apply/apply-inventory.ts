@@ -142,7 +142,7 @@ async function checkFreezes(
     else
       problems.push({
         path: ['inventory', 'clusters', ...clusters.slice(0, 1)],
-        message: `it would take ${listText(clusters)} out of a freeze that no apply has declared: ${freezeText(freeze)}. Apply it after that freeze, or use "quorumshift inventory put"`,
+        message: `it would take ${listText(clusters)} out of a freeze that no apply has declared: ${freezeText(freeze)}. Apply it after that freeze, or use "quorumshift inventory put <file>"`,
       });
   }
 }

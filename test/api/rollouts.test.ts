@@ -192,8 +192,12 @@ describe.skipIf(missing('temporal'))('rollouts through the API', () => {
     expect((await api.ended(made.body.id)).result).toEqual({ schedule });
     const path = `/v1/schedules/${schedule}`;
     expect(plan).toMatchObject({ next: (await api.get(path)).body['next'] });
-    const taken = await api.problem('POST', '/v1/schedule-plans', { body });
-    expect(taken.body.code).toBe('schedule.exists');
+    const changed = { ...body, timeZone: 'Europe/Paris' };
+    const differences = [{ field: 'timeZone', from: 'Europe/Berlin', to: 'Europe/Paris' }];
+    const replanned = await api.change('POST', '/v1/schedule-plans', { body: changed });
+    expect((await api.ended(replanned.body.id)).result).toMatchObject({ differences });
+    const tried = await api.change('PUT', `${path}?dryRun=true`, { body: changed });
+    expect((await api.ended(tried.body.id)).result).toMatchObject({ plan: { differences } });
     expect((await api.get(path)).body).toMatchObject({ paused: false, timeZone: 'Europe/Berlin' });
     await api.change('POST', `${path}/pause`, { body: { reason: 'holidays' } });
     expect((await api.get(path)).body).toMatchObject({ paused: true, note: 'holidays' });

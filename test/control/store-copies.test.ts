@@ -50,7 +50,11 @@ async function expectGolden(store: ControlStore, { version = 3 } = {}): Promise<
   const kept = (await store.runs.withId('r1')).map(({ run }) => run?.kind);
   expect(new Set(kept)).toEqual(new Set(version >= 7 ? ['cluster', 'fleet'] : []));
   const frozen = (await store.freezes.open()).map(({ labels }) => labels);
-  expect(frozen).toEqual(version >= 8 ? [{ env: 'prod' }] : []);
+  expect(frozen.filter(Boolean)).toEqual(version >= 8 ? [{ env: 'prod' }] : []);
+  const ofApply = [await store.inventories.applied(), await store.freezes.applied()];
+  expect(ofApply).toMatchObject(version >= 9 ? [['kv'], [{ name: 'sale' }]] : [[], []]);
+  const report = await store.reports.get({ subject: 'fleet/f', id: null });
+  expect(report?.members[0]?.freedBytes).toBe(version >= 9 ? 46 : undefined);
   await store.audit.append(auditFact('next'));
 }
 
@@ -72,7 +76,7 @@ function commandsOf(location: { readonly controlDir: string }) {
   };
 }
 
-test.each([1, 2, 3, 4, 5, 6, 7, 8])(
+test.each([1, 2, 3, 4, 5, 6, 7, 8, 9])(
   'a SQLite store of version %i opens with all that it holds',
   (version) =>
     withSqlite(async (_, beside) => {
@@ -88,7 +92,7 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
     }),
 );
 
-test.each([1, 2, 3, 4, 5, 6, 7])(
+test.each([1, 2, 3, 4, 5, 6, 7, 8])(
   'a command sees all of a store of version %i [OPS-23]',
   (version) =>
     withSqlite(async (_, beside) => {

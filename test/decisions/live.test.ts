@@ -60,7 +60,10 @@ stories('the steps of a live migration follow what the storage host finds [DUAL-
   'at validate, validate, target is written, swap': refuses('pair.diverged'),
   'at soak, source is altered, soak-validate': goesTo('soak', { reason: /metadata/ }),
   'at soak, target rots, soak-validate': fails('replica.storage-lost'),
-  'at soak, finalize': [goesTo('ended', { source: 'deleted', reason: undefined }), leaves('new')],
+  'at soak, finalize': [
+    goesTo('ended', { source: 'deleted', reason: undefined, savedBytes: expect.any(Number) }),
+    leaves('new'),
+  ],
   'at soak, finalize, source is cleared of fences': refuses('fence.needed', 'was finalized'),
   'at soak, target is deleted, finalize': refuses('replica.storage-lost'),
   'at soak, finalize begins, target is unmounted, finalize': refuses('location.missing'),

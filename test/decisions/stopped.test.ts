@@ -152,10 +152,7 @@ stories('no node starts on a target that is not the proven one [CUT-12] [CUT-13]
     'had no fence',
   ),
   [`${sourceRan}, repoint`]: refuses('target.damaged', 'has written to'),
-  [`${admitting}, admit`]: [
-    goesTo('start', { savedBytes: undefined }),
-    leaves('old:m1-source', 'new'),
-  ],
+  [`${admitting}, admit`]: [goesTo('start', { savedBytes: 0 }), leaves('old:m1-source', 'new')],
   [`${admitting}, target is written, admit`]: refuses('target.damaged', 'has no stamp'),
   [`${admitting}, target is written, target rots, admit`]: refuses(
     'target.damaged',

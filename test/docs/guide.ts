@@ -16,7 +16,7 @@ export function commandsIn(path: string, heading: string): string[] {
 }
 
 /** The first block in that language, which the reader saves as a file. */
-export function fileIn(path: string, language: 'json' | 'ts'): string {
+export function fileIn(path: string, language: 'yaml'): string {
   const block = new RegExp(`^\`\`\`${language}\\n([^]*?)^\`\`\``, 'm');
   const [, text] = block.exec(readFileSync(path, 'utf8')) ?? [];
   if (text === undefined) throw new Error(`${path} has no ${language} block`);

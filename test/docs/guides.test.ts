@@ -1,7 +1,6 @@
 /** The commands of the guides to resuming and scheduling. Only the soak is shortened. */
 import { execFile } from 'node:child_process';
 import { mkdir, readFile, symlink, writeFile } from 'node:fs/promises';
-import { resolve } from 'node:path';
 
 import { describe, expect, onTestFinished, test } from 'vitest';
 
@@ -114,40 +113,41 @@ describe.skipIf(missing('temporal'))(
   },
 );
 
-describe.skipIf(missing('temporal') || missing('jq'))(
+describe.skipIf(missing('temporal'))(
   'the guide to schedules',
   { timeout: timeLimits.journey },
   () => {
-    async function withRequest() {
-      const made = await installed('admin');
-      await writeFile(
-        `${made.cwd}/weekly.json`,
-        fileIn(scheduling, 'json').replace('"1h"', '"1s"'),
-      );
-      return made;
-    }
+    test('a CI job applies three commits around a real rollout [OPS-26]', async () => {
+      const { fleet, plane, cwd, shell } = await installed('admin');
+      const [check = '', apply = ''] = commandsIn(scheduling, 'Apply it');
+      const git = 'git -c user.name=ci -c user.email=ci@example.com';
+      /** Commits the file, and runs the jobs of a pull request, the main branch and the night. */
+      const commit = async (text: string): Promise<string> => {
+        await writeFile(`${cwd}/fleet.yaml`, text);
+        expect(await shell(`git init -q; git add fleet.yaml; ${git} commit -qm next`)).toMatch(
+          /^0 /,
+        );
+        const inClone = (line: string) => shell(`rm -rf job; git clone -q . job; cd job; ${line}`);
+        const differences = await inClone(check);
+        expect(differences).toMatch(/^16 /);
+        expect(await inClone(apply)).toMatch(/^0 /);
+        expect(await inClone(check)).toMatch(/^0 .*nothing to change/s);
+        return differences;
+      };
 
-    test('creates and runs the schedule with curl', async () => {
-      const { shell } = await withRequest();
-      const [create = '', trigger = ''] = scriptsIn(scheduling, 'With curl');
-      const repeated = `until ${trigger.trim().split('\n').at(-1)} | jq -e .result; do :; done`;
-      expect(await shell([create, trigger, repeated].join('\n'))).toMatch(
-        /^0 .*"state":"done".*"pinnedClusters":\["kv"\].*"outcome": "finalized"/s,
+      const first = fileIn(scheduling, 'yaml').replace('soakSeconds: 1h', 'soakSeconds: 1s');
+      expect(await commit(first)).toMatch(/create +freeze sale.*create +schedule weekly.*: kv/s);
+      expect(await shell(scriptsIn(scheduling, 'Try it').join(''))).toMatch(
+        /^0 weekly runs next .*triggered/s,
       );
-      expect(await shell(scriptsIn(scheduling, 'Watch it').join(''))).toMatch(
-        /^0 .*Europe\/Berlin.*finalized/s,
+      const second = first.replace('0 3 * * sun', '0 4 * * sat');
+      expect(await commit(second)).toContain('when.cron: ["0 3 * * sun"] → ["0 4 * * sat"]');
+      expect(await fleet.outcome('prod')).toBe('finalized');
+      expect(await shell(scriptsIn(scheduling, 'Read the report').join(''))).toMatch(
+        /^0 .*: finalized; \d of 3 members.*by schedule weekly.*kv\/n3 +m1/s,
       );
-    });
-
-    test('does the same in TypeScript', async () => {
-      const { shell, cwd } = await withRequest();
-      await writeFile(`${cwd}/schedule.mts`, fileIn(scheduling, 'ts'));
-      await writeFile(`${cwd}/package.json`, '{}');
-      const guide = await readFile(scheduling, 'utf8');
-      const commands = guide.match(/(?<=`)np[mx] [^`]+/g) ?? [];
-      expect(await shell(commands.join('\n').replace('./dist', resolve('dist')))).toMatch(
-        /^0 .*\[ 'kv' \] \S+T0[12]:00:00\S*\nfinalized/s,
-      );
+      expect(await commit(second.replace(/^ {2}sale: .*\n/m, ''))).toMatch(/delete +freeze sale/);
+      expect(await plane.freezes.list()).toEqual([]);
     });
   },
 );

@@ -23,8 +23,11 @@ test('each command of the README is run by the gate, on machines, or against the
 });
 
 test('the guide to schedules shows the example policy', () => {
-  const request: { policy: unknown } = JSON.parse(fileIn('docs/operate/schedule-fleet.md', 'json'));
-  expect(request.policy).toEqual(parse(readFileSync('examples/rollout/compaction.yaml', 'utf8')));
+  const policy: unknown = parse(readFileSync('examples/rollout/compaction.yaml', 'utf8'));
+  expect(parse(fileIn('docs/operate/schedule-fleet.md', 'yaml'))).toHaveProperty(
+    'schedules.weekly.policy',
+    policy,
+  );
 });
 
 test('shell blocks are run, except those that the gate runs or that need braft', () => {

@@ -19,7 +19,13 @@ const example = (name: string) => readFile(`examples/library/${name}.ts`, 'utf8'
 
 test('the guide and the README show the examples as they are', async () => {
   const guide = await readFile('docs/integrate/library.md', 'utf8');
-  for (const name of ['migrate', 'schedule-fleet', 'resume-cutover', 'own-workflow/workflow'])
+  for (const name of [
+    'migrate',
+    'approve',
+    'schedule-fleet',
+    'resume-cutover',
+    'own-workflow/workflow',
+  ])
     expect(guide).toContain(await example(name));
   expect(await readFile('README.md', 'utf8')).toContain(await example('migrate'));
 });
@@ -31,7 +37,11 @@ describe.skipIf(missing('temporal'))('a program', () => {
   let token = '';
 
   beforeAll(async () => {
-    const shape = { machines: 1, clusters: ['kv', 'a', 'b', 'own'], withOneLeft: ['a', 'b'] };
+    const shape = {
+      machines: 1,
+      clusters: ['kv', 'a', 'b', 'own', 'asks'],
+      withOneLeft: ['a', 'b'],
+    };
     [installed, fleet] = await Promise.all([
       InstalledPackage.create(),
       FleetEnvironment.create(shape),
@@ -111,6 +121,16 @@ describe.skipIf(missing('temporal'))('a program', () => {
     await fleet.mend('kv');
     expect(await run('resume-cutover', { sandbox: 'kv', n1: member })).toBe('finalized\n');
     expect(await fleet.primaries('kv')).toContain(fleet.target('kv', member));
+  });
+
+  test('approves the cutover of a migration that waits for it', async () => {
+    const request = requestFor('n2', 'asks');
+    await plane.migrations.start({ ...request, policy: { ...request.policy, approval: 'manual' } });
+    expect(await run('approve', { sandbox: 'asks', n1: 'n2' })).toBe('finalized\n');
+    expect(await plane.migrations.report(request.replica)).toMatchObject({
+      approvedBy: [expect.stringContaining('program')],
+      members: [{ member: 'n2', proof: expect.stringMatching(/^[0-9a-f]{64}$/) }],
+    });
   });
 
   test('schedules a fleet, but not with an invented digest', async () => {

@@ -79,6 +79,7 @@ export const gateAndAll: readonly string[] = [
   'e2e/failures/lost-disk.test.ts',
   'e2e/failures/process-start.test.ts',
   'e2e/failures/recover.test.ts',
+  'e2e/fleet/apply.test.ts',
   'e2e/fleet/lossless-resume.test.ts',
   'e2e/fleet/schedules.test.ts',
   'control/fleet-health.test.ts',
@@ -227,7 +228,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'docs/family-tutorial.test.ts':
     'Installs two packages, and checks LMDB. storage/families/modules/ loads and checks a family too',
   'docs/guides.test.ts':
-    'Installs two packages. package/examples resumes and schedules through the API too',
+    'package/examples resumes through the API too, and e2e/fleet/apply applies a file',
   'docs/hashicorp-tutorials.test.ts': 'e2e/machines/migrate rolls out real servers too',
   'docs/rollout-tutorials.test.ts': 'e2e/demo rolls out clusters and a fleet too',
   'e2e/alerts.test.ts': 'Waits minutes for the scrapes of Prometheus and for a missed schedule',

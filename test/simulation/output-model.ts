@@ -5,6 +5,7 @@
  */
 import type { AuditEntry } from '../../activities/contract.ts';
 import { messageOf } from '../../core/errors.ts';
+import { waitRuleOf } from '../../core/view/waits.ts';
 import { migrationStatusSchema } from '../../schemas/http/migration.ts';
 import { clusterSchema, fleetStatusSchema } from '../../schemas/http/rollout.ts';
 import type {
@@ -95,6 +96,9 @@ export class OutputModel {
       'attention' in status && status.attention?.kind,
       'departed' in status && 'failed',
     ].flatMap((kind) => (kind ? `waiting-${kind}` : []));
+    const isCalm = waitRuleOf(status.waiting?.kind).person === 'never';
+    if (isCalm && 'clusters' in status && status.clusters.some(({ attention }) => attention))
+      needs.splice(0, needs.length, 'attention');
     const isTrue =
       needs.length === 0 ? listed === status.stage : needs.some((one) => one === listed);
     if (!isTrue) this.#violate(run, 'a list contradicts a status', JSON.stringify([listed, needs]));

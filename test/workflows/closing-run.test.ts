@@ -68,7 +68,8 @@ describe.skipIf(missing('temporal'))('a request to a run that is closing', () =>
       },
     };
 
-    const paused = client.pause(replica, { operationId: 'pause' });
+    // The task has begun after the signal that precedes an update.
+    const paused = clientWith({ signal: async () => {} }).pause(replica, { operationId: 'pause' });
     const updateRef = { workflowExecution: { workflowId }, updateId: 'pause' };
     await eventually('Temporal has the request', () =>
       service.pollWorkflowExecutionUpdate({ namespace, updateRef }).catch(() => null),

@@ -7,7 +7,7 @@ import { keepShown } from '../shared/attributes.ts';
 import { untilStored } from '../shared/audit-log.ts';
 import { noticeIds } from '../shared/notices.ts';
 import { storeCalls } from '../shared/store-calls.ts';
-import { notifyOfWait } from './attention.ts';
+import { attentionOf, notifyOfWait } from './attention.ts';
 import { fleetLine } from './audit-lines.ts';
 import { noteWave } from './parts/waves.ts';
 import type { FleetLog } from './requests.ts';
@@ -78,7 +78,7 @@ export function showFleet(state: FleetState): () => boolean {
 function listedState(state: FleetState): string {
   const { waiting, outcome, clusters } = state;
   const isCalm = outcome === null && waitRuleOf(waiting?.kind).person === 'never';
-  if (isCalm && clusters.some(({ report }) => report?.attention !== undefined)) return 'attention';
+  if (isCalm && clusters.some((one) => attentionOf(state, one) !== undefined)) return 'attention';
   return waiting === null ? stageOf(state) : `waiting-${waiting.kind}`;
 }
 

@@ -73,12 +73,15 @@ test.skipIf(missing('temporal'))(
     expect(await fleet.cli('fleet', 'health', '--check')).toMatch(
       /a +healthy .* rocksdb .* succeeded/,
     );
-    const freedBytes = (await fleet.client.status('f')).status?.effect?.freedBytes ?? null;
+    const freedBytes = (await fleet.client.status('f')).status?.effect?.freedBytes ?? 0;
     expect(await store.health.scheduledRuns('f')).toMatchObject([
       { outcomes: [{ outcome: 'finalized', clusters: 1 }], freedBytes },
     ]);
 
-    await writeFile(inventory, (await readFile(inventory, 'utf8')).replaceAll('a-n3', 'a-other'));
+    await writeFile(
+      inventory,
+      (await readFile(inventory, 'utf8')).replace('"n3":{', '"n3":{"raftId":"other",'),
+    );
     await fleet.cli('inventory', 'put', inventory);
     await fleet.changeViews('a', { changePending: true });
     await expect(fleet.cli('doctor', '--stored')).rejects.toMatchObject({

@@ -2,7 +2,7 @@
  * Real builds of earlier releases leave runs open in every kind of wait, and today's control
  * workers take them over. The gate has the previous release, and `--all` the others too.
  */
-import { readFile, writeFile } from 'node:fs/promises';
+import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 
@@ -24,6 +24,7 @@ import { isLong } from '../../setup/long.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually } from '../support/eventually.ts';
+import { storeless } from './fleet-environment.ts';
 import { UpgradedSite, waitsFor } from './upgraded-site.ts';
 
 /** The earlier release may have to be built first. */
@@ -277,7 +278,8 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
 
   test.runIf(isPrevious)('its control worker gets no work, and doctor names it', long, async () => {
     const { fleet } = site;
-    await fleet.run(['earlier']);
+    // It would refuse the converted store.
+    await fleet.run([storeless]);
     const files = await fleet.files({ approval: 'per-cluster', finalize: 'per-cluster' });
     await site.now('cluster', 'start', 'last', ...files);
     await site.untilCluster('last', waitsFor('approval'));
@@ -295,11 +297,16 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
   test.runIf(isPrevious)('after going back, runs start and schedules fire', long, async () => {
     const { fleet } = site;
     await Promise.all(['control', 'second'].map((name) => fleet.kill(name)));
-    await fleet.kill('earlier');
+    await Promise.all([storeless, 'api'].map((name) => fleet.kill(name)));
     expect(await site.now('downgrade')).toContain('runs yearly');
     expect(await openRuns(fleet.temporal, [controlTaskQueue])).toEqual([]);
 
     site.upgraded.clear();
+    const names = await readdir(fleet.controlDir);
+    for (const name of names.filter((one) => one.startsWith('control.db')))
+      await rm(join(fleet.controlDir, name));
+    const backup = names.find((name) => name.startsWith('before-conversion-')) ?? '';
+    await site.before('restore', join(fleet.controlDir, backup), '--reason', 'going back');
     await fleet.run(['control']);
     const policy = ['--approval', 'none', '--finalize', 'auto', '--soak', '0s'];
     const source = fleet.target('last', 'n2');

@@ -6,7 +6,7 @@ import { carryOut as carryOutUnchecked } from '../../../workflows/shared/actions
 import { brokenInvariants, type Invariants } from '../../../workflows/shared/invariants.ts';
 import { WorkflowRun } from '../temporal/workflow-run.ts';
 
-export { waitFor, waitingSince } from '../../../workflows/shared/actions.ts';
+export { lastEnd, waitFor, waitingSince } from '../../../workflows/shared/actions.ts';
 
 export const carryOut: typeof carryOutUnchecked = (table, run, action) => {
   const { info, server } = WorkflowRun.active;

@@ -167,6 +167,23 @@ describe('a cluster whose workflows were lost [OPS-16]', () => {
     expect(figures()).toEqual(before);
   });
 
+  test('reports the figures and the proof of a member that had finished before [OPS-27]', async () => {
+    const fleet = await openFleet();
+    const run = fleet.rollOut('cluster');
+    await fleet.waits(run, 'finalize');
+    await fleet.request(member, 'complete');
+    await fleet.ends(member);
+    await fleet.pass(minuteMs);
+    await loseAndResume(fleet, run);
+    await fleet.waits(run, 'finalize');
+    await fleet.request(run, 'complete');
+    const result = await fleet.ends(run);
+    const report = fleet.control.reports.get(run);
+    const row = { outcome: 'finalized', proof: expect.any(String), downtimeMs: expect.any(Number) };
+    expect(report?.members).toMatchObject([row, row, row]);
+    expect(result).toMatchObject({ totals: report?.totals });
+  });
+
   test('rolls no soaking member back after its deadline, and keeps their order', async () => {
     const fleet = await openFleet({ deadlineSeconds: 3_600, order: ['n2', 'n1'] });
     const run = fleet.rollOut('cluster');

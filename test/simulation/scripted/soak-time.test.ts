@@ -29,6 +29,17 @@ describe('a soak [CUT-25]', () => {
     expect(await minutesLeft()).toBe(10);
   });
 
+  test('has its end in the wait of its migration, its cluster and its fleet', async () => {
+    const fleet = await openFleet({ soakSeconds: 3_600 });
+    const run = fleet.rollOut('fleet');
+    await fleet.waits(run, 'soak');
+    await fleet.pass(minuteMs);
+    const endOf = (id: string): number => fleet.status(id)?.waiting?.endsMs ?? NaN;
+    const last = Math.max(...['n1', 'n2', 'n3'].map((member) => endOf(`replica/c1/${member}`)));
+    expect([endOf('cluster/c1'), endOf(run)]).toEqual([last, last]);
+    expect((last - fleet.world.nowMs) / minuteMs).toBeCloseTo(59, 0);
+  });
+
   test('stands still while the control plane sleeps, and its status has the later end', async () => {
     const { fleet, run, sleep, minutesLeft } = await soaking();
     await fleet.pass(4.5 * minuteMs);

@@ -32,6 +32,8 @@ const withoutCase = {
     'fleet health',
     'freeze list',
     'schedule list',
+    'schedule plan',
+    'report',
     'schedule show',
   ],
   runServices: ['setup', 'agent', 'control', 'api'],

@@ -307,6 +307,13 @@ const freeze: readonly Case[] = [
     more: openFreezes,
     holds: async (fleet) => (await openFreezes(fleet)).length === 0,
   },
+  {
+    prepare: (fleet) =>
+      writeFile(fleet.path('fleet.yaml'), 'freezes: { sale: { reason: a sale } }'),
+    line: 'apply {root}/fleet.yaml',
+    needsApi: true,
+    holds: async (fleet) => (await openFreezes(fleet)).length === 1,
+  },
 ];
 
 export const journeys: Readonly<Record<string, readonly Case[]>> = {

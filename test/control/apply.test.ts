@@ -1,0 +1,345 @@
+/** What an apply and a put do to the inventory and the freezes. e2e/fleet/apply has schedules. */
+import { Client, Connection } from '@temporalio/client';
+import { describe, expect, test } from 'vitest';
+import { stringify } from 'yaml';
+
+import type { HostedReplica } from '../../activities/contract.ts';
+import { placedProblems, readFleetFile } from '../../api/requests/read-fleet-file.ts';
+import { carryOut, planApply, previewOf } from '../../client/apply/apply-file.ts';
+import { FreezeClient } from '../../client/freezes/freeze-client.ts';
+import { putInventory, type AskMachines } from '../../client/put-inventory.ts';
+import { parseInventory } from '../../control/inventory/inventory-file.ts';
+import { inventoryDigest } from '../../control/inventory/inventory-table.ts';
+import type { ControlStore } from '../../control/store/control-store.ts';
+import { exclusively } from '../../control/store/exclusive-work.ts';
+import { canonicalJson } from '../../core/text/canonical-json.ts';
+import { problemsText } from '../../schemas/parsing/yaml-file.ts';
+import { missing } from '../setup/toolchain.ts';
+import { families, locationOf, onBothDatabases, openAgain, withStore } from './open-store.ts';
+
+/** No file here has a schedule, so it never connects. */
+const client = new Client({ connection: Connection.lazy() });
+
+const unasked: AskMachines = () => Promise.reject(new Error('no machine answers'));
+
+function cluster(name: string, env = 'prod', source = `local:///data/${name}`): object {
+  return { [name]: { labels: { env }, members: { n1: { host: 'm1', source } } } };
+}
+
+const inventoryOf = (...clusters: object[]) => ({
+  version: 1,
+  clusters: Object.assign({}, ...clusters),
+});
+
+interface Terms {
+  readonly prune?: boolean;
+  readonly dryRun?: boolean;
+  readonly ask?: AskMachines;
+  readonly isAlone?: () => Promise<boolean>;
+}
+
+/** @returns a line for each change and note */
+async function apply(
+  store: ControlStore,
+  file: object | string,
+  terms: Terms = {},
+): Promise<string[]> {
+  const { prune = false, dryRun = false, ask = unasked, isAlone = async () => true } = terms;
+  const text = typeof file === 'string' ? file : stringify(file, { aliasDuplicateObjects: false });
+  const reading = readFleetFile(text);
+  if (!reading.ok) throw new Error(problemsText(reading.problems));
+  const plan = await planApply(
+    { editor: { client, store, identity: 'ci' }, ask, prune },
+    reading.file,
+  );
+  if (plan.problems.length > 0) throw new Error(problemsText(placedProblems(text, plan.problems)));
+  const { changes, notes } = await (dryRun
+    ? previewOf(plan)
+    : carryOut(plan, { file: 'f', role: 'admin', isAlone }));
+  const lines = changes.map(({ action, kind, name, differences }) =>
+    [action, kind, name, ...differences.map(({ field, to }) => `${field}=${to}`)].join(' ').trim(),
+  );
+  return [...lines, ...notes];
+}
+
+async function put(store: ControlStore, inventory: object, ask = unasked) {
+  const content = canonicalJson(parseInventory(families, JSON.stringify(inventory), 'f'));
+  const given = {
+    content,
+    digest: inventoryDigest(content),
+    by: 'ann',
+    expected: null,
+    dryRun: false,
+  };
+  return (await putInventory(store, ask, given)).done;
+}
+
+const clustersOf = async (store: ControlStore) =>
+  (await store.inventories.current())?.inventory.clusters ?? [];
+const namesOf = async (store: ControlStore) => (await clustersOf(store)).map((one) => one.cluster);
+const sourceOf = async (store: ControlStore) =>
+  (await clustersOf(store))[0]?.members[0]?.source.log;
+const linesOf = async (store: ControlStore) => (await store.audit.ends()).head.seq;
+const reasonsOf = async (store: ControlStore) =>
+  (await store.freezes.open()).map(({ reason }) => reason);
+const freezesOf = ({ controlDir }: ControlStore) =>
+  new FreezeClient({ store: locationOf(controlDir), identity: 'ann' });
+
+const sale = { labels: { env: 'prod' }, from: '2999-11-25', until: '2999-11-30', reason: 'a sale' };
+
+describe('an apply [OPS-26]', () => {
+  onBothDatabases(missing('postgres'), (withEither) => {
+    test('changes nothing in a dry run or a second time, and writes no audit line then', () =>
+      withEither(async (store) => {
+        const file = {
+          inventory: inventoryOf(cluster('a')),
+          freezes: { sale, now: { reason: 'x' } },
+        };
+        const changes = ['create freeze sale', 'create freeze now', 'create cluster a'];
+        expect(await apply(store, file, { dryRun: true })).toEqual(changes);
+        expect([await linesOf(store), await namesOf(store), await reasonsOf(store)]).toEqual([
+          0,
+          [],
+          [],
+        ]);
+        expect(await apply(store, file)).toEqual(changes);
+        expect(await linesOf(store)).toBe(6);
+        expect(await apply(store, file, { prune: true })).toEqual([]);
+        expect([await linesOf(store), (await reasonsOf(store)).length]).toEqual([6, 2]);
+      }));
+
+    test('waits for that of another process, and gives up after its time', () =>
+      withEither(async (store, controlDir) => {
+        const other = await openAgain(controlDir);
+        const second = () => exclusively(other, { key: 'k', waitMs: 0 }, async () => ({}));
+        const first = await exclusively(store, { key: 'k', waitMs: 0 }, async (isHeld) => ({
+          seen: [await second(), await isHeld()],
+          waiting: exclusively(other, { key: 'k', waitMs: 60_000 }, async () => ({
+            isHeld: await isHeld(),
+          })),
+        }));
+        expect([first?.seen, await first?.waiting]).toEqual([[null, true], { isHeld: false }]);
+        await other.close();
+      }));
+  });
+
+  test('names the line of each problem, and changes nothing', () =>
+    withStore(async (store) => {
+      const freezes =
+        'freezes:\n  fine: { reason: x }\n  typo: { cluster: b, reason: x }\n  late: { until: soon, reason: x }\n';
+      await expect(apply(store, freezes)).rejects.toThrow(
+        /^line 3, .*cluster b .*\n.*line 4, .*"soon"/,
+      );
+      const members = 'inventory:\n  version: 1\n  clusters:\n    a:\n      members:\n        n1: ';
+      await expect(apply(store, `${members}{ host: m1, source: /a }`)).rejects.toThrow(
+        /^line 6, .*inventory.clusters.a.members.n1.source/,
+      );
+      await expect(apply(store, 'freeze: {}')).rejects.toThrow('"freeze" is not a known key');
+      expect([await linesOf(store), await reasonsOf(store)]).toEqual([0, []]);
+    }));
+
+  test('keeps the order of numeric names, and takes the list form as the same inventory', () =>
+    withStore(async (store) => {
+      const entry = (name: string) =>
+        `    "${name}": { members: { n1: { host: m1, source: "local:///${name}" } } }\n`;
+      await apply(store, `inventory:\n  version: 1\n  clusters:\n${entry('2')}${entry('1')}`);
+      const clusters = await clustersOf(store);
+      expect(await namesOf(store)).toEqual(['2', '1']);
+      expect(await apply(store, { inventory: { version: 1, clusters } })).toEqual([]);
+      const reversed = { inventory: { version: 1, clusters: clusters.toReversed() } };
+      expect(await apply(store, reversed)).toEqual(['update inventory']);
+    }));
+
+  test('prunes only the clusters that an earlier apply has declared', () =>
+    withStore(async (store) => {
+      await put(store, inventoryOf(cluster('enrolled'), cluster('a')));
+      const both = { inventory: inventoryOf(cluster('a'), cluster('b')) };
+      expect(await apply(store, both)).toEqual([
+        'adopt cluster a',
+        'create cluster b',
+        'update inventory',
+      ]);
+      const one = { inventory: inventoryOf(cluster('b', 'staging')) };
+      expect(await apply(store, one)).toEqual([
+        'update cluster b labels.env=staging',
+        'update inventory',
+        'cluster a is no longer declared, and stays until an apply with --prune',
+      ]);
+      expect(await apply(store, {}, { prune: true })).toEqual([]);
+      expect(await apply(store, one, { prune: true })).toEqual(['delete cluster a']);
+      expect(await namesOf(store)).toEqual(['b', 'enrolled']);
+      // A cluster that was removed and added again by hand is no longer the file's.
+      await put(store, inventoryOf(cluster('enrolled')));
+      await put(store, inventoryOf(cluster('enrolled'), cluster('b')));
+      expect(await apply(store, { inventory: inventoryOf() }, { prune: true })).toEqual([]);
+    }));
+
+  test('refuses a renamed cluster while its old name has the same storage', () =>
+    withStore(async (store) => {
+      await apply(store, { inventory: inventoryOf(cluster('a')) });
+      const renamed = { inventory: inventoryOf(cluster('b', 'prod', 'local:///data/a')) };
+      await expect(apply(store, renamed)).rejects.toThrow(/clusters.b.members.n1.source: .*a\/n1/);
+      expect(await apply(store, renamed, { prune: true })).toEqual([
+        'create cluster b',
+        'delete cluster a',
+      ]);
+    }));
+
+  test('neither lifts, replaces nor narrows a freeze that a person has created', () =>
+    withStore(async (store) => {
+      await apply(store, { inventory: inventoryOf(cluster('a')), freezes: { sale } });
+      const incident = { labels: { env: 'prod' }, reason: 'an incident' };
+      const { freeze } = await freezesOf(store).create({ name: 'incident', ...incident });
+      expect(await apply(store, { freezes: { sale, incident } })).toEqual([]);
+      const shorter = { freezes: { incident: { ...incident, until: '2999-01-01' } } };
+      await expect(apply(store, shorter)).rejects.toThrow(
+        'a different freeze has the name incident',
+      );
+      const relabelled = { inventory: inventoryOf(cluster('a', 'staging')) };
+      await expect(apply(store, relabelled)).rejects.toThrow(
+        /take a out of a freeze .*an incident/,
+      );
+      expect(await apply(store, { freezes: {} })).toEqual([
+        expect.stringContaining('freeze sale is no longer'),
+      ]);
+      await freezesOf(store).lift(freeze.id);
+      expect(await apply(store, relabelled, { dryRun: true })).toContainEqual(
+        expect.stringContaining('a sale'),
+      );
+      await freezesOf(store).create({ name: 'incident', ...incident });
+      expect(await apply(store, 'freezes:', { prune: true })).toEqual(['delete freeze sale']);
+      expect(await reasonsOf(store)).toEqual(['an incident']);
+    }));
+
+  test('ignores a freeze whose dates have passed, and lifts its own if the end is moved there', () =>
+    withStore(async (store) => {
+      const ignored = 'freeze old is ignored, because its dates have passed';
+      const old = { cluster: 'gone', from: '2020-01-01', until: '2020-01-02', reason: 'x' };
+      expect(await apply(store, { freezes: { old } })).toEqual([ignored]);
+      await apply(store, { freezes: { old: { from: old.from, reason: 'x' } } });
+      expect(await apply(store, { freezes: { old: { from: '2020-02-02', reason: 'x' } } })).toEqual(
+        [],
+      );
+      expect(await apply(store, { freezes: { old } })).toEqual(['delete freeze old', ignored]);
+      expect(await reasonsOf(store)).toEqual([]);
+    }));
+
+  test('that fails halfway says what was done, leaves no gap in a freeze, and is completed by a repeat', () =>
+    withStore(async (store) => {
+      await apply(store, { freezes: { all: { reason: 'first' } } });
+      const file = { inventory: inventoryOf(cluster('a')), freezes: { all: { reason: 'second' } } };
+      const answers = [true, false];
+      await expect(
+        apply(store, file, { isAlone: async () => answers.shift() === true }),
+      ).rejects.toMatchObject({
+        code: 'apply.failed',
+        details: { done: 'update freeze all', step: 'create cluster a' },
+      });
+      expect([(await reasonsOf(store)).toSorted(), await namesOf(store)]).toEqual([
+        ['first', 'second'],
+        [],
+      ]);
+      expect(await apply(store, file)).toEqual(['create cluster a', 'delete freeze all']);
+      expect(await reasonsOf(store)).toEqual(['second']);
+    }));
+});
+
+describe('a freeze with a name [OPS-21]', () => {
+  test('is found by a repeated request, also at the same moment, until it is lifted', () =>
+    withStore(async (store) => {
+      const create = async (reason = 'a holiday') =>
+        (await freezesOf(store).create({ name: 'holiday', reason })).freeze.id;
+      const [id = '', ...others] = await Promise.all([create(), create(), create()]);
+      const lines = await linesOf(store);
+      expect([...others, await create(), await linesOf(store)]).toEqual([id, id, id, lines]);
+      await expect(create('another')).rejects.toThrow(`(freeze ${id})`);
+      await freezesOf(store).lift(id);
+      expect(await create('another')).not.toBe(id);
+      expect(await reasonsOf(store)).toEqual(['another']);
+    }));
+});
+
+describe('a file that has a member’s old source [OPS-26]', () => {
+  const [old, moved] = [
+    inventoryOf(cluster('a')),
+    inventoryOf(cluster('a', 'prod', 'sqlite:///new')),
+  ];
+  const { log: oldLog } = families.expand('local:///data/a');
+  const { log: newLog } = families.expand('sqlite:///new');
+
+  function machine(uri: string | null, phase: HostedReplica['phase'] = null): AskMachines {
+    const uris = families.expand(uri ?? 'local:///none');
+    const replica = { cluster: 'a', member: 'n1' };
+    const hosted = {
+      replica,
+      primary: { log: uris.log, parkedTag: null },
+      uris,
+      phase,
+      migrationId: null,
+      problem: null,
+    };
+    return async () => [{ host: 'm1', answer: uri === null ? [] : [hosted], problem: null }];
+  }
+
+  async function afterRun(store: ControlStore, subject = 'cluster/a'): Promise<void> {
+    await put(store, moved);
+    await store.audit.append({
+      id: '1',
+      subject,
+      action: 'start',
+      by: 'ann',
+      reason: '',
+      digests: [],
+    });
+  }
+
+  test.for([
+    ['reports the new storage', machine('sqlite:///new'), newLog, true],
+    [
+      'reports a third location',
+      machine('sqlite:///third'),
+      families.expand('sqlite:///third').log,
+      true,
+    ],
+    ['is still migrating it', machine('local:///data/a', 'copy'), newLog, true],
+    ['does not answer', unasked, newLog, true],
+    ['has gone back to that source', machine('local:///data/a'), oldLog, false],
+    ['has no record of it', machine(null), oldLog, false],
+  ] as const)('is stored with the true source if its machine %s', ([, ask, source, isKept]) =>
+    withStore(async (store) => {
+      await afterRun(store);
+      const done = await put(store, old, ask);
+      expect([await sourceOf(store), 'kept' in done]).toEqual([source, isKept]);
+    }),
+  );
+
+  test('is no difference for an apply, which says that it keeps the source', () =>
+    withStore(async (store) => {
+      await apply(store, { inventory: old });
+      await afterRun(store, 'replica/a/n1');
+      expect(await apply(store, { inventory: old }, { ask: machine('sqlite:///new') })).toEqual([
+        expect.stringContaining(`a/n1 keeps the source ${newLog}`),
+      ]);
+    }));
+
+  test('is stored as it is if the cluster has had no run, or the member has another machine', () =>
+    withStore(async (store) => {
+      await put(store, moved);
+      await put(store, old);
+      expect(await sourceOf(store)).toBe(oldLog);
+      await afterRun(store);
+      await put(store, JSON.parse(JSON.stringify(old).replace('m1', 'm2')));
+      expect(await sourceOf(store)).toBe(oldLog);
+    }));
+
+  test('does not undo an update that comes while the machines are asked', () =>
+    withStore(async (store) => {
+      await afterRun(store);
+      const later = parseInventory(families, JSON.stringify(moved).replace('/new', '/newer'), 'f');
+      await put(store, old, async (hosts) => {
+        await store.inventories.put(later, 'bob');
+        return unasked(hosts);
+      });
+      expect(await sourceOf(store)).toBe(families.expand('sqlite:///newer').log);
+    }));
+});
