@@ -113,8 +113,7 @@ export function fleetPlanText(plan: FleetEstimate): string {
     );
     const ofWave = clusters.slice(from, to);
     const named = ofWave.filter(
-      ({ refusals, warnings = [] }, i) =>
-        i < shownClusters || refusals.length + warnings.length > 0,
+      ({ refusals, warnings }, i) => i < shownClusters || refusals.length + warnings.length > 0,
     );
     for (const { cluster, hosts, members, bytes, refusals, warnings = [] } of named) {
       const size = bytes === null ? '' : `, ${bytesText(bytes)}`;

@@ -249,7 +249,7 @@ describe('a freeze with a name [OPS-21]', () => {
     withStore(async (store) => {
       const create = async (reason = 'a holiday') =>
         (await freezesOf(store).create({ name: 'holiday', reason })).freeze.id;
-      const [id = '', ...others] = await Promise.all([create(), create(), create()]);
+      const [id, ...others] = await Promise.all([create(), create(), create()]);
       const lines = await linesOf(store);
       expect([...others, await create(), await linesOf(store)]).toEqual([id, id, id, lines]);
       await expect(create('another')).rejects.toThrow(`(freeze ${id})`);

@@ -86,3 +86,13 @@ test('a member that its own operator rolls back has not failed', async () => {
     ]),
   });
 });
+
+test('a list does not show a fleet as in progress while one of its clusters has failed', async () => {
+  const waves = [{ clusters: '100%' }];
+  const fleet = await openFleet({ clusters: 2, waves, failureBudget: 1, soakSeconds: 3_600 });
+  fleet.break('probe c1/n2');
+  fleet.break('agent m4');
+  const run = fleet.rollOut('fleet');
+  await fleet.pass(3 * minuteMs);
+  expect([fleet.status(run)?.waiting, fleet.listed(run)]).toEqual([null, 'attention']);
+});

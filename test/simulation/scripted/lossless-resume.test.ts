@@ -177,11 +177,11 @@ describe('a cluster whose workflows were lost [OPS-16]', () => {
     await loseAndResume(fleet, run);
     await fleet.waits(run, 'finalize');
     await fleet.request(run, 'complete');
-    const result = await fleet.ends(run);
+    await fleet.ends(run);
     const report = fleet.control.reports.get(run);
     const row = { outcome: 'finalized', proof: expect.any(String), downtimeMs: expect.any(Number) };
     expect(report?.members).toMatchObject([row, row, row]);
-    expect(result).toMatchObject({ totals: report?.totals });
+    expect(fleet.server.runOf(run)?.closing).toMatchObject({ result: { totals: report?.totals } });
   });
 
   test('rolls no soaking member back after its deadline, and keeps their order', async () => {
