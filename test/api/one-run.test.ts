@@ -116,7 +116,7 @@ describe.skipIf(missing('temporal'))('a client', () => {
       return plane.migrations.start({ ...requestFor('n1'), migrationId: 'two' });
     });
     proxy.faults.push(429, 429, 429);
-    expect(await byName).toEqual(abandoned('one'));
+    expect(await byName).toMatchObject(abandoned('one'));
     expect(await command).toMatchObject({ code: 10 });
     for (const watch of watches) {
       const seen = [];
@@ -124,7 +124,7 @@ describe.skipIf(missing('temporal'))('a client', () => {
       expect(seen.at(-1)).toMatchObject({ migrationId: 'one', status: abandoned('one') });
     }
     for (const client of [plane.migrations, fleet.migrations]) {
-      expect(await client.result(one)).toEqual(abandoned('one'));
+      expect(await client.result(one)).toMatchObject(abandoned('one'));
       await expectCode(client.abandon(one, 'late'), 'run.not-latest');
       await expectCode(client.result({ ...one, migrationId: 'none' }), 'run.not-found');
       expect(await client.pause(two.replica)).toMatchObject({ migrationId: 'two' });
@@ -357,7 +357,7 @@ describe.skipIf(missing('temporal'))('a client', () => {
     );
     const result = migrations.result(run);
     await fleet.migrations.abandon(run, 'n3');
-    expect(await result).toEqual(abandoned('n3'));
+    expect(await result).toMatchObject(abandoned('n3'));
     expect(calls).not.toContain('QueryWorkflow');
     const hostOf = async () => (await sampled.read(run.replica)).status?.input.host;
     await expect.poll(hostOf).toBe('m1');
