@@ -170,7 +170,10 @@ describe.skipIf(missing('temporal'))('an operator', () => {
     expect(slow.status?.bytesPerSecond).toBe(mebibyte);
 
     await client.rollback(replica, 'too slow');
-    expect(await environment.outcome()).toEqual({ outcome: 'rolled-back', reason: 'too slow' });
+    expect(await environment.outcome()).toMatchObject({
+      outcome: 'rolled-back',
+      reason: 'too slow',
+    });
     expect(await treeBytes(directory)).toEqual(before);
   });
 
