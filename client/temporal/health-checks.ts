@@ -190,8 +190,13 @@ export class HealthChecks {
   /** One failed check if a control worker runs an earlier release. The earliest ones name none. */
   async #controlReleases(): Promise<HealthCheck[]> {
     const seen = await Promise.all(
-      [controlTaskQueue, ...earlierTaskQueues].map((name) =>
-        this.#ask(() => recentPollers(this.#client, { name, kind: 'workflow' })),
+      // Temporal has deprecated the complete list, so the usual one counts too.
+      [controlTaskQueue, ...earlierTaskQueues].flatMap((name) =>
+        [false, true].map((ofAllPartitions) =>
+          this.#ask(() =>
+            recentPollers(this.#client, { name, kind: 'workflow' }, { ofAllPartitions }),
+          ),
+        ),
       ),
     );
     const others = [

@@ -11,7 +11,7 @@ import { isUnavailableCall } from '../../worker/temporal/grpc-status.ts';
  */
 const freshMs = 90_000;
 
-const { TaskQueueType } = proto.temporal.api.enums.v1;
+const { DescribeTaskQueueMode, TaskQueueType } = proto.temporal.api.enums.v1;
 const queueTypes = {
   workflow: TaskQueueType.TASK_QUEUE_TYPE_WORKFLOW,
   activity: TaskQueueType.TASK_QUEUE_TYPE_ACTIVITY,
@@ -22,17 +22,29 @@ export interface PolledQueue {
   readonly kind: keyof typeof queueTypes;
 }
 
-/** Identities of the workers that take tasks of the queue, or did so a moment ago. */
+/**
+ * Identities of the workers that take tasks of the queue, or did so a moment ago. The server lists
+ * those of the queue's first partition, so it may omit some of many workers.
+ * @param options.ofAllPartitions omits none, but the server caches that answer for a few seconds
+ */
 export async function recentPollers(
   { connection, options: { namespace } }: Client,
   { name, kind }: PolledQueue,
+  { ofAllPartitions = false } = {},
 ): Promise<string[]> {
-  const { pollers } = await connection.workflowService.describeTaskQueue({
+  const type = queueTypes[kind];
+  const { pollers, versionsInfo } = await connection.workflowService.describeTaskQueue({
     namespace,
     taskQueue: { name },
-    taskQueueType: queueTypes[kind],
+    taskQueueType: type,
+    ...(ofAllPartitions && {
+      apiMode: DescribeTaskQueueMode.DESCRIBE_TASK_QUEUE_MODE_ENHANCED,
+      taskQueueTypes: [type],
+      reportPollers: true,
+    }),
   });
-  return (pollers ?? [])
+  const unversioned = versionsInfo?.['']?.typesInfo?.[type]?.pollers;
+  return (unversioned ?? pollers ?? [])
     .filter(({ lastAccessTime }) => {
       const ms = Number(lastAccessTime?.seconds ?? 0) * 1000;
       return Date.now() - ms < freshMs;

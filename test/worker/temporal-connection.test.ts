@@ -5,6 +5,7 @@ import { InterceptingCall, status, type Interceptor } from '@grpc/grpc-js';
 import { Client, Connection } from '@temporalio/client';
 import { expect, onTestFinished, test, vi } from 'vitest';
 
+import { recentPollers } from '../../client/temporal/recent-pollers.ts';
 import { callRetries } from '../../worker/temporal/call-retries.ts';
 import { connectConfig } from '../../worker/temporal/connect-config.ts';
 import { proxyChannelArgs } from '../../worker/temporal/grpc-proxy.ts';
@@ -78,6 +79,24 @@ test.skipIf(missing('temporal'))(
     const started = client.workflow.start('any', { workflowId: 'w', taskQueue: 'unserved' });
     await expect(started).rejects.toThrow('Namespace not found');
     expect(calls).toBe(2);
+  },
+);
+
+test.skipIf(missing('temporal'))(
+  'the complete list of a queue has each of many workers',
+  async () => {
+    const connection = await Connection.connect({ address: (await sharedTemporal()).address });
+    onTestFinished(() => connection.close());
+    const client = new Client({ connection });
+    const queue = { name: `polled-${process.pid}`, kind: 'workflow' } as const;
+    const workers = Array.from({ length: 16 }, (_, i) => `worker-${i}`);
+    for (const identity of workers) {
+      const request = { namespace: 'default', taskQueue: { name: queue.name }, identity };
+      const poll = () => connection.workflowService.pollWorkflowTaskQueue(request);
+      connection.withDeadline(Date.now() + 60_000, poll).catch(() => {});
+    }
+    const listed = () => recentPollers(client, queue, { ofAllPartitions: true });
+    await expect.poll(listed, { timeout: 30_000 }).toEqual(expect.arrayContaining(workers));
   },
 );
 

@@ -193,13 +193,12 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
   );
 
   test('runs that were in progress end without another request', long, async () => {
-    for (const [cluster, outcome] of [
-      ['moving', 'finalized'],
-      ['back', 'rolled-back'],
-    ] as const) {
-      const run = { cluster, rolloutId: `r-${cluster}` };
-      expect(await site.clusters.result(run)).toMatchObject({ outcome });
-    }
+    const resultOf = (cluster: string) =>
+      site.clusters.result({ cluster, rolloutId: `r-${cluster}` });
+    expect(await resultOf('moving')).toMatchObject({ outcome: 'finalized' });
+    // It is `partly` if the new workflow has checked the two members that were at their targets.
+    expect(['rolled-back', 'partly']).toContain((await resultOf('back')).outcome);
+    await site.untilMigration('back/n2', ({ outcome }) => outcome === 'rolled-back');
     const sources = site.fleet.sources('back').map((uri) => `${uri}/log`);
     expect(await site.fleet.primaries('back')).toEqual(sources);
     expect(await site.fleet.lastIndexes('moving')).toEqual([10n, 10n, 10n]);
