@@ -4,19 +4,21 @@ import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
 import { createApiServer, type ApiServer } from '../../api/api-server.ts';
 import { roles } from '../../control/store/token-table.ts';
+import type { TemporalServer } from '../../worker/dev/temporal-server.ts';
 import { connectClient } from '../../worker/temporal/temporal-connection.ts';
-import { sharedTemporal } from '../setup/shared-temporal.ts';
+import { startTestServer } from '../setup/test-server.ts';
 import { missing } from '../setup/toolchain.ts';
 import { ApiProcess } from './api-process.ts';
 import { documentedRoles } from './documented-roles.ts';
 
 describe.skipIf(missing('temporal'))('roles', () => {
   let api: ApiProcess;
+  let temporal: TemporalServer;
   let server: ApiServer;
   let closeServer: () => Promise<void>;
 
   beforeAll(async () => {
-    const temporal = await sharedTemporal();
+    temporal = await startTestServer();
     api = await ApiProcess.start(temporal, { requestsPerMinute: 100_000 });
     // Who may ask for a machine is answered by a control worker, soon: its agent is not there.
     await api.startControl();
@@ -35,6 +37,7 @@ describe.skipIf(missing('temporal'))('roles', () => {
   afterAll(async () => {
     await closeServer();
     await api.close();
+    await temporal.kill();
   });
 
   test('every route accepts its role and the higher ones, and refuses all others', async () => {
@@ -145,7 +148,6 @@ describe.skipIf(missing('temporal'))('roles', () => {
   });
 
   test('without tokens, the API listens only on loopback, and says so', async () => {
-    const temporal = await sharedTemporal();
     await expect(
       ApiProcess.start(temporal, { authentication: 'off', listen: '0.0.0.0:0' }),
     ).rejects.toThrow(/usage.invalid.*only on the loopback interface/);

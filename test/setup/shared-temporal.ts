@@ -6,7 +6,10 @@ export interface SharedTemporal {
   readonly namespace: string;
 }
 
-/** Starts them if no file has yet. Use task queues and workflow ids of your own. */
+/**
+ * Starts them if no file has yet. Use task queues and workflow ids of your own. Start no control
+ * worker with a store here, because other files' migrations would then wait for that store.
+ */
 export async function sharedTemporal(): Promise<SharedTemporal> {
   const response = await fetch(inject('temporalStarter'));
   const body = await response.text();
