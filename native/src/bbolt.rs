@@ -3,7 +3,6 @@
 //! and is little-endian. `None` is a refusal throughout: the file is damaged, or cannot be read.
 
 mod copy;
-mod file_order;
 mod meta;
 mod node;
 mod pages;

@@ -19,7 +19,6 @@ pub mod hashing;
 mod murmur;
 mod packing;
 mod raft_entry;
-pub mod ranges;
 mod reading;
 mod records;
 mod run;
@@ -37,7 +36,7 @@ use napi_derive::napi;
 
 /// Raised when a function changes; storage/bulk/native-addon.ts asks for this very one.
 #[napi]
-pub const INTERFACE_VERSION: u32 = 12;
+pub const INTERFACE_VERSION: u32 = 13;
 
 /// A panic is a refusal too: it must not end the process.
 fn refusing<T>(work: impl FnOnce() -> Option<T>) -> Option<T> {

@@ -66,15 +66,10 @@ export interface EqualRecords {
 /** The start and the end of each of several pieces of a buffer. */
 export type Spans = Uint32Array;
 
-export interface BoltSource {
+interface BoltSource {
   readonly descriptor: number;
   /** As in DatabaseFile. */
   readonly isCopy: boolean;
-  /**
-   * Only for the second file: its leaves are read in the order of the file, and a read spans up to
-   * this many unwanted pages. A refusal then does not mean that the file is damaged.
-   */
-  readonly gap?: number;
 }
 
 /** The threads that read bbolt files for a proof. Wait for each call before the next. */
@@ -123,17 +118,6 @@ export interface NativePart {
     storedCrc: number,
     payloadCrcs: boolean,
   ) => Promise<NativeRun | null>;
-  /**
-   * Fills `target` with ranges of an open file, one after the other. False for a refusal.
-   * @param ranges the position and the length of each
-   * @param isCold requests exactly these ranges from the disk, without a look at the cache
-   */
-  readonly readRanges: (
-    file: number,
-    target: Uint8Array,
-    ranges: Float64Array,
-    isCold?: boolean,
-  ) => Promise<boolean>;
   readonly copyRecords: (
     bytes: Uint8Array,
     offsets: Uint32Array,
@@ -183,7 +167,7 @@ export interface NativePart {
 }
 
 /** `INTERFACE_VERSION` in native/src/lib.rs. */
-const interfaceVersion = 12;
+const interfaceVersion = 13;
 
 /** Set this to `off` for a comparison, or to work around a problem. */
 const variable = 'QUORUMSHIFT_NATIVE';

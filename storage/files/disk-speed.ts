@@ -1,7 +1,7 @@
 /** Measures the disk that holds a file, by reading random parts of that file for about 0.8 s. */
 import { hugePage, hugePageBytes } from '../bulk/aligned-memory.ts';
-import { nativePart } from '../bulk/native-addon.ts';
 import { fetchedBytes, type DiskSpeed } from '../os/disk-reads.ts';
+import { requestRange } from '../os/page-cache.ts';
 import { directAlignment as pageBytes, type FileHandle, type FileLayer } from './file-layer.ts';
 
 /** A limited disk grants a burst first, which is not counted. */
@@ -22,7 +22,7 @@ export async function measureDisk(files: FileLayer, path: string): Promise<DiskS
     const [size, memory] = [await direct.size(), hugePage()];
     if (cached.descriptor === undefined || size < hugePageBytes) return null;
     const of = { size, memory };
-    const requested = await rateOf(requestingPages(cached.descriptor, of));
+    const requested = await rateOf(requestingPages(cached, cached.descriptor, of));
     const ofPages = requested.isMostlyFetched
       ? requested
       : await rateOf(reading(direct, { ...of, count: pagesAtOnce, length: pageBytes }));
@@ -51,27 +51,25 @@ function anyPosition(size: number, length: number): number {
   return length * Math.floor(Math.random() * Math.floor(size / length));
 }
 
-/** Only the addon has more reads pending than libuv has threads. It does not bypass the cache. */
-function requestingPages(descriptor: number, { size, memory }: Room): Round {
-  return async () => {
-    const ranges = Float64Array.from({ length: 2 * pagesAtOnce }, (_, i) =>
-      i % 2 === 0 ? anyPosition(size, pageBytes) : pageBytes,
-    );
-    return (await nativePart?.readRanges(descriptor, memory, ranges, true))
-      ? pagesAtOnce * pageBytes
-      : 0;
+/** It has more reads pending than libuv has threads, but does not bypass the cache. */
+function requestingPages(file: FileHandle, descriptor: number, { size, memory }: Room): Round {
+  const read = (position: number, n: number): Promise<number> => {
+    requestRange(descriptor, position, pageBytes);
+    return file.read(memory, n * pageBytes, pageBytes, position);
   };
+  return () =>
+    sumOf(Array.from({ length: pagesAtOnce }, (_, n) => read(anyPosition(size, pageBytes), n)));
+}
+
+async function sumOf(reads: readonly Promise<number>[]): Promise<number> {
+  await Promise.allSettled(reads);
+  return (await Promise.all(reads)).reduce((sum, bytes) => sum + bytes);
 }
 
 function reading(file: FileHandle, how: Room & { count: number; length: number }): Round {
   const { size, memory, count, length } = how;
-  return async () => {
-    const reads = Array.from({ length: count }, (_, n) =>
-      file.read(memory, n * length, length, anyPosition(size, length)),
-    );
-    await Promise.allSettled(reads);
-    return (await Promise.all(reads)).reduce((sum, bytes) => sum + bytes);
-  };
+  const read = (n: number) => file.read(memory, n * length, length, anyPosition(size, length));
+  return () => sumOf(Array.from({ length: count }, (_, n) => read(n)));
 }
 
 interface Rate {

@@ -66,7 +66,7 @@ export interface RootReserve {
 }
 
 export interface FileHandle {
-  /** The operating system's descriptor, for the native addon; absent if there is none. */
+  /** The operating system's descriptor, for calls that Node lacks; absent if there is none. */
   readonly descriptor?: number;
   /**
    * Reads up to `length` bytes at `position` into `buffer` at `offset`; returns the bytes read, 0

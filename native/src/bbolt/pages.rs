@@ -2,12 +2,12 @@
 //! file can cause are bounded by its size.
 
 use std::fs::File;
+use std::os::fd::AsRawFd;
 use std::os::unix::fs::FileExt;
 
 use super::meta::Meta;
 use super::node::{Node, extent};
 use super::require;
-use crate::ranges::{read_cached, request};
 
 /// bbolt does not split a leaf of up to four items, however large they are.
 const LARGEST_NODE: u64 = 320 << 20;
@@ -27,8 +27,6 @@ pub struct Pages {
     reached: Vec<u64>,
     /// The pages of the last node, which the next is expected to have too.
     guess: u64,
-    /// How many unwanted pages a read may span.
-    pub gap: u64,
     open_windows: u32,
     spare: Vec<Vec<u8>>,
 }
@@ -50,6 +48,23 @@ pub fn grow<Item: Default + Clone>(items: &mut Vec<Item>, length: usize) -> Opti
     Some(())
 }
 
+/// False also on a file system that cannot read without waiting.
+fn read_cached(file: &File, part: &mut [u8], position: i64) -> bool {
+    let vector = libc::iovec {
+        iov_base: part.as_mut_ptr().cast(),
+        iov_len: part.len(),
+    };
+    // SAFETY: the vector is `part`, which outlives the call.
+    let got = unsafe { libc::preadv2(file.as_raw_fd(), &vector, 1, position, libc::RWF_NOWAIT) };
+    usize::try_from(got) == Ok(part.len())
+}
+
+fn request(file: &File, position: i64, bytes: usize) {
+    let (fd, bytes) = (file.as_raw_fd(), bytes as i64);
+    // SAFETY: it is only advice, and touches no memory of this process.
+    unsafe { libc::posix_fadvise(fd, position, bytes, libc::POSIX_FADV_WILLNEED) };
+}
+
 impl Pages {
     pub fn new(file: File, meta: &Meta) -> Option<Self> {
         let count = meta.end.min(file.metadata().ok()?.len() / meta.page_size);
@@ -62,7 +77,6 @@ impl Pages {
             count,
             reached,
             guess: 1,
-            gap: WIDEST_GAP,
             open_windows: 0,
             spare: Vec::new(),
         })
@@ -88,20 +102,6 @@ impl Pages {
 
     /// Reads the first of the `wanted` pages, and those after it that lie close by.
     pub fn node<'w>(&mut self, window: &'w mut Window, wanted: &[u64]) -> Option<Node<'w>> {
-        self.load(window, wanted, true)
-    }
-
-    /// Reads a node that the walk has reached, or will reach, at another time.
-    pub fn peek<'w>(&mut self, window: &'w mut Window, page: u64) -> Option<Node<'w>> {
-        self.load(window, &[page], false)
-    }
-
-    fn load<'w>(
-        &mut self,
-        window: &'w mut Window,
-        wanted: &[u64],
-        reaches: bool,
-    ) -> Option<Node<'w>> {
         let page = *wanted.first()?;
         require((2..self.count).contains(&page))?;
         let pages_there = window.filled as u64 / self.page_size;
@@ -111,9 +111,7 @@ impl Pages {
         let mut start = ((page - window.first) * self.page_size) as usize;
         let (named, pages) = extent(window.memory.get(start..)?)?;
         require(named == page && pages <= self.count - page)?;
-        if reaches {
-            self.reach(page, pages)?;
-        }
+        self.reach(page, pages)?;
         self.guess = pages.min(LARGEST_GUESS);
         let limit = LARGEST_NODE.min(pages * self.page_size) as usize;
         // The rest of a long node takes one more read for its table, and one for its items.
@@ -157,7 +155,7 @@ impl Pages {
         }
         let limit = self.count.min(first + LONGEST_RUN / self.page_size);
         let follows = |pair: &&[u64]| {
-            pair[0] < pair[1] && pair[1] < limit && pair[1] - pair[0] <= self.guess + self.gap
+            pair[0] < pair[1] && pair[1] < limit && pair[1] - pair[0] <= self.guess + WIDEST_GAP
         };
         let last = wanted.windows(2).take_while(follows).count();
         let end = self.count.min(wanted[last] + self.guess);
@@ -179,7 +177,7 @@ impl Pages {
     }
 
     /// Lets the disk begin to read these pages.
-    pub fn request(&self, mut wanted: &[u64]) {
+    fn request(&self, mut wanted: &[u64]) {
         while let Some((children, bytes)) = self.run(wanted) {
             request(&self.file, (wanted[0] * self.page_size) as i64, bytes);
             wanted = &wanted[children..];
@@ -193,14 +191,6 @@ impl Pages {
 }
 
 impl Window {
-    /// For a window whose pages have all been given to `Pages::request`.
-    pub fn requested(self) -> Self {
-        Self {
-            has_requested: true,
-            ..self
-        }
-    }
-
     fn make_room(&mut self, first: u64, bytes: usize) -> Option<&mut [u8]> {
         if self.memory.len() < bytes {
             // Growing it would hold the old bytes and the new ones at once.

@@ -11,8 +11,8 @@ use napi::bindgen_prelude::AsyncTask;
 use napi::{Env, Result, Task};
 use napi_derive::napi;
 
-use super::stream::{Piece, Stream, short_hash};
-use super::walk::{Way, walk};
+use super::stream::{Piece, Stream};
+use super::walk::walk;
 use crate::hashing::{Sha256, new_sha256};
 
 const PIECES_AHEAD: usize = 4;
@@ -30,8 +30,6 @@ pub struct BoltSource {
     pub descriptor: i32,
     /// Whether it must also pass the checks of a new copy.
     pub is_copy: bool,
-    /// Only for the second file, which is then read in file order.
-    pub gap: Option<u32>,
 }
 
 impl Reader {
@@ -39,9 +37,7 @@ impl Reader {
         let BoltSource {
             descriptor,
             is_copy,
-            gap,
         } = source;
-        let gap = gap.map(u64::from);
         super::require(descriptor >= 0)?;
         // SAFETY: the caller keeps the file open during this call. The thread gets its own copy.
         let borrowed = unsafe { BorrowedFd::borrow_raw(descriptor) };
@@ -49,7 +45,7 @@ impl Reader {
         let (sender, pieces) = sync_channel(PIECES_AHEAD);
         let builder = Builder::new().name("bbolt".into()).stack_size(STACK);
         let thread = builder
-            .spawn(move || walk(file, Stream::new(sender), Way { is_copy, gap }))
+            .spawn(move || walk(file, Stream::new(sender), is_copy))
             .ok()?;
         Some(Self { pieces, thread })
     }
@@ -108,20 +104,12 @@ impl Work {
     /// Takes and hashes the first file's next piece.
     fn advance(&mut self, step: &mut BoltStep) -> Option<()> {
         (self.piece, self.compared) = (self.readers.first()?.pieces.recv().ok()?, 0);
-        super::require(self.piece.summaries.is_empty())?;
         step.read += self.piece.read as f64;
         self.hash.add_now(&self.piece.bytes).ok()
     }
 
     /// Whether the first file's stream continues with a piece of the other, and ends with its last.
     fn continues_with(&mut self, other: &Piece, step: &mut BoltStep) -> Option<bool> {
-        for summary in &other.summaries {
-            let mut hasher = blake3::Hasher::new();
-            self.take(summary.bytes as usize, step, |part| _ = hasher.update(part))?;
-            if short_hash(&hasher) != summary.hash {
-                return Some(false);
-            }
-        }
         let mut rest = Some(other.bytes.as_slice());
         self.take(other.bytes.len(), step, |part| {
             rest = rest.and_then(|bytes| bytes.strip_prefix(part));

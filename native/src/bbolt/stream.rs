@@ -1,12 +1,9 @@
-//! The contents of a file as the stream that is digested (bbolt/contents.ts), in pieces. A
-//! leaf that was read out of turn is represented by the length and the hash of its part.
+//! The contents of a file as the stream that is digested (bbolt/contents.ts), in pieces.
 
 use std::mem::{replace, take};
 use std::sync::mpsc::SyncSender;
 
 const PIECE: usize = 256 << 10;
-/// About as many leaves as fill a piece.
-const SUMMARIES: usize = 128;
 
 #[derive(Clone, Copy, Default)]
 pub struct Counts {
@@ -14,25 +11,9 @@ pub struct Counts {
     pub keys: u64,
 }
 
-pub type Hash = [u8; 16];
-
-pub fn short_hash(hasher: &blake3::Hasher) -> Hash {
-    let mut hash = Hash::default();
-    hasher.finalize_xof().fill(&mut hash);
-    hash
-}
-
-#[derive(Clone, Copy)]
-pub struct Summary {
-    pub bytes: u32,
-    pub hash: Hash,
-}
-
 /// It may be empty.
 #[derive(Default)]
 pub struct Piece {
-    /// They come before its bytes.
-    pub summaries: Vec<Summary>,
     pub bytes: Vec<u8>,
     /// The bytes of the leaves that were read since the piece before.
     pub read: u64,
@@ -43,7 +24,6 @@ pub struct Piece {
 /// Waits while its receiver is behind, and refuses once that is gone.
 pub struct Stream {
     receiver: SyncSender<Piece>,
-    summaries: Vec<Summary>,
     bytes: Vec<u8>,
     read: u64,
     counts: Counts,
@@ -54,7 +34,6 @@ impl Stream {
         let bytes = Vec::with_capacity(PIECE);
         Self {
             receiver,
-            summaries: Vec::new(),
             bytes,
             read: 0,
             counts: Counts::default(),
@@ -83,20 +62,6 @@ impl Stream {
         self.send(Some(self.counts))
     }
 
-    /// Its keys are not counted.
-    pub fn summary(&mut self, summary: Summary) -> Option<()> {
-        if !self.bytes.is_empty() || self.summaries.len() == SUMMARIES {
-            self.flush()?;
-        }
-        self.summaries.push(summary);
-        Some(())
-    }
-
-    /// Lets the receiver throttle or end work that adds nothing to the stream.
-    pub fn flush(&mut self) -> Option<()> {
-        self.send(None)
-    }
-
     fn item(&mut self, kind: u8, key: &[u8], value: &[u8]) -> Option<()> {
         self.add(label(&mut [0; 43], kind, key, value))?;
         self.add(key)?;
@@ -118,7 +83,6 @@ impl Stream {
         let read = take(&mut self.read);
         self.receiver
             .send(Piece {
-                summaries: take(&mut self.summaries),
                 bytes,
                 read,
                 counts,
@@ -128,7 +92,7 @@ impl Stream {
 }
 
 /// What precedes an item's key and value.
-pub fn label<'a>(room: &'a mut [u8; 43], kind: u8, key: &[u8], value: &[u8]) -> &'a [u8] {
+fn label<'a>(room: &'a mut [u8; 43], kind: u8, key: &[u8], value: &[u8]) -> &'a [u8] {
     // It is written from its end, as the digits come.
     let mut at = room.len();
     for (mark, mut size) in [(b':', value.len()), (b',', key.len())] {

@@ -5,26 +5,19 @@ use std::fs::File;
 use super::node::Node;
 use super::pages::{Pages, grow};
 use super::stream::Stream;
-use super::{copy, file_order, meta, require, u64_at};
+use super::{copy, meta, require, u64_at};
 
 const DEEPEST_BUCKET: u32 = 32;
-pub const DEEPEST_LEAF: u32 = 40;
+const DEEPEST_LEAF: u32 = 40;
 
-#[derive(Clone, Copy)]
-pub struct Way {
-    pub is_copy: bool,
-    /// Set if large trees are read in the order of the file (file_order.rs).
-    pub gap: Option<u64>,
-}
-
-pub struct Walk {
-    pub pages: Pages,
-    pub stream: Stream,
-    way: Way,
+struct Walk {
+    pages: Pages,
+    stream: Stream,
+    is_copy: bool,
 }
 
 /// How far the walk of one bucket has come.
-pub struct Bucket {
+struct Bucket {
     /// 1 for the bucket that lists all others.
     nesting: u32,
     /// The branches above its first leaf. All its leaves must have as many.
@@ -39,12 +32,16 @@ struct Turn<'a> {
     above: Option<&'a Turn<'a>>,
 }
 
-pub fn walk(file: File, stream: Stream, way: Way) -> Option<()> {
+pub fn walk(file: File, stream: Stream, is_copy: bool) -> Option<()> {
     let meta = meta::newest(&file)?;
     let pages = Pages::new(file, &meta)?;
-    let mut walk = Walk { pages, stream, way };
+    let mut walk = Walk {
+        pages,
+        stream,
+        is_copy,
+    };
     walk.tree(&mut Bucket::at(1)?, meta.root)?;
-    if way.is_copy {
+    if is_copy {
         copy::require_accounted(&mut walk.pages, &meta)?;
     }
     walk.stream.end_bucket()?;
@@ -71,12 +68,6 @@ impl Bucket {
 
 impl Walk {
     fn tree(&mut self, bucket: &mut Bucket, root: u64) -> Option<()> {
-        if let Some(gap) = self.way.gap.filter(|_| bucket.nesting == 2) {
-            let height = file_order::height(&mut self.pages, root)?;
-            if height >= 2 {
-                return file_order::tree(self, bucket, root, height, gap);
-            }
-        }
         let mut window = self.pages.open_window();
         let node = self.pages.node(&mut window, &[root])?;
         self.node(bucket, node, 0, None)?;
@@ -102,7 +93,7 @@ impl Walk {
         let mut window = self.pages.open_window();
         for n in 0..node.count {
             let child = self.pages.node(&mut window, &children[n..])?;
-            if self.way.is_copy {
+            if self.is_copy {
                 // A write finds a node in its parent by its first key, and merges it with a sibling.
                 require(node.count > 1 && child.count > 0 && child.key(0)? == node.key(n)?)?;
             }
@@ -114,11 +105,6 @@ impl Walk {
         }
         self.pages.close_window(window);
         Some(())
-    }
-
-    /// A leaf whose place in its tree has been checked.
-    pub fn placed_leaf(&mut self, bucket: &mut Bucket, leaf: Node) -> Option<()> {
-        self.leaf(bucket, leaf, None)
     }
 
     fn leaf(&mut self, bucket: &mut Bucket, leaf: Node, turn: Option<&Turn>) -> Option<()> {

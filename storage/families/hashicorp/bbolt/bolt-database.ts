@@ -1,6 +1,6 @@
 /** Any bbolt file as the database that a program keeps beside its Raft directory. */
+import { hasCode } from '../../../../core/errors.ts';
 import { ownMemory } from '../../../bulk/buffer-pool.ts';
-import { nativePart } from '../../../bulk/native-addon.ts';
 import type {
   DatabaseDigest,
   DatabaseFile,
@@ -20,6 +20,7 @@ import { proveNatively } from './native-proof.ts';
 import { planReads } from './read-plan.ts';
 import { rewriteBolt } from './rewrite-file.ts';
 import { sampledBytes } from './sampled-bytes.ts';
+import { SummaryWalk } from './summary-walk.ts';
 
 export const boltDatabase: ExternalDatabase = {
   liveBytes: ({ files, path }) => withBoltFile(files, path, liveBytes),
@@ -33,13 +34,19 @@ export const boltDatabase: ExternalDatabase = {
   lastTransaction: ({ files, path }) => withBoltFile(files, path, async ({ meta }) => meta.txid),
   digest: (given, pace) =>
     forProof(given, async ({ file, isCopy, requireAccounted }) => {
-      const proven = await proveNatively([file.handle], pace, [{ isCopy }]);
+      const proven = await proveNatively([{ file, isCopy }], pace);
       if (proven !== 'refused' && proven !== null) return proven;
       const digest = await digestBolt(new BucketWalk(file, pace));
       requireAccounted();
       return digest;
     }),
-  compare: (one, other, pace) => forProof(one, (a) => forProof(other, (b) => compare(a, b, pace))),
+  compare: async (one, other, pace) => {
+    const withBoth = <Result>(read: (a: Side, b: Side, pace: Pace) => Promise<Result>) =>
+      forProof(one, (a) => forProof(other, (b) => read(a, b, pace)));
+    const proven = await withBoth(compareInFileOrder);
+    // Both are opened again, because an audit cannot continue after it has thrown.
+    return proven === 'by-key' ? withBoth(compareByKey) : proven;
+  },
   rewriteWork: ({ files, path }) => withBoltFile(files, path, planReads),
   rewrite: ({ files, path }, pace, target, hasRoom) =>
     withBoltFile(files, path, async (file) => {
@@ -65,15 +72,27 @@ function forProof<Result>(
   });
 }
 
-async function compare(a: Side, b: Side, pace: Pace): Promise<DatabaseDigest | null> {
-  const natively = (order: { readonly gap?: number }) =>
-    proveNatively([a.file.handle, b.file.handle], pace, [
-      { isCopy: a.isCopy },
-      { isCopy: b.isCopy, ...order },
-    ]);
-  const plan = nativePart === null || b.isCopy ? null : await planReads(b.file);
-  let proven = plan?.provesInFileOrder === true ? await natively({ gap: plan.gap }) : 'refused';
-  if (proven === 'refused') proven = await natively({});
+/** A walk by key then names any damage. */
+async function compareInFileOrder(
+  a: Side,
+  b: Side,
+  pace: Pace,
+): Promise<DatabaseDigest | null | 'by-key'> {
+  const plan = b.isCopy ? null : await planReads(b.file);
+  if (plan?.provesInFileOrder !== true) return 'by-key';
+  try {
+    const walk = new SummaryWalk(b.file, pace, plan);
+    const digest = await compareContents(new BucketWalk(a.file, pace), walk);
+    if (digest !== null) a.requireAccounted();
+    return digest;
+  } catch (error) {
+    if (hasCode(error, 'data.corrupt')) return 'by-key';
+    throw error;
+  }
+}
+
+async function compareByKey(a: Side, b: Side, pace: Pace): Promise<DatabaseDigest | null> {
+  const proven = await proveNatively([a, b], pace);
   if (proven !== 'refused') return proven;
   const digest = await compareContents(new BucketWalk(a.file, pace), new BucketWalk(b.file, pace));
   if (digest !== null) for (const side of [a, b]) side.requireAccounted();
@@ -89,7 +108,7 @@ async function rewriteSorted(
   how: { files: FileLayer; pace: Pace; target: FileHandle; hasRoom: ScratchRoom },
 ): Promise<boolean> {
   const { files, pace, target, hasRoom } = how;
-  const plan = nativePart === null ? null : await planReads(file);
+  const plan = await planReads(file);
   if (plan?.scratch == null || !hasRoom(plan.scratch)) return false;
   const scratch = await files.openScratch?.(file.pages.path);
   if (scratch == null) return false;

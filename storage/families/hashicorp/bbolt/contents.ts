@@ -19,10 +19,28 @@ import {
   type TreePage,
 } from './pages.ts';
 
+/** Stands for a leaf's part of the stream. */
+export interface Summary {
+  readonly size: number;
+  /** The beginning of that part's {@link summaryHash}. */
+  readonly hash: Buffer;
+}
+
+export const summaryHash = 'sha256';
+
 /** A BucketWalk. */
 interface Walk {
   readonly file: BoltFile;
   leaves(bucket: Bucket): AsyncIterable<readonly TreePage[]>;
+  /** Only a SummaryWalk has it. */
+  summaries?(bucket: Bucket): AsyncIterable<Summary | TreePage> | null;
+}
+
+type Piece = Buffer | Summary;
+
+/** What precedes the key and the value of an item that is not a bucket. */
+export function keyLabel(leaf: TreePage, i: number): string {
+  return `k${keyBytes(leaf, i)},${valueBytes(leaf, i)}:`;
 }
 
 /** A piece ends at the first item or part of a group of leaves after this many bytes. */
@@ -52,12 +70,12 @@ class Contents {
   }
 
   /** No piece is empty. Each is valid until the one after the next is requested. */
-  async *pieces(): AsyncGenerator<Buffer, void> {
+  async *pieces(): AsyncGenerator<Piece, void> {
     yield* this.#ofBucket(await this.#walk.file.rootBucket());
     yield this.#take();
   }
 
-  async *#ofBucket(bucket: Bucket): AsyncGenerator<Buffer, void> {
+  async *#ofBucket(bucket: Bucket): AsyncGenerator<Piece, void> {
     for await (const group of this.#walk.leaves(bucket)) {
       for (const leaves of inParts(group)) {
         if (!this.#addNatively(leaves)) yield* this.#ofLeaves(leaves);
@@ -67,7 +85,7 @@ class Contents {
     this.#add('.');
   }
 
-  async *#ofLeaves(leaves: readonly TreePage[]): AsyncGenerator<Buffer, void> {
+  async *#ofLeaves(leaves: readonly TreePage[]): AsyncGenerator<Piece, void> {
     for (const leaf of leaves) {
       for (let i = 0; i < leaf.count; i += 1) {
         if (isBucket(leaf, i)) yield* this.#ofInner(leaf, i);
@@ -78,12 +96,22 @@ class Contents {
     }
   }
 
-  async *#ofInner(leaf: TreePage, i: number): AsyncGenerator<Buffer, void> {
+  async *#ofInner(leaf: TreePage, i: number): AsyncGenerator<Piece, void> {
     const { key, value } = itemOf(leaf, i);
     const sequence = value.subarray(8, bucketHeaderBytes);
     this.#add(`b${key.length},${sequence.length}:${key}`, sequence);
     this.counts.buckets += 1;
-    yield* this.#ofBucket(await this.#walk.file.bucketIn(value));
+    const bucket = await this.#walk.file.bucketIn(value);
+    const summaries = this.#walk.summaries?.(bucket);
+    yield* summaries == null ? this.#ofBucket(bucket) : this.#ofSummaries(summaries);
+  }
+
+  async *#ofSummaries(parts: AsyncIterable<Summary | TreePage>): AsyncGenerator<Piece, void> {
+    for await (const part of parts) {
+      if ('page' in part) yield* this.#ofLeaves([part]);
+      else yield* this.#used > 0 ? [this.#take(), part] : [part];
+    }
+    this.#add('.');
   }
 
   *#ofLargeKey(leaf: TreePage, i: number): Generator<Buffer, void> {
@@ -96,7 +124,7 @@ class Contents {
   }
 
   #addKey(leaf: TreePage, i: number, bytes?: Uint8Array): void {
-    this.#add(`k${keyBytes(leaf, i)},${valueBytes(leaf, i)}:`, bytes);
+    this.#add(keyLabel(leaf, i), bytes);
     this.counts.keys += 1;
   }
 
@@ -169,6 +197,7 @@ export async function digestContents(
   let hashing = Promise.resolve();
   try {
     for await (const piece of contents.pieces()) {
+      if (!Buffer.isBuffer(piece)) throw new TypeError('a summary cannot be digested');
       await hashing;
       hashing = hash.add(piece);
       // Its failure is reported when it is awaited.
@@ -181,23 +210,50 @@ export async function digestContents(
   return { digest: hash.hex(), ...contents.counts };
 }
 
-/** Reads both files in full, and hashes only one. Returns their digest, or null if they differ. */
+/** Compares a piece with the bytes of the other file, which come in parts. */
+class Expected {
+  readonly #piece: Piece;
+  readonly #hash = createHash(summaryHash);
+  left: number;
+
+  constructor(piece: Piece) {
+    this.#piece = piece;
+    this.left = Buffer.isBuffer(piece) ? piece.length : piece.size;
+  }
+
+  /** False once the piece is known to differ. @param part at most {@link left} bytes */
+  take(part: Buffer): boolean {
+    const piece = this.#piece;
+    this.left -= part.length;
+    if (Buffer.isBuffer(piece)) {
+      const end = piece.length - this.left;
+      return part.compare(piece, end - part.length, end) === 0;
+    }
+    this.#hash.update(part);
+    return this.left > 0 || piece.hash.compare(this.#hash.digest(), 0, piece.hash.length) === 0;
+  }
+}
+
+/**
+ * Reads both files in full, and hashes only one. Returns their digest, or null if they differ.
+ * @param other may be a SummaryWalk
+ */
 export async function compareContents(one: Walk, other: Walk): Promise<DatabaseDigest | null> {
   const others = new Contents(other).pieces();
-  let rest: Buffer = Buffer.alloc(0);
+  let expected = new Expected(Buffer.alloc(0));
   let isEqual = true;
   const compare = async (piece: Buffer): Promise<void> => {
     for (let at = 0; isEqual && at < piece.length;) {
-      if (rest.length === 0) rest = (await others.next()).value ?? rest;
-      const count = Math.min(rest.length, piece.length - at);
-      isEqual = count > 0 && piece.compare(rest, 0, count, at, at + count) === 0;
-      rest = rest.subarray(count);
-      at += count;
+      const next = expected.left === 0 ? (await others.next()).value : undefined;
+      if (next !== undefined) expected = new Expected(next);
+      const part = piece.subarray(at, at + expected.left);
+      isEqual = part.length > 0 && expected.take(part);
+      at += part.length;
     }
   };
   try {
     const digest = await digestContents(one, compare);
-    return isEqual && rest.length === 0 && (await others.next()).done === true ? digest : null;
+    return isEqual && expected.left === 0 && (await others.next()).done === true ? digest : null;
   } finally {
     await others.return();
   }

@@ -5,12 +5,10 @@
 import type { Pace } from '../../../external-database.ts';
 import type { BoltFile, Bucket, Walk } from './bolt-file.ts';
 import { BucketWalk } from './bucket-walk.ts';
+import { childrenOf, lowestBranches } from './file-order.ts';
 import { LeafSort, type Sorting } from './leaf-sort.ts';
-import { childOf, type TreePage } from './pages.ts';
+import type { TreePage } from './pages.ts';
 import { leavesPerPass, minSortedHeight } from './read-plan.ts';
-
-/** More than libuv has threads for. */
-const branchesAtOnce = 16;
 
 export class FileOrderWalk extends BucketWalk {
   readonly #sorting: Sorting;
@@ -29,30 +27,15 @@ export class FileOrderWalk extends BucketWalk {
     }
     this.#isSorting = true;
     let pages: number[] = [];
-    for await (const children of this.#leafPages([bucket.root], bucket.height)) {
-      if (pages.length + children.length > leavesPerPass) {
+    const descent = { seen: (branch: TreePage) => this.reach(branch), pace: this.pace };
+    for await (const branch of lowestBranches(this.file.pages, bucket, descent)) {
+      if (pages.length + branch.count > leavesPerPass) {
         yield* new LeafSort(this.file.pages, pages, this.#sorting).leaves(this.pace);
         pages = [];
       }
-      for (const page of children) pages.push(page);
+      for (const page of childrenOf(branch)) pages.push(page);
     }
     yield* new LeafSort(this.file.pages, pages, this.#sorting).leaves(this.pace);
     this.#isSorting = false;
-  }
-
-  async *#leafPages(pages: readonly number[], height: number): AsyncGenerator<readonly number[]> {
-    const reader = this.file.pages;
-    for (let from = 0; from < pages.length; from += branchesAtOnce) {
-      const some = pages.slice(from, from + branchesAtOnce);
-      for (const branch of await Promise.all(some.map((page) => reader.node(page)))) {
-        if (branch.isLeaf)
-          throw reader.damaged(branch.page, `page ${branch.page} is a leaf among branches`);
-        this.reach(branch);
-        const children = Array.from({ length: branch.count }, (_, i) => childOf(branch, i));
-        if (height === 1) yield children;
-        else yield* this.#leafPages(children, height - 1);
-      }
-      await this.pace(0);
-    }
   }
 }

@@ -8,9 +8,10 @@
 import type { Pace } from '../../../external-database.ts';
 import type { FileHandle } from '../../../files/file-layer.ts';
 import { readAt } from '../read-at.ts';
+import { inFileOrder } from './file-order.ts';
 import type { PageReader } from './page-reader.ts';
 import type { TreePage } from './pages.ts';
-import { leavesPerPass, type ReadPlan } from './read-plan.ts';
+import type { ReadPlan } from './read-plan.ts';
 
 const placeBytes = 4;
 
@@ -45,7 +46,7 @@ export class LeafSort {
   readonly #perPart: number;
   #end = 0;
 
-  /** @param pages at most {@link leavesPerPass}, in the order of their keys */
+  /** @param pages those of one pass, in the order of their keys */
   constructor(reader: PageReader, pages: readonly number[], how: Sorting) {
     const { memory, leafBytes } = how;
     [this.#reader, this.#pages, this.#how] = [reader, pages, how];
@@ -86,12 +87,9 @@ export class LeafSort {
   }
 
   async #distribute(pace: Pace): Promise<void> {
-    const order = Float64Array.from(this.#pages, (page, place) => page * leavesPerPass + place);
-    order.sort();
-    let done = 0;
-    for await (const leaves of this.#reader.leaves(pagesOf(order), this.#how)) {
-      for (const { bytes, start, used } of leaves) {
-        const place = (order[done++] as number) % leavesPerPass;
+    for await (const { leaves, places } of inFileOrder(this.#reader, this.#pages, this.#how)) {
+      for (const [i, { bytes, start, used }] of leaves.entries()) {
+        const place = places[i] as number;
         if (placeBytes + used > minBlockBytes) continue;
         const part = this.#parts[Math.floor(place / this.#perPart)] as Part;
         if (part.filled + placeBytes + used > part.block.length) await this.#write(part);
@@ -154,9 +152,4 @@ export class LeafSort {
   #sizeAt(place: number): number {
     return this.#sizes[place] ?? 0;
   }
-}
-
-async function* pagesOf(order: Float64Array): AsyncGenerator<readonly number[]> {
-  for (let from = 0; from < order.length; from += 1024)
-    yield Array.from(order.subarray(from, from + 1024), (one) => Math.floor(one / leavesPerPass));
 }

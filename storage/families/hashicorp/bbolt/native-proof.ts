@@ -1,20 +1,18 @@
 /** Digests and compares bbolt files with the addon's own reader (native/src/bbolt.rs). */
-import { nativePart, type BoltSource } from '../../../bulk/native-addon.ts';
+import { nativePart } from '../../../bulk/native-addon.ts';
 import type { DatabaseDigest, Pace } from '../../../external-database.ts';
 import type { FileHandle } from '../../../files/file-layer.ts';
 
 /**
- * @param ways how each of the files is read
  * @returns the digest that all files have, null if their contents differ, and `refused` if
  *   TypeScript has to read them: the addon is missing, or has found one damaged
  */
 export async function proveNatively(
-  files: readonly FileHandle[],
+  files: readonly { readonly file: { readonly handle: FileHandle }; readonly isCopy: boolean }[],
   pace: Pace,
-  ways: readonly Partial<Omit<BoltSource, 'descriptor'>>[] = [],
 ): Promise<DatabaseDigest | null | 'refused'> {
-  const sources = files.flatMap(({ descriptor }, i) =>
-    descriptor === undefined ? [] : { descriptor, isCopy: false, ...ways[i] },
+  const sources = files.flatMap(({ file: { handle }, isCopy }) =>
+    handle.descriptor === undefined ? [] : { descriptor: handle.descriptor, isCopy },
   );
   const proof = sources.length === files.length ? nativePart?.proveBolt(sources) : null;
   if (proof == null) return 'refused';

@@ -4,9 +4,9 @@
  */
 import { fail } from '../../../../core/errors.ts';
 import { ownMemory } from '../../../bulk/buffer-pool.ts';
-import { nativePart } from '../../../bulk/native-addon.ts';
 import { prefetch } from '../../../bulk/prefetch.ts';
 import type { FileHandle } from '../../../files/file-layer.ts';
+import { readCached, requestRange } from '../../../os/page-cache.ts';
 import { readAt } from '../read-at.ts';
 import { bytesNeeded, PageFlag, pageHeaderBytes, readPageId, type TreePage } from './pages.ts';
 
@@ -16,7 +16,7 @@ const maxNodeBytes = 320 * 1024 * 1024;
 const windowBytes = 1024 * 1024;
 /** Reading this many unwanted pages costs less than another read. */
 export const maxSkippedPages = 4;
-/** The leaves of random keys are scattered. From this many reads on, one job does them all. */
+/** The leaves of random keys are scattered. From this many reads on, the cache is tried first. */
 const minScatteredRuns = 8;
 /** The rest of a longer leaf is read when its turn comes. */
 const maxGuessedPages = 16;
@@ -137,19 +137,16 @@ export class PageReader {
 
   async #readRuns(bytes: Buffer, runs: readonly Run[], isCold: boolean): Promise<void> {
     const { descriptor } = this.#file;
-    if (
-      nativePart !== null &&
-      descriptor !== undefined &&
-      (isCold || runs.length >= minScatteredRuns)
-    ) {
-      const ranges = new Float64Array(2 * runs.length);
-      for (const [i, { page, start, end }] of runs.entries()) {
-        ranges[2 * i] = page * this.pageSize;
-        ranges[2 * i + 1] = end - start;
-      }
-      if (await nativePart.readRanges(descriptor, bytes, ranges, isCold)) return;
+    const isScattered = descriptor !== undefined && (isCold || runs.length >= minScatteredRuns);
+    const reads: Promise<Buffer>[] = [];
+    for (const { page, start, end } of runs) {
+      const [target, position] = [bytes.subarray(start, end), page * this.pageSize];
+      // A miss among ascending pages would make the kernel read ahead, through all gaps.
+      if (isScattered && !isCold && readCached(descriptor, target, position)) continue;
+      if (isScattered) requestRange(descriptor, position, target.length);
+      reads.push(this.#read(target, page));
     }
-    await Promise.all(runs.map((run) => this.#read(bytes.subarray(run.start, run.end), run.page)));
+    await Promise.all(reads);
   }
 
   #plan(pages: readonly number[], { leafPages, gap }: { leafPages: number; gap: number }) {

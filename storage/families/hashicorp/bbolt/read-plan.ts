@@ -4,7 +4,6 @@
  * The choice rests on a sample, and affects only the speed.
  */
 import { hasCode } from '../../../../core/errors.ts';
-import { nativePart } from '../../../bulk/native-addon.ts';
 import type { RewriteWork } from '../../../external-database.ts';
 import { cloudDisk, diskMs, fetchedBytes, type DiskWork } from '../../../os/disk-reads.ts';
 import type { BoltFile, Bucket } from './bolt-file.ts';
@@ -59,8 +58,7 @@ export async function planReads(file: BoltFile): Promise<ReadPlan | null> {
   };
   const { gap, work: inFileOrder } = bestGap(file, layout);
   const spilled = { ...inFileOrder, bytes: inFileOrder.bytes + cold * leaves * bytes };
-  const pays = (work: DiskWork): boolean =>
-    nativePart !== null && ms(work) < worthwhile * ms(byKey);
+  const pays = (work: DiskWork): boolean => ms(work) < worthwhile * ms(byKey);
   const scratch = {
     bytes: Math.ceil(sizeMargin * Math.min(leaves, leavesPerPass) * bytes),
     copyBytes: Math.ceil(sizeMargin * leaves * bytes),

@@ -60,7 +60,10 @@ async function copyOfVaultDb(): Promise<Copy> {
   await target.close();
   const byAddon = async (): Promise<boolean> => {
     const both = [await files.open(path, 'read'), await files.open(source.path, 'read')];
-    const proven = await proveNatively(both, unpaced, [{ isCopy: true }]);
+    const proven = await proveNatively(
+      both.map((handle, i) => ({ file: { handle }, isCopy: i === 0 })),
+      unpaced,
+    );
     for (const file of both) await file.close();
     return proven !== null && proven !== 'refused';
   };

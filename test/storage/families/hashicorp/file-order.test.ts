@@ -17,13 +17,15 @@ import { dirname, join } from 'node:path';
 import * as fc from 'fast-check';
 import { describe, expect, onTestFinished, test } from 'vitest';
 
-import { nativePart } from '../../../../storage/bulk/native-addon.ts';
+import { hasCode } from '../../../../core/errors.ts';
 import type { Pace } from '../../../../storage/external-database.ts';
 import { boltDatabase } from '../../../../storage/families/hashicorp/bbolt/bolt-database.ts';
 import { withBoltFile } from '../../../../storage/families/hashicorp/bbolt/bolt-file.ts';
+import { BucketWalk } from '../../../../storage/families/hashicorp/bbolt/bucket-walk.ts';
+import { compareContents } from '../../../../storage/families/hashicorp/bbolt/contents.ts';
 import { FileOrderWalk } from '../../../../storage/families/hashicorp/bbolt/file-order-walk.ts';
-import { proveNatively } from '../../../../storage/families/hashicorp/bbolt/native-proof.ts';
 import { rewriteBolt } from '../../../../storage/families/hashicorp/bbolt/rewrite-file.ts';
+import { SummaryWalk } from '../../../../storage/families/hashicorp/bbolt/summary-walk.ts';
 import type { FileLayer } from '../../../../storage/files/file-layer.ts';
 import { nodeFileLayer as files } from '../../../../storage/files/node-file-layer.ts';
 import { SparingReads } from '../../../../storage/files/sparing-reads.ts';
@@ -58,21 +60,24 @@ async function copySorted(
   return `${path}.new`;
 }
 
-async function prove(
+/** In file order if it has a `gap`, and otherwise by key. */
+function prove(
   copy: string,
   old: string,
-  order: { gap?: number },
+  { gap }: { gap?: number },
   pace = unpaced,
 ): Promise<unknown> {
-  const both = [await files.open(copy, 'read'), await files.open(old, 'read')];
-  try {
-    return await proveNatively(both, pace, [{ isCopy: true }, order]);
-  } finally {
-    for (const file of both) await file.close();
-  }
+  return withBoltFile(files, copy, (one) =>
+    withBoltFile(files, old, (other) =>
+      compareContents(
+        new BucketWalk(one, pace),
+        gap === undefined ? new BucketWalk(other, pace) : new SummaryWalk(other, pace, { gap }),
+      ),
+    ),
+  ).catch((error: unknown) => (hasCode(error, 'data.corrupt') ? 'refused' : Promise.reject(error)));
 }
 
-describe.skipIf(nativePart === null || missing('go'))('in file order [CUT-17] [EQ-3]', () => {
+describe.skipIf(missing('go'))('in file order [CUT-17] [EQ-3]', () => {
   test.each([
     { what: 'one part', pageSize: 4096, size: 3000, memoryBytes: 2 ** 24, leafBytes: 2500 },
     { what: 'many parts', pageSize: 1024, size: 3000, memoryBytes: 2 ** 18, leafBytes: 700 },
@@ -169,80 +174,77 @@ async function onDisk(): Promise<string> {
   return path;
 }
 
-describe.skipIf(nativePart === null || missing('go') || !canBeCold())(
-  'a file on a disk [CUT-17]',
-  () => {
-    /** Proves the copy, and returns what the scratch file was like while it was open. */
-    async function compact(
-      path: string,
-      { hasRoom = true, isFull = false } = {},
-    ): Promise<object | null> {
-      let seen: object | null = null;
-      const watched: FileLayer = {
-        ...files,
-        openScratch: async (beside) => {
-          const file = await (isFull
-            ? files.open('/dev/full', 'read-write')
-            : files.openScratch?.(beside));
-          const { uid, gid, mode, nlink } = fstatSync(file?.descriptor ?? -1);
-          seen = { uid, gid, mode, nlink, names: readdirSync(dirname(path)).toSorted() };
-          return file ?? null;
-        },
-      };
-      const copy = { files, path: `${path}.new`, isCopy: true };
-      const target = await files.open(copy.path, 'create');
-      await boltDatabase.rewrite({ files: watched, path }, unpaced, target, () => hasRoom);
-      await target.close();
-      evict(path);
-      expect(await boltDatabase.compare?.(copy, { files, path }, unpaced)).toEqual(
-        await boltDatabase.digest({ files, path }, unpaced),
-      );
-      return seen;
-    }
+describe.skipIf(missing('go') || !canBeCold())('a file on a disk [CUT-17]', () => {
+  /** Proves the copy, and returns what the scratch file was like while it was open. */
+  async function compact(
+    path: string,
+    { hasRoom = true, isFull = false } = {},
+  ): Promise<object | null> {
+    let seen: object | null = null;
+    const watched: FileLayer = {
+      ...files,
+      openScratch: async (beside) => {
+        const file = await (isFull
+          ? files.open('/dev/full', 'read-write')
+          : files.openScratch?.(beside));
+        const { uid, gid, mode, nlink } = fstatSync(file?.descriptor ?? -1);
+        seen = { uid, gid, mode, nlink, names: readdirSync(dirname(path)).toSorted() };
+        return file ?? null;
+      },
+    };
+    const copy = { files, path: `${path}.new`, isCopy: true };
+    const target = await files.open(copy.path, 'create');
+    await boltDatabase.rewrite({ files: watched, path }, unpaced, target, () => hasRoom);
+    await target.close();
+    evict(path);
+    expect(await boltDatabase.compare?.(copy, { files, path }, unpaced)).toEqual(
+      await boltDatabase.digest({ files, path }, unpaced),
+    );
+    return seen;
+  }
 
-    test('gets a scratch file without a name, with its own owner and mode, only if it is cold', async () => {
-      const path = await onDisk();
-      chmodSync(path, 0o640);
-      if (process.getuid?.() === 0) chownSync(path, 65_534, 65_533);
-      expect(await compact(path)).toBeNull();
-      evict(path);
-      const { uid, gid, mode } = statSync(path);
-      const names = ['vault.db', 'vault.db.new'];
-      expect(await compact(path)).toEqual({ uid, gid, mode, nlink: 0, names });
-    });
+  test('gets a scratch file without a name, with its own owner and mode, only if it is cold', async () => {
+    const path = await onDisk();
+    chmodSync(path, 0o640);
+    if (process.getuid?.() === 0) chownSync(path, 65_534, 65_533);
+    expect(await compact(path)).toBeNull();
+    evict(path);
+    const { uid, gid, mode } = statSync(path);
+    const names = ['vault.db', 'vault.db.new'];
+    expect(await compact(path)).toEqual({ uid, gid, mode, nlink: 0, names });
+  });
 
-    test('is copied by key if the scratch file does not fit, or finds the disk full', async () => {
-      const path = await onDisk();
-      evict(path);
-      expect(await compact(path, { hasRoom: false })).toBeNull();
-      evict(path);
-      expect(await compact(path, { isFull: true })).not.toBeNull();
-    });
+  test('is copied by key if the scratch file does not fit, or finds the disk full', async () => {
+    const path = await onDisk();
+    evict(path);
+    expect(await compact(path, { hasRoom: false })).toBeNull();
+    evict(path);
+    expect(await compact(path, { isFull: true })).not.toBeNull();
+  });
 
-    test('is expected to take a fraction of the reads in file order, and none if it is cached', async () => {
-      const path = await onDisk();
-      const none = { requests: 0, bytes: 0 };
-      expect(await boltDatabase.rewriteWork?.({ files, path })).toMatchObject({
-        copy: none,
-        proof: none,
-        scratch: null,
-      });
-      evict(path);
-      const work = await boltDatabase.rewriteWork?.({ files, path });
-      expect(work?.copy.requests).toBeGreaterThan(3 * (work?.proof.requests ?? Infinity));
+  test('is expected to take a fraction of the reads in file order, and none if it is cached', async () => {
+    const path = await onDisk();
+    const none = { requests: 0, bytes: 0 };
+    expect(await boltDatabase.rewriteWork?.({ files, path })).toMatchObject({
+      copy: none,
+      proof: none,
+      scratch: null,
     });
+    evict(path);
+    const work = await boltDatabase.rewriteWork?.({ files, path });
+    expect(work?.copy.requests).toBeGreaterThan(3 * (work?.proof.requests ?? Infinity));
+  });
 
-    test('leaves most of a slow disk to its server while a preflight reads it [ROLL-2]', async () => {
-      const path = await onDisk();
-      evict(path);
-      const file = await new SparingReads(files).files.open(path, 'read');
-      onTestFinished(() => file.close());
-      const [count, beganMs] = [320, performance.now()];
-      // Backwards, so that the kernel does not read ahead.
-      const positions = Array.from({ length: count }, (_, i) => (count - i) * 16_384);
-      await Promise.all(positions.map((at) => file.read(Buffer.alloc(4096), 0, 4096, at)));
-      const perSecond = (1000 * count) / (performance.now() - beganMs);
-      expect(perSecond).toBeLessThan(cloudDisk.readsPerSecond / 2);
-    });
-  },
-);
+  test('leaves most of a slow disk to its server while a preflight reads it [ROLL-2]', async () => {
+    const path = await onDisk();
+    evict(path);
+    const file = await new SparingReads(files).files.open(path, 'read');
+    onTestFinished(() => file.close());
+    const [count, beganMs] = [320, performance.now()];
+    // Backwards, so that the kernel does not read ahead.
+    const positions = Array.from({ length: count }, (_, i) => (count - i) * 16_384);
+    await Promise.all(positions.map((at) => file.read(Buffer.alloc(4096), 0, 4096, at)));
+    const perSecond = (1000 * count) / (performance.now() - beganMs);
+    expect(perSecond).toBeLessThan(cloudDisk.readsPerSecond / 2);
+  });
+});

@@ -26,7 +26,10 @@ const unpaced: Pace = async () => {};
 async function byAddon(paths: readonly string[], pace = unpaced): Promise<unknown> {
   const handles = await Promise.all(paths.map((path) => files.open(path, 'read')));
   try {
-    return await proveNatively(handles, pace);
+    return await proveNatively(
+      handles.map((handle) => ({ file: { handle }, isCopy: false })),
+      pace,
+    );
   } finally {
     await Promise.all(handles.map((handle) => handle.close()));
   }
