@@ -3,9 +3,9 @@
  * remembers only the length and the hash of each leaf's part of the contents (contents.ts).
  *
  * That suffices to compare the file with one that is read by key. If their contents are equal, the
- * keys of both ascend. A search then finds every key, because each key of a branch must be the first
- * key of its child. bbolt writes them so. This walk throws `data.corrupt` for any other tree, even
- * if a walk by key would accept it.
+ * keys of both ascend. A search then finds every key, because each key of a branch must be the
+ * first key of its child. bbolt writes them so. This walk throws `data.corrupt` for any other tree,
+ * even if a walk by key would accept it.
  */
 import { createHash, hash } from 'node:crypto';
 
@@ -54,8 +54,8 @@ export class SummaryWalk extends BucketWalk {
       const key = firstKeys.get(branch.page);
       firstKeys.delete(branch.page);
       if (key !== undefined && key !== keyOf(branch, 0)) throw this.#misplaced(branch);
-      for (let i = 0; height > 1 && i < branch.count; i += 1)
-        firstKeys.set(childOf(branch, i), keyOf(branch, i));
+      if (height === 1) return;
+      for (let i = 0; i < branch.count; i += 1) firstKeys.set(childOf(branch, i), keyOf(branch, i));
     };
     let pages: number[] = [];
     for await (const branch of lowestBranches(this.file.pages, tree, { seen, pace: this.pace })) {

@@ -165,6 +165,12 @@ function canBeCold(): boolean {
   return fetchedBytes() > before;
 }
 
+async function compareCold(path: string): Promise<unknown> {
+  evict(path);
+  const copy = { files, path: `${path}.new`, isCopy: true };
+  return boltDatabase.compare?.(copy, { files, path }, unpaced);
+}
+
 async function onDisk(): Promise<string> {
   const directory = mkdtempSync(join(tmpdir(), 'quorumshift-cold-'));
   onTestFinished(() => rmSync(directory, { recursive: true }));
@@ -192,14 +198,10 @@ describe.skipIf(missing('go') || !canBeCold())('a file on a disk [CUT-17]', () =
         return file ?? null;
       },
     };
-    const copy = { files, path: `${path}.new`, isCopy: true };
-    const target = await files.open(copy.path, 'create');
+    const target = await files.open(`${path}.new`, 'create');
     await boltDatabase.rewrite({ files: watched, path }, unpaced, target, () => hasRoom);
     await target.close();
-    evict(path);
-    expect(await boltDatabase.compare?.(copy, { files, path }, unpaced)).toEqual(
-      await boltDatabase.digest({ files, path }, unpaced),
-    );
+    expect(await compareCold(path)).toEqual(await boltDatabase.digest({ files, path }, unpaced));
     return seen;
   }
 
@@ -220,6 +222,27 @@ describe.skipIf(missing('go') || !canBeCold())('a file on a disk [CUT-17]', () =
     expect(await compact(path, { hasRoom: false })).toBeNull();
     evict(path);
     expect(await compact(path, { isFull: true })).not.toBeNull();
+  });
+
+  test('is proven by key if a branch has a key that only separates its children', async () => {
+    const path = await onDisk();
+    await compact(path);
+    const file = readFileSync(path);
+    const [size] = fieldsOf(file).filter(({ name }) => name === 'branch key size');
+    if (size === undefined) throw new Error('the file has no branch');
+    writeFileSync(path, damaged(file, size, valueOf(file, size) - 1n));
+    expect(await prove(`${path}.new`, path, { gap: 4 })).toBe('refused');
+    expect(await compareCold(path)).toEqual(await boltDatabase.digest({ files, path }, unpaced));
+  });
+
+  test('is not replaced by a copy that has lost a page', async () => {
+    const path = await onDisk();
+    await compact(path);
+    const copy = Buffer.concat([readFileSync(`${path}.new`), Buffer.alloc(4096)]);
+    const end = fieldsOf(copy).find(({ name }) => name === 'newer meta end');
+    if (end === undefined) throw new Error('the file has no meta page');
+    writeFileSync(`${path}.new`, damaged(copy, end, valueOf(copy, end) + 1n, true));
+    await expect(compareCold(path)).rejects.toThrow('neither in use nor free');
   });
 
   test('is expected to take a fraction of the reads in file order, and none if it is cached', async () => {
