@@ -183,7 +183,8 @@ describe(`a compaction with vault.db [CUT-17] (seed ${seed})`, () => {
             'info'
           ] as StepFacts['admit'],
       );
-      if (!isReplaced) return expect(Object.keys(finalized ?? {})).toEqual(['source', 'survivor']);
+      const said = [finalized?.warning, finalized?.savedBytes];
+      if (!isReplaced) return expect(said).toEqual([undefined, admitted?.savedBytes]);
       expect(finalized?.warning).toMatch(
         /a snapshot .* has replaced the compacted vault.db of .* with a file of 1\d\d/,
       );
