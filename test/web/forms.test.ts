@@ -245,7 +245,7 @@ describe.skipIf(isSkipped)('the forms of the page', { timeout: timeLimits.journe
     await site.cli('freeze', 'create', '--cluster', 'kv', '--reason', 'sale');
     await site.fleet.startCluster('kv', { approval: 'per-cluster' });
     const page = await site.open('/clusters/kv');
-    await shows(page.locator('.badge'), 'Frozen');
+    await shows(page.locator('.badge'), 'Needs approval');
     await press(page, 'Approve cutovers');
     await shows(page.getByRole('dialog'), 'then waits, because the cluster is frozen');
   });
