@@ -49,7 +49,8 @@ export interface AuditPageRequest extends AuditFilter {
 
 const mostLines = 1000;
 
-const subjectKinds = ['fleet', 'cluster', 'replica', 'schedule', 'freeze', 'token'];
+/** A request about a schedule has its id in Temporal as its subject, which is `quorumshift/…`. */
+const subjectKinds = ['fleet', 'cluster', 'replica', 'schedule', 'quorumshift', 'freeze', 'token'];
 
 export class AuditTable {
   readonly #tables: StoreDatabase;

@@ -137,6 +137,8 @@ function whileOpen(report: ReplicaReport, status: ReplicaStatus) {
       (isDecided && waiting?.kind !== 'failed') ||
       fullDiskAdvice(status.findings ?? [])?.canRollBack === true,
   });
+  // This resume is sent to the rollout, so the member's own workflow does not offer it.
+  const needsResume = waiting?.code === 'run.interrupted' && report.situation?.next != null;
   const isPausing = status.paused && status.waiting === null && progress?.paused !== true;
   // A rollout asks once to finalize all its members.
   const isDecidedAbove = status.coordinator != null && waiting?.kind === 'finalize';
@@ -150,7 +152,7 @@ function whileOpen(report: ReplicaReport, status: ReplicaStatus) {
     isNodeDown(status.view?.mode ?? 'stopped', status.phase);
   return {
     ...(isDown ? shownDown(shown) : shown),
-    actions,
+    actions: needsResume ? [...new Set([...actions, 'resume'])] : actions,
     next: choiceCommand([report], 'replica') ?? nextCommand(replica, status, { waiting, actions }),
     soakEndsMs: stage === 'soaking' ? soakEndsMs(status) : null,
   };

@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest';
 
 import { verifyStore } from '../../control/audit/audit-verification.ts';
+import { scheduleId } from '../../core/ids.ts';
 import { missing } from '../setup/toolchain.ts';
 import { appendMany, entry } from './audit-entries.ts';
 import { alter, onBothDatabases, openAgain, tamper } from './open-store.ts';
@@ -116,7 +117,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
       expect(await ids({ until: '2020' })).toEqual([]);
       expect(await ids({ since: '2020' })).toHaveLength(3);
       await store.audit.append(
-        entry('4', { subject: 'schedule/kv2', action: 'schedule.put', by: 'bob@m1' }),
+        entry('4', { subject: scheduleId('kv2'), action: 'schedule.put', by: 'bob@m1' }),
       );
       expect(await ids({ subject: 'kv2' })).toEqual(['3', '4']);
       expect(await ids({ subject: 'kv/n1' })).toEqual(['2']);

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 
 import type { BindingView } from '../../../activities/contract.ts';
 import { firstPhase, nextPhase, phaseNames, type Phase } from '../../../core/phases.ts';
+import { situationOf } from '../../../core/situation/situation.ts';
 import { currentProgress } from '../../../core/temporal/stalled-progress.ts';
 import { clusterView } from '../../../core/view/cluster-view.ts';
 import { progressView } from '../../../core/view/progress-view.ts';
@@ -53,6 +54,20 @@ function member(state: ReplicaState): ReplicaState {
   state.rollout.coordinator = 'cluster/kv';
   return state;
 }
+
+test('a member whose rollout is interrupted offers the resume of that rollout', () => {
+  const subject = 'replica/kv/n1';
+  const stored = { startedMs: 5, endedMs: null, holds: [] };
+  const runs = [
+    { subject, own: { subject, holds: [] } },
+    { subject: 'cluster/kv', workflow: null, stored },
+  ];
+  const situation = situationOf({ subject, runs });
+  expect(seen(member(at('swap', waits('approval'))), { situation })).toMatchObject({
+    actions: expect.arrayContaining(['resume']),
+    next: 'quorumshift cluster resume kv --if-interrupted',
+  });
+});
 
 describe('the view of a migration', () => {
   const usual = 'pause rollback throttle abandon';

@@ -96,7 +96,7 @@ describe.skipIf(missing('temporal'))('commands through the API', () => {
     expect(differences.map(({ kind }) => kind)).toEqual(
       Array.from({ length: 6 }, () => 'no-record'),
     );
-    expect((await as('operate', 'inventory', 'diff', file)).code).toBe(2);
+    expect(await json('operate', 'inventory', 'diff', file)).toMatchObject({ differences });
     const trail = ['audit', 'list', '--action', 'inventory.put', '--limit', '1'];
     const { lines } = (await json('view', ...trail)) as { lines: { subject: string }[] };
     expect(lines).toEqual([expect.objectContaining({ subject: 'inventory', role: 'admin' })]);

@@ -183,6 +183,11 @@ describe.skipIf(missing('temporal'))(
     });
 
     test('are not signed again if the stored input was changed [OPS-8]', async () => {
+      const refusal = await said(approver, 'cluster resume orders');
+      const [, lift] = /^10 .*(--lift \w{8})/.exec(refusal) ?? [];
+      expect(await said(approver, `cluster resume orders ${lift}`)).toMatch(/^0 continued/);
+      await waits('orders', 'soak');
+      await teams.fleet.workflow('cluster/orders').terminate('test');
       const { runs } = teams.store;
       const kept = await runs.get({ subject: 'cluster/orders', id: 'own' });
       if (kept?.run?.kind !== 'cluster') throw new Error('the rollout is not stored');
