@@ -135,7 +135,7 @@ describe.skipIf(missing('temporal') || missing('chromium'))(
     });
 
     test('is planned, refused for a failed check, corrected and started; its throttle stays', async () => {
-      const page = await open('/start/cluster/users', 'operate');
+      const page = await open('/start/cluster/users', 'approve');
       const button = (name: string) => page.getByRole('button', { name, exact: true });
       await page.getByLabel('Target URI').fill('sqlite:///outside/{member}');
       await page.getByLabel('Soak').first().fill('0s');
