@@ -7,7 +7,6 @@ import { cpus, release } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
-import { nativePart } from '../storage/bulk/native-addon.ts';
 import type { ProbeReport } from './probe.ts';
 
 export interface Measurement {
@@ -74,8 +73,7 @@ function readProbes(directory: string): ProbeReport | null {
 export function machineText(): string {
   const processors = `${cpus().length} × ${cpus()[0]?.model ?? 'unknown'}`;
   const software = `Linux ${release().split('-')[0]}, Node ${process.versions.node}`;
-  const addon = nativePart === null ? 'without' : 'with';
-  return `${processors}, ${software}, ${addon} the native addon`;
+  return `${processors}, ${software}`;
 }
 
 export function median(values: readonly number[]): number {

@@ -3,9 +3,8 @@ import { randomBytes } from 'node:crypto';
 import { closeSync, mkdtempSync, openSync, readdirSync, readSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 
-import { bulkCrc32c } from '../storage/bulk/crc32c.ts';
-import { doneWith, pack, unpack } from '../storage/bulk/lz4.ts';
-import { Blake3Hasher } from '../storage/bulk/native-packages.ts';
+import { pack, unpack } from '../storage/bulk/lz4.ts';
+import { Blake3Hasher, crc32c } from '../storage/bulk/native-packages.ts';
 import { nodeFileLayer } from '../storage/files/node-file-layer.ts';
 import { StreamedFile } from '../storage/files/streamed-file.ts';
 import { writeBraftDirectory } from './braft-directory.ts';
@@ -54,7 +53,7 @@ export async function measureUnits(options: {
     read: await gibibyte(async () => {
       for (const name of segments.slice(0, 16)) readPieces(join(log, name), pieces[0]);
     }),
-    checksum: await gibibyte(each(bulkCrc32c)),
+    checksum: await gibibyte(each(crc32c)),
     digest: await gibibyte(
       each((piece) => {
         for (let at = 0; at < piece.length; at += leafBytes) {
@@ -62,12 +61,7 @@ export async function measureUnits(options: {
         }
       }),
     ),
-    pack: await gibibyte(
-      each(async (piece) => {
-        const made = await pack(piece);
-        if (made !== null) doneWith(made);
-      }),
-    ),
+    pack: await gibibyte(each(pack)),
     unpack: await gibibyte(async () => {
       for (const one of packed) if (one.length > 0) unpack(one, pieceBytes);
     }),

@@ -100,7 +100,7 @@ export class Link {
     if (Array.isArray(upload)) return upload;
     this.upload = upload;
     const facts = withUnpacked(output, upload.digest);
-    for (const warning of warningsIn(facts, upload.needs)) say(`${this.name}: warning: ${warning}`);
+    for (const warning of warningsIn(facts)) say(`${this.name}: warning: ${warning}`);
     this.#has = valuesOf(facts, 'has');
     this.needsMemory = fitsOnlyInMemory(facts, upload.needs);
     return obstaclesIn(facts, upload.needs, this.#options.purpose);

@@ -71,15 +71,10 @@ function bytesIn(facts: string, name: string): number {
   return count * unit;
 }
 
-export function warningsIn(facts: string, { addonGlibc }: UploadNeeds): string[] {
-  const glibc = glibcIn(facts);
+export function warningsIn(facts: string): string[] {
   const [directory = ''] = valuesOf(facts, 'directory');
   const [label] = valuesOf(facts, 'label');
   return [
-    addonGlibc !== null &&
-      glibc !== null &&
-      isOlder(glibc, addonGlibc) &&
-      `the native addon needs glibc ${addonGlibc}, and it has ${glibc}, so its copy and its downtime take longer`,
     label !== undefined &&
       `SELinux labels ${directory} as ${label}, which a unit may not run; if the agent does not start, choose a directory with usr_t or bin_t, as with --remote-dir ${valuesOf(facts, 'usable')[0] ?? '<directory>'}`,
     valuesOf(facts, 'has').includes('fapolicyd') &&

@@ -1,6 +1,4 @@
 /** Works out what a machine needs to unpack and run the upload. */
-import { join } from 'node:path';
-
 import { isOlder } from '../core/text/versions.ts';
 import type { AgentRuntime } from './runtime/agent-runtime.ts';
 import { ownRuntime } from './runtime/agent-runtime.ts';
@@ -19,32 +17,27 @@ export interface UploadNeeds extends NodeNeeds {
   /** As `uname -sm` prints it. */
   readonly platform: string;
   readonly diskBytes: number;
-  /** The oldest version of glibc that runs the optional addon; null if any does. */
-  readonly addonGlibc: string | null;
 }
 
 /** Thousands of small files take whole blocks. */
 const slackBytes = 32 * 2 ** 20;
 
 /**
- * Returns what the upload needs on a machine: platform, disk space, libraries and glibc versions.
+ * Returns what the upload needs on a machine: platform, disk space, libraries and glibc version.
  * @param archives each in gzip, whose last four bytes are its unpacked size
  */
 export async function uploadNeeds(
   archives: readonly Buffer[],
-  addonDirectory: string,
-  { arch, machine, node, source }: AgentRuntime = ownRuntime(),
+  { machine, node, source }: AgentRuntime = ownRuntime(),
 ): Promise<UploadNeeds> {
   const sizes = archives.map((bytes) => bytes.length + bytes.readUInt32LE(bytes.length - 4));
   const { libraries, glibc } = await elfNeeds(node);
-  const addon = await elfNeeds(join(addonDirectory, `linux-${arch}.node`)).catch(() => null);
   return {
     platform: `Linux ${machine}`,
     diskBytes: sizes.reduce((sum, size) => sum + size, slackBytes),
     libraries,
     glibc,
     isOfficial: source !== undefined,
-    addonGlibc: addon?.glibc ?? null,
   };
 }
 

@@ -36,13 +36,10 @@ export interface UploadContents {
   readonly runtime: AgentRuntime;
   /** The packages that came from npm's registry, as `name@version`. */
   readonly fetched: readonly string[];
-  readonly hasAddon: boolean;
 }
 
 const layers =
   'activities cli client commands control core host install remote schemas storage worker workflows';
-
-const addonDirectory = join(installation, 'dist/native');
 
 const sha256 = (data: Buffer | string) => createHash('sha256').update(data).digest('hex');
 
@@ -51,27 +48,23 @@ export async function packUpload(say: Log, runtime: AgentRuntime = ownRuntime())
   const packages = agentPackages(runtime);
   const archives = [
     await runtimeArchive(runtime, { packages, say }),
-    await packArchive(ownFiles(runtime)),
+    await packArchive(ownFiles()),
   ];
   const bytes = Buffer.concat(archives);
-  const needs = await uploadNeeds(archives, addonDirectory, runtime);
+  const needs = await uploadNeeds(archives, runtime);
   const fetched = [...packages.absent.values()].map(specOf);
-  const hasAddon = existsSync(join(addonDirectory, `linux-${runtime.arch}.node`));
-  return { bytes, digest: sha256(bytes), needs, contents: { runtime, fetched, hasAddon } };
+  return { bytes, digest: sha256(bytes), needs, contents: { runtime, fetched } };
 }
 
-function ownFiles({ arch }: AgentRuntime): ArchivedFile[] {
+function ownFiles(): ArchivedFile[] {
   const read = (name: string, isWanted: (below: string) => boolean): ArchivedFile[] =>
     existsSync(join(installation, name))
       ? filesAt(join(installation, name), { name, isWanted })
       : [];
   const modules = layers.split(' ').map((layer) => `dist/${layer}`);
-  return [
-    ...['package.json', 'bin/quorumshift.mjs', 'examples/systemd', ...modules].flatMap((name) =>
-      read(name, (below) => !/\.(map|ts)$/.test(below)),
-    ),
-    ...read('dist/native', (below) => below.startsWith(`linux-${arch}`)),
-  ];
+  return ['package.json', 'bin/quorumshift.mjs', 'examples/systemd', ...modules].flatMap((name) =>
+    read(name, (below) => !/\.(map|ts)$/.test(below)),
+  );
 }
 
 async function runtimeArchive(

@@ -46,8 +46,6 @@ export async function writeInstallablePackage(tree, file) {
   const bundled = Object.keys({ ...manifest.dependencies, ...manifest.optionalDependencies });
   const text = JSON.stringify({ ...manifest, bundleDependencies: bundled }, null, 2);
   writeFileSync(join(copy, 'package.json'), text);
-  if (!existsSync(join(copy, 'dist/native/linux-x64.node')))
-    console.error('warning: the package lacks the native addon; make it on x86-64, with cargo');
   const owner = ['--owner=0', '--group=0', '--numeric-owner', '--mode=go-w,a+rX'];
   execFileSync('tar', ['--sort=name', ...owner, '-czf', file, 'package'], { cwd: dirname(copy) });
 }

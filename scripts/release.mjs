@@ -19,7 +19,7 @@ import { machine, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
 
-import { build, install, launch, requireNode, root, run } from './prepare.mjs';
+import { build, install, launch, requireNode, root } from './prepare.mjs';
 
 await launch(async () => {
   requireNode();
@@ -28,7 +28,6 @@ await launch(async () => {
   if (!values['as-built']) {
     await install();
     await build();
-    await run(process.execPath, [join(root, 'scripts', 'build-native.mjs'), '--if-possible']);
   }
   const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
   const name = `quorumshift-${version}-${process.platform}-${process.arch}.tar.gz`;

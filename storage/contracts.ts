@@ -192,26 +192,6 @@ export interface ReadOptions {
    * still checked.
    */
   readonly statesPayloads?: boolean;
-  /** The reader computes a digest, so batches may include their `leafHashes`. */
-  readonly hashesLeaves?: boolean;
-}
-
-/** Entries that are equal in two instances, read back from both, checked and compared. */
-export interface EqualRun {
-  readonly firstIndex: bigint;
-  readonly count: number;
-  /** The bytes of each side. */
-  readonly bytes: number;
-  /**
-   * The concatenated hashes of the digest's complete leaves in the run
-   * (storage/bulk/leaf-hashes.ts).
-   */
-  readonly leaves: Uint8Array;
-  /** Canonical entries before the first leaf that begins in the run, and after the last. */
-  readonly head: Uint8Array;
-  readonly tail: Uint8Array;
-  /** Each term, with the first index that has it. */
-  readonly terms: readonly { readonly firstIndex: bigint; readonly term: bigint }[];
 }
 
 /** One replica's durable state in one family. */
@@ -225,13 +205,6 @@ export interface Instance {
    * @throws `log.out-of-range`, `data.corrupt`
    */
   read(from: bigint, to: bigint, options?: ReadOptions): AsyncIterable<EntryBatch>;
-  /**
-   * Compares the log with that of `other`, from the first index on and faster than {@link read},
-   * and yields the runs that are equal. It ends early, before data that differs, is damaged, or
-   * needs a closer look, and the caller reads the rest. Null, or absent, if there is no faster way
-   * for these two instances.
-   */
-  equalRuns?(other: Instance): AsyncIterable<EqualRun> | null;
   /**
    * Applies one mutation; durable when resolved. A refusal (LOG-2 to LOG-7) changes nothing; any
    * other failure poisons the instance (LOG-8).

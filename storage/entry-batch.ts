@@ -15,15 +15,8 @@
  */
 import { fail } from '../core/errors.ts';
 import type { Draft } from './bulk/draft.ts';
-import { leafHashesFrom, type LeafHashes } from './bulk/leaf-hashes.ts';
-import { nativePart, offsetRoom, type NativeRun } from './bulk/native-addon.ts';
 
 export const entryHeaderBytes = 24;
-
-/**
- * The least size that the native addon parses. Below this, a native call costs more than it saves.
- */
-const minNativeParse = 16 * 1024;
 
 /** Where a canonical header has its type, and its index. */
 export const typeOffset = 8;
@@ -62,10 +55,6 @@ export interface EntryBatch {
   readonly oneTerm?: boolean;
   /** Whether no NO_OP in the batch has a payload; absent if unknown. */
   readonly plainNoOps?: boolean;
-  /**
-   * The hashes of the batch's leaves, if the reader has computed them. Saves the digest the work.
-   */
-  readonly leafHashes?: LeafHashes;
   /**
    * All entries as storage/bulk/lz4.ts packs them, if the reader had them in that form. Saves the
    * compression for a writer that stores them packed. Valid as long as `bytes`.
@@ -142,7 +131,6 @@ export function sliceBatch(batch: EntryBatch, start: number, end: number): Entry
   };
   if (batch.oneTerm === true) slice.oneTerm = true;
   if (batch.plainNoOps === true) slice.plainNoOps = true;
-  if (batch.leafHashes) slice.leafHashes = batch.leafHashes;
   if (batch.payloadCrc32c) slice.payloadCrc32c = batch.payloadCrc32c.subarray(start, end);
   if (batch.statedCrc32c) slice.statedCrc32c = batch.statedCrc32c.subarray(start, end);
   return slice;
@@ -191,15 +179,7 @@ export function batchOf(entries: readonly LogEntry[]): EntryBatch {
  * The batch shares `bytes`.
  * @throws `log.invalid-batch` naming the first byte that does not fit
  */
-export function parseCanonicalRun(
-  bytes: Buffer,
-  firstIndex: bigint,
-  native = nativePart,
-): EntryBatch {
-  if (native !== null && bytes.length >= minNativeParse) {
-    const count = native.parseCanonical(bytes, firstIndex, offsetRoom);
-    if (count >= 0) return { firstIndex, count, bytes, offsets: offsetRoom.slice(0, count + 1) };
-  }
+export function parseCanonicalRun(bytes: Buffer, firstIndex: bigint): EntryBatch {
   const offsets: number[] = [0];
   const expected = new IndexHalves(firstIndex);
   let at = 0;
@@ -265,21 +245,4 @@ export function* splitBatch(batch: EntryBatch, maxBytes: number): Generator<Entr
     yield sliceBatch(batch, start, end);
     start = end;
   }
-}
-
-/** The batch of a run that the native addon has read. Its entries begin at the start of `bytes`. */
-export function batchOfRun(bytes: Buffer, firstIndex: bigint, run: NativeRun): EntryBatch {
-  const { count, numbers, crcCount, checked, oneTerm, plainNoOps } = run;
-  const crcs = numbers.subarray(count + 1, count + 1 + crcCount);
-  const leaves = numbers.subarray(count + 1 + crcCount);
-  return {
-    firstIndex,
-    count,
-    bytes,
-    offsets: numbers.subarray(0, count + 1),
-    oneTerm,
-    plainNoOps,
-    ...(crcCount > 0 && (checked ? { payloadCrc32c: crcs } : { statedCrc32c: crcs })),
-    ...(leaves.length > 0 && { leafHashes: leafHashesFrom(firstIndex, leaves) }),
-  };
 }

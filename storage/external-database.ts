@@ -63,6 +63,8 @@ export interface ExternalDatabase {
    * Measures the live and the refilled bytes. If present, it is used instead of {@link liveBytes}.
    */
   measure?(file: DatabaseFile): Promise<DatabaseSpace>;
+  /** What {@link measure} would find, from a sample. It serves only a plan. */
+  estimate?(file: DatabaseFile): Promise<DatabaseSpace>;
   /** A quick estimate of the bytes that a rewrite reads, which serves only to show progress. */
   sampledBytes?(file: DatabaseFile): Promise<number>;
   /** Null if the file is too small to matter. The program may be writing to it. */

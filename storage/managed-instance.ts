@@ -7,7 +7,6 @@
 import { assert, fail, type QuorumshiftError } from '../core/errors.ts';
 import type {
   DurableState,
-  EqualRun,
   FamilyLimits,
   Instance,
   InstanceUris,
@@ -30,7 +29,6 @@ const defaultRead: Required<ReadOptions> = {
   maxBytes: 1024 * 1024,
   passing: false,
   statesPayloads: false,
-  hashesLeaves: false,
 };
 
 /** The part that a family implements itself. Only {@link manageInstance} calls it. */
@@ -42,8 +40,6 @@ export interface StoreEngine {
    */
   read(from: bigint, to: bigint, options: Required<ReadOptions>): AsyncIterable<EntryBatch>;
   readonly snapshots: SnapshotStorage;
-  /** Implements {@link Instance.equalRuns}, the faster comparison with another instance. */
-  equalRuns?(other: Instance): AsyncIterable<EqualRun> | null;
   /** Implements {@link Instance.noteSideFiles}. It runs between two commits. */
   noteSideFiles?(found: SideFiles): void;
   close(): Promise<void>;
@@ -157,11 +153,6 @@ export class ManagedInstance implements Instance {
 
   state(): DurableState {
     return this.#state;
-  }
-
-  equalRuns(other: Instance): AsyncIterable<EqualRun> | null {
-    this.#requireOpen('read');
-    return this.#engine.equalRuns?.(other) ?? null;
   }
 
   read(from: bigint, to: bigint, options: ReadOptions = {}): AsyncIterable<EntryBatch> {

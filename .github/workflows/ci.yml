@@ -25,7 +25,7 @@ jobs:
     runs-on: ubuntu-24.04
     # The tests need Debian's packages, and the right to mount and to create namespaces.
     container:
-      image: rust:1-bookworm
+      image: buildpack-deps:bookworm
       options: --privileged --init --shm-size=6g
       # A volume is on a real file system, and the container's own /tmp is an overlay.
       volumes: [/tmp]
@@ -49,9 +49,7 @@ jobs:
         with:
           micromamba-binary-path: /usr/local/bin/micromamba
           init-shell: none
-      - run: |
-          git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          rustup component add clippy rustfmt
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run "$PART" ${ALL:+--all}
         timeout-minutes: ${{ env.ALL && 350 || 60 }}
       - if: matrix.part != 'checks' && !env.ALL

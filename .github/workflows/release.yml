@@ -13,17 +13,13 @@ jobs:
     strategy:
       matrix:
         include:
-          # Debian 12 decides which glibc the native addon needs.
           - runner: ubuntu-24.04
-            image: rust:1-bookworm
             files: '*'
-          # Without cargo, because the addon has never been built for arm64.
           - runner: ubuntu-24.04-arm
-            image: buildpack-deps:bookworm
             files: '*-linux-arm64.tar.gz*'
             options: --no-package
     runs-on: ${{ matrix.runner }}
-    container: ${{ matrix.image }}
+    container: buildpack-deps:bookworm
     timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
@@ -35,8 +31,6 @@ jobs:
       - name: The tag is the package's version
         run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
       - run: npm run release -- release ${{ matrix.options }}
-      - if: matrix.runner == 'ubuntu-24.04'
-        run: test -f dist/native/linux-x64.node
       - uses: actions/upload-artifact@v4
         with:
           name: files-${{ matrix.runner }}

@@ -67,6 +67,8 @@ export interface PreflightScope extends Signed, WithSiteTerms {
   readonly rollout?: { readonly stopLeader: boolean };
   /** Nothing has begun, and no rollout checks the group. */
   readonly isSingleStart?: true;
+  /** It starts nothing, so it may estimate sizes. */
+  readonly isPlan?: true;
   /** For a plan: the public key with which its client would sign the start; null without one. */
   readonly orderKey?: string | null;
   /** For the daily check, which reads no data. `usage` leaves out the checks of a migration. */

@@ -14,6 +14,7 @@ import type { AgentContext } from '../agent-context.ts';
 import type { PreflightAnswer } from '../contract.ts';
 import { Obstacle, unchecked, type Check } from './findings.ts';
 import { readRunning } from './running-checks.ts';
+import { vaultDbSize } from './vault-db-size.ts';
 
 interface FileSpace {
   readonly stored: number;
@@ -23,6 +24,8 @@ interface FileSpace {
   readonly refilled?: number;
   /** The file could not be measured, so no threshold may spare its member. */
   readonly isUnknown?: boolean;
+  /** The processor time that a full read takes. */
+  readonly cpuMs?: number;
 }
 
 /** The file that this migration includes: the configured one, if it belongs to the source. */
@@ -41,7 +44,7 @@ export async function includedVaultDb(
 /** Adds a finding only for a compaction of a replica that has such a file, or is said to. */
 export async function checkVaultDb(
   context: AgentContext,
-  input: MigrationInput,
+  { input, isPlan = false }: { readonly input: MigrationInput; readonly isPlan?: boolean },
   check: Check,
 ): Promise<FileSpace> {
   const { files, families, config } = context;
@@ -67,16 +70,10 @@ export async function checkVaultDb(
     if (path === undefined || database === undefined || problem !== null) {
       throw new Obstacle(`${named}: ${problem}`, `correct or remove ${setting}`);
     }
-    const live = await readRunning(
-      async () =>
-        database.measure?.({ files, path }) ?? {
-          liveBytes: await database.liveBytes({ files, path }),
-          refilledBytes: 0,
-        },
-    );
+    const live = await readRunning(() => vaultDbSize(context, { input, path, database, isPlan }));
     if (live instanceof Error) return unchecked(`its free space: ${live.message}`, 'plan again');
-    space = { stored, used: live.liveBytes, refilled: live.refilledBytes };
-    return `${path} is included`;
+    space = { stored, used: live.liveBytes, refilled: live.refilledBytes, cpuMs: live.cpuMs };
+    return `${path} is included${live.isSampled ? ', and its sizes are from a sample' : ''}`;
   });
   return space;
 }

@@ -8,7 +8,6 @@ import { createHash } from 'node:crypto';
 import { stopEstimateMs } from '../../core/migration/downtime-estimate.ts';
 import { bytesText, durationText } from '../../core/text/amount-text.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
-import { nativePart } from '../../storage/bulk/native-addon.ts';
 import type { RewriteWork } from '../../storage/external-database.ts';
 import type { SparingReads } from '../../storage/files/sparing-reads.ts';
 import { cloudDisk, diskMs, type DiskSpeed } from '../../storage/os/disk-reads.ts';
@@ -28,10 +27,7 @@ export interface Surveyed {
  * The time of a compaction with a warm cache, as a multiple of that processor time and of the time
  * to hash the bytes with SHA-256. `npm run bench:downtime` compares the result with the downtime.
  */
-const factors =
-  nativePart === null
-    ? { log: { read: 2.4, hash: 2 }, vaultDb: { read: 1.1, hash: 3 } }
-    : { log: { read: 2, hash: 2 }, vaultDb: { read: 0.3, hash: 3 } };
+const factors = { log: { read: 2.4, hash: 2 }, vaultDb: { read: 1.1, hash: 3 } };
 
 /** For the steps that move no data. */
 const stepsMs = 600;
@@ -41,14 +37,6 @@ const worthMeasuringBytes = 64 * 2 ** 20;
 
 /** A shorter delay is not worth a warning. */
 const notableMs = 10_000;
-
-/** Other work of the agent counts too, but no more than the time that has passed. */
-export async function withCpuMs<Result>(work: () => Promise<Result>): Promise<[Result, number]> {
-  const [beganMs, before] = [performance.now(), process.cpuUsage()];
-  const result = await work();
-  const { user, system } = process.cpuUsage(before);
-  return [result, Math.min((user + system) / 1000, performance.now() - beganMs)];
-}
 
 interface Compaction {
   readonly input: MigrationInput;

@@ -32,7 +32,8 @@ import {
   servedSource,
 } from '../steps/live/storage-host-calls.ts';
 import { checkVaultDb, reportCompaction } from './compaction-checks.ts';
-import { forecastWorkMs, withCpuMs } from './compaction-forecast.ts';
+import { forecastWorkMs } from './compaction-forecast.ts';
+import { withCpuMs } from './cpu-time.ts';
 import { checkFamilies } from './family-checks.ts';
 import { gatherFindings, type Check } from './findings.ts';
 import { checkSpace } from './free-space.ts';
@@ -215,7 +216,7 @@ async function measureSource(
     (request.survey ? checkRunning : checkSource)(context, input, check),
   );
   if (size === null) return null;
-  const [vaultDb, cpuMs] = await withCpuMs(() => checkVaultDb(context, input, check));
+  const vaultDb = await checkVaultDb(context, request, check);
   const [entries, bytes] = [size.entries, size.bytes + vaultDb.used];
   await checkSpace(context, { ...request, bytes, vaultDbBytes: vaultDb.used, check });
   if (!isCompaction) return { entries, bytes };
@@ -223,7 +224,7 @@ async function measureSource(
   if (space === undefined) return { entries, bytes };
   const parts = {
     log: { bytes: size.bytes, cpuMs: logCpuMs },
-    vaultDb: { bytes: vaultDb.used, cpuMs },
+    vaultDb: { bytes: vaultDb.used, cpuMs: vaultDb.cpuMs ?? 0 },
   };
   const workMs = await forecastWorkMs(context, { input, reads, ...parts }, check);
   const downtimeMs = stopEstimateMs(bytes, input.policy.bytesPerSecond, workMs);

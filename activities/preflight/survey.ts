@@ -73,7 +73,7 @@ async function reclaimable(context: AgentContext, input: MigrationInput): Promis
   const compaction = { ...input, policy: { ...input.policy, compact: true as const } };
   const { stored, used, isUnknown } = await checkVaultDb(
     context,
-    compaction,
+    { input: compaction, isPlan: true },
     gatherFindings().check,
   );
   if (isUnknown === true || (typeof ofLog !== 'number' && stored === 0)) return null;

@@ -10,7 +10,6 @@ import { moduleSchemes } from '../../control/inventory/module-schemes.ts';
 import { readTrustedKeys } from '../../control/signing/key-directory.ts';
 import { exitCodes } from '../../core/error-registry.ts';
 import { fail } from '../../core/errors.ts';
-import { nativePartMissing } from '../../storage/bulk/native-addon.ts';
 import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import { devBeside } from '../../worker/dev/dev-discovery.ts';
 import { clustersWithTargets } from '../options/rollout-input.ts';
@@ -46,20 +45,10 @@ export async function doctor(options: DoctorOptions): Promise<void> {
     return [...made, ...ofFleet];
   });
   const ok = checks.every((check) => check.ok);
-  const answer = { t: 'doctor', ok, checks, bulkWork: bulkWork() };
-  print(options.output, answer, () =>
-    forOutput([...checks.map(checkText), answer.bulkWork].join('\n')),
+  print(options.output, { t: 'doctor', ok, checks }, () =>
+    forOutput(checks.map(checkText).join('\n')),
   );
   if (!ok) process.exitCode = exitCodes.needsOperator;
-}
-
-/**
- * Says whether the native addon is in use. Either is fine: without the native addon, bulk work only
- * takes longer.
- */
-function bulkWork(): string {
-  if (nativePartMissing === null) return 'The native addon does bulk work on this machine.';
-  return `Bulk work on this machine runs in TypeScript, which is slower: ${nativePartMissing}.`;
 }
 
 /**

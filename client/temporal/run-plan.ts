@@ -51,7 +51,7 @@ export async function runPlan<Plan extends (input: never) => Promise<unknown>>(
   const handle: WorkflowHandle<Answering<Plan>> = await client.workflow.start(workflow, {
     workflowId: `plan/${subject.workflowId}/${randomUUID()}`,
     taskQueue: controlTaskQueue,
-    args: [input, { ...scope, site, ...(survey && { survey }) }],
+    args: [input, { ...scope, site, isPlan: true, ...(survey && { survey }) }],
     workflowExecutionTimeout: survey ? surveyTimeoutMs : planTimeoutMs,
   });
   const given = new AbortController();

@@ -6,16 +6,6 @@
  * megabyte checks a thousand payloads against the checksums that their headers state.
  */
 
-import { nativePart } from './native-addon.ts';
-import { crc32c } from './native-packages.ts';
-
-/**
- * CRC-32C of large inputs. The native addon takes a third of the time of the package's function.
- */
-export function bulkCrc32c(bytes: Uint8Array): number {
-  return nativePart === null ? crc32c(bytes) : nativePart.crc32c(bytes);
-}
-
 /** CRC-32C's polynomial, bits reflected. */
 const polynomial = 0x82f63b78;
 

@@ -1,7 +1,4 @@
-/**
- * Hashes of leaves of the state digest (storage/image/digest/digest-tree.ts), carried along with
- * the entries.
- */
+/** The leaves of the state digest (storage/image/digest/digest-tree.ts). */
 
 /** Indexes of a leaf: 64 KiB of 1 KiB entries, one hash call. */
 export const leafIndexes = 64n;
@@ -17,15 +14,3 @@ export function leafAt(index: bigint): bigint {
  * need not hash them again.
  */
 export type LeafHashes = Map<bigint, Buffer>;
-
-/** @param hashes the concatenated hashes of all complete leaves in a run from `firstIndex` on */
-export function leafHashesFrom(firstIndex: bigint, hashes: Uint32Array): LeafHashes {
-  const { buffer, byteOffset, byteLength } = hashes;
-  const found: LeafHashes = new Map();
-  let index = leafAt(firstIndex);
-  for (let at = 0; at < byteLength; at += hashBytes) {
-    found.set(index, Buffer.from(buffer, byteOffset + at, hashBytes));
-    index += leafIndexes;
-  }
-  return found;
-}

@@ -1,11 +1,10 @@
 /**
  * Pieces of bulk data in LZ4: a little-endian u32 of the content's size and one LZ4 block, as
  * lz4-napi makes it. One call of libuv's threads compresses a piece, so several can be in progress
- * at once. A piece is decompressed into the buffer that its reader gets, without a copy.
+ * at once.
  */
 
 import { buffersSpent } from './buffer-collection.ts';
-import { nativePart } from './native-addon.ts';
 import { lz4Package } from './native-packages.ts';
 
 /**
@@ -29,35 +28,9 @@ export function isCompressible(content: Buffer): boolean {
 }
 
 /**
- * Memory that {@link pack} has written to and nobody needs any more. A fresh megabyte for each
- * piece costs page faults, and the collector's time.
- */
-const spare: Buffer[] = [];
-const maxSpare = 8;
-
-function takeTarget(bytes: number): Buffer {
-  const found = spare.pop();
-  if (found !== undefined && found.length >= bytes) return found;
-  buffersSpent(bytes);
-  return Buffer.allocUnsafeSlow(bytes);
-}
-
-/** Marks a result of {@link pack} as no longer read, so that its memory may be reused. */
-export function doneWith(packed: Buffer): void {
-  if (nativePart !== null && spare.length < maxSpare) spare.push(Buffer.from(packed.buffer));
-}
-
-/**
  * Compresses on libuv's threads; null if that would gain little. This depends only on the content.
  */
-export async function pack(content: Buffer, native = nativePart): Promise<Buffer | null> {
-  if (native !== null) {
-    const target = takeTarget(native.roomForPacked(content.length));
-    const bytes = await native.pack(content, target);
-    if (bytes > 0) return target.subarray(0, bytes);
-    doneWith(target);
-    if (bytes === 0) return null;
-  }
+export async function pack(content: Buffer): Promise<Buffer | null> {
   if (!isCompressible(content)) return null;
   const packed = await lz4Package().compress(content);
   buffersSpent(packed.length);
@@ -72,15 +45,10 @@ function gains(packed: Buffer, content: Buffer): boolean {
  * The content, in memory of its own. Its size is checked before: lz4-napi trusts its size prefix.
  * @throws Error saying what is wrong
  */
-export function unpack(packed: Buffer, maxBytes: number, native = nativePart): Buffer {
+export function unpack(packed: Buffer, maxBytes: number): Buffer {
   if (packed.length < 4) throw new Error('it is truncated');
   const bytes = packed.readUInt32LE();
   if (bytes > maxBytes) throw new Error(`it declares ${bytes} bytes, and the limit is ${maxBytes}`);
-  if (native !== null) {
-    const target = Buffer.allocUnsafeSlow(bytes);
-    buffersSpent(bytes);
-    if (native.unpack(packed, target)) return target;
-  }
   const content = lz4Package().uncompressSync(packed);
   buffersSpent(content.length);
   return content;

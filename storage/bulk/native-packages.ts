@@ -25,8 +25,5 @@ export const Blake3Hasher: {
 } = blake.Blake3Hasher;
 export const { crc32, crc32c } = load('@node-rs/crc32') as typeof checksums;
 
-/**
- * Returns the LZ4 package. It is loaded on first use, because the native addon does most of its
- * work.
- */
+/** Returns the LZ4 package. It is loaded on first use, because many commands do not need it. */
 export const lz4Package = () => load('lz4-napi') as typeof lz4;

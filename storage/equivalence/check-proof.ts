@@ -39,7 +39,7 @@ async function logRoot(
 ): Promise<string> {
   const digest = new LogDigest(first);
   if (last >= first) {
-    for await (const batch of instance.read(first, last, { passing: true, hashesLeaves: true })) {
+    for await (const batch of instance.read(first, last, { passing: true })) {
       signal?.throwIfAborted();
       digest.append(batch);
     }

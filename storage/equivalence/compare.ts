@@ -20,8 +20,7 @@ import {
 } from '../image/state-stream.ts';
 import type { StateJudge } from '../state-judge.ts';
 import { logDifference, metaDifference, snapshotDifference, type EntryPair } from './difference.ts';
-import { readEqualLeaves } from './equal-leaves.ts';
-import { ReadBack, type MadeLeaf } from './read-back.ts';
+import type { MadeLeaf, ReadBack } from './read-back.ts';
 import { Side } from './side.ts';
 import { checkStated } from './single-payload-check.ts';
 
@@ -63,12 +62,7 @@ export async function compareInstances(
   const isSameRange =
     before.a.firstIndex === before.b.firstIndex && before.a.lastIndex === before.b.lastIndex;
   // If the two do not even hold the same indexes, everything is read, for the report.
-  const given = isSameRange ? readBack : undefined;
-  const equal = given ?? new ReadBack();
-  const isFresh = isSameRange && equal.isEmpty;
-  const how = { ...options, readBack: equal, ...(judge && { judge }) };
-  const ahead = isFresh ? await readEqualLeaves([a, b], how) : { entries: 0, bytes: 0 };
-  const kept = given ?? (equal.isEmpty ? undefined : equal);
+  const kept = isSameRange ? readBack : undefined;
   const known = kept && { known: kept.leaves.asNow(), knownFile: kept.knownFile };
   const read = { passing: true, ...known, ...(digestVersion && { digestVersion }) };
   const made: MadeLeaf[] = [];
@@ -76,21 +70,17 @@ export async function compareInstances(
   // Families keep different kinds of checksums, so only sides of the same family can have equal
   // ones.
   const statesPayloads = a.family === b.family;
-  // The hashes of one side serve both, so the side that leaves payloads unchecked has less to do.
-  const hashesLeaves = !statesPayloads;
   const sides = {
     a: new Side({
       name: a.uris.log,
-      open: () => readState(a, { ...read, hashesLeaves, ...(judge && { judge }) }),
+      open: () => readState(a, { ...read, ...(judge && { judge }) }),
       digest: { ...known, ...(kept && { leafMade }) },
-      ahead,
     }),
     b: new Side({
       name: b.uris.log,
-      open: () => readState(b, { ...read, statesPayloads, hashesLeaves: true }),
+      open: () => readState(b, { ...read, statesPayloads }),
       check: (entries) => checkStated(b, entries),
       digest: { ...known },
-      ahead,
     }),
   };
   const comparison = await compareSides(sides, {
@@ -117,8 +107,7 @@ export async function compareWithImage(
   const sides = {
     a: new Side({
       name: instance.uris.log,
-      open: () =>
-        readState(instance, { passing: true, hashesLeaves: true, ...(judge && { judge }) }),
+      open: () => readState(instance, { passing: true, ...(judge && { judge }) }),
     }),
     b: new Side({
       name: 'image',
@@ -191,7 +180,7 @@ async function passBoth(
   const part = { a: sliceBatch(left, 0, count), b: sliceBatch(right, 0, count) };
   const equal = canonicalBytes(part.a).equals(canonicalBytes(part.b));
   const difference = found ?? (equal ? null : differenceIn(part.a, part.b));
-  const shared = left.leafHashes ?? right.leafHashes ?? new Map<bigint, Buffer>();
+  const shared = new Map<bigint, Buffer>();
   await a.pass(count, equal ? { shared, twin: part.b } : null);
   await b.pass(count, equal ? { shared, twin: part.a } : null);
   return difference;

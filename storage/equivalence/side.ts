@@ -5,7 +5,6 @@ import { batchBytes, sliceBatch, type EntryBatch } from '../entry-batch.ts';
 import type { DigestedFile } from '../image/digest/digest-tree.ts';
 import { StateDigester, type StateDigesterOptions } from '../image/digest/state-digester.ts';
 import type { StateDigest, StateSection } from '../image/state-section.ts';
-import type { ReadAhead } from './equal-leaves.ts';
 import { statesChecksumsOf } from './single-payload-check.ts';
 
 /** What is known about entries whose bytes equal those of the other side. */
@@ -22,8 +21,6 @@ export interface SideOptions {
   readonly check?: (entries: EntryBatch) => Promise<void>;
   /** The parts that need not be read. */
   readonly digest?: StateDigesterOptions;
-  /** How much of that this comparison has already read ahead. */
-  readonly ahead?: ReadAhead;
 }
 
 export class Side {
@@ -35,19 +32,15 @@ export class Side {
   #batch: EntryBatch | null = null;
   #last: StateSection['kind'] | null = null;
   /** Read so far, and to be read. */
-  bytes: number;
-  entriesDone: number;
-  entriesTotal: number;
+  bytes = 0;
+  entriesDone = 0;
+  entriesTotal = 0;
 
   constructor(options: SideOptions) {
     this.name = options.name;
     this.#options = options;
     this.#digester = new StateDigester(options.digest);
     this.#sections = options.open(this.#digester);
-    const { entries = 0, bytes = 0 } = options.ahead ?? {};
-    this.bytes = bytes;
-    this.entriesDone = entries;
-    this.entriesTotal = entries;
   }
 
   /** The snapshot files that have been read completely. */

@@ -55,7 +55,6 @@ export async function copyState(
     from,
     passing: true,
     namesOrigins: true,
-    hashesLeaves: options.digester !== undefined,
     skipSnapshotFiles: keepsSnapshot,
   });
   await importState(options.digester ? digested(stream, options.digester) : stream, {

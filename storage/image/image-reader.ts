@@ -7,7 +7,6 @@ import { setImmediate } from 'node:timers/promises';
 
 import { hasCode, messageOf } from '../../core/errors.ts';
 import { unpack } from '../bulk/lz4.ts';
-import { nativePart } from '../bulk/native-addon.ts';
 import type { SnapshotFile } from '../contracts.ts';
 import {
   entryHeaderBytes,
@@ -66,13 +65,13 @@ export async function* readImage(
     const memory = new FrameMemory(options);
     for await (const frame of readFrames(cursor, { ...options, memory })) {
       order.accept(frame);
-      const content = contentOf(frame, memory);
+      const content = contentOf(frame);
       const section = decoder.decode(frame, content);
       const isGiven = section?.kind === 'entries' && section.batch.bytes === content;
-      memory.decoded(frame, content, isGiven);
+      memory.decoded(frame, isGiven);
       if (section !== null) yield section;
       // lz4-napi's buffers are freed only when the event loop turns.
-      if (frame.flags & lz4Flag && frame.entries === null) await setImmediate();
+      if (frame.flags & lz4Flag) await setImmediate();
     }
   } finally {
     await cursor.close();
@@ -192,10 +191,7 @@ class SectionDecoder {
   #batchOf(frame: Frame, content: Buffer): EntryBatch | null {
     this.#large ??= beginLarge(frame, content);
     if (this.#large === null) {
-      const isNext = frame.entries?.firstIndex === this.#nextIndex;
-      const batch =
-        (isNext ? frame.entries : null) ??
-        parseRun(content, { frame, firstIndex: this.#nextIndex });
+      const batch = parseRun(content, { frame, firstIndex: this.#nextIndex });
       const { payloadCrc32c, stored } = frame;
       if (payloadCrc32c !== null) return { ...batch, payloadCrc32c };
       return frame.flags & lz4Flag ? { ...batch, packed: stored } : batch;
@@ -252,13 +248,8 @@ class SectionDecoder {
   }
 }
 
-function contentOf(frame: Frame, memory: FrameMemory): Buffer {
-  if (frame.entries !== null) return frame.entries.bytes;
+function contentOf(frame: Frame): Buffer {
   if (!(frame.flags & lz4Flag)) return frame.stored;
-  if (nativePart !== null) {
-    const target = memory.takeContent(frame);
-    if (nativePart.unpack(frame.stored, target)) return target;
-  }
   let content: Buffer;
   try {
     content = unpack(frame.stored, frame.contentBytes);

@@ -4,9 +4,8 @@
  */
 
 import { assert, fail } from '../../core/errors.ts';
-import { bulkCrc32c } from '../bulk/crc32c.ts';
-import { doneWith, pack } from '../bulk/lz4.ts';
-import { Blake3Hasher } from '../bulk/native-packages.ts';
+import { pack } from '../bulk/lz4.ts';
+import { Blake3Hasher, crc32c } from '../bulk/native-packages.ts';
 import { requireKept } from '../snapshots/snapshot-listing.ts';
 import type { TimeFormat } from '../time-format.ts';
 import {
@@ -209,14 +208,13 @@ class FrameWriter {
       sequence: this.#sequence,
       contentBytes: content.length,
       storedBytes: stored.length,
-      storedCrc: bulkCrc32c(stored),
+      storedCrc: crc32c(stored),
     });
     this.#sequence += 1n;
     this.#integrity.update(head);
     if (!isBulk(section)) this.#integrity.update(stored);
     await this.#write(head);
     await this.#write(stored);
-    if (packed !== null) doneWith(packed);
   }
 
   async #write(bytes: Buffer): Promise<void> {

@@ -17,7 +17,6 @@ import {
   type DigestVersion,
   type KnownFile,
 } from './digest/digest-tree.ts';
-import { withLeafHashes } from './digest/hashed-leaves.ts';
 import type { LeafRun } from './digest/leaf-run.ts';
 import { StateDigester } from './digest/state-digester.ts';
 import { Pacer, type GiveWay, type RateLimit } from './rate-limit.ts';
@@ -67,10 +66,7 @@ export async function* exportState(
 ): AsyncGenerator<StateSection> {
   const state = instance.state();
   const digester = options.digester ?? new StateDigester();
-  const how = { ...options, from: digester.resumesAt, hashesLeaves: true };
-  for await (const read of readState(instance, how)) {
-    const section =
-      read.kind === 'entries' ? { ...read, batch: await withLeafHashes(read.batch) } : read;
+  for await (const section of readState(instance, { ...options, from: digester.resumesAt })) {
     digester.add(section);
     yield section;
   }
@@ -101,8 +97,6 @@ export interface ReadStateOptions extends TransferOptions {
   readonly knownFile?: KnownFile;
   /** As in ReadOptions. */
   readonly statesPayloads?: boolean;
-  /** As in ReadOptions. */
-  readonly hashesLeaves?: boolean;
 }
 
 /**
@@ -117,8 +111,8 @@ export async function* readState(
   const meter = new TransferMeter({ firstIndex, lastIndex, options });
   yield { kind: 'range', firstIndex, lastIndex };
   yield { kind: 'meta', meta };
-  const { passing = false, statesPayloads = false, hashesLeaves = false } = options;
-  const how = { maxBytes: readBytes, passing, statesPayloads, hashesLeaves };
+  const { passing = false, statesPayloads = false } = options;
+  const how = { maxBytes: readBytes, passing, statesPayloads };
   for (const [from, to] of unknownRanges(options, { firstIndex, lastIndex })) {
     const batches = instance.read(from, to, how);
     for await (const batch of prefetch(batches)) {

@@ -16,7 +16,6 @@ import { missing } from '../setup/toolchain.ts';
 
 interface Said {
   readonly checks: readonly { check: string; ok: boolean; measured: string; remedy: string }[];
-  readonly bulkWork: string;
   readonly differences: readonly { kind: string; replica: string; reported: string | null }[];
 }
 
@@ -153,7 +152,6 @@ describe.skipIf(missing('temporal'))('a machine and its inventory', () => {
     expect(of(`agent of ${host}`)).toMatchObject({ ok: true });
     expect(of(`clock of ${host}`)).toMatchObject({ ok: true });
     expect(of(`release of ${host}`)).toMatchObject({ ok: true });
-    expect(said.bulkWork).toMatch(/^The native addon |in TypeScript, which is slower: ./);
     expect(of('agent of no-such-machine')).toMatchObject({
       ok: false,
       remedy: expect.stringContaining('quorumshift agent'),

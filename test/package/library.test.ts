@@ -5,7 +5,6 @@ import { promisify } from 'node:util';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { nativePart } from '../../storage/bulk/native-addon.ts';
 import { MigrationEnvironment } from '../e2e/support/migration-environment.ts';
 import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { missing } from '../setup/toolchain.ts';
@@ -54,16 +53,6 @@ describe('an installed package', () => {
     await writeFile(join(installed.root, 'paths.js'), program);
     const { output } = await installed.run(['--no-warnings', 'paths.js']);
     expect(output).toBe('quorumshift ERR_PACKAGE_PATH_NOT_EXPORTED\n');
-  });
-
-  test('finds its native addon, if the checkout has built one', async () => {
-    const program = `
-      import { nativeFile, nativePart } from '${installed.directory}/dist/storage/bulk/native-addon.js';
-      console.log(JSON.stringify([nativeFile('.node'), nativePart !== null]));`;
-    await writeFile(join(installed.root, 'native.js'), program);
-    const [file, isLoaded] = JSON.parse((await installed.run(['native.js'])).output);
-    expect(dirname(file)).toBe(join(installed.directory, 'dist', 'native'));
-    expect(isLoaded).toBe(nativePart !== null);
   });
 
   test('compares storage as docs/integrate/library.md shows it', async () => {

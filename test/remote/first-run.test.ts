@@ -100,14 +100,12 @@ describe('a machine’s obstacles', () => {
     diskBytes: 2 ** 28,
     libraries: ['libc.so.6'],
     glibc: '2.28',
-    addonGlibc: '2.34',
   };
   const fit =
     'Welcome\nplatform=Linux x86_64\nhas=systemd\nlibc=glibc 2.28\nlibrary=libc.so.6\ndirectory=/opt\n';
 
   test('are all named at once', () => {
     expect(obstaclesIn(fit, needs)).toEqual([]);
-    expect(warningsIn(fit, needs).join()).toContain('needs glibc 2.34');
     expect(obstaclesIn('platform=Linux s390x', needs).join()).toContain('it is Linux s390x');
     const facts = `${fit.replace('systemd', 'agent')}lacks=tar\nflaw=noexec\nfree=10 4096\nusable=/srv`;
     expect(
@@ -148,7 +146,7 @@ describe('a machine’s obstacles', () => {
 
   test('come with warnings about SELinux and fapolicyd', () => {
     const facts = `${fit}label=lib_t\nusable=/usr/local/share\nhas=fapolicyd`;
-    expect(warningsIn(facts, needs).join()).toMatch(
+    expect(warningsIn(facts).join()).toMatch(
       /SELinux .* lib_t.*--remote-dir \/usr\/local\/share.*fapolicyd .*\.node/,
     );
   });
@@ -157,7 +155,7 @@ describe('a machine’s obstacles', () => {
     const script = inspectScript({ digest: 'none', directory: '/tmp' }, ['sh', 'no-such-tool']);
     const found = obstaclesIn(
       execFileSync('sh', ['-ec', script]).toString(),
-      await uploadNeeds([], 'dist/native'),
+      await uploadNeeds([]),
     ).join();
     expect(found).toMatch(/lacks no-such-tool;.*changed by other users/);
     expect(found).not.toMatch(/glibc|libc\.so/);

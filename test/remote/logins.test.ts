@@ -89,7 +89,7 @@ test('a session recorder that merges the two streams passes sudo’s prompt and 
 });
 
 test('a read-only directory of units is an obstacle, except to an open migration', () => {
-  const needs = { platform: 'Linux', diskBytes: 0, libraries: [], glibc: null, addonGlibc: null };
+  const needs = { platform: 'Linux', diskBytes: 0, libraries: [], glibc: null };
   const facts = 'platform=Linux\nhas=systemd\nreadonly=/etc/systemd/system';
   expect(obstaclesIn(facts, needs)).toEqual([expect.stringContaining('system is read-only')]);
   expect(obstaclesIn(`${facts}\nhas=job`, needs)).toEqual([]);

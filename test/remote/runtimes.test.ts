@@ -245,14 +245,14 @@ describe('native packages', () => {
   });
 });
 
-test('the plan names what was downloaded, and a missing addon', () => {
-  const needs = { ...officialNeeds(), platform: 'Linux aarch64', diskBytes: 0, addonGlibc: null };
+test('the plan names what was downloaded', () => {
+  const needs = { ...officialNeeds(), platform: 'Linux aarch64', diskBytes: 0 };
   const base = { bytes: Buffer.alloc(0), digest: '0', needs };
-  const own = { ...base, contents: { runtime: ownRuntime(), fetched: [], hasAddon: true } };
+  const own = { ...base, contents: { runtime: ownRuntime(), fetched: [] } };
   const runtime = { ...arm64, node: 'node', source: 'a mirror' };
-  const other = { ...base, contents: { runtime, fetched: ['a@1'], hasAddon: false } };
+  const other = { ...base, contents: { runtime, fetched: ['a@1'] } };
   const machines = [own, other, other].map((upload, i) => ({ name: `m${i}`, upload }));
   expect(agentNotes(machines)).toEqual([
-    expect.stringMatching(/aarch64 \(m1, m2\).*from a mirror.*a@1.*no native addon/s),
+    expect.stringMatching(/aarch64 \(m1, m2\).*from a mirror.*a@1/s),
   ]);
 });

@@ -29,7 +29,7 @@ const options: LinkOptions = {
   upload: {
     bytes: Buffer.alloc(0),
     digest: '0',
-    needs: { platform: '', diskBytes: 0, libraries: [], glibc: null, addonGlibc: null },
+    needs: { platform: '', diskBytes: 0, libraries: [], glibc: null },
   },
 };
 

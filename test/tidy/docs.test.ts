@@ -13,7 +13,7 @@ test('every link of a page leads to a file and a heading that are there', () => 
 
 test('every page that a message or a comment names is there', () => {
   const named = sourceFiles(['.ts', '.tsx', '.go', '.h', '.proto', '.yaml'])
-    .filter(({ path }) => !path.startsWith('test/') && !path.startsWith('native/'))
+    .filter(({ path }) => !path.startsWith('test/'))
     .flatMap(({ text }) => text.match(/(?<![\w/])docs\/[\w/-]+\.md(#[\w-]+)?/g) ?? []);
   expect(named.length).toBeGreaterThan(50);
   const text = named.map((link) => `[](${link})`).join('\n');

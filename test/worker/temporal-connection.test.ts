@@ -156,7 +156,6 @@ test.each([
   ['TEMPORAL_TLS', ['status', 'c1/m1']],
   ['TEMPORAL_TLS', ['control']],
   ['TEMPORAL_TLS_DISABLE_HOST_VERIFICATION', ['doctor']],
-  ['QUORUMSHIFT_NATIVE', ['doctor']],
 ])('an unknown value of %s is refused by %j, and is not shown', async (name, args) => {
   const env = { [name]: 'enabled', TEMPORAL_ADDRESS: `127.0.0.1:${await freePort()}` };
   const { code, stderr } = await runCli(args, { env });

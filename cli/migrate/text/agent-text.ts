@@ -6,17 +6,15 @@ interface Served {
   readonly upload: Upload | null;
 }
 
-/** One paragraph for each upload that has downloaded parts, or no addon. */
+/** One paragraph for each upload that has downloaded parts. */
 export function agentNotes(machines: readonly Served[]): string[] {
   return [...new Set(machines.map(({ upload }) => upload))].flatMap((upload) => {
     if (upload?.contents === undefined) return [];
-    const { runtime, fetched, hasAddon } = upload.contents;
+    const { runtime, fetched } = upload.contents;
     const lines = [
       runtime.source !== undefined && `runs on Node from ${runtime.source}`,
       fetched.length > 0 &&
         `has these packages from npm's registry, checked against the lockfile: ${fetched.join(', ')}`,
-      !hasAddon &&
-        'has no native addon, because this installation has none for it, so a compaction takes longer',
     ].filter((line) => line !== false);
     const names = machines.filter((one) => one.upload === upload).map(({ name }) => name);
     const heading = `The agent for ${upload.needs.platform} (${names.join(', ')})`;

@@ -152,7 +152,7 @@ const emptyStoreBytes = 64 * 1024;
 
 /** Reads every entry, because a few of them may hold most of the bytes. */
 async function logBytes({ state, store }: RaftDirectory, target: StoreFormat): Promise<number> {
-  const how = { maxBytes: 1024 * 1024, passing: true, statesPayloads: false, hashesLeaves: false };
+  const how = { maxBytes: 1024 * 1024, passing: true, statesPayloads: false };
   let bytes = emptyStoreBytes;
   for await (const batch of store.read(state.firstIndex, state.lastIndex, how)) {
     bytes += target.importedBytes(batch);

@@ -13,10 +13,7 @@
  *
  * raft-wal cannot tell empty bytes from nil, so empty bytes are nil here.
  */
-import { buffersSpent } from '../../bulk/buffer-collection.ts';
 import { ownMemory, PieceSlots } from '../../bulk/buffer-pool.ts';
-import { nativePart, type Spans } from '../../bulk/native-addon.ts';
-import { expectWorkPerEntry } from '../../bulk/optimizer.ts';
 import type { ReadOptions } from '../../contracts.ts';
 import {
   entryHeaderBytes,
@@ -59,10 +56,6 @@ export class LogFields {
   dataBytes = 0;
   extensionsAt = 0;
   extensionsBytes = 0;
-
-  constructor() {
-    expectWorkPerEntry();
-  }
 
   get canonicalBytes(): number {
     return headerBytes + this.extensionsBytes + this.dataBytes;
@@ -171,15 +164,6 @@ export function isBuilt(batch: EntryBatch): boolean {
   return builtBatches.has(batch);
 }
 
-/** For fewer entries, a call of the native addon costs more than it saves. */
-const minNativeEntries = 8;
-const maxIdleCalls = 16;
-/**
- * What a copy allocates for an entry besides its bytes, mostly in typed arrays. With the native
- * addon, there is too little other garbage to get them collected.
- */
-const passingBytesPerEntry = 128;
-
 /** Gathers consecutive entries into canonical batches. */
 export class BatchBuilder {
   readonly #maxBytes: number;
@@ -192,8 +176,6 @@ export class BatchBuilder {
   #firstIndex: bigint;
   #indexHigh: number;
   #indexLow: number;
-  /** The calls of the native addon for this batch that have added few entries. */
-  #idleCalls = 0;
   #oneTerm = true;
   #termHigh = 0;
   #termLow = 0;
@@ -245,36 +227,6 @@ export class BatchBuilder {
     if (this.#indexLow === 0) this.#indexHigh += 1;
   }
 
-  /**
-   * Lets the native addon add the stored entries that follow the one that was just added, as long
-   * as they are ordinary, have its term, and fit in the present memory. Returns their number.
-   */
-  addFollowing(store: 'boltdb' | 'wal', source: Buffer, spans: Spans): number {
-    const count = spans.length / 2;
-    if (nativePart === null || this.#bytes === null || count < minNativeEntries) return 0;
-    if (this.#idleCalls >= maxIdleCalls) return 0;
-    const target = this.#bytes.subarray(0, this.#maxBytes);
-    const ends = new Uint32Array(count);
-    const term = (BigInt(this.#termHigh) << 32n) + BigInt(this.#termLow);
-    const { nextIndex } = this;
-    const added = nativePart.gatherEntries(
-      store,
-      source,
-      spans,
-      nextIndex,
-      term,
-      target,
-      this.#end,
-      ends,
-    );
-    if (added < minNativeEntries) this.#idleCalls += 1;
-    for (let i = 0; i < added; i += 1) this.#offsets.push((this.#end = ends[i] as number));
-    const low = this.#indexLow + added;
-    this.#indexLow = low >>> 0;
-    if (low >= 2 ** 32) this.#indexHigh += 1;
-    return added;
-  }
-
   /** The entries that were added since the last call; null if there are none. */
   take(): EntryBatch | null {
     const bytes = this.#bytes;
@@ -288,8 +240,6 @@ export class BatchBuilder {
       plainNoOps: true,
     };
     builtBatches.add(batch);
-    if (this.#slots !== null) buffersSpent(passingBytesPerEntry * batch.count);
-    this.#idleCalls = 0;
     this.#slots?.give(bytes);
     this.#firstIndex = this.nextIndex;
     [this.#bytes, this.#offsets, this.#end] = [null, [0], 0];

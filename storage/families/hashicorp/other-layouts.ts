@@ -10,7 +10,7 @@ import type { FileLayer } from '../../files/file-layer.ts';
 import { rawVoteKeys } from '../../meta-rules.ts';
 import { headBytes, isBolt } from '../../files/bolt-magic.ts';
 import type { RaftStore } from './raft-store.ts';
-import { readAt } from './read-at.ts';
+import { readAt } from '../../files/read-at.ts';
 import { filesBesideStore, recoveryName } from './side-files.ts';
 import type { MetaPlace } from './stable-keys.ts';
 

@@ -14,7 +14,7 @@ export async function storedServers(place: RaftPlace): Promise<StoredServer[]> {
   const { state, store } = await RaftDirectory.open(place, 'peek');
   try {
     let newest = Buffer.from(state.snapshot?.auxiliary.get('Configuration') ?? []);
-    const how = { maxBytes: 2 ** 20, passing: true, statesPayloads: false, hashesLeaves: false };
+    const how = { maxBytes: 2 ** 20, passing: true, statesPayloads: false };
     for await (const batch of store.read(state.firstIndex, state.lastIndex, how)) {
       for (let i = 0; i < batch.count; i += 1) {
         const found = configurationIn(payloadAt(batch, i));

@@ -25,7 +25,6 @@ import {
 } from '../../managed-instance.ts';
 import { initialMeta } from '../../meta-rules.ts';
 import { logMetaName } from './format/segment-name.ts';
-import { equalRuns } from './log/equal-runs.ts';
 import { loadLog, requireWritable, type LoadedLog } from './log/load-log.ts';
 import { readIntent, withIntent, type LogIntent } from './log/log-intent.ts';
 import { readLog, type ReadableLog } from './log/log-reader.ts';
@@ -55,9 +54,6 @@ export function metaAddress(options: OpenLocalOptions): MetaAddress {
   return { files, places, groupId: uris.groupId };
 }
 
-/** The logs of instances that are open for reading. Two of them can be compared faster. */
-const readableLogs = new WeakMap<Instance, ReadableLog>();
-
 /** Changes no byte. Also reads what braft would read with a warning. */
 export async function openReadOnly(
   options: OpenLocalOptions & { readonly defersClosed: boolean },
@@ -76,10 +72,6 @@ export async function openReadOnly(
   const engine: StoreEngine = {
     commit: () => Promise.reject(new Error('open read-only')),
     read: (from, to, how) => readLog(readable, { from, to, ...how }),
-    equalRuns: (other) => {
-      const its = readableLogs.get(other);
-      return its === undefined ? null : equalRuns([readable, its]);
-    },
     snapshots: snapshots.storage,
     close: options.release,
   };
@@ -102,7 +94,6 @@ export async function openReadOnly(
     hazards: [...log.hazards, ...snapshots.warnings, ...forgottenVote],
     state: stateOf(log, { meta: meta.meta, snapshot: snapshots.current }),
   });
-  readableLogs.set(instance, readable);
   return instance;
 }
 
@@ -252,7 +243,7 @@ async function lastTermOf(
 ): Promise<bigint | null> {
   const { firstIndex, lastIndex } = log;
   if (lastIndex < firstIndex) return null;
-  const how = { maxBytes: 1, passing: false, statesPayloads: false, hashesLeaves: false };
+  const how = { maxBytes: 1, passing: false, statesPayloads: false };
   const last = readLog(readableLog(at, log), { from: lastIndex, to: lastIndex, ...how });
   for await (const batch of last) return termAt(batch, 0);
   return null;

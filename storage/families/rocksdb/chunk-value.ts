@@ -13,8 +13,8 @@
  */
 
 import { buffersSpent } from '../../bulk/buffer-collection.ts';
-import { bulkCrc32c } from '../../bulk/crc32c.ts';
-import { doneWith, isCompressible, pack, unpack } from '../../bulk/lz4.ts';
+import { isCompressible, pack, unpack } from '../../bulk/lz4.ts';
+import { crc32c } from '../../bulk/native-packages.ts';
 import type { NewChunk } from '../../engines/chunk-store.ts';
 
 const ValueKind = { PLAIN: 2, LZ4: 3, NUMBERED: 4, PLAIN_UNSEALED: 0, LZ4_UNSEALED: 1 } as const;
@@ -44,7 +44,7 @@ export function contentOf(value: Buffer): Buffer {
   if (kind === ValueKind.LZ4_UNSEALED) return unpack(value.subarray(1), maxPackedBytes);
   if (kind === undefined || kind > ValueKind.NUMBERED) throw new Error(`it is of kind ${kind}`);
   const content = value.subarray(headBytes);
-  if (value.length < headBytes || bulkCrc32c(content) !== value.readUInt32LE(1)) {
+  if (value.length < headBytes || crc32c(content) !== value.readUInt32LE(1)) {
     throw new Error('it does not match its checksum');
   }
   if (kind === ValueKind.NUMBERED) return content.subarray(numberBytes);
@@ -81,7 +81,7 @@ function writeValue(target: Buffer, kind: number, content: Buffer): Buffer {
 }
 
 function sealed(value: Buffer): Buffer {
-  value.writeUInt32LE(bulkCrc32c(value.subarray(headBytes)), 1);
+  value.writeUInt32LE(crc32c(value.subarray(headBytes)), 1);
   return value;
 }
 
@@ -133,7 +133,5 @@ async function packedValue(plain: ChunkValue): Promise<ChunkValue> {
   if (value.length > maxPackedBytes || value[0] !== ValueKind.PLAIN) return plain;
   const content = await pack(value.subarray(headBytes));
   if (content === null) return plain;
-  const smaller = writeValue(value, ValueKind.LZ4, content);
-  doneWith(content);
-  return { ...plain, value: smaller };
+  return { ...plain, value: writeValue(value, ValueKind.LZ4, content) };
 }

@@ -8,7 +8,6 @@ import type { StoreOpenOptions } from '../../engines/chunk-store.ts';
 import { readWhole } from '../../files/durable-files.ts';
 import { nodeFileLayer } from '../../files/node-file-layer.ts';
 import { shareNativeHeaps } from '../../os/malloc-limit.ts';
-import { offerFastChecksum } from './fast-checksum.ts';
 import { maxCurrentBytes } from './lost-manifest.ts';
 
 /** Blocks of 64 KiB: a chunk is one or two of them, and compresses better than in 4 KiB. */
@@ -42,7 +41,6 @@ export async function openDatabase(
   { path, mode, bulk }: StoreOpenOptions,
 ): Promise<RocksDb> {
   shareNativeHeaps();
-  offerFastChecksum();
   const { default: RocksDbConstructor } = await import('@salto-io/rocksdb');
   const db = new RocksDbConstructor(directory);
   const error = await new Promise<Error | null | undefined>((resolve) => {

@@ -136,7 +136,7 @@ export class LogDigest {
    * @param shared receives the hashes of the batch's complete leaves. Hashes that it already holds
    *   are reused, which is for a log that is known to have the same bytes there
    */
-  append(batch: EntryBatch, shared: LeafHashes | undefined = batch.leafHashes): void {
+  append(batch: EntryBatch, shared?: LeafHashes): void {
     assert(batch.firstIndex === this.#next, 'a digest is fed in order');
     for (let i = 0; i < batch.count;) {
       const first = this.#next;

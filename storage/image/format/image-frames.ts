@@ -1,14 +1,11 @@
 /**
  * Reads the frames of an image one after the other. The checksums of a frame's header and of its
- * stored bytes are checked before its content is used. The next is read and decoded meanwhile.
+ * stored bytes are checked before its content is used. The next is read meanwhile.
  */
 
 import { ownMemory, PieceSlots } from '../../bulk/buffer-pool.ts';
-import { bulkCrc32c } from '../../bulk/crc32c.ts';
-import { nativePart } from '../../bulk/native-addon.ts';
-import { Blake3Hasher } from '../../bulk/native-packages.ts';
+import { Blake3Hasher, crc32c } from '../../bulk/native-packages.ts';
 import { runChecksums } from '../../bulk/run-checksums.ts';
-import { batchOfRun, indexOffset, type EntryBatch } from '../../entry-batch.ts';
 import type { ByteCursor } from '../image-source.ts';
 import {
   corrupt,
@@ -42,8 +39,6 @@ export interface Frame extends FrameHeader {
    * The checksums of the stored entries, if they were requested and the frame holds whole entries.
    */
   readonly payloadCrc32c: Uint32Array | null;
-  /** The content, already parsed, if it looks like whole entries. */
-  readonly entries: EntryBatch | null;
 }
 
 export interface ReadImageOptions {
@@ -55,8 +50,7 @@ export interface ReadImageOptions {
   readonly passing?: boolean;
   /**
    * Batches include `payloadCrc32c` if it is cheaper to compute here than later. For uncompressed
-   * content, a frame's checksum follows from those of the payloads. The native addon computes both
-   * faster than it could derive one from the other.
+   * content, a frame's checksum follows from those of the payloads.
    */
   readonly payloadCrc32c?: boolean;
 }
@@ -76,16 +70,16 @@ export async function* readFrames(
   integrity.update(preamble);
   const head = Buffer.alloc(frameHeaderBytes);
   await cursor.fill(head);
-  let pending = beginFrame(cursor, options, { head, sequence: 0n });
+  let pending = beginFrame(cursor, options.memory, { head, sequence: 0n });
   try {
     for (;;) {
-      const { read, decoded } = await pending;
+      const read = await pending;
       const { header, bytes } = read;
       const last = header.section === Section.END;
       const next = { head: bytes.subarray(header.storedBytes), sequence: header.sequence + 1n };
       // Read ahead while this frame is checked and used.
-      if (!last) pending = beginFrame(cursor, options, next);
-      const frame = (await decoded) ?? checkedFrame(read, options);
+      if (!last) pending = beginFrame(cursor, options.memory, next);
+      const frame = checkedFrame(read, options);
       if (last) {
         requireIntegrity(frame, integrity.digestBuffer());
         if (!(await cursor.atEnd())) throw corrupt(cursor.offset, 'there are bytes after its end');
@@ -116,14 +110,10 @@ interface RawFrame {
 /** Its failure is thrown where it is awaited, and is not unhandled until then. */
 function beginFrame(
   cursor: ByteCursor,
-  options: ReadImageOptions & { readonly memory: FrameMemory },
+  memory: FrameMemory,
   due: { readonly head: Buffer; readonly sequence: bigint },
-): Promise<{ readonly read: RawFrame; readonly decoded: Promise<Frame | null> }> {
-  const frame = readFrame(cursor, options.memory, due).then((read) => {
-    const decoded = nativeFrame(read, options);
-    decoded.catch(() => {});
-    return { read, decoded };
-  });
+): Promise<RawFrame> {
+  const frame = readFrame(cursor, memory, due);
   frame.catch(() => {});
   return frame;
 }
@@ -150,34 +140,16 @@ async function readFrame(
 function checkedFrame({ header, offset, bytes }: RawFrame, options: ReadImageOptions): Frame {
   const stored = bytes.subarray(0, header.storedBytes);
   const isPlainLog = header.section === Section.LOG && !(header.flags & lz4Flag);
-  const isWanted = options.payloadCrc32c === true && isPlainLog && nativePart === null;
+  const isWanted = options.payloadCrc32c === true && isPlainLog;
   const run = isWanted ? runChecksums(stored) : null;
-  if ((run?.whole ?? bulkCrc32c(stored)) !== header.storedCrc) {
+  if ((run?.whole ?? crc32c(stored)) !== header.storedCrc) {
     throw corrupt(offset + frameHeaderBytes, 'the checksum of a frame is wrong');
   }
-  return { ...header, offset, stored, payloadCrc32c: run?.payloads ?? null, entries: null };
-}
-
-/** Does all the work for a frame of whole entries on another thread; null for any other frame. */
-async function nativeFrame(
-  { header, offset, bytes }: RawFrame,
-  { memory, payloadCrc32c = false }: ReadImageOptions & { readonly memory: FrameMemory },
-): Promise<Frame | null> {
-  if (nativePart === null || header.section !== Section.LOG) return null;
-  const stored = bytes.subarray(0, header.storedBytes);
-  const target = header.flags & lz4Flag ? memory.takeContent(header) : null;
-  const run = await nativePart.decodeEntries(stored, target, header.storedCrc, payloadCrc32c);
-  if (run === null) {
-    if (target !== null) memory.leaveContent(target);
-    return null;
-  }
-  const content = target ?? stored;
-  const entries = batchOfRun(content, content.readBigInt64BE(indexOffset), run);
-  return { ...header, offset, stored, payloadCrc32c: null, entries };
+  return { ...header, offset, stored, payloadCrc32c: run?.payloads ?? null };
 }
 
 /**
- * Memory for the stored and decoded bytes of frames, reused once they are no longer needed. The
+ * Memory for the stored bytes of frames, reused once they are no longer needed. The
  * consumer holds one frame while others are read, and never sees the many parts of a large entry.
  * The reader therefore reports what has become of each frame. Compressed file content is
  * decompressed at once, so two alternating slots are enough.
@@ -185,13 +157,11 @@ async function nativeFrame(
 export class FrameMemory {
   /** The slots for log frames; null if the consumer keeps what it gets. */
   readonly #stored: PieceSlots | null;
-  readonly #contents: PieceSlots | null;
   readonly #compressed: Buffer[] = [];
   #taken = 0;
 
   constructor({ passing = false }: ReadImageOptions) {
     this.#stored = passing ? new PieceSlots(maxChunkBytes + frameHeaderBytes) : null;
-    this.#contents = passing ? new PieceSlots(maxChunkBytes) : null;
   }
 
   /** Returns memory for a frame with `header`. */
@@ -202,23 +172,9 @@ export class FrameMemory {
     return ownMemory(bytes);
   }
 
-  /** For the decompressed content of a frame. */
-  takeContent(header: FrameHeader): Buffer {
-    const slots = header.section === Section.LOG ? this.#contents : null;
-    return slots?.take(header.contentBytes) ?? ownMemory(header.contentBytes);
-  }
-
-  /** Returns content memory that was not filled. */
-  leaveContent(content: Buffer): void {
-    this.#contents?.putBack(content);
-  }
-
-  /** The frame was decoded. Its content is what the consumer gets, or was copied. */
-  decoded(frame: Frame, content: Buffer, isGiven: boolean): void {
-    if (frame.section !== Section.LOG) return;
-    const what = isGiven ? 'give' : 'putBack';
-    this.#stored?.[what](frame.stored);
-    if (content !== frame.stored) this.#contents?.[what](content);
+  /** @param isGiven whether the consumer gets a batch that refers to the stored bytes */
+  decoded(frame: Frame, isGiven: boolean): void {
+    if (frame.section === Section.LOG) this.#stored?.[isGiven ? 'give' : 'putBack'](frame.stored);
   }
 
   #inTurn(bytes: number): Buffer {

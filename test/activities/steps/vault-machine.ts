@@ -1,9 +1,9 @@
 import { expect } from 'vitest';
 
 import type { AgentContext } from '../../../activities/agent-context.ts';
+import type { PreflightScope } from '../../../activities/contract.ts';
 import { preflight } from '../../../activities/preflight/preflight.ts';
 import { contractVersion } from '../../../core/ids.ts';
-import { type WithSiteTerms } from '../../../core/migration/overrides.ts';
 import type { Phase } from '../../../core/phases.ts';
 import { vaultDbNames } from '../../../storage/binding/fences/vault-db-fence.ts';
 import { batchOf } from '../../../storage/entry-batch.ts';
@@ -51,7 +51,7 @@ export function vaultAt(root: string) {
     },
     driverOn: (files: FileLayer, way: Partial<Scenario> = {}, memory?: MachineDriver['memory']) =>
       new MachineDriver(contextOn(files), { name: '', input, duringSoak, ...way }, memory),
-    plan: (settings?: object, terms: WithSiteTerms = {}) => {
+    plan: (settings?: object, terms: PreflightScope = {}) => {
       const context = contextOn(disk, settings);
       return preflight(context, {
         contractVersion,

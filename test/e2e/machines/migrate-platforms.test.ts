@@ -80,9 +80,7 @@ test.skipIf(isMissing || !canEmulate)(
     const untilStopped = await holdNext({ program: 'vault', servers: [arm] }, 'ExecStopPost');
     const first = startMigrate(cluster, command, shell);
     await first.before(untilStopped());
-    expect(first.said.text).toMatch(
-      /for Linux aarch64 \(admin@vault-3\)\n.*\n.*\n.*no native addon/,
-    );
+    expect(first.said.text).toMatch(/for Linux aarch64 \(admin@vault-3\)\n.*runs on Node from/);
     expect(first.said.text).not.toContain('for Linux x86_64');
     await arm.run('grep -qa /srv/qemu /proc/$(systemctl show -P MainPID quorumshift-migrate)/maps');
     await first.kill();
@@ -125,7 +123,7 @@ test.skipIf(isMissing || missing('cc'))(
     const trusting = `${command} --trust-local-users`;
     const migrate = startMigrate(cluster, trusting, shell);
     expect((await migrate.result()).outcome).toBe('soaked');
-    expect(migrate.said.text).not.toMatch(/downloading|no native addon/);
+    expect(migrate.said.text).not.toContain('downloading');
     const { outcome } = await startMigrate(cluster, `${trusting} --finalize`, shell).result();
     expect(outcome).toBe('finalized');
     await expectUninstalled(cluster);

@@ -6,7 +6,7 @@ import { HostActivity } from '../../../host/metrics/host-activity.ts';
 import { LateSyncs } from '../../../host/replicas/deferred-syncs.ts';
 import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
 
-test("a file that is opened through the host's layers can be read by the native addon", async () => {
+test("a file that is opened through the host's layers keeps its descriptor", async () => {
   const activity = new HostActivity({ mostSnapshotStreams: 1 });
   activity.stop();
   const { layer } = new LateSyncs(activity.counting(nodeFileLayer));

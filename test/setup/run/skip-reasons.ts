@@ -11,7 +11,6 @@ const conditions: readonly (readonly [RegExp, isMet: () => boolean, need: string
   [/(?:If\(|!)isLong|isLong \|\|/, () => isLong, '--all'],
   [/mayMount\(\)/, mayMount, 'the right to mount'],
   [/gete?uid|isRoot/, () => process.geteuid?.() === 0, 'root'],
-  [/nativePart === null/, () => existsSync('dist/native'), 'npm run build:native'],
   [
     /runIf\(update\)/,
     () => 'QUORUMSHIFT_UPDATE_GOLDEN' in process.env,

@@ -7,8 +7,6 @@ import { register } from 'node:module';
 import { useVirtualTime } from './timers.ts';
 
 export async function loadSimulated<Loaded>(load: () => Promise<Loaded>): Promise<Loaded> {
-  // The native addon works in threads, which would make the order of events a matter of chance.
-  process.env['QUORUMSHIFT_NATIVE'] = 'off';
   register('./replace-modules.js', import.meta.url);
   register('./replace-host-modules.js', import.meta.url);
   const loaded = await load();

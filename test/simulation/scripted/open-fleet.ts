@@ -8,7 +8,6 @@ import { register } from 'node:module';
 import { useVirtualTime } from '../boundaries/timers.ts';
 import type { ScriptedFleet, Setting } from './scripted-fleet.ts';
 
-process.env['QUORUMSHIFT_NATIVE'] = 'off';
 register('../boundaries/replace-modules.js', import.meta.url);
 const loaded = await import('./scripted-fleet.ts');
 useVirtualTime();

@@ -11,20 +11,22 @@ import type {
 import type { FileHandle, FileLayer } from '../../../files/file-layer.ts';
 import { isOutOfSpace } from '../../../files/system-errors.ts';
 import { withBoltFile, type BoltFile } from './bolt-file.ts';
-import { BucketWalk, digestBolt } from './bucket-walk.ts';
+import { BucketWalk } from './bucket-walk.ts';
 import { compareContents } from './contents.ts';
-import { CopyAudit } from './copy-audit.ts';
+import { digestInThread } from './digest-thread.ts';
 import { FileOrderWalk } from './file-order-walk.ts';
 import { liveBytes, measureBolt } from './live-bytes.ts';
-import { proveNatively } from './native-proof.ts';
+import { digestSide, sideOf, type Side } from './proof-side.ts';
 import { planReads } from './read-plan.ts';
 import { rewriteBolt } from './rewrite-file.ts';
 import { sampledBytes } from './sampled-bytes.ts';
+import { sampledSpace } from './sampled-space.ts';
 import { SummaryWalk } from './summary-walk.ts';
 
 export const boltDatabase: ExternalDatabase = {
   liveBytes: ({ files, path }) => withBoltFile(files, path, liveBytes),
   measure: ({ files, path }) => withBoltFile(files, path, measureBolt),
+  estimate: ({ files, path }) => withBoltFile(files, path, sampledSpace),
   sampledBytes: ({ files, path }) => withBoltFile(files, path, sampledBytes),
   requireWhole: ({ files, path }) =>
     withBoltFile(files, path, async ({ meta, handle, pages }) => {
@@ -32,14 +34,7 @@ export const boltDatabase: ExternalDatabase = {
       if (found < meta.pages) throw pages.damaged(found, 'it ends before its last page');
     }),
   lastTransaction: ({ files, path }) => withBoltFile(files, path, async ({ meta }) => meta.txid),
-  digest: (given, pace) =>
-    forProof(given, async ({ file, isCopy, requireAccounted }) => {
-      const proven = await proveNatively([{ file, isCopy }], pace);
-      if (proven !== 'refused' && proven !== null) return proven;
-      const digest = await digestBolt(new BucketWalk(file, pace));
-      requireAccounted();
-      return digest;
-    }),
+  digest: (given, pace) => forProof(given, (side) => digestSide(side, pace)),
   compare: async (one, other, pace) => {
     const withBoth = <Result>(read: (a: Side, b: Side, pace: Pace) => Promise<Result>) =>
       forProof(one, (a) => forProof(other, (b) => read(a, b, pace)));
@@ -55,21 +50,11 @@ export const boltDatabase: ExternalDatabase = {
     }),
 };
 
-interface Side {
-  readonly file: BoltFile;
-  readonly isCopy: boolean;
-  /** To be called once TypeScript has read the whole file. */
-  readonly requireAccounted: () => void;
-}
-
 function forProof<Result>(
   { files, path, isCopy = false }: DatabaseFile,
   read: (side: Side) => Promise<Result>,
 ): Promise<Result> {
-  return withBoltFile(files, path, async (file) => {
-    const audit = isCopy ? await CopyAudit.begin(file) : null;
-    return read({ file, isCopy, requireAccounted: () => audit?.requireAccounted() });
-  });
+  return withBoltFile(files, path, async (file) => read(await sideOf(file, isCopy)));
 }
 
 /** A walk by key then names any damage. */
@@ -91,12 +76,40 @@ async function compareInFileOrder(
   }
 }
 
+/** For a smaller copy, starting a thread and compiling its code cost more than it saves. */
+const minThreadBytes = 64 * 1024 * 1024;
+
 async function compareByKey(a: Side, b: Side, pace: Pace): Promise<DatabaseDigest | null> {
-  const proven = await proveNatively([a, b], pace);
-  if (proven !== 'refused') return proven;
+  const { handle, pages } = a.file;
+  if (
+    a.isCopy &&
+    handle.descriptor !== undefined &&
+    pages.pages * pages.pageSize >= minThreadBytes
+  ) {
+    const job = { descriptor: handle.descriptor, path: pages.path };
+    return equalDigest([(own) => digestInThread(job, own), (own) => digestSide(b, own)], pace);
+  }
   const digest = await compareContents(new BucketWalk(a.file, pace), new BucketWalk(b.file, pace));
   if (digest !== null) for (const side of [a, b]) side.requireAccounted();
   return digest;
+}
+
+/** Runs both at once, and ends both if one fails. `pace` gets one call at a time. */
+async function equalDigest(
+  sides: readonly ((pace: Pace) => Promise<DatabaseDigest>)[],
+  pace: Pace,
+): Promise<DatabaseDigest | null> {
+  const failure = new AbortController();
+  let turn = Promise.resolve();
+  const shared: Pace = (bytes) => {
+    failure.signal.throwIfAborted();
+    return (turn = turn.then(() => pace(bytes)));
+  };
+  const [one, other] = await Promise.all(
+    sides.map((digest) => digest(shared).catch((error: unknown) => failure.abort(error))),
+  );
+  failure.signal.throwIfAborted();
+  return one !== undefined && one.digest === other?.digest ? one : null;
 }
 
 /** With larger parts, the agent would exceed 250 MB. */

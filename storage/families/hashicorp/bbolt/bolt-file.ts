@@ -5,7 +5,7 @@
  */
 import { fail } from '../../../../core/errors.ts';
 import type { FileHandle, FileLayer } from '../../../files/file-layer.ts';
-import { readAt } from '../read-at.ts';
+import { readAt } from '../../../files/read-at.ts';
 import { PageReader } from './page-reader.ts';
 import {
   bucketHeaderBytes,
@@ -230,7 +230,9 @@ async function newestMeta(handle: FileHandle): Promise<FoundMeta | null> {
     }
     const meta = first ?? second;
     if (meta === null) continue;
-    const lost = metaBeforeFlip(first === null ? firstPage : secondPage);
+    // bbolt would use a second page that only states another size.
+    const lost =
+      first === null ? metaBeforeFlip(firstPage) : (decoded ?? metaBeforeFlip(secondPage));
     const hasLostTransaction = lost !== null && lost.txid > meta.txid;
     return { meta, hasLostTransaction, hasInvalidMeta: true };
   }

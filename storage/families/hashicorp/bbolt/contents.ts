@@ -6,7 +6,6 @@
 import { createHash } from 'node:crypto';
 
 import { ownMemory } from '../../../bulk/buffer-pool.ts';
-import { nativePart } from '../../../bulk/native-addon.ts';
 import type { DatabaseDigest } from '../../../external-database.ts';
 import type { BoltFile, Bucket } from './bolt-file.ts';
 import {
@@ -15,6 +14,7 @@ import {
   itemOf,
   keyAndValue,
   keyBytes,
+  keyStart,
   valueBytes,
   type TreePage,
 } from './pages.ts';
@@ -38,24 +38,56 @@ interface Walk {
 
 type Piece = Buffer | Summary;
 
-/** What precedes the key and the value of an item that is not a bucket. */
-export function keyLabel(leaf: TreePage, i: number): string {
-  return `k${keyBytes(leaf, i)},${valueBytes(leaf, i)}:`;
+/** `k`, two lengths of up to ten digits, a comma and a colon. */
+const maxLabelBytes = 23;
+const [k, comma, colon, zero] = [0x6b, 0x2c, 0x3a, 0x30];
+
+function writeDecimal(target: Buffer, value: number, start: number): number {
+  let end = start + 1;
+  for (let above = 10; above <= value; above *= 10) end += 1;
+  for (let at = end - 1, rest = value; at >= start; at -= 1, rest = (rest / 10) >>> 0)
+    target[at] = zero + (rest % 10);
+  return end;
 }
 
-/** A piece ends at the first item or part of a group of leaves after this many bytes. */
-const pieceBytes = 256 * 1024;
-const partBytes = pieceBytes / 4;
-/** An item's label is at most 18 bytes long, and its element in the page 16. */
-const labelExcess = 2;
+/** Writes what precedes the key and the value of an item that is not a bucket. */
+function writeLabel(leaf: TreePage, i: number, target: Buffer, start: number): number {
+  target[start] = k;
+  let at = writeDecimal(target, keyBytes(leaf, i), start + 1);
+  target[at] = comma;
+  at = writeDecimal(target, valueBytes(leaf, i), at + 1);
+  target[at] = colon;
+  return at + 1;
+}
 
-function* inParts(leaves: readonly TreePage[]): Generator<readonly TreePage[]> {
-  for (let from = 0, to = 0; from < leaves.length; from = to) {
-    for (let bytes = 0; to < leaves.length && bytes < partBytes; to += 1)
-      bytes += leaves[to]?.used ?? 0;
-    yield leaves.slice(from, to);
+/** The memory that {@link writeKeys} needs. */
+export function roomForKeys({ count, used }: TreePage): number {
+  return count * maxLabelBytes + 2 * used;
+}
+
+/**
+ * Writes a leaf's part of the stream, and returns its end, or null if the leaf holds a bucket. The
+ * leaf is first copied behind that part, because a copy within one buffer needs no view.
+ * @param leaf whose items do not overlap
+ */
+export function writeKeys(leaf: TreePage, target: Buffer, start: number): number | null {
+  const { bytes, count, used } = leaf;
+  const copy = start + count * maxLabelBytes + used;
+  bytes.copy(target, copy, leaf.start, leaf.start + used);
+  let at = start;
+  for (let i = 0; i < count; i += 1) {
+    if (isBucket(leaf, i)) return null;
+    at = writeLabel(leaf, i, target, at);
+    const from = copy + keyStart(leaf, i) - leaf.start;
+    const length = keyBytes(leaf, i) + valueBytes(leaf, i);
+    target.copyWithin(at, from, from + length);
+    at += length;
   }
+  return at;
 }
+
+/** A piece ends at the first item after this many bytes. */
+const pieceBytes = 256 * 1024;
 
 class Contents {
   readonly counts = { buckets: 0, keys: 0 };
@@ -76,23 +108,39 @@ class Contents {
   }
 
   async *#ofBucket(bucket: Bucket): AsyncGenerator<Piece, void> {
-    for await (const group of this.#walk.leaves(bucket)) {
-      for (const leaves of inParts(group)) {
-        if (!this.#addNatively(leaves)) yield* this.#ofLeaves(leaves);
-        if (this.#used >= pieceBytes) yield this.#take();
-      }
-    }
+    for await (const leaves of this.#walk.leaves(bucket)) yield* this.#ofLeaves(leaves);
     this.#add('.');
   }
 
   async *#ofLeaves(leaves: readonly TreePage[]): AsyncGenerator<Piece, void> {
-    for (const leaf of leaves) {
-      for (let i = 0; i < leaf.count; i += 1) {
-        if (isBucket(leaf, i)) yield* this.#ofInner(leaf, i);
-        else if (valueBytes(leaf, i) > pieceBytes) yield* this.#ofLargeKey(leaf, i);
-        else this.#addKey(leaf, i, keyAndValue(leaf, i));
-        if (this.#used >= pieceBytes) yield this.#take();
-      }
+    for (let next = 0; next < leaves.length;) {
+      const end = this.#addLeaves(leaves, next);
+      if (end === next) yield* this.#ofItems(leaves[next] as TreePage);
+      next = Math.max(end, next + 1);
+      if (this.#used >= pieceBytes) yield this.#take();
+    }
+  }
+
+  /** Adds leaves until the piece is full, or one is large or holds a bucket. Returns the next. */
+  #addLeaves(leaves: readonly TreePage[], first: number): number {
+    let next = first;
+    for (; next < leaves.length && this.#used < pieceBytes; next += 1) {
+      const leaf = leaves[next] as TreePage;
+      if (leaf.used > pieceBytes) break;
+      this.#makeRoom(roomForKeys(leaf));
+      const end = writeKeys(leaf, this.#bytes, this.#used);
+      if (end === null) break;
+      this.#used = end;
+      this.counts.keys += leaf.count;
+    }
+    return next;
+  }
+
+  async *#ofItems(leaf: TreePage): AsyncGenerator<Piece, void> {
+    for (let i = 0; i < leaf.count; i += 1) {
+      if (isBucket(leaf, i)) yield* this.#ofInner(leaf, i);
+      else yield* this.#ofKey(leaf, i);
+      if (this.#used >= pieceBytes) yield this.#take();
     }
   }
 
@@ -114,46 +162,20 @@ class Contents {
     this.#add('.');
   }
 
-  *#ofLargeKey(leaf: TreePage, i: number): Generator<Buffer, void> {
+  *#ofKey(leaf: TreePage, i: number): Generator<Buffer, void> {
     const bytes = keyAndValue(leaf, i);
-    this.#addKey(leaf, i);
+    this.#makeRoom(maxLabelBytes);
+    this.#used = writeLabel(leaf, i, this.#bytes, this.#used);
+    this.counts.keys += 1;
     for (let at = 0; at < bytes.length; at += pieceBytes) {
       this.#add('', bytes.subarray(at, at + pieceBytes));
-      yield this.#take();
+      if (this.#used >= pieceBytes) yield this.#take();
     }
-  }
-
-  #addKey(leaf: TreePage, i: number, bytes?: Uint8Array): void {
-    this.#add(keyLabel(leaf, i), bytes);
-    this.counts.keys += 1;
-  }
-
-  /** False if the leaves have a bucket, or are otherwise left to TypeScript. */
-  #addNatively(leaves: readonly TreePage[]): boolean {
-    const source = leaves[0]?.bytes;
-    if (nativePart === null || source === undefined) return false;
-    const starts = new Uint32Array(leaves.length);
-    let [keys, room] = [0, 0];
-    for (const [i, { bytes, start, count, used }] of leaves.entries()) {
-      if (bytes !== source) return false;
-      starts[i] = start;
-      keys += count;
-      room += used + labelExcess * count;
-    }
-    if (room > pieceBytes) return false;
-    this.#makeRoom(room);
-    const added = nativePart.listKeys(source, starts, this.#bytes.subarray(this.#used));
-    if (added < 0) return false;
-    this.#used += added;
-    this.counts.keys += keys;
-    return true;
   }
 
   #add(label: string, bytes?: Uint8Array): void {
     this.#makeRoom(label.length + (bytes?.length ?? 0));
-    // For a few characters, a loop is faster than `Buffer.write`.
-    for (let i = 0; i < label.length; i += 1) this.#bytes[this.#used + i] = label.charCodeAt(i);
-    this.#used += label.length;
+    this.#used += this.#bytes.write(label, this.#used, 'latin1');
     if (bytes === undefined) return;
     this.#bytes.set(bytes, this.#used);
     this.#used += bytes.length;
@@ -173,41 +195,18 @@ class Contents {
   }
 }
 
-interface Hash {
-  add(bytes: Uint8Array): Promise<void>;
-  hex(): string;
-}
-
-/** Hashes on another thread, unless the file is only in memory. */
-function newHash({ handle }: BoltFile): Hash {
-  const hash = createHash('sha256');
-  const here: Hash = {
-    add: async (bytes) => void hash.update(bytes),
-    hex: () => hash.digest('hex'),
-  };
-  return (handle.descriptor === undefined ? null : nativePart?.newSha256()) ?? here;
-}
-
-/** @param seen receives each piece while it is being hashed */
+/** @param seen receives each piece */
 export async function digestContents(
   walk: Walk,
   seen: (piece: Buffer) => Promise<void> = async () => {},
 ): Promise<DatabaseDigest> {
-  const [contents, hash] = [new Contents(walk), newHash(walk.file)];
-  let hashing = Promise.resolve();
-  try {
-    for await (const piece of contents.pieces()) {
-      if (!Buffer.isBuffer(piece)) throw new TypeError('a summary cannot be digested');
-      await hashing;
-      hashing = hash.add(piece);
-      // Its failure is reported when it is awaited.
-      hashing.catch(() => {});
-      await seen(piece);
-    }
-  } finally {
-    await hashing;
+  const [contents, hash] = [new Contents(walk), createHash('sha256')];
+  for await (const piece of contents.pieces()) {
+    if (!Buffer.isBuffer(piece)) throw new TypeError('a summary cannot be digested');
+    hash.update(piece);
+    await seen(piece);
   }
-  return { digest: hash.hex(), ...contents.counts };
+  return { digest: hash.digest('hex'), ...contents.counts };
 }
 
 /** Compares a piece with the bytes of the other file, which come in parts. */

@@ -4,7 +4,7 @@
  * node claims, and finds the node in its parent by its first key. A source need not pass,
  * because a copy is also the repair of a file that does not.
  */
-import { readAt } from '../read-at.ts';
+import { readAt } from '../../../files/read-at.ts';
 import type { BoltFile } from './bolt-file.ts';
 import type { Extent } from './free-pages.ts';
 import { listedPages } from './freelist.ts';

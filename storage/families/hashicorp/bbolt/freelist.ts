@@ -1,5 +1,5 @@
 /** Reads the list of free pages that a transaction has stored. */
-import { readAt } from '../read-at.ts';
+import { readAt } from '../../../files/read-at.ts';
 import type { BoltFile } from './bolt-file.ts';
 import type { Extent } from './free-pages.ts';
 import { pageHeaderBytes, readPageId } from './pages.ts';

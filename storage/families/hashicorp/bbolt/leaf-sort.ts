@@ -7,7 +7,7 @@
  */
 import type { Pace } from '../../../external-database.ts';
 import type { FileHandle } from '../../../files/file-layer.ts';
-import { readAt } from '../read-at.ts';
+import { readAt } from '../../../files/read-at.ts';
 import { inFileOrder } from './file-order.ts';
 import type { PageReader } from './page-reader.ts';
 import type { TreePage } from './pages.ts';

@@ -11,7 +11,7 @@ import { BoltFile, type Bucket } from './bolt-file.ts';
 import { maxBucketDepth } from './bucket-walk.ts';
 import { frozenView } from './frozen-file.ts';
 import { compactLeaves, itemsOf, treeBytes } from './page-writer.ts';
-import { childOf, itemOf, keyOf, readPageId, type Item, type TreePage } from './pages.ts';
+import { childOf, itemsIn, keyOf, readPageId, type Item, type TreePage } from './pages.ts';
 
 /** Of reading on from the same key. */
 const attempts = 20;
@@ -29,7 +29,11 @@ export async function liveBytes(file: BoltFile): Promise<number> {
 
 /** @throws `data.corrupt` */
 export async function measureBolt(file: BoltFile): Promise<DatabaseSpace> {
-  const { packed, inUse } = await measurePages(file);
+  return spaceOf(await measurePages(file));
+}
+
+/** From the bytes after a rewrite, and those of today's leaves. */
+export function spaceOf({ packed, inUse }: { packed: number; inUse: number }): DatabaseSpace {
   // bbolt splits a full page in half, so writes at most double the packed pages.
   return { liveBytes: packed, refilledBytes: Math.max(0, Math.min(packed, inUse - packed)) };
 }
@@ -119,8 +123,4 @@ async function bucketAt(file: BoltFile, names: readonly string[]): Promise<Bucke
     bucket = await file.bucketIn(found.value);
   }
   return bucket;
-}
-
-function itemsIn(leaf: TreePage): Item[] {
-  return Array.from({ length: leaf.count }, (_, i) => itemOf(leaf, i));
 }

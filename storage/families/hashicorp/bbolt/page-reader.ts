@@ -7,7 +7,8 @@ import { ownMemory } from '../../../bulk/buffer-pool.ts';
 import { prefetch } from '../../../bulk/prefetch.ts';
 import type { FileHandle } from '../../../files/file-layer.ts';
 import { readCached, requestRange } from '../../../os/page-cache.ts';
-import { readAt } from '../read-at.ts';
+import { readAt } from '../../../files/read-at.ts';
+import { readLE } from '../words.ts';
 import { bytesNeeded, PageFlag, pageHeaderBytes, readPageId, type TreePage } from './pages.ts';
 
 /** bbolt does not split a leaf of up to four entries, however large they are. */
@@ -20,6 +21,8 @@ export const maxSkippedPages = 4;
 const minScatteredRuns = 8;
 /** The rest of a longer leaf is read when its turn comes. */
 const maxGuessedPages = 16;
+/** From the cache, a second read for the few longest leaves costs less than longer reads for all. */
+const coveredShare = 0.95;
 
 /** Leaves that were read together. Each lies at its start, and may be cut off at its end. */
 interface Window {
@@ -114,28 +117,26 @@ export class PageReader {
     // One is being consumed while the other is filled.
     const memory: Buffer[] = [];
     let [turn, leafPages, count] = [0, 1, 32];
-    const read = async (pages: readonly number[]): Promise<Window> => {
+    for await (const pages of inWindows(groups, () => count)) {
       const { runs, places } = this.#plan(pages, { leafPages, gap: coldGap ?? maxSkippedPages });
       const length = runs.at(-1)?.end ?? 0;
       turn = 1 - turn;
       const kept = memory[turn];
       const bytes = kept !== undefined && kept.length >= length ? kept : ownMemory(length * 1.5);
       memory[turn] = bytes;
-      await this.#readRuns(bytes, runs, coldGap !== undefined);
-      const sizes = [...places.values()].map(({ start }) => bytes.readUInt32LE(start + 12) + 1);
-      leafPages = Math.min(maxGuessedPages, Math.max(...sizes));
+      const isCached = await this.#readRuns(bytes, runs, coldGap !== undefined);
+      const sizes = Uint32Array.from(places.values(), ({ start }) =>
+        readLE(bytes, start + 12),
+      ).sort();
+      const covered = sizes[Math.floor((sizes.length - 1) * (isCached ? coveredShare : 1))] ?? 0;
+      leafPages = Math.min(maxGuessedPages, covered + 1);
       count = Math.ceil(windowBytes / ((leafPages + (coldGap ?? 0) / 4) * this.pageSize));
-      return { bytes, pages, places };
-    };
-    let waiting: number[] = [];
-    for await (const group of groups) {
-      waiting = waiting.concat(group);
-      while (waiting.length >= count) yield await read(waiting.splice(0, count));
+      yield { bytes, pages, places };
     }
-    if (waiting.length > 0) yield await read(waiting);
   }
 
-  async #readRuns(bytes: Buffer, runs: readonly Run[], isCold: boolean): Promise<void> {
+  /** Resolves to true if the runs are known to have been cached. */
+  async #readRuns(bytes: Buffer, runs: readonly Run[], isCold: boolean): Promise<boolean> {
     const { descriptor } = this.#file;
     const isScattered = descriptor !== undefined && (isCold || runs.length >= minScatteredRuns);
     const reads: Promise<Buffer>[] = [];
@@ -146,7 +147,7 @@ export class PageReader {
       if (isScattered) requestRange(descriptor, position, target.length);
       reads.push(this.#read(target, page));
     }
-    await Promise.all(reads);
+    return (await Promise.all(reads)).length === 0;
   }
 
   #plan(pages: readonly number[], { leafPages, gap }: { leafPages: number; gap: number }) {
@@ -171,13 +172,13 @@ export class PageReader {
   /** The node, or how many bytes it needs if that is more than `end - start`. */
   #nodeIn(bytes: Buffer, at: { page: number; start: number; end: number }): TreePage | number {
     const { page, start, end } = at;
-    const flags = bytes.readUInt16LE(start + 8);
+    const flags = readLE(bytes, start + 8) & 0xffff;
     const isLeaf = flags === PageFlag.leaf;
     if (readPageId(bytes, start) !== page || (!isLeaf && flags !== PageFlag.branch)) {
       throw this.damaged(page, `page ${page} is neither a branch nor a leaf`);
     }
-    const count = bytes.readUInt16LE(start + 10);
-    const pages = bytes.readUInt32LE(start + 12) + 1;
+    const count = readLE(bytes, start + 8) >>> 16;
+    const pages = readLE(bytes, start + 12) + 1;
     this.#requireInside(page, pages);
     const used = bytesNeeded(bytes, start, end);
     if (used > Math.min(pages * this.pageSize, maxNodeBytes) || (count === 0 && !isLeaf)) {
@@ -204,4 +205,17 @@ export class PageReader {
     if (length < target.length) throw this.damaged(page, `the file ends within page ${page}`);
     return target;
   }
+}
+
+/** @param count of the pages in the next window */
+async function* inWindows(
+  groups: AsyncIterable<readonly number[]>,
+  count: () => number,
+): AsyncGenerator<number[]> {
+  let waiting: number[] = [];
+  for await (const group of groups) {
+    waiting = waiting.concat(group);
+    while (waiting.length >= count()) yield waiting.splice(0, count());
+  }
+  if (waiting.length > 0) yield waiting;
 }

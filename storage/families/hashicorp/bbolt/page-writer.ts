@@ -1,5 +1,4 @@
 /** Writes new leaves, branches and freelists to free pages of a bbolt file. */
-import type { Spans } from '../../../bulk/native-addon.ts';
 import type { FilePart, WriteBehind } from '../write-behind.ts';
 import { writeLE } from '../words.ts';
 import type { Extent, FreePages } from './free-pages.ts';
@@ -22,13 +21,6 @@ export interface Items {
   isBucket(i: number): boolean;
   /** Writes the key, followed by the value. */
   write(i: number, target: Buffer, at: number): void;
-  /** Writes each item to its span at once. After false, each is written by {@link write}. */
-  writeAll?(target: Buffer, spans: Spans): boolean;
-}
-
-function writeItems(items: Items, target: Buffer, spans: Spans): void {
-  if (items.writeAll?.(target, spans) === true) return;
-  for (let i = 0; i < items.count; i += 1) items.write(i, target, spans[2 * i] as number);
 }
 
 export function itemsOf(list: readonly Item[]): Items {
@@ -54,11 +46,6 @@ export function joinItems(a: Items, b: Items): Items {
     valueBytes: (i) => (i < count ? a.valueBytes(i) : b.valueBytes(i - count)),
     isBucket: (i) => (i < count ? a.isBucket(i) : b.isBucket(i - count)),
     write: (i, target, at) => (i < count ? a.write(i, target, at) : b.write(i - count, target, at)),
-    writeAll: (target, spans) => {
-      writeItems(a, target, spans.subarray(0, 2 * count));
-      writeItems(b, target, spans.subarray(2 * count));
-      return true;
-    },
   };
 }
 
@@ -87,7 +74,7 @@ interface Planned extends Extent {
 }
 
 /** Fills a page, which begins at `start` in the memory of all that are written together. */
-type Fill = (bytes: Buffer, planned: Planned, start: number) => void;
+type Fill = (memory: Buffer, planned: Planned, start: number) => void;
 
 /**
  * An import fills a log's leaves to this size, which wastes less than single pages do. bbolt splits
@@ -166,21 +153,20 @@ export class PageWriter {
     const plan: Planned[] = cutLeaves(items, { ...shape, pageSize: this.pageSize }).map((leaf) =>
       Object.assign(leaf, this.#extent(leaf.used, shape.bulk)),
     );
-    const spans = new Uint32Array(2 * items.count);
-    const fill: Fill = (bytes, { from, to }, start) => {
-      let at = pageHeaderBytes + (to - from) * elementBytes;
-      for (let i = from, element = pageHeaderBytes; i < to; i += 1, element += elementBytes) {
-        const [keyBytes, valueBytes] = [items.keyBytes(i), items.valueBytes(i)];
-        writeLE(bytes, items.isBucket(i) ? bucketFlag : 0, element);
-        writeLE(bytes, at - element, element + 4);
-        writeLE(bytes, keyBytes, element + 8);
-        writeLE(bytes, valueBytes, element + 12);
-        spans[2 * i] = start + at;
+    await this.#write(plan, PageFlag.leaf, (memory, { from, to }, start) => {
+      let element = start + pageHeaderBytes;
+      let at = element + (to - from) * elementBytes;
+      for (let i = from; i < to; i += 1, element += elementBytes) {
+        const keyBytes = items.keyBytes(i);
+        const valueBytes = items.valueBytes(i);
+        writeLE(memory, items.isBucket(i) ? bucketFlag : 0, element);
+        writeLE(memory, at - element, element + 4);
+        writeLE(memory, keyBytes, element + 8);
+        writeLE(memory, valueBytes, element + 12);
+        items.write(i, memory, at);
         at += keyBytes + valueBytes;
-        spans[2 * i + 1] = start + at;
       }
-    };
-    await this.#write(plan, PageFlag.leaf, fill, (memory) => writeItems(items, memory, spans));
+    });
     return plan.map(({ from, to, page, pages, used }) => {
       const [key, lastKey] = to > from ? [items.key(from), items.key(to - 1)] : ['', ''];
       return { page, pages, key, lastKey, used, children: noChildren, isGivenUp: false };
@@ -204,9 +190,10 @@ export class PageWriter {
       if (to === children.length - 1) to += to - from > 2 ? -1 : 1;
       plan.push({ from, to, used: bytesTo(to), ...this.#extent(bytesTo(to), false) });
     }
-    await this.#write(plan, PageFlag.branch, (bytes, { from, to }) => {
-      let at = pageHeaderBytes + (to - from) * elementBytes;
-      for (let i = from, element = pageHeaderBytes; i < to; i += 1, element += elementBytes) {
+    await this.#write(plan, PageFlag.branch, (bytes, { from, to }, start) => {
+      let element = start + pageHeaderBytes;
+      let at = element + (to - from) * elementBytes;
+      for (let i = from; i < to; i += 1, element += elementBytes) {
         writeLE(bytes, at - element, element);
         writeLE(bytes, child(i).key.length, element + 4);
         writePageId(bytes, element + 8, child(i).page);
@@ -227,8 +214,9 @@ export class PageWriter {
     const numbers = ids.length < longList ? ids : [ids.length].concat(ids);
     const used = pageHeaderBytes + 8 * numbers.length;
     const planned = { ...extent, from: 0, to: Math.min(ids.length, longList), used };
-    await this.#write([planned], PageFlag.freelist, (bytes) => {
-      for (const [i, id] of numbers.entries()) writePageId(bytes, pageHeaderBytes + 8 * i, id);
+    await this.#write([planned], PageFlag.freelist, (bytes, _, start) => {
+      for (const [i, id] of numbers.entries())
+        writePageId(bytes, start + pageHeaderBytes + 8 * i, id);
     });
     return extent;
   }
@@ -238,12 +226,7 @@ export class PageWriter {
     return { page: atEnd ? this.#free.grow(pages) : this.#free.allocate(pages), pages };
   }
 
-  async #write(
-    plan: readonly Planned[],
-    flags: number,
-    fill: Fill,
-    finish?: (memory: Buffer) => void,
-  ): Promise<void> {
+  async #write(plan: readonly Planned[], flags: number, fill: Fill): Promise<void> {
     const { pageSize } = this;
     const total = plan.reduce((sum, { pages }) => sum + pages, 0);
     const memory = await this.#output.memory(total * pageSize);
@@ -251,16 +234,16 @@ export class PageWriter {
     let [at, runStart] = [0, 0];
     for (const [i, planned] of plan.entries()) {
       const { page, pages, from, to, used } = planned;
-      const bytes = memory.subarray(at, (at += pages * pageSize));
-      writePageHeader(bytes, 0, { page, flags, count: to - from, pages });
-      fill(bytes, planned, at - bytes.length);
-      bytes.fill(0, used);
+      const start = at;
+      at += pages * pageSize;
+      writePageHeader(memory, start, { page, flags, count: to - from, pages });
+      fill(memory, planned, start);
+      memory.fill(0, start + used, at);
       if (plan[i + 1]?.page === page + pages) continue;
       const position = (page + pages) * pageSize - (at - runStart);
       parts.push({ bytes: memory.subarray(runStart, at), position });
       runStart = at;
     }
-    finish?.(memory);
     this.#output.write(parts);
   }
 }

@@ -93,7 +93,10 @@ function fnv1a(bytes: Uint8Array): bigint {
 
 /** An id above 2^53 loses digits, but is outside every file anyway. */
 export function readPageId(bytes: Buffer, at: number): number {
-  return readLE(bytes, at) + readLE(bytes, at + 4) * 2 ** 32;
+  const low = readLE(bytes, at);
+  const high = readLE(bytes, at + 4);
+  // V8 would allocate the result of the multiplication, and all that is computed from it.
+  return high === 0 ? low : low + high * 2 ** 32;
 }
 
 export function writePageId(bytes: Buffer, at: number, page: number): void {
@@ -187,32 +190,6 @@ export function keyAndValue(leaf: TreePage, i: number): Uint8Array {
   );
 }
 
-/**
- * The start and the end of each item's key and value, in the bytes of the first leaf. An item has
- * an empty span if it is a bucket, is in other bytes, or has a key of another length than `ofKey`.
- */
-export function itemSpans(leaves: readonly TreePage[], ofKey?: number): Uint32Array {
-  const spans = new Uint32Array(2 * leaves.reduce((sum, { count }) => sum + count, 0));
-  let at = 0;
-  for (const leaf of leaves) {
-    const { bytes, count } = leaf;
-    const isShared = bytes === leaves[0]?.bytes;
-    for (
-      let i = 0, element = elementAt(leaf, 0);
-      i < count;
-      i += 1, at += 2, element += elementBytes
-    ) {
-      const key = readLE(bytes, element + 8);
-      if (!isShared || ((bytes[element] as number) & bucketFlag) !== 0 || key !== (ofKey ?? key))
-        continue;
-      const start = element + readLE(bytes, element + 4);
-      spans[at] = start;
-      spans[at + 1] = start + key + readLE(bytes, element + 12);
-    }
-  }
-  return spans;
-}
-
 /** Such items could make a small file say more than any reader can read. */
 export function hasOverlappingItems(leaf: TreePage): boolean {
   let bytes = pageHeaderBytes;
@@ -223,16 +200,19 @@ export function hasOverlappingItems(leaf: TreePage): boolean {
 
 /** Whether each key is above the one before it. */
 export function hasOrderedKeys(node: TreePage): boolean {
-  const { bytes } = node;
-  for (let i = 1; i < node.count; i += 1) {
-    const low = keyStart(node, i - 1);
-    const high = keyStart(node, i);
-    const shared = Math.min(keyBytes(node, i - 1), keyBytes(node, i));
+  const { bytes, count } = node;
+  let [low, lowBytes] = [0, 0];
+  for (let i = 0; i < count; i += 1) {
+    const high = keyStart(node, i) | 0;
+    const highBytes = keyBytes(node, i) | 0;
+    const shared = Math.min(lowBytes, highBytes);
     let at = 0;
     while (at < shared && bytes[low + at] === bytes[high + at]) at += 1;
     const isAbove =
-      at < shared ? (bytes[high + at] ?? 0) > (bytes[low + at] ?? 0) : keyBytes(node, i) > shared;
-    if (!isAbove) return false;
+      at < shared ? (bytes[high + at] as number) > (bytes[low + at] as number) : highBytes > shared;
+    if (i > 0 && !isAbove) return false;
+    low = high;
+    lowBytes = highBytes;
   }
   return true;
 }

@@ -1,5 +1,4 @@
 /** Writes the contents of any bbolt file to a new one that has no free pages. */
-import { nativePart, type Spans } from '../../../bulk/native-addon.ts';
 import type { FileHandle } from '../../../files/file-layer.ts';
 import { WriteBehind } from '../write-behind.ts';
 import type { Bucket } from './bolt-file.ts';
@@ -17,7 +16,6 @@ import {
   encodeMeta,
   isBucket,
   itemOf,
-  itemSpans,
   keyAndValue,
   keyBytes,
   keyOf,
@@ -69,12 +67,10 @@ class CopiedItems implements Items {
   readonly count: number;
   /** By item, the root page of a bucket's copy. */
   readonly roots = new Map<number, number>();
-  readonly #group: readonly TreePage[];
   readonly #leaves: TreePage[] = [];
   readonly #elements: number[] = [];
 
   constructor(leaves: readonly TreePage[]) {
-    this.#group = leaves;
     for (const leaf of leaves) {
       for (let element = 0; element < leaf.count; element += 1) {
         this.#leaves.push(leaf);
@@ -108,13 +104,6 @@ class CopiedItems implements Items {
     target.set(this.#read(keyAndValue, i), at);
     const root = this.roots.get(i);
     if (root !== undefined) writePageId(target, at + this.keyBytes(i), root);
-  }
-
-  /** A bucket has an empty span, so the native addon refuses its group. */
-  writeAll(target: Buffer, spans: Spans): boolean {
-    const source = this.#group[0]?.bytes;
-    if (nativePart === null || source === undefined) return false;
-    return nativePart.copySpans(source, itemSpans(this.#group), target, spans);
   }
 
   #read<Field>(field: (leaf: TreePage, element: number) => Field, i: number): Field {

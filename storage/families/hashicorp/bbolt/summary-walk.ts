@@ -7,26 +7,21 @@
  * first key of its child. bbolt writes them so. This walk throws `data.corrupt` for any other tree,
  * even if a walk by key would accept it.
  */
-import { createHash, hash } from 'node:crypto';
+import { hash } from 'node:crypto';
 
 import { ownMemory } from '../../../bulk/buffer-pool.ts';
 import type { Pace } from '../../../external-database.ts';
 import type { BoltFile, Bucket } from './bolt-file.ts';
 import { BucketWalk } from './bucket-walk.ts';
-import { keyLabel, summaryHash, type Summary } from './contents.ts';
+import { roomForKeys, summaryHash, writeKeys, type Summary } from './contents.ts';
 import { inFileOrder, lowestBranches } from './file-order.ts';
-import {
-  childOf,
-  hasOverlappingItems,
-  isBucket,
-  keyAndValue,
-  keyOf,
-  type TreePage,
-} from './pages.ts';
+import { childOf, hasOverlappingItems, keyOf, type TreePage } from './pages.ts';
 import { leavesPerPass, minSortedHeight } from './read-plan.ts';
 
 /** The part of a hash that is kept. */
 const hashBytes = 16;
+/** A leaf that needs more has few items, so a second read of it costs little for each byte. */
+const partBytes = 1024 * 1024;
 
 export class SummaryWalk extends BucketWalk {
   readonly #gap: number;
@@ -34,13 +29,15 @@ export class SummaryWalk extends BucketWalk {
   readonly #hashes = ownMemory(leavesPerPass * hashBytes);
   /** The hashes serve one bucket at a time. */
   #isBusy = false;
+  /** For one leaf's part. */
+  readonly #part = ownMemory(partBytes);
 
   constructor(file: BoltFile, pace: Pace, { gap }: { readonly gap: number }) {
     super(file, pace);
     this.#gap = gap;
   }
 
-  /** A leaf that holds a bucket comes whole. Null if the bucket is to be read by key. */
+  /** A leaf that is large or holds a bucket comes whole. Null if the bucket is to be read by key. */
   summaries(bucket: Bucket): AsyncIterable<Summary | TreePage> | null {
     if (this.#isBusy || 'leaf' in bucket || bucket.height < minSortedHeight) return null;
     return this.#ofTree(bucket);
@@ -88,21 +85,15 @@ export class SummaryWalk extends BucketWalk {
         : await reader.node(pages[place] as number);
   }
 
-  /** Replaces the hash, and returns the length of the leaf's part, or 0 if it holds a bucket. */
+  /** Replaces the hash, and returns the length of the leaf's part, or 0 if it comes whole. */
   #summarize(leaf: TreePage, kept: Buffer): number {
     this.reach(leaf);
     if (leaf.count === 0 || !kept.equals(keyHash(leaf, 0))) throw this.#misplaced(leaf);
     if (hasOverlappingItems(leaf))
       throw this.file.pages.damaged(leaf.page, 'the items of a leaf overlap');
-    const part = createHash(summaryHash);
-    let size = 0;
-    for (let i = 0; i < leaf.count; i += 1) {
-      if (isBucket(leaf, i)) return 0;
-      const [label, bytes] = [keyLabel(leaf, i), keyAndValue(leaf, i)];
-      part.update(label).update(bytes);
-      size += label.length + bytes.length;
-    }
-    part.digest().copy(kept);
+    const size = roomForKeys(leaf) > partBytes ? null : writeKeys(leaf, this.#part, 0);
+    if (size === null) return 0;
+    hash(summaryHash, this.#part.subarray(0, size), 'buffer').copy(kept);
     return size;
   }
 

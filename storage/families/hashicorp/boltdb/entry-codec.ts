@@ -5,7 +5,6 @@
  * AppendedAt is a string whose length tells its format, and one file may mix the formats
  * (storage/time-format.ts).
  */
-import { nativePart } from '../../../bulk/native-addon.ts';
 import type { EntryBatch } from '../../../entry-batch.ts';
 import type { TimeFormat } from '../../../time-format.ts';
 import type { Items } from '../bbolt/page-writer.ts';
@@ -158,8 +157,6 @@ export function entryItems(batch: EntryBatch, format: TimeFormat = 'long'): Item
       const rest = encodeStart(fields, timeBytes(fields, format), target, at + indexKeyBytes);
       encodeEntry(fields, batch.bytes, target, rest);
     },
-    writeAll: (target, spans) =>
-      nativePart?.encodeEntries(format, batch.bytes, batch.offsets, target, spans) === true,
   };
 }
 

@@ -11,14 +11,7 @@ import type { TimeFormat } from '../../../time-format.ts';
 import type { Bucket } from '../bbolt/bolt-file.ts';
 import { createBoltFile, newPageSize } from '../bbolt/bolt-writer.ts';
 import { treeBytes } from '../bbolt/page-writer.ts';
-import {
-  isBucket,
-  itemSpans,
-  keyBytes,
-  keyStart,
-  valueBytes,
-  type TreePage,
-} from '../bbolt/pages.ts';
+import { isBucket, keyBytes, keyStart, valueBytes, type TreePage } from '../bbolt/pages.ts';
 import { BatchBuilder, LogFields } from '../log-payload.ts';
 import { MsgpackError } from '../msgpack.ts';
 import {
@@ -176,22 +169,15 @@ class BoltdbStore implements RaftStore {
     let isFirst = true;
     const walk = { from: indexKey(from), to: indexKey(to) };
     for await (const leaves of this.stable.file.leaves(bucket, walk)) {
-      const spans = itemSpans(leaves, indexKeyBytes);
-      // Both count the items of the group: those before this leaf, and those that are done.
-      let [before, done] = [0, 0];
       for (const leaf of leaves) {
-        if (isFirst) while (done < leaf.count && this.#indexAt(leaf, done) < from) done += 1;
+        let i = 0;
+        if (isFirst) while (i < leaf.count && this.#indexAt(leaf, i) < from) i += 1;
         isFirst = false;
-        while (done < before + leaf.count && left > 0) {
-          this.#decode(leaf, done - before, builder, fields);
+        for (; i < leaf.count && left > 0; i += 1, left -= 1) {
+          this.#decode(leaf, i, builder, fields);
           if (!builder.hasRoomFor(fields)) yield builder.take() as EntryBatch;
           builder.add(fields, leaf.bytes);
-          const following = spans.subarray(2 * (done + 1), 2 * (done + left));
-          const added = 1 + builder.addFollowing('boltdb', (leaves[0] ?? leaf).bytes, following);
-          done += added;
-          left -= added;
         }
-        before += leaf.count;
       }
     }
     if (left > 0) throw this.#missing({ page: 0 }, builder);

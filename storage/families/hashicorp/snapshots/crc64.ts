@@ -1,5 +1,4 @@
 /** CRC-64/XZ, which Go calls `crc64.ECMA`. */
-import { nativePart } from '../../../bulk/native-addon.ts';
 
 /** `[k * 256 + byte]`: the effect of `byte` followed by `k` zero bytes. */
 let tables: { readonly low: Int32Array; readonly high: Int32Array } | undefined;
@@ -16,16 +15,6 @@ function makeTables(): NonNullable<typeof tables> {
     [low[i], high[i]] = [l, h];
   }
   return { low, high };
-}
-
-/** The native addon's, if it is there. */
-export function fastestCrc64(): Pick<Crc64, 'add' | 'text'> {
-  if (nativePart === null) return new Crc64();
-  const crc = new nativePart.Crc64();
-  return {
-    add: (bytes) => crc.add(bytes),
-    text: () => Buffer.from(crc.hex(), 'hex').toString('base64'),
-  };
 }
 
 /** Computed in two halves, eight bytes at a time. */

@@ -19,8 +19,8 @@ import {
 } from '../../../files/durable-files.ts';
 import type { FileHandle, FileLayer } from '../../../files/file-layer.ts';
 import { fillFile } from '../../../snapshots/fill-file.ts';
-import { readAt } from '../read-at.ts';
-import { fastestCrc64 } from './crc64.ts';
+import { readAt } from '../../../files/read-at.ts';
+import { Crc64 } from './crc64.ts';
 import {
   canonicalMeta,
   metaJson,
@@ -102,7 +102,7 @@ async function* checkedPieces(
 ): AsyncGenerator<Buffer> {
   const damaged = (reason: string) => fail('data.corrupt', { file, offset: 0, reason });
   if ((await handle.size()) !== stored.bytes) throw damaged(`its size is not that in ${metaName}`);
-  const crc = fastestCrc64();
+  const crc = new Crc64();
   let at = 0;
   do {
     const length = Math.min(pieceBytes, stored.bytes - at);
@@ -137,7 +137,7 @@ export function stateWriter(
       if (file.userMeta !== null) throw beyond('it has user metadata');
       const handle = await files.open(join(path, stateName), 'create');
       try {
-        const crc = fastestCrc64();
+        const crc = new Crc64();
         const seen = (piece: Uint8Array) => origin?.crc64 ?? crc.add(piece);
         const bytes = await fillFile(handle, pieces, { origin, seen });
         stored = { ...fields, bytes, crc: origin?.crc64 ?? crc.text() };

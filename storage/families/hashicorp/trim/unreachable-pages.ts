@@ -5,7 +5,7 @@
 import { fail, hasCode } from '../../../../core/errors.ts';
 import type { Pace } from '../../../external-database.ts';
 import type { ByteRange } from '../../../files/file-layer.ts';
-import { readAt } from '../read-at.ts';
+import { readAt } from '../../../files/read-at.ts';
 import type { BoltFile, Bucket } from '../bbolt/bolt-file.ts';
 import { maxBucketDepth } from '../bbolt/bucket-walk.ts';
 import type { Extent } from '../bbolt/free-pages.ts';

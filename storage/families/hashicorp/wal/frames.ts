@@ -7,7 +7,6 @@
  * - A commit frame ends a batch. It has no payload, and instead of a length the CRC-32C of
  *   everything since the previous commit frame.
  */
-import { bulkCrc32c, combineCrc32c } from '../../../bulk/crc32c.ts';
 import { crc32c } from '../../../bulk/native-packages.ts';
 import { binaryCodec, type SegmentInfo } from './segment-list.ts';
 
@@ -45,5 +44,5 @@ export function indexFrame(positions: readonly number[]): Buffer {
 /** The CRC-32C of what has the checksum `before`, followed by `bytes`. */
 export function continueCrc(before: number, bytes: Uint8Array): number {
   if (bytes.length < 16 * 1024) return crc32c(bytes, before);
-  return combineCrc32c(before, bulkCrc32c(bytes), bytes.length);
+  return crc32c(bytes, before);
 }

@@ -5,7 +5,7 @@
 import { fail } from '../../../../core/errors.ts';
 import { prefetch } from '../../../bulk/prefetch.ts';
 import type { FileHandle } from '../../../files/file-layer.ts';
-import { readAt } from '../read-at.ts';
+import { readAt } from '../../../files/read-at.ts';
 import { readLE } from '../words.ts';
 import {
   continueCrc,

@@ -2,7 +2,6 @@
  * Appends to one segment, and seals it. Everything between two commits is one batch, so that after
  * a crash only the last batch can be torn, as the library assumes.
  */
-import { nativePart } from '../../../bulk/native-addon.ts';
 import type { EntryBatch } from '../../../entry-batch.ts';
 import type { FileHandle } from '../../../files/file-layer.ts';
 import { LogFields } from '../log-payload.ts';
@@ -62,27 +61,15 @@ export class SegmentWriter {
   async append(batch: EntryBatch): Promise<void> {
     const fields = new LogFields();
     const header = this.#end === 0 ? segmentHeader(this.#info) : Buffer.alloc(0);
-    const payloads = new Uint32Array(2 * batch.count);
-    let length = header.length;
-    for (let i = 0; i < batch.count; i += 1) {
+    const bytes = await this.#output.memory(header.length + framesBytes(batch));
+    for (let i = 0, frame = header.copy(bytes); i < batch.count; i += 1) {
       fields.readCanonical(batch, i);
-      const payloadBytes = encodedBytes(fields);
-      payloads[2 * i] = length + frameHeaderBytes;
-      payloads[2 * i + 1] = length + frameHeaderBytes + payloadBytes;
-      length += frameBytes(payloadBytes);
-    }
-    const bytes = await this.#output.memory(length);
-    header.copy(bytes);
-    const isEncoded = nativePart?.encodeEntries('wal', batch.bytes, batch.offsets, bytes, payloads);
-    for (let i = 0; i < batch.count; i += 1) {
-      const start = payloads[2 * i] as number;
-      const end = payloads[2 * i + 1] as number;
-      this.#positions.push(this.#end + start - frameHeaderBytes);
-      writeLE(bytes, end - start, writeLE(bytes, FrameType.entry, start - frameHeaderBytes));
-      for (let at = end; at % 8 !== 0; at += 1) bytes[at] = 0;
-      if (isEncoded === true) continue;
-      fields.readCanonical(batch, i);
+      const length = encodedBytes(fields);
+      this.#positions.push(this.#end + frame);
+      const start = writeLE(bytes, length, writeLE(bytes, FrameType.entry, frame));
       encodeEntry(fields, batch.bytes, bytes, start);
+      frame += frameBytes(length);
+      for (let at = start + length; at < frame; at += 1) bytes[at] = 0;
     }
     this.#crc = continueCrc(this.#crc, bytes);
     this.#write(bytes);

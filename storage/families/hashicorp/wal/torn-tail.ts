@@ -7,7 +7,7 @@
  * what is left of an earlier one, which the library does not erase.
  */
 import { isOneBitApart } from '../../../bulk/crc32c.ts';
-import { readAt } from '../read-at.ts';
+import { readAt } from '../../../files/read-at.ts';
 import { indexOfEntry } from './entry-codec.ts';
 import { continueCrc, frameHeaderBytes, FrameType } from './frames.ts';
 import { damagedAt, piecesOf, scanBatches, type Scan, type SegmentFile } from './segment-scan.ts';

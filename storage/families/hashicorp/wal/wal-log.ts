@@ -8,7 +8,7 @@ import { isErrno } from '../../../files/durable-files.ts';
 import type { FileLayer, FileOpenMode } from '../../../files/file-layer.ts';
 import { BatchBuilder, LogFields } from '../log-payload.ts';
 import { requireStored, type LogRange } from '../raft-store.ts';
-import { readAt } from '../read-at.ts';
+import { readAt } from '../../../files/read-at.ts';
 import { readLE } from '../words.ts';
 import { decodeEntry } from './entry-codec.ts';
 import { frameHeaderBytes, FrameType } from './frames.ts';
@@ -123,26 +123,18 @@ async function readPiece(piece: {
   const length = positionOf(end) - start;
   if (memory.bytes.length < length) memory.bytes = ownMemory(length + 4096);
   const bytes = await readAt(segment.handle, memory.bytes.subarray(0, length), start);
-  // Anything but a whole entry frame keeps an empty span, which is no entry.
-  const payloads = new Uint32Array(2 * (end - first));
+  const fields = new LogFields();
   for (let i = first; i < end; i += 1) {
     const payload = positionOf(i) - start + frameHeaderBytes;
     const isFrame = payload <= bytes.length && readLE(bytes, payload - 8) === FrameType.entry;
     const payloadEnd = isFrame ? payload + readLE(bytes, payload - 4) : Infinity;
-    if (payloadEnd > bytes.length) continue;
-    payloads[2 * (i - first)] = payload;
-    payloads[2 * (i - first) + 1] = payloadEnd;
-  }
-  const fields = new LogFields();
-  for (let i = 0; first + i < end;) {
-    const [from, to] = [payloads[2 * i] as number, payloads[2 * i + 1] as number];
     if (
-      !decodeEntry(bytes, from, to, fields) ||
+      payloadEnd > bytes.length ||
+      !decodeEntry(bytes, payload, payloadEnd, fields) ||
       !builder.isNext(fields.indexHigh, fields.indexLow)
     ) {
-      throw damagedAt(segment, positionOf(first + i), `entry ${builder.nextIndex} is invalid`);
+      throw damagedAt(segment, positionOf(i), `entry ${builder.nextIndex} is invalid`);
     }
     builder.add(fields, bytes);
-    i += 1 + builder.addFollowing('wal', bytes, payloads.subarray(2 * (i + 1)));
   }
 }

@@ -7,11 +7,11 @@ import { ownMemory, PieceSlots } from '../../../bulk/buffer-pool.ts';
 import { EntryType, payloadAt, typeOffset, type EntryBatch } from '../../../entry-batch.ts';
 import { isErrno } from '../../../files/durable-files.ts';
 import type { FileHandle, FileLayer } from '../../../files/file-layer.ts';
-import type { SegmentPiece } from '../format/record-batch.ts';
+import { readAt } from '../../../files/read-at.ts';
+import { recordOffsetsIn, toBatch, type SegmentPiece } from '../format/record-batch.ts';
 import { readUint32, recordHeaderBytes } from '../format/record.ts';
 import { firstIndexOf } from '../format/segment-name.ts';
 import { openSegment, walkDeferred } from './load-log.ts';
-import { readRun, type ReadRun } from './read-run.ts';
 import { refuseSegment } from './segment-scan.ts';
 import type { Segment } from './segment.ts';
 
@@ -37,8 +37,6 @@ export interface ReadRange {
   readonly passing: boolean;
   /** As in ReadOptions. */
   readonly statesPayloads: boolean;
-  /** As in ReadOptions. */
-  readonly hashesLeaves: boolean;
 }
 
 /**
@@ -77,7 +75,7 @@ export async function* readLog(log: ReadableLog, range: ReadRange): AsyncGenerat
  * As braft looks an index up: in the open segment if it reaches down to it, else in the closed
  * ones.
  */
-export function findSegment(log: ReadableLog, index: bigint): Segment | null {
+function findSegment(log: ReadableLog, index: bigint): Segment | null {
   const { segments } = log;
   const newest = segments.at(-1);
   if (newest?.open && index >= newest.first) return index <= newest.last ? newest : null;
@@ -93,7 +91,7 @@ export function findSegment(log: ReadableLog, index: bigint): Segment | null {
 }
 
 /** The last index that is read from the segment. Where segments overlap, the open one wins. */
-export function lastReadFrom(log: ReadableLog, segment: Segment): bigint {
+function lastReadFrom(log: ReadableLog, segment: Segment): bigint {
   const newest = log.segments.at(-1);
   const overlaps = newest !== undefined && newest !== segment && newest.first <= segment.last;
   return overlaps ? newest.first - 1n : segment.last;
@@ -180,41 +178,42 @@ interface RecordRange extends SlottedRange {
 }
 
 async function* readRecords(range: RecordRange): AsyncGenerator<EntryBatch> {
-  const { segment, from, to } = range;
+  const { segment, from, to, statesPayloads } = range;
   const { offsets, path, deferred } = segment;
   const start = offsets.floor(segment.position(from));
   const limit = deferred ? await range.file.size() : offsets.ceiling(segment.position(to));
-  const fetch = (offset: number, firstIndex: bigint, wanted = range.maxBytes) => {
-    const bytes = Math.min(wanted, limit - offset);
-    const target = range.slots?.take(bytes) ?? ownMemory(bytes);
-    const maxCount = Number(to - firstIndex) + 1;
-    const { file, statesPayloads, hashesLeaves } = range;
-    const how = { statesPayloads, hashesLeaves };
-    return readRun(file, { path, offset, target, firstIndex, maxCount, ...how });
+  const fetch = async (offset: number, wanted = range.maxBytes): Promise<SegmentPiece> => {
+    const length = Math.min(wanted, limit - offset);
+    const bytes = range.slots?.take(length) ?? ownMemory(length);
+    const { length: got } = await readAt(range.file, bytes, offset);
+    if (got < length) refuseSegment(path, offset + got, 'the file has become shorter');
+    return { bytes, path, offset };
   };
   let index = segment.first + BigInt(start.position);
-  let pending = fetch(start.offset, index);
+  let pending = fetch(start.offset);
   try {
     while (index <= to) {
-      const { piece, count, bytes, mayConfigure, entriesFrom } = await pending;
+      const piece = await pending;
+      const records = recordOffsetsIn(piece, Number(to - index) + 1);
+      const count = records.length - 1;
       if (count === 0) {
         const wanted = oneRecordBytes(piece);
         if (piece.offset + wanted > limit)
           refuseSegment(path, piece.offset, 'a record is truncated');
         range.slots?.putBack(piece.bytes);
-        pending = fetch(piece.offset, index, wanted);
+        pending = fetch(piece.offset, wanted);
         continue;
       }
       const next = index + BigInt(count);
-      const end = piece.offset + bytes;
-      if (next <= to) pending = startEarly(fetch(end, next));
+      const end = piece.offset + (records[count] as number);
+      if (next <= to) pending = startEarly(fetch(end));
       const skip = index < from ? Math.min(Number(from - index), count) : 0;
-      const batch = skip < count ? entriesFrom(skip) : null;
+      const run = { offsets: records.subarray(skip), firstIndex: index + BigInt(skip) };
+      const batch = skip < count ? toBatch(piece, { ...run, statesPayloads }) : null;
       if (deferred && batch !== null) {
         // Bytes after the last record may be an extra record.
         const isWhole = next <= segment.last || end === limit;
-        const parses = !mayConfigure || configurationsParse(batch);
-        if (!isWhole || !parses) await walkDeferred(range.files, segment);
+        if (!isWhole || !configurationsParse(batch)) await walkDeferred(range.files, segment);
       }
       if (batch === null) range.slots?.putBack(piece.bytes);
       else yield batch;
@@ -227,7 +226,7 @@ async function* readRecords(range: RecordRange): AsyncGenerator<EntryBatch> {
 }
 
 /** Starts a read whose failure surfaces only when it is awaited, which may be never. */
-function startEarly(read: Promise<ReadRun>): Promise<ReadRun> {
+function startEarly(read: Promise<SegmentPiece>): Promise<SegmentPiece> {
   read.catch(() => {});
   return read;
 }

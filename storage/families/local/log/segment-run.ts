@@ -1,29 +1,18 @@
 /**
  * Buffers entries as records on their way to one segment, so that the caller may reuse its buffer.
  */
-import { nativePart } from '../../../bulk/native-addon.ts';
 import { offsetAt, type EntryBatch } from '../../../entry-batch.ts';
 import { writeRecordHeader } from '../format/record.ts';
 
 /** braft's `raft_max_segment_size`: a segment above it is closed before the next record. */
 export const defaultMaxSegmentBytes = 8 * 1024 * 1024;
 
-/** For fewer entries a native call costs more than it saves. */
-const minNativeCopy = 8;
-const noCrcs = new Uint32Array();
-
 /** Writes entries `[start, end)` of the batch, by position, to the beginning of `target`. */
 export function copyRecords(
   batch: EntryBatch,
   { start, end }: { start: number; end: number },
   target: Uint8Array,
-  native = nativePart,
 ): void {
-  if (native !== null && end - start >= minNativeCopy) {
-    const crcs = batch.payloadCrc32c?.subarray(start, end) ?? noCrcs;
-    const offsets = batch.offsets.subarray(start, end + 1);
-    if (native.copyRecords(batch.bytes, offsets, crcs, target)) return;
-  }
   const first = offsetAt(batch, start);
   batch.bytes.copy(target, 0, first, offsetAt(batch, end));
   for (let i = start; i < end; i += 1) {

@@ -5,14 +5,11 @@ import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 
 import { hasCode } from '../../../../core/errors.ts';
-import { nativePart } from '../../../../storage/bulk/native-addon.ts';
 import { digestInstance } from '../../../../storage/equivalence/state-digest.ts';
 import type { Pace } from '../../../../storage/external-database.ts';
 import { boltDatabase } from '../../../../storage/families/hashicorp/bbolt/bolt-database.ts';
 import { withBoltFile } from '../../../../storage/families/hashicorp/bbolt/bolt-file.ts';
-import { proveNatively } from '../../../../storage/families/hashicorp/bbolt/native-proof.ts';
 import { defaultFamilies } from '../../../../storage/families/registry.ts';
-import type { FileLayer } from '../../../../storage/files/file-layer.ts';
 import { nodeFileLayer as files } from '../../../../storage/files/node-file-layer.ts';
 import { copyState } from '../../../../storage/image/copy-state.ts';
 import { runCli } from '../../../cli/run-cli.ts';
@@ -22,22 +19,6 @@ import { opened, oracle, scratch } from './raft-directories.ts';
 
 const pageSize = 4096;
 const unpaced: Pace = async () => {};
-
-/** Its files have no descriptor, so the addon cannot read them. */
-const withoutAddon: FileLayer = {
-  ...files,
-  open: async (...given) => {
-    const file = await files.open(...given);
-    return {
-      read: (...how) => file.read(...how),
-      write: (...how) => file.write(...how),
-      truncate: (bytes) => file.truncate(bytes),
-      sync: () => file.sync(),
-      size: () => file.size(),
-      close: () => file.close(),
-    };
-  },
-};
 
 function refused(error: unknown): false {
   if (hasCode(error, 'data.corrupt')) return false;
@@ -58,24 +39,13 @@ async function copyOfVaultDb(): Promise<Copy> {
   const target = await files.open(path, 'create-exclusive');
   await boltDatabase.rewrite(source, unpaced, target);
   await target.close();
-  const byAddon = async (): Promise<boolean> => {
-    const both = [await files.open(path, 'read'), await files.open(source.path, 'read')];
-    const proven = await proveNatively(
-      both.map((handle, i) => ({ file: { handle }, isCopy: i === 0 })),
-      unpaced,
-    );
-    for (const file of both) await file.close();
-    return proven !== null && proven !== 'refused';
-  };
   return {
     path,
     bytes: readFileSync(path),
     isProven: async (bytes) => {
       writeFileSync(path, bytes);
-      const copy = { files: withoutAddon, path, isCopy: true };
-      const isProven = Boolean(await boltDatabase.compare?.(copy, source, unpaced).catch(refused));
-      if (nativePart !== null) expect(await byAddon(), 'the readers agree').toBe(isProven);
-      return isProven;
+      const copy = { files, path, isCopy: true };
+      return Boolean(await boltDatabase.compare?.(copy, source, unpaced).catch(refused));
     },
   };
 }
@@ -177,10 +147,9 @@ describe.skipIf(missing('go'))('a new copy [EQ-3]', () => {
     const { path, bytes } = await copyOfLog(format, name);
     const root = path.slice(0, -`/copy/${name}`.length);
     const sides = [`boltdb://${root}/source`, `${format}://${root}/copy`];
-    const verify = async (content: Buffer, args: string[], native = ''): Promise<string> => {
+    const verify = async (content: Buffer, args: string[]): Promise<string> => {
       writeFileSync(path, content);
-      const env = { QUORUMSHIFT_NATIVE: native };
-      const { code, stdout, stderr } = await runCli(['verify', ...args], { env });
+      const { code, stdout, stderr } = await runCli(['verify', ...args]);
       return `${code} ${stdout.toString()}${stderr}`;
     };
     const list = pageSize * Number(valueOf(bytes, fieldAt(bytes, 'newer meta freelist')));
@@ -189,7 +158,7 @@ describe.skipIf(missing('go'))('a new copy [EQ-3]', () => {
     const named = new RegExp(`^[1-9] error .data.corrupt.*${path}`);
     expect(await verify(bytes, sides)).toMatch(/^0 equal/);
     expect(await verify(zeroed, sides)).toMatch(named);
-    expect(await verify(inUse, sides.toReversed(), 'off')).toMatch(named);
+    expect(await verify(inUse, sides.toReversed())).toMatch(named);
     expect(await verify(zeroed, [...sides, '--force'])).toMatch(/^0 equal/);
   });
 
@@ -219,7 +188,7 @@ describe.skipIf(missing('go'))('a new copy [EQ-3]', () => {
     expect(await copy.isProven(damaged(longer, end, valueOf(bytes, end) + 1n, true))).toBe(false);
     const [source, asCopy] = [
       { files, path },
-      { files: withoutAddon, path, isCopy: true },
+      { files, path, isCopy: true },
     ];
     const lost = `page ${valueOf(bytes, end)} is neither in use nor free`;
     await boltDatabase.digest(source, unpaced);

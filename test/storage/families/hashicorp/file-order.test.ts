@@ -1,5 +1,4 @@
 /** A `vault.db` that is not cached is copied and proven in the order of the file [CUT-17]. */
-import { execFileSync } from 'node:child_process';
 import {
   chmodSync,
   chownSync,
@@ -29,7 +28,8 @@ import { SummaryWalk } from '../../../../storage/families/hashicorp/bbolt/summar
 import type { FileLayer } from '../../../../storage/files/file-layer.ts';
 import { nodeFileLayer as files } from '../../../../storage/files/node-file-layer.ts';
 import { SparingReads } from '../../../../storage/files/sparing-reads.ts';
-import { cloudDisk, fetchedBytes } from '../../../../storage/os/disk-reads.ts';
+import { cloudDisk } from '../../../../storage/os/disk-reads.ts';
+import { canBeCold, evict } from '../../../setup/cold-files.ts';
 import { missing } from '../../../setup/toolchain.ts';
 import { damaged, fieldsOf, valueOf } from './bolt-fields.ts';
 import { oracle, scratch } from './raft-directories.ts';
@@ -148,22 +148,6 @@ describe.skipIf(missing('go'))('in file order [CUT-17] [EQ-3]', () => {
     expect(await prove(copy, path, { gap: 4 })).toBeNull();
   });
 });
-
-function evict(path: string): void {
-  execFileSync('sh', ['-c', 'sync "$0" && dd if="$0" iflag=nocache count=0 status=none', path]);
-}
-
-/** False for a file system in memory, and for a kernel that does not count a process's reads. */
-function canBeCold(): boolean {
-  const directory = mkdtempSync(join(tmpdir(), 'quorumshift-cold-'));
-  const path = join(directory, 'file');
-  writeFileSync(path, Buffer.alloc(65_536, 1));
-  evict(path);
-  const before = fetchedBytes();
-  readFileSync(path);
-  rmSync(directory, { recursive: true });
-  return fetchedBytes() > before;
-}
 
 async function compareCold(path: string): Promise<unknown> {
   evict(path);

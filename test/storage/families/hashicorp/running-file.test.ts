@@ -25,7 +25,7 @@ test.for(['peek', 'compactedBytes'] as const)(
       gapsUpTo: null,
     });
     const { first = 0n, last = 0n } = writer.range ?? {};
-    const how = { maxBytes: 1 << 20, passing: false, statesPayloads: false, hashesLeaves: false };
+    const how = { maxBytes: 1 << 20, passing: false, statesPayloads: false };
     const tail: Parameters<typeof writer.append>[0][] = [];
     const covered = 97n; // The index of the snapshot.
     for (let index = covered + 1n; index <= last; index += 1n) {

@@ -74,7 +74,7 @@ async function seenByBraft(files: CrashFileLayer) {
   const log = await loadLog(files, directory, { forWriting: true });
   const settled = () => Promise.resolve();
   const readable = { ...log, files, directory, generation: 0, settled };
-  const how = { maxBytes: 1000, passing: false, statesPayloads: false, hashesLeaves: false };
+  const how = { maxBytes: 1000, passing: false, statesPayloads: false };
   const range = { from: log.firstIndex, to: log.lastIndex, ...how };
   const entries: string[] = [];
   for await (const batch of readLog(readable, range)) {

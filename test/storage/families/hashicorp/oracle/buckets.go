@@ -101,6 +101,19 @@ func digestBuckets(path string) error {
 	return err
 }
 
+// readBuckets prints the same digest, but neither checks nor changes the file.
+func readBuckets(path string) error {
+	db, err := bolt.Open(path, 0o600, &bolt.Options{ReadOnly: true})
+	if err != nil {
+		return err
+	}
+	defer db.Close()
+	sum := sha256.New()
+	err = db.View(func(tx *bolt.Tx) error { return addBucket(sum, tx.Cursor().Bucket()) })
+	fmt.Printf("%x", sum.Sum(nil))
+	return err
+}
+
 func addBucket(sum hash.Hash, bucket *bolt.Bucket) error {
 	defer sum.Write([]byte("."))
 	return bucket.ForEach(func(key, _ []byte) error {
@@ -111,6 +124,9 @@ func addBucket(sum hash.Hash, bucket *bolt.Bucket) error {
 			return err
 		}
 		fmt.Fprintf(sum, "b%d,8:%s%s", len(key), key, binary.LittleEndian.AppendUint64(nil, inner.Sequence()))
+		if !inner.Writable() {
+			return addBucket(sum, inner)
+		}
 		return errors.Join(addBucket(sum, inner), inner.Put([]byte("added"), []byte("later")))
 	})
 }

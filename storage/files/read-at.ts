@@ -1,4 +1,4 @@
-import type { FileHandle } from '../../files/file-layer.ts';
+import type { FileHandle } from './file-layer.ts';
 
 /**
  * Fills `target` from `position` on. Returns the filled part, which is shorter at the file's end.
