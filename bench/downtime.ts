@@ -178,7 +178,7 @@ async function withAgent<Result>(
     host,
     source: `${from}://${data}/raft`,
     target: `${to}://${data}/raft`,
-    policy: { finalize: 'auto', ...(from === to && { compact: true }) },
+    policy: { finalize: 'auto', allow: ['unchecked-group'], ...(from === to && { compact: true }) },
   };
   return withData(cache, async () => {
     const command = [process.execPath, join(checkout, 'bin/quorumshift.mjs'), ...words];

@@ -7,7 +7,8 @@ const compiled = new URL('../dist/', import.meta.url);
 const main = new URL('cli/main.js', compiled);
 const [, , command] = process.argv;
 const isOffline = ['inspect', 'verify', 'copy', 'export', 'import'].includes(command);
-const bundleName = isOffline ? 'offline' : command === 'status' ? 'status' : 'commands';
+const isClient = ['status', 'list', 'cluster', 'fleet', 'schedule'].includes(command);
+const bundleName = isOffline ? 'offline' : isClient ? 'status' : 'commands';
 const bundle = new URL(`${bundleName}/main.js`, compiled);
 
 const changedMs = (url) => statSync(url, { throwIfNoEntry: false })?.mtimeMs ?? 0;

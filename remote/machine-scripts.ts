@@ -139,7 +139,7 @@ export function discardScript({ digest }: Placement): string {
 }
 
 export function sessionScript({ digest }: Placement, purpose: Purpose = 'migrate'): string {
-  return `exec ${runtime(digest)}/bin/node ${runtime(digest)}/dist/remote/machine/session-main.js ${purpose}`;
+  return `exec ${runtime(digest)}/bin/node ${runtime(digest)}/dist/commands/session-main.js ${purpose}`;
 }
 
 /**
@@ -156,7 +156,7 @@ export function memoryScript({ digest, bytes, needs }: Upload): string {
     `head -c ${bytes.length} >upload`,
     ...verifyAndUnpack(digest),
     `echo ${stepMark('greeting')} >&2`,
-    'bin/node dist/remote/machine/trim-main.js',
+    'bin/node dist/commands/trim-main.js',
   ].join('; ');
 }
 

@@ -14,6 +14,7 @@ import { elfNeeds, type ElfNeeds } from './runtime/elf-needs.ts';
 import { givenArchive, officialNode, type NodeSources } from './runtime/official-node.ts';
 import { officialNeeds } from './upload-needs.ts';
 import { packUpload, type Upload } from './upload.ts';
+import { waitingFor } from './waits.ts';
 
 /** Gets the output of `inspectScript`. Returns the upload, or the obstacles to having one. */
 export type UploadChoice = (facts: string) => Promise<Upload | string[]>;
@@ -45,7 +46,12 @@ export function uploadChoice(sources: NodeSources): UploadChoice {
   }
 
   function pack(name: string, find: () => Promise<AgentRuntime>): Promise<Upload | string[]> {
-    const upload = packed.get(name) ?? find().then((runtime) => packUpload(sources.say, runtime));
+    const { say } = sources;
+    const upload =
+      packed.get(name) ??
+      find().then((runtime) =>
+        waitingFor('the agent to be packed', say, () => packUpload(say, runtime)),
+      );
     packed.set(name, upload);
     return upload.catch((error: unknown) => {
       if (error instanceof RuntimeUnavailable) return [oneLine(error.message)];

@@ -59,11 +59,31 @@ export const callSteps: Readonly<Record<keyof MachineCalls, Step>> = {
 const shownAfterSeconds = 30;
 const shownEverySeconds = 60;
 
+const openWaits = new Set<Wait>();
+
+/**
+ * Describes the oldest wait that is short or makes progress, for a command that has been silent.
+ * Null while a person is asked, because a line would break the prompt.
+ */
+export function currentWait(): string | null {
+  const waits = [...openWaits];
+  if (waits.some((wait) => wait.asksPerson)) return null;
+  return waits.find((wait) => wait.isMoving)?.text ?? null;
+}
+
+/** Shows a wait that has no limit. */
+export async function waitingFor<T>(what: string, say: Log, work: () => Promise<T>): Promise<T> {
+  const wait = new Wait({ what, limitSeconds: Infinity }, say);
+  return work().finally(() => wait.end());
+}
+
 /** One step after another. Ticks are counted instead of time, because a laptop may sleep. */
 export class Wait {
   /** Resolves with the reason when a step has reached its limit. */
   readonly expired: Promise<string>;
   isExpired = false;
+  /** As of the last tick. */
+  asksPerson = false;
   #timer: NodeJS.Timeout | undefined;
   #step: Step;
   #detail = '';
@@ -73,9 +93,11 @@ export class Wait {
   /** @param asksPerson the time does not count while this is true */
   constructor(step: Step, say: Log, asksPerson: () => boolean = () => false) {
     this.#step = step;
+    openWaits.add(this);
     this.expired = new Promise((expire) => {
       this.#timer = setInterval(() => {
-        if (asksPerson()) return this.begin(this.#step);
+        this.asksPerson = asksPerson();
+        if (this.asksPerson) return this.begin(this.#step);
         this.#seconds += 1;
         const { what, limitSeconds } = this.#step;
         if (this.#seconds - this.#progressAt >= limitSeconds) {
@@ -83,13 +105,22 @@ export class Wait {
           this.isExpired = true;
           expire(`gave up waiting for ${what} after ${limitSeconds} s without progress`);
         } else if (this.#seconds % shownEverySeconds === shownAfterSeconds)
-          say(`still waiting for ${what} (${this.#seconds} s${this.#detail})`);
+          say(`still ${this.text}`);
       }, 1_000).unref();
     });
   }
 
   get step(): Step {
     return this.#step;
+  }
+
+  get text(): string {
+    return `waiting for ${this.#step.what} (${this.#seconds} s${this.#detail})`;
+  }
+
+  /** It has lasted a second, and is not yet stuck. */
+  get isMoving(): boolean {
+    return this.#seconds > 0 && this.#seconds - this.#progressAt < shownAfterSeconds;
   }
 
   begin(step: Step): void {
@@ -102,6 +133,7 @@ export class Wait {
 
   end(): void {
     clearInterval(this.#timer);
+    openWaits.delete(this);
   }
 }
 

@@ -18,7 +18,7 @@ const commandList = join(dist, 'cli', 'program', 'command-list.js');
 const bundles = {
   offline: { commands: ['transfer', 'inspect'], programs: [] },
   status: {
-    commands: ['operate'],
+    commands: ['operate', 'cluster', 'fleet', 'schedule'],
     programs: [],
     // A worker needs the installed copies, and a process can load only one.
     packages: [
@@ -31,7 +31,10 @@ const bundles = {
   },
   commands: {
     commands: null,
-    programs: ['host/disk-checks/digest-process.js', 'host/disk-checks/reopen-process.js'],
+    programs: [
+      ...['digest', 'reopen'].map((name) => `host/disk-checks/${name}-process.js`),
+      ...['session', 'agent', 'status', 'trim'].map((name) => `remote/machine/${name}-main.js`),
+    ],
   },
 };
 

@@ -4,12 +4,8 @@ import type { FleetCluster, FleetPage } from '../../control/rollouts/fleet-page.
 import type { ClusterResult } from '../../control/rollouts/rollout-table.ts';
 import type { KeepAnswer, KeepRequest } from '../../control/runs/kept-holds.ts';
 import type { KeptVersion } from '../../control/runs/kept-run-table.ts';
-import type {
-  OpenRollouts,
-  PlacedReplica,
-  Recalled,
-  RecallRequest,
-} from '../../control/runs/recall-run.ts';
+import type { OpenRollouts } from '../../control/runs/open-rollouts.ts';
+import type { PlacedReplica, Recalled, RecallRequest } from '../../control/runs/recall-run.ts';
 import type { ScheduleObstacle } from '../../control/runs/schedule-obstacle.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { ReportTotals } from '../../schemas/http/report.ts';

@@ -6,6 +6,7 @@ import type { ProgramName } from '../../core/raft/programs.ts';
 import { Machines } from '../../remote/machines.ts';
 import { requireNodeArchives } from '../../remote/runtime/official-node.ts';
 import { uploadChoice } from '../../remote/upload-choice.ts';
+import { currentWait } from '../../remote/waits.ts';
 import { findJob } from '../migrate/find-job.ts';
 import { readGiven, requireSiteOptions, usage, type MigrateOptions } from '../migrate/options.ts';
 import { requireTemporal } from '../migrate/own-control-plane.ts';
@@ -25,6 +26,7 @@ export async function migrate(program: ProgramName | undefined, given: MigrateOp
   // Text for people does not mix with JSON.
   const display = new Display(options.output === 'text' ? process.stdout : process.stderr);
   const { say } = display;
+  display.breakSilence(currentWait);
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) {
     process.once(signal, () => {
       display.end();

@@ -8,7 +8,7 @@ import { addOverrides, type Override } from '../../core/migration/overrides.ts';
 import type { Job, MemberRecord } from '../../remote/contract.ts';
 import type { Machines } from '../../remote/machines.ts';
 import { ServerWatch, type Servers } from '../../remote/server-watch.ts';
-import { Wait } from '../../remote/waits.ts';
+import { waitingFor } from '../../remote/waits.ts';
 import { oldFilesText } from './finalizing.ts';
 import { rolloutOfJob } from './job-rollout.ts';
 import {
@@ -130,8 +130,7 @@ export async function awaiting<T>(
   what: string,
   work: () => Promise<T>,
 ): Promise<T> {
-  const wait = new Wait({ what, limitSeconds: Infinity }, display.say);
-  return work().finally(() => wait.end());
+  return waitingFor(what, display.say, work);
 }
 
 /**

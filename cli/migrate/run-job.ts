@@ -82,7 +82,7 @@ export async function runJob(command: Command, found: Job | Draft): Promise<void
     const records = await told;
     const running = { ...command, job, plane, client: new ClusterClient(plane.clientOptions) };
     if (records !== false) await skipBeforeAgents(running, records);
-    await awaiting(command, 'the control plane to start', plane.admitAgents);
+    await awaiting(command, 'the agents to connect', plane.admitAgents);
     if (options.skip !== undefined) await machines.each((link) => link.keepJob(job));
     if (isContinued || (await confirm(running, found)))
       hasEnded = await carryOut(running, isContinued);
@@ -171,7 +171,9 @@ async function confirm(running: Running, draft: Draft): Promise<boolean> {
   const { inventory, notes } = draft;
   const { options, machines, display, job, plane, client } = running;
   const { rollout } = job;
-  const plan = await planJob(client, job, draft.recoversUntilMs);
+  const plan = await awaiting(running, 'the checks of the servers', () =>
+    planJob(client, job, draft.recoversUntilMs),
+  );
   const members = plan.members.map((one) => ({ ...one, host: machineOf(job, one.member) }));
   display.write(
     clusterPlanText({ ...plan, members }, rollout.policy.replica.bytesPerSecond, 'migrate'),

@@ -1,8 +1,7 @@
 /** Finds the rollouts that were terminated or lost, which no workflow reports (OPS-14). */
 import type { Notice } from '../../activities/contract.ts';
-import { openRollouts } from '../../control/runs/recall-run.ts';
+import { openRollouts } from '../../control/runs/open-rollouts.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
-import { fleetWorkflowId } from '../../core/ids.ts';
 import { failedRescueText } from '../../core/migration/machine-notes.ts';
 import { subjectText } from '../../core/situation/commands.ts';
 import { situationTexts } from '../../core/situation/sentences.ts';
@@ -16,11 +15,10 @@ export async function lostRollouts(
   sources: RunSources,
   store: ControlStore,
 ): Promise<InterruptedRun[]> {
-  const open = new Set((await openRollouts(store)).subjects);
+  const { subjects, fleets = [] } = await openRollouts(store);
+  const parts = new Set(fleets.flatMap((fleet) => fleet.parts));
   const lost: InterruptedRun[] = [];
-  for (const workflowId of open) {
-    const { fleet } = (await sources.recall({ subject: workflowId })) ?? {};
-    if (fleet?.hasResult === false && open.has(fleetWorkflowId(fleet.name))) continue;
+  for (const workflowId of subjects.filter((subject) => !parts.has(subject))) {
     const run = await findInterrupted(sources, { workflowId });
     if (run !== null && run.cause !== 'abandoned') lost.push(run);
   }

@@ -1,6 +1,7 @@
 /** Kept apart from its interface, so that other clients do not load the store. */
 import { keepHold } from '../../control/runs/kept-holds.ts';
-import { openRollouts, recallRun } from '../../control/runs/recall-run.ts';
+import { openRollouts } from '../../control/runs/open-rollouts.ts';
+import { recallRun } from '../../control/runs/recall-run.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import type { StoreReader } from '../temporal/temporal-sources.ts';
 

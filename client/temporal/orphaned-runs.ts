@@ -1,6 +1,7 @@
 /** Finds every run that has no workflow: migrations by their machines, rollouts by the store. */
 import pLimit from 'p-limit';
 
+import type { OpenFleet } from '../../control/runs/open-rollouts.ts';
 import { clusterWorkflowId, replicaWorkflowId, rolloutIdOf } from '../../core/ids.ts';
 import { interruptionIn } from '../../core/view/interruption.ts';
 import type { Orphans } from '../../schemas/http/orphans.ts';
@@ -28,16 +29,18 @@ export async function orphanedRuns(
   const usual = [...new Set([...(open?.hosts ?? []), ...alsoByDefault])];
   if (hosts === undefined && usual.length + (open?.subjects.length ?? 0) === 0) return null;
   const { orphans, problems } = await orphanedMigrations(options, hosts ?? usual);
-  const ofMembers = orphans
-    .filter(({ migrationId }) => rolloutIdOf(migrationId) !== null)
-    .map(({ replica }) => clusterWorkflowId(replica.cluster));
-  const subjects = [...new Set([...(open?.subjects ?? []), ...ofMembers])];
   const sources = askingOnce(temporal);
-  const found = await pLimit(askedAtOnce).map(subjects, (workflowId) =>
+  const bySubject = await partsOfInterrupted(sources, open?.fleets ?? []);
+  const ofMembers = orphans.flatMap(({ replica, migrationId }) => {
+    const [subject, id] = [clusterWorkflowId(replica.cluster), rolloutIdOf(migrationId)];
+    return id === null || id === bySubject.get(subject)?.id ? [] : subject;
+  });
+  const others = (open?.subjects ?? []).filter((subject) => !bySubject.has(subject));
+  const found = await pLimit(askedAtOnce).map(new Set([...others, ...ofMembers]), (workflowId) =>
     findInterrupted(sources, { workflowId }),
   );
   const runs = found.filter((run) => run !== null);
-  const bySubject = new Map(runs.map((run) => [run.workflowId, run]));
+  for (const run of runs) bySubject.set(run.workflowId, run);
   const rollouts = new Map(runs.map(outermost).map((run) => [run.workflowId, run]));
   const listed = await pLimit(askedAtOnce).map([...rollouts.values()], (run) =>
     listing(sources, run),
@@ -58,6 +61,19 @@ export async function orphanedRuns(
     },
   );
   return { rollouts: listed.flat(), orphans: migrations, problems } as Orphans;
+}
+
+/** By the subject of each of its clusters, an interrupted fleet. They need no listing of their own. */
+async function partsOfInterrupted(
+  sources: RunSources,
+  fleets: readonly OpenFleet[],
+): Promise<Map<string, InterruptedRun>> {
+  const found = await pLimit(askedAtOnce).map(fleets, async ({ subject, id, parts }) => {
+    const run = await findInterrupted(sources, { workflowId: subject });
+    const continuesThem = run !== null && run.id === id && run.cause !== 'abandoned';
+    return continuesThem ? parts.map((part) => [part, run] as const) : [];
+  });
+  return new Map(found.flat());
 }
 
 /** A cluster that its running fleet continues unasked needs nobody. */

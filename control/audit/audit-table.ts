@@ -226,6 +226,20 @@ export class AuditTable {
       .map(lineOf)
       .toReversed();
   }
+
+  /** As {@link latest}, for each of the subjects. */
+  latestOfEach(of: { subjects: readonly string[]; actions: readonly string[] }): AuditLine[][] {
+    const { subjects, actions } = of;
+    const where = `WHERE subject IN (${placeholders(subjects)}) AND action IN (${placeholders(actions)})`;
+    const rows = this.#tables.all(
+      `${this.#selectLines} ${where} ORDER BY seq`,
+      ...subjects,
+      ...actions,
+    );
+    const lines = new Map(subjects.map((subject) => [subject, [] as AuditLine[]]));
+    for (const line of rows.map(lineOf)) lines.get(line.subject)?.push(line);
+    return [...lines.values()].map((own) => own.slice(-mostLines));
+  }
 }
 
 function factOf(given: AuditAppend): AuditFact {

@@ -339,23 +339,3 @@ function unlessUnknown(error: unknown): null {
   if (hasCode(error, 'snapshot.unknown')) return null;
   throw error;
 }
-
-/** What `orphans` begins with. */
-export interface OpenRollouts {
-  /** The subjects whose newest rollout has not ended, and is not abandoned. */
-  readonly subjects: readonly string[];
-  /** The machines of the stored inventory. */
-  readonly hosts: readonly string[];
-}
-
-export async function openRollouts(store: ControlStore): Promise<OpenRollouts> {
-  const subjects: string[] = [];
-  for (const subject of await store.runs.subjects()) {
-    if (subject.startsWith('replica/')) continue;
-    const past = await pastOf(store, { subject });
-    if (past !== null && past.endedMs === null && past.abandonedBy === null) subjects.push(subject);
-  }
-  const { clusters = [] } = (await store.inventories.current())?.inventory ?? {};
-  const hosts = new Set(clusters.flatMap(({ members }) => members.map(({ host }) => host)));
-  return { subjects, hosts: [...hosts] };
-}

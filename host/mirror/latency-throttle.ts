@@ -10,6 +10,9 @@
  *
  * If the replica is being written, the work begins at four times the floor, because its effect on
  * the appends shows only once it runs.
+ *
+ * Appends that stay slow at the floor may have another cause, such as dual write, which has begun
+ * since the usual p99 was measured. The work then pauses now and then to measure it again.
  */
 import type { RateLimit } from '../../storage/image/rate-limit.ts';
 import type { TransferOptions } from '../../storage/image/state-stream.ts';
@@ -39,6 +42,8 @@ const usualMs = 60_000;
 const firstRate = 4;
 /** Fewer samples say nothing about a p99. */
 const fewest = 50;
+/** After appends have been slow at the floor, the work runs this long before it pauses again. */
+const restsEveryMs = 10_000;
 
 /** Runs `work` at a rate that follows both the caller's limit and the replica's appends. */
 export async function guardingAppends<Result>(
@@ -74,9 +79,12 @@ export class AppendGuard {
   #usualMs: number | null = null;
   /** Since when the work has been paused to measure the usual p99. */
   #restsSince: number | null = null;
+  #restedAt = -Infinity;
   #changedAt: number;
   /** Null while the appends require no throttling. */
   #rate: number | null = null;
+  /** The floor when the rate was last lowered. It follows the writes. */
+  #lastFloor = 0;
   #bytes = 0;
   #seen = { bytes: 0, at: 0 };
   #bytesPerSecond = 0;
@@ -104,8 +112,8 @@ export class AppendGuard {
   }
 
   #knows(p99Ms: number): void {
+    if (this.#usualMs === null) this.#rate = this.#floor() * firstRate;
     this.#usualMs = p99Ms;
-    this.#rate = this.#floor() * firstRate;
   }
 
   /** Bytes that the current piece of work has moved. */
@@ -116,7 +124,7 @@ export class AppendGuard {
   /** @param now by the clock of `performance.now()` */
   tick(now: number): void {
     this.#measure(now);
-    if (this.#usualMs === null) this.#learn(now);
+    if (this.#usualMs === null || this.#restsSince !== null) this.#learn(now);
     else this.#follow(now, this.#usualMs);
     this.rateLimit.bytesPerSecond = this.#allowed();
   }
@@ -156,7 +164,9 @@ export class AppendGuard {
     }
     const { count, p99Ms } = this.#appends.latency.summary(this.#restsSince);
     if (count >= fewest) this.#knows(p99Ms);
-    if (count >= fewest || now - this.#restsSince > nowMs) this.#restsSince = null;
+    if (count < fewest && now - this.#restsSince <= nowMs) return;
+    this.#restsSince = null;
+    this.#restedAt = this.#changedAt = now;
   }
 
   #follow(now: number, usual: number): void {
@@ -164,7 +174,9 @@ export class AppendGuard {
     const { count, p99Ms } = this.#appends.latency.summary(since);
     if (count >= fewest && p99Ms > usual * this.#limits.multiple) {
       const rate = this.#rate ?? this.#bytesPerSecond;
-      this.#rate = Math.max(rate / 2, this.#floor());
+      if (rate <= this.#lastFloor && now - this.#restedAt >= restsEveryMs) this.#restsSince = now;
+      this.#lastFloor = this.#floor();
+      this.#rate = Math.max(rate / 2, this.#lastFloor);
       this.#changedAt = now;
     } else if (this.#rate !== null) {
       const more = this.#rate * 1.25;

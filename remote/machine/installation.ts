@@ -39,8 +39,10 @@ const unitFile = `/etc/systemd/system/${agentUnit}`;
 const firstUseFile = `${home}/first-use`;
 
 const systemctl = (...args: string[]) => runTool('systemctl', args);
-const commandOf = (module: string): string =>
-  `${process.execPath} ${fileURLToPath(new URL(module, import.meta.url))}`;
+
+/** @param program of the bundle (scripts/command-bundles.mjs) */
+const commandOf = (program: string): string =>
+  `${process.execPath} ${fileURLToPath(new URL(`../../commands/${program}.js`, import.meta.url))}`;
 
 const write = (path: string, text: string, mode = 0o600): Promise<void> =>
   changeFiles([{ path, text, mode }]);
@@ -79,9 +81,9 @@ export async function startAgent(orderKey: string): Promise<string> {
   await write(trustedKeysFile(home), `orders operator ${orderKey}\n`);
   const { stateDir } = await readAgentConfig(agentConfigFile);
   const agent = { configFile: agentConfigFile, stateDir };
-  await write(migrateLauncher, migrateLauncherText(commandOf('../../cli/main.js'), agent), 0o700);
-  await write(statusCommand, migrateLauncherText(commandOf('status-main.js'), agent), 0o700);
-  const unitText = migrateUnitText(commandOf('agent-main.js'));
+  await write(migrateLauncher, migrateLauncherText(commandOf('main'), agent), 0o700);
+  await write(statusCommand, migrateLauncherText(commandOf('status-main'), agent), 0o700);
+  const unitText = migrateUnitText(commandOf('agent-main'));
   const isCurrent = (await readFile(unitFile, 'utf8').catch(() => '')) === unitText;
   if (!isCurrent) await write(unitFile, unitText, 0o644);
   await systemctl('enable', agentUnit);

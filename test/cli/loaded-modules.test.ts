@@ -38,9 +38,13 @@ test("the check of an inventory does not load Temporal's client", async () => {
   expect(loaded).not.toContain('@temporalio/client');
 });
 
-test('a status starts from its bundle, which includes Temporal’s client', async () => {
-  const status = ['status', 'kv/n1', '--state-dir', '/nowhere', '--address', nowhere];
-  const loaded = (await modulesOf(status)).join('\n');
+test.each([
+  { args: ['status', 'kv/n1', '--state-dir', '/nowhere'] },
+  { args: ['fleet', 'status', 'prod'] },
+  { args: ['cluster', 'status', 'kv'] },
+  { args: ['schedule', 'list'] },
+])('$args starts from the bundle that includes Temporal’s client', async ({ args }) => {
+  const loaded = (await modulesOf([...args, '--address', nowhere])).join('\n');
   expect(loaded).toContain('/dist/status/main.js');
   expect(loaded).not.toMatch(/node_modules\/@(temporalio|grpc)\//);
 });

@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 
 import type { KeptVersion } from '../../control/runs/kept-run-table.ts';
+import { openRollouts } from '../../control/runs/open-rollouts.ts';
 import { recallRun } from '../../control/runs/recall-run.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { storedCluster } from '../../workflows/cluster/stored-run.ts';
@@ -67,6 +68,44 @@ onBothDatabases(missing('postgres'), (withStore) => {
       expect(await hasPart()).toBe(true);
       await store.runs.put({ ...kept, version: Date.now() + 1 });
       expect(await hasPart()).toBe(false);
+    }));
+
+  test('an open fleet lists the clusters that it would continue, over several pages', () =>
+    withStore(async (store) => {
+      const inputs = manyRollouts(130);
+      const id = inputs[0]?.rolloutId ?? '';
+      const subjects = inputs.map(({ cluster }) => `cluster/${cluster}`);
+      const line = (subject: string, action: string, run = id) =>
+        store.audit.append({ ...auditFact(`${subject}/${run}/${action}`), action, subject });
+      await store.rollouts.open({
+        fleet: 'f',
+        rolloutId: id,
+        snapshot: await store.snapshots.put(inputs),
+      });
+      await store.runs.put({ subject: 'fleet/f', id, version: 1, run: null });
+      await line('fleet/f', 'start');
+      for (const [i, input] of inputs.entries()) {
+        const coordinator = i === 0 ? null : 'fleet/f';
+        const state = new ClusterState({ rollout: { kind: 'given', input }, coordinator }, 0);
+        const subject = subjects[i] ?? '';
+        await store.runs.put({ subject, id, version: 1, run: storedCluster(state)?.run ?? null });
+        await line(subject, 'start');
+      }
+      const [alone = '', skipped = '', newer = '', ended = '', abandoned = '', ...parts] = subjects;
+      const result = {
+        cluster: skipped.slice('cluster/'.length),
+        outcome: 'skipped',
+        reason: '',
+      } as const;
+      await store.rollouts.record({ fleet: 'f', rolloutId: id, ...result });
+      await line(newer, 'start', 'later');
+      await line(ended, 'end');
+      await line(abandoned, 'abandon');
+      const open = await openRollouts(store);
+      expect(new Set(open.subjects)).toEqual(new Set(['fleet/f', alone, skipped, newer, ...parts]));
+      expect(open.fleets?.map((fleet) => [fleet.subject, fleet.id, new Set(fleet.parts)])).toEqual([
+        ['fleet/f', id, new Set(parts)],
+      ]);
     }));
 
   test('the start line of an earlier release refuses another policy [OPS-17]', () =>

@@ -6,6 +6,9 @@ import { terminalText } from '../../text/terminal-text.ts';
 /** Below the table. */
 const recentLines = 16;
 
+/** In ticks of a second, because a laptop may sleep. */
+const longestSilence = 4;
+
 export interface ProgressEvent {
   readonly text: string;
   /** The table says the same. */
@@ -22,6 +25,8 @@ export class Display {
   /** What was written while the table is shown; null while it is not. */
   #below: string[] | null = null;
   #table = '';
+  #isFollowing = false;
+  #silentSeconds = 0;
   #told: readonly string[] = [];
   /** By topic, the texts that no event has cleared yet. */
   readonly #open = new Map<string, Set<string>>();
@@ -31,7 +36,17 @@ export class Display {
     this.#screen = stream.isTTY === true && term !== 'dumb' ? new Screen(stream) : null;
   }
 
+  /** Outside the rollout, says what the command waits for whenever it has been silent. */
+  breakSilence(waiting: () => string | null): void {
+    setInterval(() => {
+      if (this.#isFollowing || (this.#silentSeconds += 1) < longestSilence) return;
+      const line = waiting();
+      if (line !== null) this.say(line);
+    }, 1_000).unref();
+  }
+
   write(text: string): void {
+    this.#silentSeconds = 0;
     if (this.#below === null) this.#stream.write(`${terminalText(text)}\n`);
     else this.#below.push(...text.split('\n'));
     // The next table may be waiting for the machine that this line is about.
@@ -55,6 +70,7 @@ export class Display {
   }
 
   show(table: string, events: readonly ProgressEvent[]): void {
+    this.#isFollowing = true;
     if (this.#screen !== null) this.#below ??= [];
     this.#table = table;
     this.tell(events);
@@ -66,6 +82,7 @@ export class Display {
     this.#draw(Infinity);
     this.#screen?.end();
     this.#below = null;
+    this.#isFollowing = false;
   }
 
   /** @returns whether the topic was open */

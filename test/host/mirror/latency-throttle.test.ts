@@ -7,21 +7,32 @@ const MiB = 1024 * 1024;
 const limits = { multiple: 2, floorBytesPerSecond: 4 * MiB };
 const tickMs = 250;
 
+interface Appends {
+  readonly seconds: number;
+  readonly ms: number;
+  /** What an append takes while the work pauses. */
+  readonly aloneMs?: number;
+}
+
 /** A replica with an append every 4 ms, and bulk work beside it. */
 class Beside {
   readonly latency = new LatencyWindow();
   readonly appends = { latency: this.latency, bytes: () => this.#written };
   now = 0;
+  /** The ticks in which the work has paused. */
+  rests = 0;
   /** Of each append. */
   appendBytes = 0;
   #written = 0;
   #moved = 0;
 
   /** `seconds` of appends that take `ms` each; the work moves what it may, at most 100 MiB/s. */
-  run(guard: AppendGuard | null, { seconds, ms }: { seconds: number; ms: number }): void {
+  run(guard: AppendGuard | null, { seconds, ms, aloneMs = 1 }: Appends): void {
     for (const end = this.now + seconds * 1000; this.now < end;) {
+      const isResting = guard?.rateLimit.bytesPerSecond === 0;
+      if (isResting) this.rests += 1;
       for (let at = 0; at < tickMs; at += 4) {
-        this.latency.note(ms, this.now + at);
+        this.latency.note(isResting ? aloneMs : ms, this.now + at + 1);
         this.#written += this.appendBytes;
       }
       this.now += tickMs;
@@ -60,6 +71,22 @@ describe('bulk work beside a replica that is written', () => {
     expect(guard.rateLimit.bytesPerSecond).toBe(8 * MiB);
     beside.run(guard, { seconds: 5, ms: 3 });
     expect(guard.rateLimit.bytesPerSecond).toBe(limits.floorBytesPerSecond);
+  });
+
+  test('if appends are as slow without it, as in dual write, it leaves the floor again', () => {
+    const beside = new Beside();
+    beside.run(null, { seconds: 2, ms: 1 });
+    const guard = guardOf(beside);
+    beside.run(guard, { seconds: 8, ms: 3, aloneMs: 3 });
+    expect(guard.rateLimit.bytesPerSecond).toBeNull();
+  });
+
+  test('if it is the cause of slow appends, it stays at the floor and pauses only every 10 s', () => {
+    const beside = new Beside();
+    beside.run(null, { seconds: 2, ms: 1 });
+    const guard = guardOf(beside);
+    beside.run(guard, { seconds: 28, ms: 3 });
+    expect([guard.rateLimit.bytesPerSecond, beside.rests]).toEqual([limits.floorBytesPerSecond, 3]);
   });
 
   test('a replica that writes much: the floor is twice that, so that the copy catches up', () => {

@@ -75,6 +75,8 @@ class BoltdbStore implements RaftStore {
   #next: LogRange | null = null;
   /** The last transaction that removes entries. It may still be in progress. */
   #cutTxid = 0n;
+  /** Present if the search for gaps has read the whole log, which then need not be read again. */
+  #scanned?: { format: TimeFormat | null };
 
   constructor(options: StoreOptions, stable: StableFile) {
     this.#options = options;
@@ -100,7 +102,9 @@ class BoltdbStore implements RaftStore {
   async #firstAfterGaps(bucket: Bucket): Promise<bigint | undefined> {
     const { gapsUpTo } = this.#options;
     let [first, last]: (bigint | undefined)[] = [];
+    if (gapsUpTo === null) this.#scanned = { format: null };
     for await (const leaves of this.stable.file.leaves(bucket)) {
+      if (this.#scanned) this.#scanned.format = timeFormatAfter(this.#scanned.format, leaves);
       for (const leaf of leaves.filter(({ count }) => count > 0)) {
         const end = this.#indexAt(leaf, leaf.count - 1);
         const isUnbroken = last !== undefined && end === last + BigInt(leaf.count);
@@ -124,16 +128,11 @@ class BoltdbStore implements RaftStore {
   async findTimeFormat(): Promise<TimeFormat | null> {
     const bucket = this.stable.committed.buckets.get(logBucket);
     if (bucket === undefined) return null;
+    if (this.#scanned) return this.#scanned.format;
     let found: TimeFormat | null = null;
     for await (const leaves of this.stable.file.leaves(bucket)) {
-      for (const leaf of leaves) {
-        for (let i = 0; i < leaf.count; i += 1) {
-          const value = this.#keyAt(leaf, i) + indexKeyBytes;
-          const format = timeFormatOf(leaf.bytes, value, value + valueBytes(leaf, i));
-          if (format === 'short') return format;
-          if (found !== 'long') found = format ?? found;
-        }
-      }
+      found = timeFormatAfter(found, leaves);
+      if (found === 'short') break;
     }
     return found;
   }
@@ -243,4 +242,20 @@ class BoltdbStore implements RaftStore {
   close(): Promise<void> {
     return this.stable.close();
   }
+}
+
+/** The format of a log that has had `before` so far, and continues with these leaves. */
+function timeFormatAfter(
+  before: TimeFormat | null,
+  leaves: readonly TreePage[],
+): TimeFormat | null {
+  let found = before;
+  for (const leaf of leaves) {
+    for (let i = 0; i < leaf.count && found !== 'short'; i += 1) {
+      const value = keyStart(leaf, i) + keyBytes(leaf, i);
+      const format = timeFormatOf(leaf.bytes, value, value + valueBytes(leaf, i));
+      if (found !== 'long' || format === 'short') found = format ?? found;
+    }
+  }
+  return found;
 }

@@ -1,0 +1,60 @@
+/** Finds the rollouts that have not ended, with a few calls to the store for each page of them. */
+import { clusterWorkflowId } from '../../core/ids.ts';
+import type { ControlStore } from '../store/control-store.ts';
+import { pastActions, runPasts } from './run-past.ts';
+
+export interface OpenFleet {
+  readonly subject: string;
+  readonly id: string;
+  /** The subjects of the open clusters whose results it still expects. Its resume continues them. */
+  readonly parts: readonly string[];
+}
+
+/** What `orphans` begins with. */
+export interface OpenRollouts {
+  /** The subjects whose newest rollout has not ended, and is not abandoned. */
+  readonly subjects: readonly string[];
+  /** The fleets among them. Absent if a control worker of 0.15.0 has answered. */
+  readonly fleets?: readonly OpenFleet[];
+  /** The machines of the stored inventory. */
+  readonly hosts: readonly string[];
+}
+
+const pageSubjects = 100;
+
+export async function openRollouts(store: ControlStore): Promise<OpenRollouts> {
+  const all = (await store.runs.subjects()).filter((subject) => !subject.startsWith('replica/'));
+  const ids = new Map<string, string>();
+  for (let from = 0; from < all.length; from += pageSubjects) {
+    const subjects = all.slice(from, from + pageSubjects);
+    const lines = await store.audit.latestOfEach({ subjects, actions: pastActions });
+    for (const [i, subject] of subjects.entries()) {
+      const [past] = runPasts(lines[i] ?? []);
+      if (past?.endedMs === null && past.abandonedBy === null) ids.set(subject, past.id);
+    }
+  }
+  const fleets: OpenFleet[] = [];
+  for (const [subject, id] of ids)
+    if (subject.startsWith('fleet/'))
+      fleets.push({ subject, id, parts: await partsOf(store, { subject, id }, ids) });
+  const { clusters = [] } = (await store.inventories.current())?.inventory ?? {};
+  const hosts = new Set(clusters.flatMap(({ members }) => members.map(({ host }) => host)));
+  return { subjects: [...ids.keys()], fleets, hosts: [...hosts] };
+}
+
+/** @param ids of the open rollouts, by subject */
+async function partsOf(
+  { runs, rollouts }: ControlStore,
+  { subject, id }: Omit<OpenFleet, 'parts'>,
+  ids: ReadonlyMap<string, string>,
+): Promise<string[]> {
+  const clusters = (await runs.withId(id)).flatMap(({ subject: own, run }) =>
+    run?.kind === 'cluster' && run.coordinator === subject && ids.get(own) === id
+      ? run.input.cluster
+      : [],
+  );
+  const fleet = subject.slice('fleet/'.length);
+  const results = await rollouts.results({ fleet, rolloutId: id, clusters });
+  const ended = new Set(results.map(({ cluster }) => cluster));
+  return clusters.filter((cluster) => !ended.has(cluster)).map(clusterWorkflowId);
+}
