@@ -63,7 +63,7 @@ export async function orphanedRuns(
   return { rollouts: listed.flat(), orphans: migrations, problems } as Orphans;
 }
 
-/** By the subject of each of its clusters, an interrupted fleet. They need no listing of their own. */
+/** Each interrupted fleet, by the subjects of its clusters, which need no listing of their own. */
 async function partsOfInterrupted(
   sources: RunSources,
   fleets: readonly OpenFleet[],

@@ -6,7 +6,7 @@ import { pastActions, runPasts } from './run-past.ts';
 export interface OpenFleet {
   readonly subject: string;
   readonly id: string;
-  /** The subjects of the open clusters whose results it still expects. Its resume continues them. */
+  /** The subjects of its open clusters that have no result. Its resume continues them. */
   readonly parts: readonly string[];
 }
 

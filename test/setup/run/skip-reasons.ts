@@ -1,6 +1,4 @@
 /** Why a file has skipped tests. Vitest keeps no reason, so the file's conditions tell it. */
-import { existsSync } from 'node:fs';
-
 import { isLong } from '../long.ts';
 import { mayMount } from '../may-mount.ts';
 import { isExhaustive } from '../sampling.ts';

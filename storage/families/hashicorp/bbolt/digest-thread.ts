@@ -1,6 +1,7 @@
 /**
- * Digests and audits a new copy on another thread (digest-worker.ts), so that the two sides of a proof are
- * read at the same time. The thread makes one read after the other, because the leaves of a copy are in order.
+ * Digests and audits a new copy on another thread (digest-worker.ts), so that the two sides of a
+ * proof are read at the same time. It makes one read after the other, because the leaves of a copy
+ * are in order.
  */
 import { on } from 'node:events';
 import { Worker } from 'node:worker_threads';
@@ -22,7 +23,7 @@ export async function digestInThread(job: DigestJob, pace: Pace): Promise<Databa
       if ('digest' in message) return message;
       if ('code' in message) throw new QuorumshiftError(message.code, message.details);
       await pace(message.read);
-      worker.postMessage('paced');
+      worker.postMessage('paced', []);
     }
     throw new Error(`the thread that reads ${job.path} has ended`);
   } finally {

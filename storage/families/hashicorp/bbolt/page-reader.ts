@@ -21,7 +21,7 @@ export const maxSkippedPages = 4;
 const minScatteredRuns = 8;
 /** The rest of a longer leaf is read when its turn comes. */
 const maxGuessedPages = 16;
-/** From the cache, a second read for the few longest leaves costs less than longer reads for all. */
+/** From the cache, reading the few longest leaves again costs less than longer reads for all. */
 const coveredShare = 0.95;
 
 /** Leaves that were read together. Each lies at its start, and may be cut off at its end. */
@@ -127,7 +127,7 @@ export class PageReader {
       const isCached = await this.#readRuns(bytes, runs, coldGap !== undefined);
       const sizes = Uint32Array.from(places.values(), ({ start }) =>
         readLE(bytes, start + 12),
-      ).sort();
+      ).toSorted();
       const covered = sizes[Math.floor((sizes.length - 1) * (isCached ? coveredShare : 1))] ?? 0;
       leafPages = Math.min(maxGuessedPages, covered + 1);
       count = Math.ceil(windowBytes / ((leafPages + (coldGap ?? 0) / 4) * this.pageSize));

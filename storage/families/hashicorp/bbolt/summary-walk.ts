@@ -37,7 +37,7 @@ export class SummaryWalk extends BucketWalk {
     this.#gap = gap;
   }
 
-  /** A leaf that is large or holds a bucket comes whole. Null if the bucket is to be read by key. */
+  /** A large leaf, or one with a bucket, comes whole. Null if the bucket is to be read by key. */
   summaries(bucket: Bucket): AsyncIterable<Summary | TreePage> | null {
     if (this.#isBusy || 'leaf' in bucket || bucket.height < minSortedHeight) return null;
     return this.#ofTree(bucket);
