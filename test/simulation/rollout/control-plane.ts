@@ -134,6 +134,8 @@ function storeOf(rollouts: readonly ClusterRollout[], control: ControlPlane): Co
   const notified = new Set<string>();
   let startedMs: number | null = null;
   const opened = new Map<string, { fleet: string; snapshot: string }>();
+  const latest = (subject: string, actions: string[]): AuditEntry[] =>
+    [...lines.values()].filter((line) => line.subject === subject && actions.includes(line.action));
   const store: unknown = {
     audit: {
       append: async (entry: AuditEntry) => {
@@ -151,9 +153,9 @@ function storeOf(rollouts: readonly ClusterRollout[], control: ControlPlane): Co
           .filter((line) => line.action === action && line.seq > after)
           .filter((line) => subject === undefined || `${line.subject}/`.startsWith(`${subject}/`)),
       latest: async ({ subject, actions }: { subject: string; actions: string[] }) =>
-        [...lines.values()].filter(
-          (line) => line.subject === subject && actions.includes(line.action),
-        ),
+        latest(subject, actions),
+      latestOfEach: async ({ subjects, actions }: { subjects: string[]; actions: string[] }) =>
+        subjects.map((subject) => latest(subject, actions)),
     },
     notices: {
       put: async (notice: Notice & { id: string }) => {

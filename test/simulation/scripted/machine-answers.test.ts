@@ -128,5 +128,9 @@ test('an agent’s error is not reported as its silence', async () => {
 test('without a request, the store lists the rollouts that have not ended [OPS-16]', async () => {
   const fleet = await openFleet({ windows: [{ from: '01:00', to: '02:00' }] });
   await fleet.waits(fleet.rollOut('fleet'), 'window');
-  expect(await fleet.ask('recallRuns', null)).toEqual({ subjects: ['fleet/prod'], hosts: [] });
+  expect(await fleet.ask('recallRuns', null)).toEqual({
+    subjects: ['fleet/prod'],
+    fleets: [{ subject: 'fleet/prod', id: 'r1', parts: [] }],
+    hosts: [],
+  });
 });
