@@ -16,8 +16,8 @@ process.stdin.unref();
 
 try {
   const digest = await digestOf(JSON.parse(process.argv[2] ?? '') as InstanceUris);
-  // A storage host of an earlier release names no modules, and expects the digest alone.
-  process.stdout.write(process.argv.length > 3 ? `\n${digest}` : digest);
+  // A family's module may have printed something without ending its line.
+  process.stdout.write(`\n${digest}`);
 } catch (error) {
   const code = error instanceof QuorumshiftError ? `${error.code}: ` : '';
   process.stderr.write(code + messageOf(error));

@@ -3,7 +3,7 @@
  * which knows nothing of how it was made, opens it and computes its digest.
  */
 import { once } from 'node:events';
-import { setPriority } from 'node:os';
+import { getPriority, setPriority } from 'node:os';
 import { fileURLToPath } from 'node:url';
 
 import { fail } from '../../core/errors.ts';
@@ -34,7 +34,7 @@ export async function digestElsewhere(
     killSignal: 'SIGKILL',
   });
   const { pid } = run.child;
-  if (pid !== undefined) setPriority(pid, niceness);
+  if (pid !== undefined) lowerPriority(pid);
   try {
     // A family's module may have printed something before.
     return (await run).stdout.split('\n').at(-1) ?? '';
@@ -47,5 +47,13 @@ export async function digestElsewhere(
     const said = cause instanceof Error && 'stderr' in cause ? String(cause.stderr) : String(cause);
     const reason = said.trim().slice(0, 500);
     throw fail('mirror.restart-failed', { instance: uris.log, reason }, { cause });
+  }
+}
+
+function lowerPriority(pid: number): void {
+  try {
+    setPriority(pid, Math.max(niceness, getPriority()));
+  } catch {
+    // A sandbox may forbid it. The check then only competes with the replica.
   }
 }

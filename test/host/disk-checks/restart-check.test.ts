@@ -10,6 +10,7 @@ import { digestElsewhere } from '../../../host/disk-checks/restart-check.ts';
 import { digestInstance } from '../../../storage/equivalence/state-digest.ts';
 import { defaultFamilies } from '../../../storage/families/registry.ts';
 import { nodeFileLayer as files } from '../../../storage/files/node-file-layer.ts';
+import { runTool } from '../../../storage/os/run-command.ts';
 import { appendOf } from '../../../storage/testing/conformance-env.ts';
 import { applyToInstance } from '../../../storage/testing/state-model.ts';
 
@@ -44,6 +45,17 @@ test('of one that its disk has damaged it says what it was told [EQ-2]', async (
   await file.write(Buffer.from([0xff]), 0, 1, 100);
   await file.close();
   await expect(digestElsewhere(uris)).rejects.toThrow(/cannot open .*.*data.corrupt/);
+});
+
+test('a storage host that has a low priority and cannot raise it still gets the digest', async () => {
+  const { uris, instance, digest } = await instanceOf('local');
+  await instance.close();
+  const script = `
+    import { digestElsewhere } from '${resolve('dist/host/disk-checks/restart-check.js')}';
+    process.stdout.write(await digestElsewhere(${JSON.stringify(uris)}));`;
+  const unprivileged = process.getuid?.() === 0 ? ['setpriv', '--bounding-set=-sys_nice'] : [];
+  const host = [process.execPath, '--input-type=module', '--eval', script];
+  expect((await runTool('nice', ['-n', '15', ...unprivileged, ...host])).stdout).toBe(digest);
 });
 
 test('it ends with whoever asked [OPS-1]', async () => {
