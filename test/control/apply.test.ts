@@ -1,6 +1,6 @@
-/** What an apply and a put do to the inventory and the freezes. e2e/fleet/apply has schedules. */
+/** What an apply and a put do to the inventory, the freezes and the schedules. */
 import { Client, Connection } from '@temporalio/client';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { stringify } from 'yaml';
 
 import type { HostedReplica } from '../../activities/contract.ts';
@@ -8,17 +8,20 @@ import { placedProblems, readFleetFile } from '../../api/requests/read-fleet-fil
 import { carryOut, planApply, previewOf } from '../../client/apply/apply-file.ts';
 import { FreezeClient } from '../../client/freezes/freeze-client.ts';
 import { putInventory, type AskMachines } from '../../client/put-inventory.ts';
+import { ScheduleClient } from '../../client/temporal/schedule-client.ts';
 import { parseInventory } from '../../control/inventory/inventory-file.ts';
 import { inventoryDigest } from '../../control/inventory/inventory-table.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { exclusively } from '../../control/store/exclusive-work.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { problemsText } from '../../schemas/parsing/yaml-file.ts';
+import { proxyChannelArgs } from '../../worker/temporal/grpc-proxy.ts';
+import { sharedTemporal } from '../setup/shared-temporal.ts';
 import { missing } from '../setup/toolchain.ts';
 import { families, locationOf, onBothDatabases, openAgain, withStore } from './open-store.ts';
 
-/** No file here has a schedule, so it never connects. */
-const client = new Client({ connection: Connection.lazy() });
+/** It connects only for a file that has schedules. */
+const unconnected = new Client({ connection: Connection.lazy() });
 
 const unasked: AskMachines = () => Promise.reject(new Error('no machine answers'));
 
@@ -32,6 +35,7 @@ const inventoryOf = (...clusters: object[]) => ({
 });
 
 interface Terms {
+  readonly client?: Client;
   readonly prune?: boolean;
   readonly dryRun?: boolean;
   readonly ask?: AskMachines;
@@ -45,6 +49,7 @@ async function apply(
   terms: Terms = {},
 ): Promise<string[]> {
   const { prune = false, dryRun = false, ask = unasked, isAlone = async () => true } = terms;
+  const { client = unconnected } = terms;
   const text = typeof file === 'string' ? file : stringify(file, { aliasDuplicateObjects: false });
   const reading = readFleetFile(text);
   if (!reading.ok) throw new Error(problemsText(reading.problems));
@@ -342,4 +347,80 @@ describe('a file that has a member’s old source [OPS-26]', () => {
       });
       expect(await sourceOf(store)).toBe(families.expand('sqlite:///newer').log);
     }));
+});
+
+describe.skipIf(missing('temporal'))('an apply of schedules [OPS-26]', () => {
+  const policy = { target: 'sqlite:///data/{cluster}-new' };
+  const weekly = { fleet: 'prod', when: { cron: ['0 3 1 1 *'] }, policy };
+  const inventory = inventoryOf(cluster('a'));
+
+  async function connect(): Promise<Client> {
+    const { address, namespace } = await sharedTemporal();
+    const connection = await Connection.connect({
+      address,
+      channelArgs: proxyChannelArgs(address),
+    });
+    onTestFinished(() => connection.close());
+    return new Client({ connection, namespace });
+  }
+
+  test('creates, changes and prunes a schedule, and never resumes it', () =>
+    withStore(async (store) => {
+      const client = await connect();
+      const schedules = new ScheduleClient({ client });
+      const applied = (given: object, prune = false) =>
+        apply(store, { inventory, schedules: given }, { client, prune });
+      expect(await applied({ weekly })).toEqual(['create cluster a', 'create schedule weekly']);
+      expect(await applied({ weekly })).toEqual([]);
+      expect(await applied({ weekly: { ...weekly, paused: true } })).toEqual([
+        'update schedule weekly paused=true',
+      ]);
+      expect(await applied({ weekly: { ...weekly, note: 'x', timeZone: 'Asia/Tokyo' } })).toEqual([
+        expect.stringMatching(/^update schedule weekly timeZone=\S+$/),
+        expect.stringContaining('stays paused'),
+      ]);
+      expect(await schedules.definition('weekly')).toMatchObject({
+        paused: true,
+        timeZone: 'Asia/Tokyo',
+      });
+      expect(await applied({})).toEqual([
+        expect.stringContaining('stays until an apply with --prune'),
+      ]);
+      expect(await applied({}, true)).toEqual(['delete schedule weekly']);
+      await expect(schedules.definition('weekly')).rejects.toMatchObject({
+        code: 'schedule.not-found',
+      });
+    }));
+
+  test('names a pinned schedule that misses a new cluster, and ignores one whose time has passed', () =>
+    withStore(async (store) => {
+      const client = await connect();
+      const schedules = { pinned: weekly, following: { ...weekly, followInventory: true } };
+      await apply(store, { inventory, schedules }, { client });
+      const once = { ...weekly, when: { at: '2020-01-01T00:00:00Z' } };
+      const grown = {
+        inventory: inventoryOf(cluster('a'), cluster('b')),
+        schedules: { ...schedules, once },
+      };
+      expect(await apply(store, grown, { client, dryRun: true })).toEqual([
+        'create cluster b',
+        expect.stringMatching(/^update schedule following/),
+        expect.stringMatching(/^schedule pinned does not follow the inventory/),
+        'schedule once is ignored, because its time has passed',
+      ]);
+    }));
+
+  test.each([
+    ['when', { when: { cron: ['never'] } }],
+    ['timeZone', { timeZone: 'BST' }],
+    ['selection', { selection: { clusters: ['c'] } }],
+    ['policy', { policy: { target: 'sqlite:///data/{nothing}' } }],
+  ])('names the key %s as the cause of a refusal', (key, wrong) =>
+    withStore(async (store) => {
+      const file = { inventory, schedules: { wrong: { ...weekly, ...wrong } } };
+      await expect(apply(store, file, { client: await connect() })).rejects.toThrow(
+        `schedules.wrong.${key}`,
+      );
+    }),
+  );
 });

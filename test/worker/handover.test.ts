@@ -1,58 +1,27 @@
-/**
- * What the handover reads from the histories that 0.15.0 wrote. A history that is cut after an
- * event is what an upgrade at that moment finds.
- */
-import { readFileSync } from 'node:fs';
-import { gunzipSync } from 'node:zlib';
-
+/** What the handover reads from the histories of migrations, locks and schedules. */
 import { defaultPayloadConverter } from '@temporalio/common';
-import proto from '@temporalio/proto';
 import { describe, expect, test } from 'vitest';
 
-import { earlierTaskQueues, previousTaskQueue } from '../../core/ids.ts';
+import { controlTaskQueue, earlierTaskQueues, previousTaskQueue } from '../../core/ids.ts';
 import { inputDigest as digestOf } from '../../schemas/input-digest.ts';
-import {
-  earlierRun,
-  type EarlierRun,
-  type Message,
-} from '../../worker/control/handover/earlier-run.ts';
+import { earlierRun, type EarlierRun } from '../../worker/control/handover/earlier-run.ts';
 import { lockRequest } from '../../worker/control/handover/of-lock.ts';
 import { migrationRequest } from '../../worker/control/handover/of-migration.ts';
-import { clusterRequest, fleetRequest } from '../../worker/control/handover/of-rollout.ts';
 import { scheduledRequest, watcherRequest } from '../../worker/control/handover/of-schedule.ts';
 import { successorOf } from '../../worker/control/handover/successor.ts';
-
-const { History } = proto.temporal.api.history.v1;
-
-function eventsOf(name: string) {
-  const text = gunzipSync(readFileSync(`test/histories/952c719/${name}.json.gz`)).toString();
-  return History.fromObject(JSON.parse(text) as object).events;
-}
-
-const whole = (name: string): EarlierRun => earlierRun(name, eventsOf(name));
-
-/** The run as it was after the first message that matches. */
-function after(name: string, matches: (message: Message<Record<string, unknown>>) => boolean) {
-  const { messages } = whole(name);
-  const found = (messages as Message<Record<string, unknown>>[]).find(matches);
-  expect(found, String(matches)).toBeDefined();
-  return earlierRun(name, eventsOf(name).slice(0, found?.at));
-}
-
-/** Adds messages that the run's code has seen. */
-function and(run: EarlierRun, ...more: (Pick<Message, 'kind' | 'name'> & Partial<Message>)[]) {
-  const added = more.map((one, i) => ({ given: {}, atMs: 0, at: 10_000 + 10 * i, ...one }));
-  return { ...run, seenTo: Infinity, messages: [...run.messages, ...added] };
-}
-
-const update = (name: string, given: object = {}) =>
-  ({ kind: 'update', name, given: { operationId: name, by: 'ann', ...given } }) as const;
-
-const call = (name: string, given: object = {}, result: unknown = null) =>
-  ({ kind: 'call', name, given, end: { at: 0, atMs: 0, result } }) as const;
-
-const namesOf = (request: { readonly handedOver?: { requests: readonly { name: string }[] } }) =>
-  request.handedOver?.requests.map(({ name }) => name);
+import {
+  after,
+  and,
+  call,
+  continuedWith,
+  eventsOf,
+  failedCall,
+  namesOf,
+  sent,
+  signal,
+  update,
+  whole,
+} from './earlier-runs.ts';
 
 describe('a migration [OPS-24]', () => {
   const failed = whole('open-replica-failed-n2');
@@ -105,8 +74,71 @@ describe('a migration [OPS-24]', () => {
     [[], [update('rollback'), update('cancelRollback')]],
     [[], [{ kind: 'signal', name: 'memberOrder', given: { order: 'rollback' } } as const]],
     [['pause'], [{ kind: 'signal', name: 'cancel' } as const]],
+    [[], [signal('cancel'), signal('memberOrder', { order: 'rollback' })]],
+    [['complete'], [signal('memberOrder', { order: 'complete' })]],
+    [['abandon'], [signal('memberOrder', { order: 'abandon' })]],
+    [['complete'], [update('rollback'), update('complete')]],
+    [['cancelRollback'], [update('cancelRollback')]],
+    [['rollback'], [update('rollback'), failedCall('decideRollback', 'host.unreachable')]],
+    [[], [update('complete', { migrationId: 'another' })]],
+    [['abandon'], [update('complete'), update('abandon'), failedCall('finalize', 'order.refused')]],
   ])('repeats %j, which its machine has not got (%#)', (names, messages) => {
     expect(namesOf(migrationRequest(and(soaking, ...messages)))).toEqual(names);
+  });
+
+  const bare = continuedWith(soaking, { view: { phase: 'copy' } });
+  const read = call('readBinding');
+  const step = (outcome: string) =>
+    call('validate', {}, { result: { did: 'validate', outcome, info: {} } });
+  const told = (kind: string) =>
+    sent('memberReport', { waiting: { kind, reason: 'told', remedy: '' } });
+
+  test.each([
+    [{ code: 'hook.failed' }, [failedCall('stop', 'hook.failed'), read]],
+    [{ remedy: 'fix the cause, then resume' }, [failedCall('stop', 'TypeError'), read]],
+    [undefined, [failedCall('stop', 'hook.failed')]],
+    [undefined, [read, failedCall('stop', 'hook.failed', 20_000)]],
+    [undefined, [failedCall('stop', 'host.unreachable'), read]],
+    [undefined, [failedCall('soak-validate', 'hook.failed'), read]],
+    [undefined, [failedCall('stop', 'hook.failed'), read, told('approval')]],
+    [{ code: 'hook.failed' }, [failedCall('stop', 'hook.failed'), read, sent('memberReport')]],
+    [
+      { code: 'hook.failed' },
+      [told('approval'), failedCall('stop', 'hook.failed', 20_000), { ...read, at: 20_001 }],
+    ],
+    [
+      { code: 'hook.failed' },
+      [update('resume'), failedCall('stop', 'hook.failed', 20_000), { ...read, at: 20_001 }],
+    ],
+    [{ kind: 'held', reason: 'told' }, [told('held')]],
+    [{ kind: 'failed' }, [told('failed'), update('pause')]],
+    [{ reason: 'validate has ended as "different"' }, [step('different')]],
+    [undefined, [step('done')]],
+    [{ code: 'replica.changed-by-hand' }, [call('checkSoak', {}, { isRepair: true })]],
+    [undefined, [call('checkSoak', {}, {})]],
+  ])('keeps the failure %j only if it waits for an operator (%#)', (problem, messages) => {
+    const found = migrationRequest(and(bare, ...messages)).handedOver?.failure?.problem;
+    expect(found).toEqual(problem && expect.objectContaining(problem));
+  });
+
+  test('keeps no failure of a step that its listed state shows it to be repeating', () => {
+    const failureIn = (state: string) =>
+      migrationRequest({ ...and(bare, step('different')), listed: { state, at: 1 } }).handedOver
+        ?.failure;
+    expect([failureIn('waiting-failed')?.phase, failureIn('running')]).toEqual(['copy', undefined]);
+    expect(whole('open-replica-failed-n2').listed?.state).toBe('waiting-failed');
+  });
+
+  test.each([
+    [['pause'], { paused: true }],
+    [['pause', 'pause'], { paused: true, holds: [{ by: 'ann' }, { by: 'bob' }] }],
+    [[], { paused: false, holds: [{ by: 'ann' }] }],
+    [['approveCutover'], { approval: {}, coordinator: null }],
+    [[], { approval: {}, coordinator: 'cluster/soaking' }],
+    [['rollback'], { rollbackWish: {} }],
+    [['abandon'], { rollback: {}, abandon: {}, view: { rollingBack: true } }],
+  ])('repeats %j, which only its state has (%#)', (names, state) => {
+    expect(namesOf(migrationRequest(continuedWith(soaking, state)))).toEqual(names);
   });
 
   test('takes the same from the state with which it has continued as new', () => {
@@ -131,74 +163,6 @@ describe('a migration [OPS-24]', () => {
   });
 });
 
-describe('a rollout [OPS-24]', () => {
-  const unapproved = whole('open-cluster-unapproved');
-  const line = (action: string) => call('audit', { action, by: 'ann' });
-
-  test('keeps a failed member, until a resume', () => {
-    const failed = and(whole('open-cluster-failed'), {
-      kind: 'signal',
-      name: 'memberReport',
-      given: { member: 'n2', outcome: 'rolled-back', reason: 'its probe failed' },
-    });
-    expect(clusterRequest(failed).handedOver?.failed).toEqual({ n2: 'its probe failed' });
-    const resumed = and(failed, { ...update('resume'), at: 20_000 });
-    expect(clusterRequest(resumed).handedOver?.failed).toEqual({});
-  });
-
-  test.each([
-    [[], []],
-    [['approve'], [update('approve'), line('approve')]],
-    [[], [update('approve'), update('amend'), call('keepRun')]],
-    [['pause'], [update('pause')]],
-    [[], [update('pause'), line('pause')]],
-    [['skip'], [update('skip', { member: 'n1' }), line('skip')]],
-    [[], [update('skip', { member: 'n1' }), line('skip'), call('keepRun')]],
-    [['complete'], [update('complete'), line('complete')]],
-    [
-      [],
-      [
-        update('complete'),
-        { kind: 'sent', name: 'memberOrder', given: { order: 'complete' } } as const,
-      ],
-    ],
-  ])('repeats %j, which the store lacks (%#)', (names, messages) => {
-    expect(namesOf(clusterRequest(and(unapproved, ...messages)))).toEqual(names);
-  });
-
-  test('lets no leader step down a third time, until a resume [AVAIL-7]', () => {
-    const reason = 'n3 is the leader again after each step-down';
-    const held = and(unapproved, call('audit', { action: 'stop', reason }));
-    expect(clusterRequest(held).handedOver?.heldLeader).toBe('n3');
-    const resumed = and(held, { ...update('resume'), at: 20_000 });
-    expect(clusterRequest(resumed).handedOver?.heldLeader).toBeUndefined();
-  });
-
-  test('does not repeat a preflight that has failed', () => {
-    const findings = [{ check: 'space', ok: false, measured: 'none' }];
-    const refused = and(unapproved, call('preflight', {}, { findings }));
-    const listed = { state: 'waiting-failed', at: 20_000 };
-    expect(clusterRequest({ ...refused, listed }).handedOver?.preflight).toBe('space: none');
-    expect(clusterRequest(unapproved).handedOver?.preflight).toBeUndefined();
-  });
-
-  test('has a slot in its fleet only after the fleet grants a new one', () => {
-    expect(clusterRequest(whole('open-cluster-canary'))).toMatchObject({
-      rollout: { kind: 'snapshot' },
-      coordinator: 'fleet/stopped',
-      needsSlot: true,
-    });
-  });
-
-  test('keeps the approval of a wave that has not begun, and approves no other', () => {
-    const waves = (run: EarlierRun) => fleetRequest(run).handedOver?.approvedWaves;
-    const name = 'fleet-approved-in-pause';
-    const approved = after(name, (one) => one.kind === 'update' && one.name === 'approve');
-    expect(waves({ ...approved, messages: approved.messages.slice(0, -1) })).toBe(1);
-    expect([waves(approved), waves(whole(name))]).toEqual([2, 2]);
-  });
-});
-
 test('a lock keeps its holder until the release [OPS-24] [I14]', () => {
   const holders = (run: EarlierRun) =>
     lockRequest(run, 0).handedOver?.holders.map(({ holder }) => holder);
@@ -220,6 +184,14 @@ test('a schedule’s run begins no second rollout, and a missed run is reported 
   const seen = and(whole('open-schedule-weekly'), call('describeSchedule', {}, { missed: 2 }));
   expect(watcherRequest(seen, { late: 1 })).toMatchObject({ told: 0, late: 1 });
   expect(watcherRequest(and(seen, call('notify')), {}).told).toBe(2);
+  expect(watcherRequest(and(seen, call('describeRuns')), {}).told).toBe(0);
+  expect(watcherRequest(and(seen, { kind: 'call', name: 'notify' }), {}).told).toBe(0);
+  const late = and(
+    seen,
+    { ...signal('lateRun'), at: 20_000 },
+    { ...signal('lateRun'), at: 20_002 },
+  );
+  expect(watcherRequest({ ...late, seenTo: 20_001 }, {}).late).toBe(1);
 });
 
 describe('a run on an earlier task queue [OPS-24]', () => {
@@ -246,6 +218,9 @@ describe('a run on an earlier task queue [OPS-24]', () => {
     expect(fateOf(started)).toBe('request');
     expect(fateOf(started, earlierTaskQueues[0])).toBe('refused');
     expect(fateOf({ ...started, argument })).toBe('refused');
+    expect(fateOf({ ...started, argument }, controlTaskQueue)).toBe('request');
+    const watcher = earlierRun('', eventsOf('open-schedule-weekly').slice(0, 2));
+    expect(fateOf({ ...watcher, isFromClient: true }, earlierTaskQueues[0])).toBe('request');
     expect(fateOf({ ...whole('open-cluster-soaking'), argument })).toBe('request');
   });
 

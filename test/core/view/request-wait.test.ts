@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 
 import { ownSituation } from '../../../core/situation/situation.ts';
-import { whyRequestWaits } from '../../../core/view/request-wait.ts';
+import { whyRequestWaits, type HeldRun } from '../../../core/view/request-wait.ts';
 
 const author = { by: 'ann', reason: '' };
 const freeze = {
@@ -39,3 +39,27 @@ test.for([
     expect(whyRequestWaits(run, { kind, request, nowMs: 1 })).toEqual(why);
   },
 );
+
+test.for([
+  ['replica', 'cluster/kv', 'paused', 'the rollout is paused'],
+  ['cluster', 'replica/kv/n1', 'paused', null],
+  ['cluster', 'cluster/kv', 'abandoned', null],
+] as const)(
+  'the approval of a %s, while %s is %s, has this reason to wait: %s [OPS-25]',
+  ([kind, subject, hold, why]) => {
+    const holds = [{ id: 'h', subject, kind: hold, ...author }];
+    const situation = { ...ownSituation([{ subject: subjects[kind] }]), holds };
+    const run = { summary: { waiting: null }, situation } as HeldRun;
+    expect(whyRequestWaits(run, { kind, request: 'approve', nowMs: 1 })).toBe(why);
+  },
+);
+
+test('a closed window delays the approval of a live replica, but not its throttle [OPS-25]', () => {
+  const run = { summary: { waiting: { kind: 'window' }, mode: 'live' } } as HeldRun;
+  const why = (request: string) => whyRequestWaits(run, { kind: 'replica', request, nowMs: 1 });
+  expect([why('approve'), why('throttle')]).toEqual(['no maintenance window is open', null]);
+  const frozen = { summary: { waiting: null, mode: 'live' }, freezes: [freeze] };
+  expect(whyRequestWaits(frozen, { kind: 'replica', request: 'approve', nowMs: 1 })).toBe(
+    'the cluster is frozen',
+  );
+});

@@ -1,0 +1,73 @@
+/**
+ * The runs that 0.15.0 left, and messages to add to them. A history that is cut after an event is
+ * what an upgrade at that moment finds.
+ */
+import { readFileSync } from 'node:fs';
+import { gunzipSync } from 'node:zlib';
+
+import proto from '@temporalio/proto';
+import { expect } from 'vitest';
+
+import {
+  earlierRun,
+  type EarlierRun,
+  type Message,
+} from '../../worker/control/handover/earlier-run.ts';
+
+const { History } = proto.temporal.api.history.v1;
+
+export function eventsOf(name: string) {
+  const text = gunzipSync(readFileSync(`test/histories/952c719/${name}.json.gz`)).toString();
+  return History.fromObject(JSON.parse(text) as object).events;
+}
+
+export const whole = (name: string): EarlierRun => earlierRun(name, eventsOf(name));
+
+/** The run as it was after the first message that matches. */
+export function after(
+  name: string,
+  matches: (message: Message<Record<string, unknown>>) => boolean,
+) {
+  const { messages } = whole(name);
+  const found = (messages as Message<Record<string, unknown>>[]).find(matches);
+  expect(found, String(matches)).toBeDefined();
+  return earlierRun(name, eventsOf(name).slice(0, found?.at));
+}
+
+/** Adds messages that the run's code has seen. */
+export function and(
+  run: EarlierRun,
+  ...more: (Pick<Message, 'kind' | 'name'> & Partial<Message>)[]
+) {
+  const added = more.map((one, i) => ({ given: {}, atMs: 0, at: 10_000 + 10 * i, ...one }));
+  return { ...run, seenTo: Infinity, messages: [...run.messages, ...added] };
+}
+
+export const update = (name: string, given: object = {}) =>
+  ({ kind: 'update', name, given: { operationId: name, by: 'ann', ...given } }) as const;
+
+export const call = (name: string, given: object = {}, result: unknown = null) =>
+  ({ kind: 'call', name, given, end: { at: 0, atMs: 0, result } }) as const;
+
+export const namesOf = (request: {
+  readonly handedOver?: { requests: readonly { name: string }[] };
+}) => request.handedOver?.requests.map(({ name }) => name);
+
+export const signal = (name: string, given: object = {}) =>
+  ({ kind: 'signal', name, given }) as const;
+
+export const sent = (name: string, given: object = {}) => ({ kind: 'sent', name, given }) as const;
+
+export const failedCall = (name: string, code: string, at = 1) => {
+  const failure = { code, reason: `${name} has failed`, details: {} };
+  return { ...call(name), end: { at, atMs: 0, failure } };
+};
+
+/** The run as it is just after it has continued as new with these fields in its state. */
+export function continuedWith(run: EarlierRun, fields: object): EarlierRun {
+  type Argument = { state?: { request: Argument }; input?: object; inputDigest?: string };
+  const argument = run.argument as Argument;
+  const request = argument.state?.request ?? argument;
+  const state = { request, input: request.input, inputDigest: request.inputDigest, ...fields };
+  return { ...run, argument: { state }, messages: [], listed: null };
+}
