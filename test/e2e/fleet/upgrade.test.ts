@@ -78,7 +78,7 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
     const yearly = ['--fleet', 'g', '--clusters', 'scheduled', '--cron', '0 3 1 1 *'];
     const single = (name: string, approval: string) => {
       const [cluster = '', member = ''] = name.split('/');
-      const policy = ['--approval', approval, '--finalize', 'auto', '--soak', '0s'];
+      const policy = ['--approval', approval, '--finalize', 'auto', '--soak', '0'];
       return site.before('start', name, ...site.placeOf(cluster, member), ...policy);
     };
     const asking = { approval: 'per-cluster', finalize: 'per-cluster' };
@@ -266,7 +266,7 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
 
   test('its command starts a run that is served, or is refused', long, async () => {
     const started = start('later', { finalize: 'per-cluster' });
-    if (site.has('0.8.0')) {
+    if (site.has('0.6.0')) {
       await started;
       expect(await site.clusters.result('later')).toMatchObject({ outcome: 'finalized' });
       return;
@@ -307,7 +307,7 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
     const backup = names.find((name) => name.startsWith('before-conversion-')) ?? '';
     await site.before('restore', join(fleet.controlDir, backup), '--reason', 'going back');
     await fleet.run(['control']);
-    const policy = ['--approval', 'none', '--finalize', 'auto', '--soak', '0s'];
+    const policy = ['--approval', 'none', '--finalize', 'auto', '--soak', '0'];
     const source = fleet.target('last', 'n2');
     const [, host = ''] = site.placeOf('last', 'n2');
     const place = ['--host', host, '--source', source, '--target', `${source}er`];
