@@ -5,7 +5,8 @@ import { launcher, programDirectory } from '../core/installed-paths.ts';
 import type { FileChange } from '../install/change-files.ts';
 import type { InstanceUris } from '../storage/contracts.ts';
 import type { TrustedKey } from '../control/signing/key-directory.ts';
-import type { ReplicaName } from '../core/ids.ts';
+import { previousRelease, type ReplicaName } from '../core/ids.ts';
+import { isOlder } from '../core/text/versions.ts';
 import type { AgentConfig } from '../schemas/agent-config.ts';
 
 export { launcher, programDirectory };
@@ -69,8 +70,20 @@ export interface KnownReplica {
   readonly uris: InstanceUris;
   /** Null unless a migration is open. */
   readonly phase: string | null;
+  /** Whether a live migration is before its cutover. */
+  readonly isMirroring?: boolean;
   /** The copies that its migrations have left on the disk. */
   readonly kept?: readonly string[];
+}
+
+/**
+ * Whether a migration keeps its agent from being restarted (ENROLL-2). A live one waits for the
+ * upgrade of an agent that is too old (OPS-24), so it must not prevent that upgrade.
+ * @param version the agent's
+ */
+export function holdsAgent({ phase, isMirroring }: KnownReplica, version: string | null): boolean {
+  if (phase === null || phase === 'soak') return false;
+  return !(isMirroring && version !== null && isOlder(version, previousRelease));
 }
 
 /** What a machine has of Quorumshift. Null means that it lacks that part. */

@@ -73,7 +73,7 @@ export async function withControl<T>(
   });
 }
 
-export function controlWorkers({ client }: Pick<Control, 'client'>): Promise<string[]> {
+function controlWorkers({ client }: Pick<Control, 'client'>): Promise<string[]> {
   return recentPollers(client, { name: controlTaskQueue, kind: 'workflow' });
 }
 

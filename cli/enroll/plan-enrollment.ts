@@ -10,9 +10,10 @@ import { launcher } from '../../remote/enrollment.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { variableWarnings } from '../../worker/temporal/temporal-variables.ts';
 import { packageVersion } from '../package-version.ts';
+import { allControlWorkers } from '../../client/temporal/recent-pollers.ts';
 import { credentialsNote, insteadOfMigrate, leftNote, weeklyCommand } from './advice.ts';
 import { agentTemporal, requireReach } from './agent-temporal.ts';
-import { controlWorkers, runningRollout, whyAhead } from './control-side.ts';
+import { runningRollout, whyAhead } from './control-side.ts';
 import { openRuns } from './open-runs.ts';
 import { planMachine } from './plan-machine.ts';
 import { planRevocations } from './plan-revocations.ts';
@@ -67,7 +68,7 @@ export async function planEnrollment(run: Run): Promise<Plan> {
   const installs = machines.some(({ change }) =>
     change.files.some(({ path }) => path === launcher),
   );
-  const ahead = installs ? whyAhead(await controlWorkers(control), terms.version) : null;
+  const ahead = installs ? whyAhead(await allControlWorkers(control.client), terms.version) : null;
   if (ahead !== null) throw refused(cluster, ahead);
   // These come first, because they may explain why a machine cannot connect.
   for (const { host, temporal } of connected)

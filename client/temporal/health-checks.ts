@@ -11,7 +11,6 @@ import { hasCode, messageOf } from '../../core/errors.ts';
 import {
   contractVersion,
   controlTaskQueue,
-  earlierTaskQueues,
   previousRelease,
   releaseOfPoller,
   scheduleId,
@@ -26,7 +25,7 @@ import { schedulesOf } from '../../worker/control/move-schedules.ts';
 import { scheduleKeyProblem, scheduleKeyRemedy } from '../../worker/control/schedule-key.ts';
 import type { Asked } from '../../workflows/questions/read-machines.ts';
 import { MachineClient, type DuplicateAgents } from './machine-client.ts';
-import { recentPollers, type PolledQueue } from './recent-pollers.ts';
+import { allControlWorkers, recentPollers, type PolledQueue } from './recent-pollers.ts';
 import { presentAttributes } from './search-attribute-types.ts';
 import { signingChecks } from './signing-checks.ts';
 
@@ -189,19 +188,10 @@ export class HealthChecks {
 
   /** One failed check if a control worker runs an earlier release. The earliest ones name none. */
   async #controlReleases(): Promise<HealthCheck[]> {
-    const seen = await Promise.all(
-      // Temporal has deprecated the complete list, so the usual one counts too.
-      [controlTaskQueue, ...earlierTaskQueues].flatMap((name) =>
-        [false, true].map((ofAllPartitions) =>
-          this.#ask(() =>
-            recentPollers(this.#client, { name, kind: 'workflow' }, { ofAllPartitions }),
-          ),
-        ),
-      ),
+    const seen = await this.#ask(() => allControlWorkers(this.#client));
+    const others = (typeof seen === 'string' ? [] : seen).filter((one) =>
+      isOlder(releaseOfPoller(one) ?? '0', this.#version),
     );
-    const others = [
-      ...new Set(seen.flatMap((some) => (typeof some === 'string' ? [] : some))),
-    ].filter((one) => isOlder(releaseOfPoller(one) ?? '0', this.#version));
     if (others.length === 0) return [];
     const remedy = 'Upgrade and restart them. Temporal lists a stopped worker for 90 s.';
     return [

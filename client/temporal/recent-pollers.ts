@@ -2,7 +2,12 @@
 import type { Client } from '@temporalio/client';
 import proto from '@temporalio/proto';
 
-import { controlTaskQueue, storelessMark, storeTaskQueue } from '../../core/ids.ts';
+import {
+  controlTaskQueue,
+  earlierTaskQueues,
+  storelessMark,
+  storeTaskQueue,
+} from '../../core/ids.ts';
 import { isUnavailableCall } from '../../worker/temporal/grpc-status.ts';
 
 /**
@@ -50,6 +55,16 @@ export async function recentPollers(
       return Date.now() - ms < freshMs;
     })
     .map(({ identity }) => identity ?? '');
+}
+
+/** The control workers of every release, also those that get no work. */
+export async function allControlWorkers(client: Client): Promise<string[]> {
+  // Temporal has deprecated the complete list, so the usual one counts too.
+  const seen = [controlTaskQueue, ...earlierTaskQueues].flatMap((name) => [
+    recentPollers(client, { name, kind: 'workflow' }),
+    recentPollers(client, { name, kind: 'workflow' }, { ofAllPartitions: true }).catch(() => []),
+  ]);
+  return [...new Set((await Promise.all(seen)).flat())];
 }
 
 /** Whether a control worker has been serving a control store. False if the server does not say. */

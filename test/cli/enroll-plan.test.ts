@@ -8,6 +8,7 @@ import { runInNewContext } from 'node:vm';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { parse, stringify } from 'yaml';
 
+import { holdsAgent } from '../../remote/enrollment.ts';
 import { someCertificate } from '../setup/some-certificate.ts';
 import { agentTemporal } from '../../cli/enroll/agent-temporal.ts';
 import { failureAfter } from '../../cli/enroll/carry-out.ts';
@@ -403,3 +404,19 @@ test('enrollments at the same time keep each other’s clusters, in an inventory
     inventory,
   );
 });
+
+test.each([
+  [null, false, '0.15.0', false],
+  ['soak', false, '0.15.0', false],
+  ['copy', false, '0.14.1', true],
+  ['mirror', true, '0.15.0', true],
+  ['mirror', true, null, true],
+  ['mirror', true, '0.14.1', false],
+])(
+  'whether a migration in phase %s (live: %s) keeps an agent of %s from changing: %s [ENROLL-2]',
+  (phase, isMirroring, version, holds) => {
+    const replica = { cluster: 'kv', member: 'n1' };
+    const record = { replica, uris: memberOf('consul').source, phase, isMirroring };
+    expect(holdsAgent(record, version)).toBe(holds);
+  },
+);

@@ -21,6 +21,7 @@ import {
   unitName,
   unitPath,
 } from '../../../core/installed-paths.ts';
+import { isBeforeCutover } from '../../../core/phases.ts';
 import { agentConfigSchema, type AgentConfig } from '../../../schemas/agent-config.ts';
 import { readConfiguration } from '../../../schemas/parsing/configuration-file.ts';
 import { knownReplicas } from '../../../storage/binding/record/named-instances.ts';
@@ -31,6 +32,7 @@ import {
   buildOf,
   clustersDirectory,
   commandPath,
+  holdsAgent,
   launcher,
   receiptPath,
   receiptSchema,
@@ -51,8 +53,6 @@ export async function survey(): Promise<Survey> {
   const config = await installedConfig();
   const keys = config?.signing?.keyDir ?? keyDir;
   const files = await installedFiles(keys);
-  const build = buildOf(files[launcher]);
-  const manifest = build && (await textAt(join(build, 'package.json')));
   const storageHost = await serviceOf('host');
   return {
     hostname: hostname(),
@@ -65,7 +65,7 @@ export async function survey(): Promise<Survey> {
     agent: await serviceOf('agent'),
     agentId: await agentId(),
     storageHost: storageHost && { ...storageHost, isEmpty: (await hostedReplicas()) === 0 },
-    version: manifest ? (JSON.parse(manifest) as { version: string }).version : null,
+    version: await installedVersion(),
     key: signingKeyFile(keys) in files ? publicKeyOf(await readSigningKey(keys)) : null,
     trusted: trustedKeysFile(keys) in files ? await readTrustedKeys(keys) : [],
     records: await records(),
@@ -94,6 +94,12 @@ export async function receipts(): Promise<Survey['receipts']> {
   );
 }
 
+async function installedVersion(): Promise<string | null> {
+  const build = buildOf((await textAt(launcher)) ?? undefined);
+  const manifest = build && (await textAt(join(build, 'package.json')));
+  return manifest ? (JSON.parse(manifest) as { version: string }).version : null;
+}
+
 async function agentId(): Promise<string | null> {
   return (await textAt(join(await stateDirectory(), 'agent-id')))?.trim() ?? null;
 }
@@ -111,7 +117,8 @@ async function records(): Promise<KnownReplica[]> {
     const { replica, primary, migration } = record;
     const vaultDb = (await installedConfig())?.replicas[replicaText(replica)]?.vaultDb;
     const kept = await keptCopies(record, vaultDb);
-    known.push({ replica, kept, uris: primary.uris, phase: migration?.phase ?? null });
+    const isMirroring = migration?.mode === 'live' && isBeforeCutover(migration);
+    known.push({ replica, kept, uris: primary.uris, phase: migration?.phase ?? null, isMirroring });
   }
   return known;
 }
@@ -121,8 +128,9 @@ async function records(): Promise<KnownReplica[]> {
  * @param removed this cluster's servers may be stopped, but it must have no migration at all
  */
 export async function whyBusy(removed: string | null): Promise<string | null> {
-  const open = (await records()).find(
-    ({ replica, phase }) => phase !== null && (phase !== 'soak' || replica.cluster === removed),
+  const version = await installedVersion();
+  const open = (await records()).find((one) =>
+    one.replica.cluster === removed ? one.phase !== null : holdsAgent(one, version),
   );
   if (open !== undefined)
     return `the migration of ${replicaText(open.replica)} is in its step "${open.phase}"`;

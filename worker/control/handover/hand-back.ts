@@ -1,8 +1,11 @@
 /** Returns the schedules and the idle locks to the previous release's task queue (OPS-24). */
+import { hostname } from 'node:os';
+
 import type { Client } from '@temporalio/client';
 
+import { packageVersion } from '../../../activities/package-version.ts';
 import { fail } from '../../../core/errors.ts';
-import { controlTaskQueue, previousTaskQueue } from '../../../core/ids.ts';
+import { controlPoller, controlTaskQueue, previousTaskQueue } from '../../../core/ids.ts';
 import { quiet } from '../../../core/log.ts';
 import { schedulesOf } from '../move-schedules.ts';
 import { Handover } from './hand-over.ts';
@@ -24,7 +27,9 @@ export async function handBack(client: Client): Promise<string[]> {
   }
   if (open.length > 0) throw fail('release.runs-open', { runs: open.toSorted().join(', ') });
   const ended = new AbortController();
-  const route = { client, identity: client.options.identity, from, to: previousTaskQueue };
+  // Temporal lists it among the control workers for a while.
+  const identity = controlPoller(packageVersion(), { pid: process.pid, hostname: hostname() });
+  const route = { client, identity, from, to: previousTaskQueue };
   const handover = new Handover(route, { log: quiet, signal: ended.signal });
   const polling = handover.poll();
   try {
