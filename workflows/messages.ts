@@ -137,6 +137,8 @@ export interface HandedOverMigration {
 export interface HandedOverRollout {
   /** Those that the control store lacks. */
   readonly requests: readonly (HandedOverRequest & { readonly isLogged: boolean })[];
+  /** A fleet's other pauses and stops. The store has them too, unless 0.1.0 wrote their lines. */
+  readonly holds?: readonly HandedOverRequest[];
   /** By member or cluster, the failures that wait for an operator. */
   readonly failed: Readonly<Record<string, string>>;
   /** Why a cluster's preflight has failed. */

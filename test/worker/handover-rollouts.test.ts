@@ -248,6 +248,20 @@ describe('a fleet [OPS-24]', () => {
     expect(namesOf(fleetRequest(and(continuedWith(run, state), ...messages)))).toEqual(names);
   });
 
+  test.each([
+    [['pause', 'stop'], { paused: true, stopped: { by: 'ann', reason: 'a doubt' } }, []],
+    [[], { paused: true, stopped: {} }, [update('resume'), line('resume')]],
+    [
+      ['stop'],
+      {},
+      [update('pause'), update('resume'), update('stop'), line('stop'), update('skip')],
+    ],
+    [[], {}, [update('stop')]],
+  ])('keeps the holds %j, whose audit lines may name no run (%#)', (names, state, messages) => {
+    const { holds } = fleetRequest(and(continuedWith(run, state), ...messages)).handedOver ?? {};
+    expect(holds?.map(({ name }) => name)).toEqual(names);
+  });
+
   test('repeats a finalize whose audit line its code has not seen', () => {
     expect(namesOf(fleetRequest({ ...and(run, update('complete')), seenTo: 1 }))).toEqual([
       'complete',

@@ -163,6 +163,8 @@ describe('a migration [OPS-24]', () => {
   });
 });
 
+const granted = signal('acquireLease', { holder: 'a', requestId: '1', isRejoining: true });
+
 test('a lock keeps its holder until the release [OPS-24] [I14]', () => {
   const holders = (run: EarlierRun) =>
     lockRequest(run, 0).handedOver?.holders.map(({ holder }) => holder);
@@ -174,6 +176,21 @@ test('a lock keeps its holder until the release [OPS-24] [I14]', () => {
     handedOver: { holders: [], queue: [{ holder: 'replica/soaking/n2' }] },
   });
 });
+
+test.each([
+  [[], ['a'], [signal('acquireLease', { holder: 'a', requestId: '1' })]],
+  [['a'], [], [granted, signal('acquireLease', { holder: 'a', requestId: '1' })]],
+  [['a'], ['a'], [granted, signal('acquireLease', { holder: 'a', requestId: '2' })]],
+  [['a'], [], [granted, signal('releaseLease', { holder: 'a', requestId: 'earlier' })]],
+  [[], [], [granted, signal('releaseLease', { holder: 'a', requestId: '1' })]],
+])(
+  'a lock has the holders %j and the queue %j after its requests (%#) [I14]',
+  (held, queued, messages) => {
+    const run = and(continuedWith(whole('open-group-soaking'), {}), ...messages);
+    const { holders = [], queue = [] } = lockRequest(run, 0).handedOver ?? {};
+    expect([holders, queue].map((all) => all.map(({ holder }) => holder))).toEqual([held, queued]);
+  },
+);
 
 test('a schedule’s run begins no second rollout, and a missed run is reported once [OPS-24]', () => {
   const dueAt = new Date('2030-01-02T03:04:05Z');

@@ -3,14 +3,17 @@ import { condition } from '@temporalio/workflow';
 
 import { applyRequest, type PendingRequest } from '../shared/requests.ts';
 import type { FleetCluster } from './clusters.ts';
+import { isHeld } from './parts/controls.ts';
 import { approveWaves } from './parts/waves.ts';
 import { accept, fleetRequests, type FleetLog } from './requests.ts';
 import type { FleetRequests, FleetState } from './state.ts';
 
 /** Call it once the store's decisions are taken, because these are newer. */
 export function repeatRequests(state: FleetState, log: FleetLog): void {
-  const { requests = [], approvedWaves = 0 } = state.request.handedOver ?? {};
+  const { requests = [], holds = [], approvedWaves = 0 } = state.request.handedOver ?? {};
   approveWaves(state, approvedWaves);
+  if (!isHeld(state))
+    for (const hold of holds) accept(state, log, hold as PendingRequest<FleetRequests>);
   const haveReported = (): boolean =>
     state.opening.is === 'adopted' && state.clusters.every((one) => one.absent || one.report);
   for (const { isLogged, ...one } of requests) {

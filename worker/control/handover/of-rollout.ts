@@ -34,6 +34,8 @@ interface Earlier extends Signed, WithSiteTerms {
   readonly coordinator?: string | null;
   readonly approvedBy?: string | null;
   readonly bytesPerSecond?: number | null;
+  readonly paused?: boolean;
+  readonly stopped?: object | null;
   readonly rollback?: object | null;
   readonly rollsBackAll?: boolean;
   readonly transfer?: { readonly from?: string; readonly round?: { readonly isHeld?: boolean } };
@@ -124,7 +126,10 @@ export function fleetRequest(run: EarlierRun): MigrateFleetRequest {
     ...(bytesPerSecond ? [fromState(run, 'throttle', { bytesPerSecond })] : []),
     ...unwritten(run, earlier),
   ];
-  const requests = [...kept, ...received].filter(({ name }) => name !== 'approve');
+  const requests = unstored(
+    run,
+    [...kept, ...received].filter(({ name }) => name !== 'approve'),
+  );
   return {
     fleet,
     rolloutId,
@@ -136,11 +141,28 @@ export function fleetRequest(run: EarlierRun): MigrateFleetRequest {
     ...collectedTerms(run, earlier),
     ...resuming(run, request),
     handedOver: {
-      requests: unstored(run, requests),
+      requests,
+      holds: standingHolds(run, earlier, resumedAt).filter(({ given }) =>
+        requests.every((one) => one.given.operationId !== given.operationId),
+      ),
       failed,
       approvedWaves: approvedWaves(run, earlier),
     },
   };
+}
+
+function standingHolds(
+  run: EarlierRun,
+  { paused, stopped }: Earlier,
+  resumedAt: number,
+): NonNullable<HandedOverRollout['holds']> {
+  const kept = [
+    ...(paused ? [fromState(run, 'pause', {})] : []),
+    ...(stopped ? [fromState(run, 'stop', stopped)] : []),
+  ];
+  return [...kept, ...receivedRequests(run)]
+    .filter(({ name, at }) => ['pause', 'stop'].includes(name) && at >= resumedAt)
+    .map(({ name, given, atMs }) => ({ name, given: { atMs, ...given } }));
 }
 
 function keptByCluster(run: EarlierRun, earlier: Earlier): Received[] {
