@@ -1,6 +1,6 @@
 /** What an apply and a put do to the inventory, the freezes and the schedules. */
 import { Client, Connection } from '@temporalio/client';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { stringify } from 'yaml';
 
 import type { HostedReplica } from '../../activities/contract.ts';
@@ -15,9 +15,9 @@ import type { ControlStore } from '../../control/store/control-store.ts';
 import { exclusively } from '../../control/store/exclusive-work.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { problemsText } from '../../schemas/parsing/yaml-file.ts';
-import { proxyChannelArgs } from '../../worker/temporal/grpc-proxy.ts';
-import { sharedTemporal } from '../setup/shared-temporal.ts';
+import { connectClient } from '../../worker/temporal/temporal-connection.ts';
 import { missing } from '../setup/toolchain.ts';
+import { KillableServer } from '../soak/killable-server.ts';
 import { families, locationOf, onBothDatabases, openAgain, withStore } from './open-store.ts';
 
 /** It connects only for a file that has schedules. */
@@ -354,19 +354,22 @@ describe.skipIf(missing('temporal'))('an apply of schedules [OPS-26]', () => {
   const weekly = { fleet: 'prod', when: { cron: ['0 3 1 1 *'] }, policy };
   const inventory = inventoryOf(cluster('a'));
 
-  async function connect(): Promise<Client> {
-    const { address, namespace } = await sharedTemporal();
-    const connection = await Connection.connect({
-      address,
-      channelArgs: proxyChannelArgs(address),
-    });
-    onTestFinished(() => connection.close());
-    return new Client({ connection, namespace });
-  }
+  let server: KillableServer;
+  let client: Client;
+
+  // Other files list the schedules of the shared server.
+  beforeAll(async () => {
+    server = await KillableServer.start(process.env['QUORUMSHIFT_TEMPORAL_BIN'] ?? '');
+    client = await connectClient(server);
+  });
+
+  afterAll(async () => {
+    await client.connection.close();
+    await server.close();
+  });
 
   test('creates, changes and prunes a schedule, and never resumes it', () =>
     withStore(async (store) => {
-      const client = await connect();
       const schedules = new ScheduleClient({ client });
       const applied = (given: object, prune = false) =>
         apply(store, { inventory, schedules: given }, { client, prune });
@@ -394,7 +397,6 @@ describe.skipIf(missing('temporal'))('an apply of schedules [OPS-26]', () => {
 
   test('names a pinned schedule that misses a new cluster, and ignores one whose time has passed', () =>
     withStore(async (store) => {
-      const client = await connect();
       const schedules = { pinned: weekly, following: { ...weekly, followInventory: true } };
       await apply(store, { inventory, schedules }, { client });
       const once = { ...weekly, when: { at: '2020-01-01T00:00:00Z' } };
@@ -418,9 +420,7 @@ describe.skipIf(missing('temporal'))('an apply of schedules [OPS-26]', () => {
   ])('names the key %s as the cause of a refusal', (key, wrong) =>
     withStore(async (store) => {
       const file = { inventory, schedules: { wrong: { ...weekly, ...wrong } } };
-      await expect(apply(store, file, { client: await connect() })).rejects.toThrow(
-        `schedules.wrong.${key}`,
-      );
+      await expect(apply(store, file, { client })).rejects.toThrow(`schedules.wrong.${key}`);
     }),
   );
 });
