@@ -51,7 +51,7 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
       machines: machines.length,
       clusters: [...withOneLeft, 'moving', 'locked'],
       // The first release refuses a member that is at its target already.
-      withOneLeft: release === 'd4c7126' ? [] : withOneLeft,
+      withOneLeft: release === 'd4c7126' ? ['single'] : withOneLeft,
       withPrograms: ['moving', 'back'],
     });
   }, long.timeout);
