@@ -111,13 +111,11 @@ export const benchmarkCases: readonly BenchmarkCase[] = [
   },
   importInto('local', {
     aim: { text: 0.4, random: 0.3 },
-    limitedBy:
-      'The disk and one sync per segment are the bottleneck. Decompression and hashing run in ' +
-      'parallel.',
+    limitedBy: 'The disk and one sync per segment are the bottleneck.',
   }),
   importInto('sqlite', {
     aim: { text: 0.55, random: 0.6 },
-    limitedBy: 'SQLite builds every page on one thread. Other threads decompress, check and hash.',
+    limitedBy: 'SQLite builds every page on one thread.',
   }),
   importInto('rocksdb', {
     aim: { text: 0.5, random: 0.5 },
@@ -134,8 +132,8 @@ export const benchmarkCases: readonly BenchmarkCase[] = [
     passes: verifyPasses,
     aim: { text: 1, random: 1 },
     limitedBy:
-      'Two threads read and compare two copies. They check every header, and compute payload ' +
-      "checksums and the digest once for both. The reference hashes one copy with the CPU's SHA " +
+      'It reads and compares two copies, checks every header, and computes payload checksums ' +
+      "and the digest once for both. The reference hashes one copy with the CPU's SHA " +
       'instructions. The time includes program startup.',
   },
   {
