@@ -2,7 +2,7 @@
 import { instanceText } from '../../core/text/instance-text.ts';
 import { copyOffline } from '../../storage/binding/offline/offline-copy.ts';
 import { loadFamilies } from '../../storage/families/registry.ts';
-import { setUpForBulk } from '../bulk-settings.ts';
+import { collectDuringBulkWork } from '../../storage/bulk/buffer-collection.ts';
 import { discardUnfinished, offlineTarget, printProblems } from '../offline-work.ts';
 import type { FamilyOptions } from '../options/family-options.ts';
 import {
@@ -27,7 +27,7 @@ export async function copyCommand(
   second: string | undefined,
   options: CopyOptions,
 ): Promise<void> {
-  setUpForBulk();
+  collectDuringBulkWork();
   const families = await loadFamilies(options.familyModule);
   const urisOf = (side: 'source' | 'target', short: string | undefined) =>
     instanceUris(families, short, { ...sideOptions(options, side), side });

@@ -13,7 +13,7 @@ import { beginImage, type ImageBytes } from '../../storage/image/image-source.ts
 import { exportImage, importImage } from '../../storage/image/transfer-image.ts';
 import { StateJudge } from '../../storage/state-judge.ts';
 import { openNamed } from '../../storage/uris/open-checked-family.ts';
-import { setUpForBulk } from '../bulk-settings.ts';
+import { collectDuringBulkWork } from '../../storage/bulk/buffer-collection.ts';
 import { discardUnfinished, offlineTarget, printProblems } from '../offline-work.ts';
 import type { FamilyOptions } from '../options/family-options.ts';
 import { imageBytes, imageSink, isStandardOutput } from '../options/image-option.ts';
@@ -40,7 +40,7 @@ export async function exportCommand(
   short: string | undefined,
   options: ImageOptions,
 ): Promise<void> {
-  setUpForBulk();
+  collectDuringBulkWork();
   const families = await loadFamilies(options.familyModule);
   const uris = instanceUris(families, short, options);
   const instance = await openNamed(families, uris, { files, readsAll: true });
@@ -83,7 +83,7 @@ export async function importCommand(
   short: string | undefined,
   options: Omit<ImageOptions, 'image'> & { readonly image?: string; readonly discard?: boolean },
 ): Promise<void> {
-  setUpForBulk();
+  collectDuringBulkWork();
   const families = await loadFamilies(options.familyModule);
   const uris = instanceUris(families, short, options);
   const target = await offlineTarget(uris, options, families);
@@ -153,7 +153,7 @@ export async function verifyCommand(
   second: string | undefined,
   options: VerifyOptions,
 ): Promise<void> {
-  setUpForBulk();
+  collectDuringBulkWork();
   const families = await loadFamilies(options.familyModule);
   if (options.proof !== undefined) {
     const isAlone = first === undefined && options.image === undefined && !areWhole(options);

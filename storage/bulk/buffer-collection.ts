@@ -12,13 +12,21 @@ import { runInNewContext } from 'node:vm';
  */
 const collectEveryBytes = 4 * 1024 * 1024;
 
+/**
+ * Objects that survive two collections of the young generation become old, along with their
+ * buffers. V8 would let some 70 MB of them accumulate.
+ */
+const collectEveryMs = 2_000;
+
 type Collect = (options?: { readonly type: 'minor' }) => void;
 
 let collect: Collect | null = null;
 let spentBytes = 0;
+let hasWorked = false;
 
 /** Reports that `bytes` of buffers have passed through this thread. */
 export function buffersSpent(bytes: number): void {
+  hasWorked = true;
   spentBytes += bytes;
   if (spentBytes < collectEveryBytes) return;
   spentBytes = 0;
@@ -33,6 +41,14 @@ export function buffersSpent(bytes: number): void {
 export function collectEverything(): void {
   collect ??= exposeCollector();
   collect();
+}
+
+/** From now on, collects the whole heap regularly while buffers pass through this thread. */
+export function collectDuringBulkWork(): void {
+  setInterval(() => {
+    if (hasWorked) collectEverything();
+    hasWorked = false;
+  }, collectEveryMs).unref();
 }
 
 /** Node exposes the collector in contexts that are created after the V8 flag is set. */

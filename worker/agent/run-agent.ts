@@ -5,6 +5,7 @@ import { fail, messageOf } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
 import { markers } from '../../core/text/frozen-texts.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
+import { collectDuringBulkWork } from '../../storage/bulk/buffer-collection.ts';
 import { serveHealth, type Listen } from '../health-server.ts';
 import { watchForSilence } from '../recovery/rescue-watch.ts';
 import type { TemporalTarget } from '../temporal/temporal-connection.ts';
@@ -45,6 +46,7 @@ export async function runAgent(run: AgentRun, onReady: (stop: () => void) => voi
   if (keyDir !== undefined) await machineSigning({ keyDir, enforce });
   else if (enforce) log(noKeysText(host), { code: 'order.no-keys' }, 'warn');
   const context = await agentContext(config, log);
+  collectDuringBulkWork();
   // Before the connection, because Temporal may be the part that is gone.
   void watchForSilence(context);
   const endRenewal = run.borrowsToken === true ? null : renewTokens(config, log);
