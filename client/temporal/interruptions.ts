@@ -84,6 +84,7 @@ export class Interruptions {
   async #withSituation<Report extends RunReport<unknown>>(
     subject: RunSubject,
     given: Reading<Report>,
+    isRepeated = false,
   ): Promise<Report> {
     const sources = askingOnce(this.sources);
     const { workflowId, idName } = subject;
@@ -105,6 +106,13 @@ export class Interruptions {
     }
     const run = await findInterrupted(sources, { workflowId });
     if (run === null || run.id !== (id ?? run.id)) {
+      // A resume between the two reads would make the interruption look like the run's end.
+      const latest = await sources.latest(workflowId);
+      const isResumed =
+        latest !== null &&
+        latest.id === (id ?? latest.id) &&
+        (isMissing || latest.run !== report.run);
+      if (isResumed && !isRepeated) return this.#withSituation(subject, given, true);
       if (isMissing) throw report.error;
       return report;
     }
