@@ -29,14 +29,24 @@ test.skipIf(missing('temporal')).for([
       await started.terminate();
       await client.connection.close();
     });
-    const answers = [first, 'running'];
-    const read = async (): Promise<RunReport<unknown>> => {
-      const run = answers.shift();
+    const answers = [first, 'running' as const];
+    const read = async (): Promise<RunReport<unknown> & { rolloutId: string }> => {
+      const run = answers.shift() ?? 'other';
       if (run === 'lost') throw fail('rollout.not-found', { subject: cluster });
-      return { run, rolloutId: 'r1', status: null } as unknown as RunReport<unknown>;
+      return {
+        run,
+        rolloutId: 'r1',
+        startedAt: new Date().toISOString(),
+        closedAt: null,
+        status: null,
+        failure: null,
+      };
     };
     const interruptions = new Interruptions({ client }, new WorkflowCalls({ client }));
-    const report = await interruptions.report(subject, { read, lost: (one) => one });
+    const report = await interruptions.report(subject, {
+      read,
+      lost: (one) => ({ ...one, rolloutId: one.id }),
+    });
     expect(report.run).toBe(reported);
   },
 );
