@@ -1,17 +1,20 @@
-import { setImmediate } from 'node:timers/promises';
+import { GCProfiler } from 'node:v8';
 
 import { expect, onTestFinished, test, vi } from 'vitest';
 
 import { buffersSpent, collectDuringBulkWork } from '../../storage/bulk/buffer-collection.ts';
 
-test('garbage that only a full collection finds is freed during bulk work', async () => {
+function isCollectedAtNextTick(): boolean {
+  const profiler = new GCProfiler();
+  profiler.start();
+  vi.advanceTimersToNextTimer();
+  return profiler.stop().statistics.some(({ gcType }) => gcType === 'MarkSweepCompact');
+}
+
+test('the whole heap is collected during bulk work, but not in an idle process', () => {
   vi.useFakeTimers({ toFake: ['setInterval'] });
   onTestFinished(() => void vi.useRealTimers());
   collectDuringBulkWork();
-  const garbage = new WeakRef({});
-  // A new weak reference keeps its target until the present job ends.
-  await setImmediate();
   buffersSpent(1);
-  vi.advanceTimersToNextTimer();
-  expect(garbage.deref()).toBeUndefined();
+  expect([isCollectedAtNextTick(), isCollectedAtNextTick()]).toEqual([true, false]);
 });
