@@ -84,28 +84,24 @@ export function groupLeaseWorkflowId(cluster: string): string {
  * The generation of the workflow code. A release raises it if its code cannot replay the previous
  * release's histories. Each has its own task queues, so an earlier worker gets none of its work.
  */
-const generation = 3;
+const generation = 4;
 
 /** The oldest release whose agents, storage hosts and commands work with this one. */
-export const previousRelease = '0.15.0';
-const previousGeneration = 2;
+export const previousRelease = '0.16.0';
+const previousGeneration = 3;
 
 function controlQueueOf(number: number): string {
   return number === 1 ? 'quorumshift-control' : `quorumshift-control-${number}`;
-}
-
-function storeQueueOf(number: number): string {
-  return number <= 2 ? 'quorumshift-store' : `quorumshift-store-${number}`;
 }
 
 /** Task queue of control workers, which run the code in `workflows/`. */
 export const controlTaskQueue = controlQueueOf(generation);
 
 /** Task queue of the process that holds the control plane's own store. */
-export const storeTaskQueue = storeQueueOf(generation);
+export const storeTaskQueue: string = `quorumshift-store-${generation}`;
 
 export const previousTaskQueue = controlQueueOf(previousGeneration);
-export const previousStoreTaskQueue = storeQueueOf(previousGeneration);
+export const previousStoreTaskQueue: string = `quorumshift-store-${previousGeneration}`;
 
 /** The open runs on these task queues are handed over (worker/control/handover/). */
 export const earlierTaskQueues: readonly string[] = Array.from({ length: generation - 1 }, (_, i) =>

@@ -54,7 +54,7 @@ spec:
         seccompProfile: { type: RuntimeDefault }
       initContainers:
         - name: configure
-          image: quorumshift:0.16.0
+          image: quorumshift:0.17.0
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           command:
             - sh
@@ -65,7 +65,7 @@ spec:
             - { name: run, mountPath: /run/quorumshift }
         # A sidecar starts before the node, and stops after it.
         - name: storage-host
-          image: quorumshift:0.16.0
+          image: quorumshift:0.17.0
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           restartPolicy: Always
           args: [host, --config, /run/quorumshift/host.json]
@@ -79,7 +79,7 @@ spec:
             - { name: run, mountPath: /run/quorumshift }
         # It waits for Temporal and has no readiness probe, so the service does not depend on it.
         - name: agent
-          image: quorumshift:0.16.0
+          image: quorumshift:0.17.0
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
           restartPolicy: Always
           args: [agent, --config, /run/quorumshift/agent.json, --wait, --listen, '0.0.0.0:9465']

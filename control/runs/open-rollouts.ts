@@ -14,8 +14,8 @@ export interface OpenFleet {
 export interface OpenRollouts {
   /** The subjects whose newest rollout has not ended, and is not abandoned. */
   readonly subjects: readonly string[];
-  /** The fleets among them. Absent if a control worker of 0.15.0 has answered. */
-  readonly fleets?: readonly OpenFleet[];
+  /** The fleets among them. */
+  readonly fleets: readonly OpenFleet[];
   /** The machines of the stored inventory. */
   readonly hosts: readonly string[];
 }

@@ -406,12 +406,12 @@ test('enrollments at the same time keep each other’s clusters, in an inventory
 });
 
 test.each([
-  [null, false, '0.15.0', false],
-  ['soak', false, '0.15.0', false],
-  ['copy', false, '0.14.1', true],
-  ['mirror', true, '0.15.0', true],
+  [null, false, '0.16.0', false],
+  ['soak', false, '0.16.0', false],
+  ['copy', false, '0.15.0', true],
+  ['mirror', true, '0.16.0', true],
   ['mirror', true, null, true],
-  ['mirror', true, '0.14.1', false],
+  ['mirror', true, '0.15.0', false],
 ])(
   'whether a migration in phase %s (live: %s) keeps an agent of %s from changing: %s [ENROLL-2]',
   (phase, isMirroring, version, holds) => {

@@ -103,7 +103,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
       await line(abandoned, 'abandon');
       const open = await openRollouts(store);
       expect(new Set(open.subjects)).toEqual(new Set(['fleet/f', alone, skipped, newer, ...parts]));
-      expect(open.fleets?.map((fleet) => [fleet.subject, fleet.id, new Set(fleet.parts)])).toEqual([
+      expect(open.fleets.map((fleet) => [fleet.subject, fleet.id, new Set(fleet.parts)])).toEqual([
         ['fleet/f', id, new Set(parts)],
       ]);
     }));

@@ -11,6 +11,7 @@ const run = promisify(execFile);
 
 /** By commit, the releases whose open runs are handed over in tests. The previous one is first. */
 export const releases = {
+  d4cdd9c: '0.16.0',
   '952c719': '0.15.0',
   c980ecb: '0.14.1',
   '30e71aa': '0.11.0',

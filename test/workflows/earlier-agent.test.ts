@@ -24,8 +24,8 @@ test.for([
   ['a finalize', view('soak'), { do: 'step', phase: 'finalize' }],
   ['a live cutover', view('swap', live), { do: 'step', phase: 'swap' }],
 ] as const)('%s waits for the upgrade', ([, record, action]) => {
-  expect(given('0.14.1', record, action)).toMatchObject({ waiting: { kind: 'upgrade' } });
-  expect(given(undefined, record, action)).toEqual({ do: 'read-release' });
+  for (const version of ['0.15.0', undefined])
+    expect(given(version, record, action)).toMatchObject({ waiting: { kind: 'upgrade' } });
   expect(given(previousRelease, record, action)).toBe(action);
 });
 

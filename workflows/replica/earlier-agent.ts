@@ -11,18 +11,16 @@ import type { LockRun } from './group-locks.ts';
 import { isSoaking, modeOf, positionOf, type ReplicaState } from './state.ts';
 import { askAgainMs } from './stop-rules.ts';
 
-/** @param version from a ping. It has none before 0.16.0, and is then asked for when it matters */
-export function noteRelease({ machine }: ReplicaState, version: string | undefined): void {
+/** @param version from a ping. It has none before 0.16.0 */
+export function noteRelease({ machine }: ReplicaState, version = ''): void {
   const { sinceMs = Date.now() } = machine.outdated ?? {};
-  if (version === undefined) machine.outdated = { release: '', sinceMs, readMs: 0 };
-  else if (isOlder(version, previousRelease))
+  if (version === '' || isOlder(version, previousRelease))
     machine.outdated = { release: version, sinceMs, readMs: Date.now() };
   else delete machine.outdated;
 }
 
-/** The answer includes the machine's checks, so no stopped node waits for it. */
 export async function readRelease({ state, calls }: LockRun): Promise<void> {
-  noteRelease(state, (await calls.askPatiently.readMachine()).version);
+  noteRelease(state, (await calls.askPatiently.ping()).version);
 }
 
 /** Replaces an action that the agent must not get by the wait for its upgrade. Pure. */
@@ -35,7 +33,7 @@ export function unlessOutdated(
   if (outdated === undefined || !beginsAnything(state, action)) return action;
   const againMs = askAgainMs(outdated.readMs, outdated.sinceMs);
   if (nowMs >= againMs) return { do: 'read-release' };
-  const reason = `the agent of machine ${state.input.host} has release ${outdated.release}, and must be upgraded`;
+  const reason = `the agent of machine ${state.input.host} is older than ${previousRelease}, and must be upgraded`;
   const remedy = `upgrade it to ${previousRelease} or later; the migration then continues`;
   return waitFor({ kind: 'upgrade', reason, remedy }, againMs);
 }

@@ -40,6 +40,8 @@ test.skipIf(missing('machines') || missing('temporal') || missing('vault')).for(
   [1, 'c980ecb', 'rollback', 'rolled-back'],
   [3, '952c719', 'finalize', 'finalized'],
   [1, '952c719', 'rollback', 'rolled-back'],
+  [3, 'd4cdd9c', 'finalize', 'finalized'],
+  [1, 'd4cdd9c', 'rollback', 'rolled-back'],
 ] as const)(
   'a migration of %i servers that release %s began continues, and ends by %s',
   { timeout: timeLimits.longJourney },
