@@ -48,7 +48,10 @@ export class PostgresDatabase implements VersionedDatabase {
   static open(config: PostgresConfig, { create }: { readonly create: boolean }): PostgresDatabase {
     const database = new PostgresDatabase(new PostgresConnection(config));
     try {
-      database.#transaction(beginChange, () => database.#prepare(create));
+      if (!database.#hasStore()) {
+        if (!create) throw new Error('the database holds no store');
+        database.#transaction(beginChange, () => database.#create());
+      }
       return database;
     } catch (cause) {
       database.close();
@@ -123,6 +126,14 @@ export class PostgresDatabase implements VersionedDatabase {
     return present;
   }
 
+  columns(): string[] {
+    const sql = `SELECT relname || '.' || attname AS name
+      FROM pg_class JOIN pg_attribute ON attrelid = pg_class.oid
+      WHERE relkind = 'r' AND attnum > 0 AND NOT attisdropped AND pg_table_is_visible(pg_class.oid)
+        AND relnamespace <> 'pg_catalog'::regnamespace`;
+    return this.all(sql).map((row) => text(row, 'name'));
+  }
+
   migrate(): void {
     for (const sql of postgresMigrations.slice(this.version())) {
       this.#query(`${repeatable(sql)}; UPDATE store_version SET version = version + 1`);
@@ -155,7 +166,7 @@ export class PostgresDatabase implements VersionedDatabase {
     });
   }
 
-  #prepare(create: boolean): void {
+  #hasStore(): boolean {
     const server =
       this.one(`SELECT to_regclass('store_version')::text AS store,
         current_setting('server_encoding') AS encoding,
@@ -163,10 +174,13 @@ export class PostgresDatabase implements VersionedDatabase {
     const encoding = text(server, 'encoding');
     if (encoding !== 'UTF8') throw new Error(`its encoding is ${encoding} instead of UTF8`);
     if (server['read_only'] === 'on') throw new Error('it is read-only, or a standby');
-    if (server['store'] === null) {
-      if (!create) throw new Error('the database holds no store');
-      this.#query(ownTables);
-    }
-    if (this.version() === 0) this.migrate();
+    return server['store'] !== null && this.version() > 0;
+  }
+
+  /** Another process may have been first. */
+  #create(): void {
+    if (this.#hasStore()) return;
+    this.#query(ownTables);
+    this.migrate();
   }
 }

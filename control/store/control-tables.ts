@@ -187,6 +187,12 @@ export class ControlTables implements VersionedDatabase {
     return present;
   }
 
+  columns(): string[] {
+    const sql = `SELECT t.name || '.' || c.name AS name
+      FROM sqlite_schema t, pragma_table_info(t.name) c WHERE t.type = 'table'`;
+    return this.all(sql).map((row) => text(row, 'name'));
+  }
+
   migrate(): void {
     for (const sql of sqliteMigrations.slice(this.version())) this.#db.exec(repeatable(sql));
     this.#db.exec(`PRAGMA user_version=${currentVersion}`);

@@ -2,10 +2,11 @@
  * Converts the store of an earlier release, which that release then refuses. So a backup that it
  * can restore is saved first, and a command that only reads converts nothing (OPS-23).
  *
- * Until a command writes, each of its reads runs in a transaction that applies the migrations and
- * is rolled back. If no backup can be saved, as on a full disk, a freeze, a hold or a revocation
- * must still be stored. The write then goes to the unconverted store, which gets only the tables
- * that it lacks. Its own release ignores those.
+ * Until a command writes, each of its queries begins with a WITH clause that stands in for the
+ * tables and columns that the store lacks. That takes no lock that delays the running release. If
+ * no backup can be saved, as on a full disk, a freeze, a hold or a revocation must still be stored.
+ * The write then goes to the unconverted store, which gets only the tables that it lacks. Its own
+ * release ignores those.
  */
 import { randomUUID } from 'node:crypto';
 import { rmSync } from 'node:fs';
@@ -15,7 +16,7 @@ import { fail, hasCode, messageOf, QuorumshiftError } from '../../core/errors.ts
 import { writeBackup } from '../backup/backup-file.ts';
 import type { Row, StoreDatabase, Value, VersionedDatabase } from './store-database.ts';
 import { giveToDirectoryOwner } from './store-files.ts';
-import { currentVersion } from './store-schema.ts';
+import { columnsOf, currentVersion, tableKeys, type Column } from './store-schema.ts';
 
 /** Does nothing to a store of this release. @throws `store.not-converted`, `store.unavailable` */
 export function convertStore(database: VersionedDatabase, controlDir: string): void {
@@ -47,9 +48,28 @@ export function convertStore(database: VersionedDatabase, controlDir: string): v
   }
 }
 
-/** Each ends a transaction of {@link UnconvertedStore}, and so rolls its migrations back. */
-const hasRead = new Error('the work has only read');
+/** Ends a change of {@link UnconvertedStore} that has only read so far. */
 const mustWrite = new Error('the work must write');
+
+/** The WITH clause that gives a query today's tables; empty if the database has them all. */
+function standIns(database: VersionedDatabase): string {
+  // Refuses a store that has moved, or that a newer release has converted.
+  database.version();
+  const present = database.columns();
+  const tables = Object.keys(tableKeys).flatMap((table) => {
+    const has = ({ name }: Column): boolean => present.includes(`${table}.${name}`);
+    const columns = columnsOf(table);
+    if (columns.every(has)) return [];
+    const list = columns.map((one) =>
+      has(one) ? one.name : `CAST(NULL AS ${one.type}) AS ${one.name}`,
+    );
+    // SQLite would take the bare name for a recursion.
+    const stored = database.isShared ? table : `main.${table}`;
+    const rows = columns.some(has) ? `FROM ${stored}` : 'WHERE 1 = 0';
+    return `${table} AS (SELECT ${list.join(', ')} ${rows})`;
+  });
+  return tables.length === 0 ? '' : `WITH ${tables.join(', ')} `;
+}
 
 /** Shows an earlier release's store with today's tables, and converts it at the first write. */
 export class UnconvertedStore implements StoreDatabase {
@@ -58,6 +78,8 @@ export class UnconvertedStore implements StoreDatabase {
   readonly #database: VersionedDatabase;
   readonly #controlDir: string;
   #transaction: 'trial' | 'real' | null = null;
+  /** Of the present trial. */
+  #standIns = '';
   #isConverted = false;
   /** Why it was not converted. That is not tried again for each write. */
   #refusal: Error | null = null;
@@ -71,7 +93,7 @@ export class UnconvertedStore implements StoreDatabase {
 
   change<Result>(work: () => Result): Result {
     try {
-      if (!this.#isConverted) return this.#trial(work);
+      if (!this.#isConverted) return this.#database.change(() => this.#trial(work));
     } catch (error) {
       if (error !== mustWrite) throw error;
       this.#convert();
@@ -88,11 +110,16 @@ export class UnconvertedStore implements StoreDatabase {
   }
 
   read<Result>(work: () => Result): Result {
-    return this.#isConverted ? this.#database.read(work) : this.#trial(work);
+    return this.#database.read(this.#isConverted ? work : () => this.#trial(work));
   }
 
   all(sql: string, ...values: readonly Value[]): Row[] {
-    return this.#reading(() => this.#database.all(sql, ...values));
+    if (this.#transaction === null && !this.#isConverted)
+      return this.read(() => this.all(sql, ...values));
+    return this.#database.all(
+      `${this.#transaction === 'trial' ? this.#standIns : ''}${sql}`,
+      ...values,
+    );
   }
 
   one(sql: string, ...values: readonly Value[]): Row | null {
@@ -106,7 +133,7 @@ export class UnconvertedStore implements StoreDatabase {
   }
 
   wholeRow(table: string): string {
-    return this.#reading(() => this.#database.wholeRow(table));
+    return this.#database.wholeRow(table);
   }
 
   now(): number {
@@ -121,22 +148,9 @@ export class UnconvertedStore implements StoreDatabase {
     this.#database.close();
   }
 
-  #reading<Result>(work: () => Result): Result {
-    return this.#isConverted || this.#transaction !== null ? work() : this.#trial(work);
-  }
-
   #trial<Result>(work: () => Result): Result {
-    let result: Result | undefined;
-    try {
-      return this.#database.change((): never => {
-        this.#database.migrate();
-        result = this.#within('trial', work);
-        throw hasRead;
-      });
-    } catch (error) {
-      if (error !== hasRead) throw error;
-      return result as Result;
-    }
+    this.#standIns = standIns(this.#database);
+    return this.#within('trial', work);
   }
 
   #within<Result>(transaction: 'trial' | 'real', work: () => Result): Result {

@@ -41,6 +41,8 @@ export interface StoreDatabase {
 export interface VersionedDatabase extends StoreDatabase {
   /** The number of its migrations. @throws `store.moved`; `store.unusable` if it is newer */
   version(): number;
+  /** Its columns, each as `table.column`. */
+  columns(): string[];
   /** Within a change, applies the migrations that it lacks. */
   migrate(): void;
   /** Within a change, creates the tables that it lacks, and keeps its version. */

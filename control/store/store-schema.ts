@@ -173,6 +173,22 @@ export function tablesOf(version: number): string[] {
   return Object.keys(tableKeys).filter((table) => sql.includes(`CREATE TABLE ${table}(`));
 }
 
+export interface Column {
+  readonly name: string;
+  /** As both databases accept it in a cast. */
+  readonly type: 'TEXT' | 'BIGINT';
+}
+
+/** The columns that the table has in this release. */
+export function columnsOf(table: string): Column[] {
+  const statements = new RegExp(`(?:CREATE TABLE ${table}\\(|ALTER TABLE ${table} )[^;]+`, 'g');
+  const sql = sqliteMigrations.join('').match(statements)?.join() ?? '';
+  return [...sql.matchAll(/(\w+) (TEXT|INTEGER)/g)].map(([, name = '', type]) => ({
+    name,
+    type: type === 'TEXT' ? type : 'BIGINT',
+  }));
+}
+
 /** Why this release cannot open a store of this version; null if it can. */
 export function newerSchema(version: number): string | null {
   if (version <= currentVersion) return null;

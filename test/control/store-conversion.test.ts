@@ -10,7 +10,7 @@ import type { ControlStore } from '../../control/store/control-store.ts';
 import { ControlTables } from '../../control/store/control-tables.ts';
 import { convertStore, UnconvertedStore } from '../../control/store/store-conversion.ts';
 import type { VersionedDatabase } from '../../control/store/store-database.ts';
-import { currentVersion } from '../../control/store/store-schema.ts';
+import { columnsOf, currentVersion, tableKeys } from '../../control/store/store-schema.ts';
 import { TokenTable } from '../../control/store/token-table.ts';
 import { runCli } from '../cli/run-cli.ts';
 import { missing } from '../setup/toolchain.ts';
@@ -77,6 +77,38 @@ describe('the store of an earlier release [OPS-23]', () => {
         const rows = (file: string): string[] => readFileSync(file, 'utf8').split('\n').slice(1);
         expect(rows(join(controlDir, name))).toEqual(rows(backup));
         expect(statSync(join(controlDir, name)).mode & 0o777).toBe(0o600);
+      }));
+
+    test('is read while a dump runs, and while the running release makes a change', () =>
+      withStore(async (store, controlDir) => {
+        const { database } = await setBack(store);
+        const { postgres } = locationOf(controlDir);
+        const opened = postgres ? null : ControlTables.open(controlDir);
+        // A read that asked for a lock would wait for this change, which waits for the read.
+        database.change(() => {
+          // Takes the lock that pg_dump holds on each table.
+          database.all('SELECT count(*) FROM token');
+          const stored =
+            opened ?? PostgresDatabase.open(postgres ?? { url: '' }, { create: false });
+          onTestFinished(() => stored.close());
+          const unconverted = new UnconvertedStore(stored, controlDir);
+          expect(new TokenTable(unconverted).list()).toMatchObject([{ name: 'ci', labels: null }]);
+          expect(new FreezeTable(unconverted).open(['kv'])).toEqual([]);
+        });
+      }));
+
+    test('shows every column of a converted store', () =>
+      withStore(async (store, controlDir) => {
+        const { database } = await setBack(store);
+        const columns = Object.keys(tableKeys).flatMap((table) =>
+          columnsOf(table).map(({ name }) => `${table}.${name}`),
+        );
+        const unconverted = new UnconvertedStore(database, controlDir);
+        for (const column of columns)
+          unconverted.all(`SELECT ${column} FROM ${column.replace(/\..*/, '')}`);
+        convertStore(database, controlDir);
+        const stored = database.columns().filter((column) => !column.startsWith('store_'));
+        expect(columns.toSorted()).toEqual(stored.toSorted());
       }));
 
     test('is backed up once if two services start together', () =>
