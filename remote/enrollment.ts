@@ -157,8 +157,11 @@ export interface EnrollmentCalls {
   probeTemporal(settings: TemporalSettings): Promise<{ id: string } | { problem: string }>;
   /** For files that the agent reads at each use, which can change at any time. */
   replaceFiles(files: readonly FileChange[]): Promise<void>;
-  /** If it fails, it has undone itself. */
-  applyChange(change: MachineChange): Promise<void>;
+  /**
+   * If it fails, it has undone itself.
+   * @returns why the agent must not change now, in which case nothing has changed; otherwise null
+   */
+  applyChange(change: MachineChange): Promise<string | null>;
   agentState(): Promise<{ isRunning: boolean; log: string }>;
   /** What the checks of the cluster's generated hooks say when they fail for the agent's user. */
   hookProblems(cluster: string): Promise<string[]>;

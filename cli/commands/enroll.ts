@@ -13,7 +13,13 @@ import { withControl } from '../enroll/control-side.ts';
 import { planEnrollment } from '../enroll/plan-enrollment.ts';
 import { planRemoval } from '../enroll/plan-removal.ts';
 import { planText, resultOf, resultText, type Result } from '../enroll/plan-text.ts';
-import { hasWork, storedCluster, type EnrollOptions, type Run } from '../enroll/plan.ts';
+import {
+  hasWork,
+  postponedIn,
+  storedCluster,
+  type EnrollOptions,
+  type Run,
+} from '../enroll/plan.ts';
 import { unreachedCheck } from '../enroll/unreached.ts';
 import { declaredIn } from '../enroll/wanted-by-inventory.ts';
 import { readGiven, requireSiteOptions, usage } from '../migrate/options.ts';
@@ -79,18 +85,18 @@ async function planAndRun(run: Run, display: Display): Promise<Result> {
   const plan = await (remove ? planRemoval(run) : planEnrollment(run));
   display.write(`\n${planText(plan)}\n`);
   const unreached = (plan.unreached ?? []).map(unreachedCheck);
-  if (dryRun) return resultOf(plan, 'planned', unreached);
+  if (dryRun) return resultOf(plan, 'planned', { checks: unreached });
+  let postponed = postponedIn(plan);
   if (hasWork(plan)) {
     const question = `${remove ? 'Remove this' : `Enroll ${plan.cluster}`}? No server is stopped.`;
     if (!yes && (await ask(question, 'yes', 'no')) === 'no') return resultOf(plan, 'declined');
-    await carryOut(run, plan);
+    postponed = await carryOut(run, plan);
   }
   const done = remove ? 'removed' : 'enrolled';
-  return resultOf(
-    plan,
-    hasWork(plan) ? done : 'unchanged',
-    remove ? [] : [...unreached, ...(await checkEnrolled(run, plan)), ...(await checkHooks(plan))],
-  );
+  const checks = remove
+    ? []
+    : [...unreached, ...(await checkEnrolled(run, plan, postponed)), ...(await checkHooks(plan))];
+  return resultOf(plan, hasWork(plan) ? done : 'unchanged', { checks, postponed });
 }
 
 function requireUsable(options: EnrollOptions): void {

@@ -1,4 +1,7 @@
-/** Carries out a confirmed plan, one machine at a time. It ends at the first that fails. */
+/**
+ * Carries out a confirmed plan, one machine at a time. It ends at the first that fails, and skips
+ * one that is only busy.
+ */
 import { followInventory } from '../../client/schedules/follow-inventory.ts';
 import { HealthChecks, type HealthCheck } from '../../client/temporal/health-checks.ts';
 import { MachineClient } from '../../client/temporal/machine-client.ts';
@@ -22,6 +25,7 @@ import {
   type Linked,
   type MachinePlan,
   type Plan,
+  type Postponed,
   type Run,
 } from './plan.ts';
 
@@ -31,11 +35,13 @@ const askMs = 30_000;
 /**
  * Applies the plan to the machines, the inventory and the schedules. The inventory has a cluster
  * only while its machines have their agents (ENROLL-1).
+ * @returns the machines that were busy, according to the plan or since
  */
-export function carryOut(
+export async function carryOut(
   run: Run,
   { cluster: name, machines, before, after, schedules = [], enrollment, revoked = [] }: Plan,
-): Promise<void> {
+): Promise<Postponed[]> {
+  const postponed: Postponed[] = [];
   const { store } = run.control;
   const { remove = false } = run.options;
   const changed = new Set<string>();
@@ -56,7 +62,7 @@ export function carryOut(
     ...machines.map((one) => `${one.host}: ${actionsText(one)}`),
     ...revoked.map(({ host }) => `${host}: revoke its key`),
   ].join('; ');
-  return audited(
+  await audited(
     store,
     { action: remove ? 'cluster.remove' : 'cluster.enroll', name, reason },
     async () => {
@@ -70,13 +76,20 @@ export function carryOut(
         await link.call('replaceFiles', renewed);
         run.say(`${host}: replaced its credentials`);
       }
-      for (const machine of machines) await changeMachine(run, machine, changed);
+      for (const machine of machines) {
+        const busy = machine.postponed ?? (await changeMachine(run, machine, changed));
+        if (busy === null) continue;
+        if (machine.mayWait !== true)
+          throw refused(machine.link.name, `${busy}, so its agent stays as it is for now`);
+        postponed.push({ host: machine.host, reason: busy });
+      }
       if (!remove) await storeCluster();
       if (revoked.length > 0) await revoke(run, revoked);
     },
   ).catch((error: unknown) => {
     throw failureAfter([...changed], error);
   });
+  return postponed;
 }
 
 /** Decides again, because a revocation is final, and the plan may be hours old. */
@@ -114,12 +127,13 @@ export function failureAfter(changed: readonly string[], cause: unknown): unknow
 /**
  * Applies one machine's plan, and waits for its agent.
  * @param changed gets what may no longer be as it was
+ * @returns why its agent must not change now; null if the plan was applied
  */
 async function changeMachine(
   run: Run,
   machine: Linked<MachinePlan>,
   changed: Set<string>,
-): Promise<void> {
+): Promise<string | null> {
   const { link, host, change, keys } = machine;
   const { keyDir } = run.control;
   // A later run could not tell which key a machine had before its files changed.
@@ -130,12 +144,13 @@ async function changeMachine(
   if (keys.some(({ isRevoked }) => isRevoked)) changed.add('the trusted keys');
   if (changesMachine(change)) {
     run.say(`${host}: ${actionsText(machine)}`);
-    await link.call('applyChange', change).catch((error: unknown) => {
+    const busy = await link.call('applyChange', change).catch((error: unknown) => {
       const isUndone =
         hasCode(error, 'migrate.refused') && error.details['machineCode'] !== 'enroll.incomplete';
       if (!isUndone) changed.add(host);
       throw error;
     });
+    if (busy !== null) return busy;
     changed.add(host);
   }
   if (change.removed === null || change.agent === 'restart') await requireAnswer(run, machine);
@@ -145,6 +160,7 @@ async function changeMachine(
     keys.filter(({ isRevoked }) => !isRevoked),
   );
   if (keys.length > 0) changed.add('the trusted keys');
+  return null;
 }
 
 /** Waits for the machine's agent to answer, and undoes the change and throws if it does not. */
@@ -173,11 +189,12 @@ async function requireAnswer(
 
 /**
  * Runs the checks of `doctor` for the enrolled machines. Migrations need no search attributes, so
- * those are only a warning.
+ * those are only a warning. A postponed machine's release is expected to differ.
  */
 export async function checkEnrolled(
   { control: { client, keyDir } }: Run,
   { after, unreached = [] }: Plan,
+  postponed: readonly Postponed[],
 ): Promise<HealthCheck[]> {
   const needed = moduleSchemes(after === null ? [] : [after]);
   const reached = (after?.members ?? []).filter(
@@ -193,7 +210,10 @@ export async function checkEnrolled(
     version: packageVersion(),
     keys: await readTrustedKeys(keyDir),
   });
-  return (await doctor.run(machines)).map((one) =>
+  const checks = (await doctor.run(machines)).filter(
+    ({ check }) => !postponed.some(({ host }) => check === `release of ${host}`),
+  );
+  return checks.map((one) =>
     !one.ok && one.id === 'search-attributes' ? { ...one, ok: true, status: 'warning' } : one,
   );
 }

@@ -148,24 +148,26 @@ class Planning {
       removed: null,
       former: this.#former(),
     };
-    if (this.#renewed.length > 0) this.#actions.push('replace credentials');
-    if (
-      this.#survey.busy !== null &&
-      this.#survey.agent?.isActive === true &&
-      changesMachine(change)
-    )
-      this.#notes.push(
-        `${this.#survey.busy}, and until that changes, only credentials are replaced`,
-      );
+    const { busy, agent: running, config: present } = this.#survey;
+    const isHeld = busy !== null && running?.isActive === true && changesMachine(change);
+    if (isHeld) this.#notes.push(`${busy}, and until that changes, only credentials are replaced`);
+    const mayWait =
+      keys.length === 0 &&
+      members.every(({ member }) => present?.replicas[replicaText({ cluster, member })]);
+    const isPostponed = isHeld && mayWait;
+    const actions = isPostponed ? [] : this.#actions;
+    if (this.#renewed.length > 0) actions.push('replace credentials');
     return {
       host,
       members: members.map(({ member }) => member),
       renewed: this.#renewed,
       change,
       keys,
-      actions: this.#actions,
+      actions,
       notes: this.#notes,
       outdatedHooks,
+      mayWait,
+      ...(isPostponed && { postponed: busy }),
     };
   }
 

@@ -4,7 +4,15 @@ import { isSameText } from '../../remote/concealed-files.ts';
 import { checkText } from '../text/check-text.ts';
 import { oneLine } from '../text/output.ts';
 import { textTable } from '../text/text-table.ts';
-import { changesMachine, isSame, type MachinePlan, type Plan, type Unreached } from './plan.ts';
+import {
+  changesMachine,
+  isSame,
+  postponedIn,
+  type MachinePlan,
+  type Plan,
+  type Postponed,
+  type Unreached,
+} from './plan.ts';
 
 interface ShownFile {
   readonly path: string;
@@ -27,6 +35,8 @@ export interface Result {
   readonly added: readonly string[];
   readonly removed: readonly string[];
   readonly unreached?: readonly Unreached[];
+  /** The machines that need another run. */
+  readonly postponed: readonly Postponed[];
   /** The machines that have left the cluster, and lose their keys. */
   readonly revoked?: readonly string[];
   readonly notes: readonly string[];
@@ -37,7 +47,10 @@ export interface Result {
 export function resultOf(
   plan: Plan,
   outcome: Result['outcome'],
-  checks: readonly HealthCheck[] = [],
+  {
+    checks = [],
+    postponed = postponedIn(plan),
+  }: Partial<Pick<Result, 'checks' | 'postponed'>> = {},
 ): Result {
   const { cluster, before, after, notes, next } = plan;
   const machines = plan.machines.map((one) => {
@@ -63,6 +76,7 @@ export function resultOf(
     added,
     removed,
     unreached: plan.unreached ?? [],
+    postponed,
     revoked: (plan.revoked ?? []).map(({ host }) => host),
     notes,
     checks,
@@ -70,8 +84,9 @@ export function resultOf(
   };
 }
 
-export function actionsText({ actions, change, keys }: MachinePlan): string {
+export function actionsText({ actions, change, keys, postponed }: MachinePlan): string {
   if (actions.length > 0) return actions.join(', ');
+  if (postponed !== undefined) return 'postponed';
   if (changesMachine(change)) return 'update its files';
   return keys.length > 0 ? 'enroll its key' : 'none';
 }
@@ -96,7 +111,8 @@ export function planText(plan: Plan): string {
   ].join('\n\n');
 }
 
-export function resultText({ cluster, outcome, checks, next, ok, machines }: Result): string {
+export function resultText(result: Result): string {
+  const { cluster, outcome, checks, next, ok, machines, postponed } = result;
   if (outcome === 'planned' || outcome === 'declined') return 'Nothing was changed.';
   if (checks.length === 0)
     return outcome === 'removed' ? 'Removed.' : 'There is nothing to remove.';
@@ -107,6 +123,10 @@ export function resultText({ cluster, outcome, checks, next, ok, machines }: Res
     ...together(checks.filter((one) => !passed.includes(one))).map(checkText),
     '',
     `${cluster} is ${state}${ok ? '' : ', but correct those problems before a rollout'}.`,
+    ...postponed.map(
+      ({ host, reason }) =>
+        `The agent of ${host} was not changed, because ${oneLine(reason)}. Run this command again later.`,
+    ),
     ...outdatedHooksText(machines),
     ...(next === null
       ? []

@@ -132,6 +132,16 @@ export interface MachinePlan {
   readonly notes: readonly string[];
   /** The paths of generated hooks that a later run must replace, because a migration is open. */
   readonly outdatedHooks?: readonly string[];
+  /** Its agent serves these members already, so the enrollment does not depend on `change`. */
+  readonly mayWait?: boolean;
+  /** Why `change` is left to a later run (ENROLL-2). */
+  readonly postponed?: string;
+}
+
+/** A machine whose agent could not change in this run. */
+export interface Postponed {
+  readonly host: string;
+  readonly reason: string;
 }
 
 export interface Plan {
@@ -186,8 +196,15 @@ export function hasWork(plan: Plan): boolean {
     schedules.some(({ problem }) => problem === null) ||
     !isSame(before, after) ||
     machines.some(
-      ({ renewed, keys, change }) => renewed.length + keys.length > 0 || changesMachine(change),
+      ({ renewed, keys, change, postponed }) =>
+        renewed.length + keys.length > 0 || (changesMachine(change) && postponed === undefined),
     )
+  );
+}
+
+export function postponedIn({ machines }: Plan): Postponed[] {
+  return machines.flatMap(({ host, postponed: reason }) =>
+    reason === undefined ? [] : { host, reason },
   );
 }
 

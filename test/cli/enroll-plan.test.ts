@@ -14,8 +14,7 @@ import { agentTemporal } from '../../cli/enroll/agent-temporal.ts';
 import { failureAfter } from '../../cli/enroll/carry-out.ts';
 import { whyAhead } from '../../cli/enroll/control-side.ts';
 import { withNames } from '../../cli/enroll/machine-names.ts';
-import { resultOf, resultText } from '../../cli/enroll/plan-text.ts';
-import { changesMachine, refused, type Linked, type MachinePlan } from '../../cli/enroll/plan.ts';
+import { changesMachine, refused } from '../../cli/enroll/plan.ts';
 import { packageVersion } from '../../cli/package-version.ts';
 import { variablesIn, withVariables } from '../../install/environment-file.ts';
 import { parseInventory } from '../../control/inventory/inventory-file.ts';
@@ -27,6 +26,7 @@ import { configPath, environmentPath, unitPath } from '../../core/installed-path
 import { launcher, receiptPath, type Survey } from '../../remote/enrollment.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import {
+  closingText,
   config,
   entryOf,
   hooks,
@@ -40,15 +40,6 @@ import {
 import { runCli } from './run-cli.ts';
 
 const enrolled = () => new PaperMachine().apply();
-
-/** What the command prints last, if this is its only machine and the checks pass. */
-function closingText(machine: MachinePlan): string {
-  const machines = [{ ...machine, link: { name: 'admin@m1' } } as Linked<MachinePlan>];
-  const plan = { cluster: 'consul', machines, before: null, after: null, notes: [], next: null };
-  return resultText(
-    resultOf(plan, 'unchanged', [{ check: 'agent', ok: true, measured: '', remedy: '' }]),
-  );
-}
 
 describe('a machine', () => {
   test('converges after an interruption at any file, and can be removed from there [ENROLL-1]', () => {

@@ -4,7 +4,8 @@ import { parse } from 'yaml';
 
 import { planMachine, type Terms } from '../../cli/enroll/plan-machine.ts';
 import { removalOf } from '../../cli/enroll/plan-removal.ts';
-import type { MachinePlan, WantedMachine } from '../../cli/enroll/plan.ts';
+import { resultOf, resultText } from '../../cli/enroll/plan-text.ts';
+import type { Linked, MachinePlan, Plan, WantedMachine } from '../../cli/enroll/plan.ts';
 import type { TrustedKey } from '../../control/signing/key-directory.ts';
 import { configPath, unitPath } from '../../core/installed-paths.ts';
 import { revealed, surveyedFiles } from '../../remote/concealed-files.ts';
@@ -131,4 +132,15 @@ export class PaperMachine {
   edit(path: string, from: string | RegExp, to: string): void {
     this.files[path] = this.files[path]?.replace(from, to) ?? '';
   }
+}
+
+/** What the command prints last, if this is its only machine and the checks pass. */
+export function closingText(machine: MachinePlan): string {
+  const checks = [{ check: 'agent', ok: true, measured: '', remedy: '' }];
+  return resultText(resultOf(planOf(machine), 'unchanged', { checks }));
+}
+
+export function planOf(machine: MachinePlan): Plan {
+  const machines = [{ ...machine, link: { name: 'admin@m1' } } as Linked<MachinePlan>];
+  return { cluster: 'consul', machines, before: null, after: null, notes: [], next: null };
 }

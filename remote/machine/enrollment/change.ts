@@ -31,14 +31,18 @@ import { stateDirectory, whyBusy } from './survey.ts';
 /** Of the change that is not settled yet, the oldest first. */
 const undos: Undo[] = [];
 
-export async function applyChange(change: MachineChange): Promise<void> {
+class Busy extends Error {}
+
+export async function applyChange(change: MachineChange): Promise<string | null> {
   try {
     await apply(change);
+    return null;
   } catch (error) {
     await undoChange().catch((failure: unknown) => {
       const reason = `${messageOf(error)}; ${messageOf(failure)}`;
       throw fail('enroll.incomplete', { changed: 'this machine', reason }, { cause: error });
     });
+    if (error instanceof Busy) return error.message;
     throw error;
   }
 }
@@ -105,7 +109,7 @@ async function apply(change: MachineChange): Promise<void> {
 
 async function requireIdle(removed: string | null): Promise<void> {
   const busy = await whyBusy(removed);
-  if (busy !== null) throw new Error(`${busy}, so its agent stays as it is for now`);
+  if (busy !== null) throw new Busy(busy);
 }
 
 async function stop(role: Role, then: 'restart' | 'remove'): Promise<void> {

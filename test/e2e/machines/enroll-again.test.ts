@@ -272,12 +272,17 @@ describe.skipIf(isMissing)('enroll', { timeout: timeLimits.longJourney }, () => 
       'systemctl stop quorumshift-control; systemctl restart temporal; systemctl start quorumshift-control',
     );
     await shell.machine.until('temporal operator namespace describe -n default');
-    await servers[1].run('systemctl stop nomad');
-    expect(await shell.refusal(again)).toMatch(
-      /enroll.incomplete.* change consul-1\. admin@consul-2: nomad.service is not running/,
-    );
-    expect(await versions()).toEqual([true, false, false]);
-    await servers[1].run('systemctl start nomad');
+    // The first machine is busy before the plan, and the last one only after it.
+    await servers[0].run('systemctl stop nomad');
+    const upgrade = shell.onTerminal(`quorumshift enroll ${again}`);
+    await upgrade.until('No server is stopped');
+    await servers[2].run('systemctl stop nomad');
+    await upgrade.answer('No server is stopped', 'yes');
+    const { code, out } = await upgrade.ended;
+    const named = out.matchAll(/agent of (\S+) was not changed, because nomad.service is not/g);
+    expect([code, ...[...named].map(([, host]) => host)], out).toEqual([0, 'consul-1', 'consul-3']);
+    expect(await versions()).toEqual([false, true, false]);
+    for (const server of [servers[0], servers[2]]) await server.run('systemctl start nomad');
 
     const dropIn = `/etc/systemd/system/${agent}.service.d`;
     await servers[2].write(
