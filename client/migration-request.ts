@@ -2,10 +2,15 @@
  * A migration as a program requests it. Fields that are left out have the defaults of the schema
  * (schemas/migration.ts), as for `quorumshift start` and the HTTP API.
  */
-import type { z } from 'zod';
+import { z } from 'zod';
 
 import { contractVersion, type ReplicaName } from '../core/ids.ts';
-import { migrationInputSchema, type MigrationInput } from '../schemas/migration.ts';
+import type { Safeguards } from '../core/migration/safeguards.ts';
+import {
+  chosenSafeguardsSchema,
+  migrationInputSchema,
+  type MigrationInput,
+} from '../schemas/migration.ts';
 import { inPlainWords } from '../schemas/parsing/plain-issue.ts';
 import { requestMigrationPolicySchema } from '../schemas/policy-file.ts';
 import type { InstanceUris } from '../storage/contracts.ts';
@@ -33,6 +38,11 @@ export interface MigrationRequest {
   /** Times and sizes are numbers, or texts such as `1h` and `50MiB`. */
   readonly policy?: NonNullable<z.input<typeof requestMigrationPolicySchema>>;
   /**
+   * By default, a stopped node is rescued, one that fails on its target is rolled back, and one of
+   * two voters is not stopped. A migration that is continued keeps those that it began with.
+   */
+  readonly safeguards?: Partial<Safeguards>;
+  /**
    * How to migrate. If null, the mode is live if the machine's storage host serves the replica, and
    * otherwise stopped.
    */
@@ -50,7 +60,10 @@ export interface MigrationRequest {
  * Validates a request, and fills in its defaults.
  * @throws `usage.invalid` naming the field, `uri.*`
  */
-export function migrationInput(request: MigrationRequest, identity: string): MigrationInput {
+export function migrationInput(
+  { safeguards: _safeguards, ...request }: MigrationRequest,
+  identity: string,
+): MigrationInput {
   const { requestedBy = identity, standalone = null } = request;
   const converted = requestMigrationPolicySchema.safeParse(
     asSent(request.policy ?? {}),
@@ -74,5 +87,22 @@ export function migrationInput(request: MigrationRequest, identity: string): Mig
     inPlainWords,
   );
   if (parsed.success) return parsed.data;
+  throw unfit('migration', parsed.error);
+}
+
+/** @throws `usage.invalid` naming the field */
+export function chosenSafeguards({
+  safeguards = {},
+  policy,
+}: MigrationRequest): Partial<Safeguards> {
+  const schema = chosenSafeguardsSchema.refine(
+    ({ rescue }) => rescue !== false || policy?.rescueAfterSeconds === undefined,
+    {
+      path: ['rescue'],
+      message: 'is false, but "policy.rescueAfterSeconds" asks for a rescue: remove one of them',
+    },
+  );
+  const parsed = z.object({ safeguards: schema }).safeParse(asSent({ safeguards }), inPlainWords);
+  if (parsed.success) return parsed.data.safeguards;
   throw unfit('migration', parsed.error);
 }

@@ -14,6 +14,7 @@ import type { LogStore, ProgramName } from '../core/raft/programs.ts';
 import type { RaftRole } from '../core/raft/raft-view.ts';
 import type { ServerAccess } from '../schemas/agent-config.ts';
 import { clusterRolloutSchema, type ClusterRollout } from '../schemas/cluster-rollout.ts';
+import { safeguardsSchema } from '../schemas/migration.ts';
 import { nameSchema } from '../schemas/names.ts';
 import type { FullDiskCalls } from './full-disk.ts';
 
@@ -53,6 +54,7 @@ export const jobSchema = z.object({
       allow: z.array(z.enum(allowed)).readonly(),
       warnsOnly: z.literal(true).exactOptional(),
       budgetsSpace: z.literal(true).exactOptional(),
+      safeguards: safeguardsSchema.exactOptional(),
     })
     .exactOptional(),
 });

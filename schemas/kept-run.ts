@@ -10,6 +10,7 @@ import { standingNames } from '../core/migration/overrides.ts';
 import { clusterRolloutSchema } from './cluster-rollout.ts';
 import { memberSizeSchema } from './http/rollout.ts';
 import { effectSchema } from './http/summary.ts';
+import { safeguardsSchema } from './migration.ts';
 import { accountsSchema } from './situation.ts';
 
 const decision = z.object({ by: z.string(), reason: z.string() });
@@ -21,6 +22,7 @@ const termFields = {
     allow: z.array(z.enum(standingNames)).readonly(),
     warnsOnly: z.literal(true).exactOptional(),
     budgetsSpace: z.literal(true).exactOptional(),
+    safeguards: safeguardsSchema.exactOptional(),
   }),
 };
 

@@ -20,6 +20,29 @@ export const instanceUrisSchema = z.strictObject({
 /** Refusals that the operator overrides. A default would change the digests of running inputs. */
 export const overridesSchema = z.array(z.enum(standingNames)).max(100);
 
+/** See core/migration/safeguards.ts. */
+export const safeguardsSchema = z.object({
+  rescue: z.boolean(),
+  undoFailedStart: z.boolean(),
+  smallGroup: z.boolean(),
+});
+
+/** The safeguards that a start names. They are no part of its input. */
+export const chosenSafeguardsSchema = z.strictObject({
+  rescue: z
+    .boolean()
+    .exactOptional()
+    .describe('false: a stopped node stays down while its workflow is silent'),
+  undoFailedStart: z
+    .boolean()
+    .exactOptional()
+    .describe('false: a node that fails on its target waits for an operator'),
+  smallGroup: z
+    .boolean()
+    .exactOptional()
+    .describe('true: one of two voters may be stopped, although writes fail meanwhile'),
+});
+
 export const migrationPolicySchema = z.strictObject({
   /** `manual`: the cutover waits until an operator approves the proof by its digest. */
   approval: z.enum(['none', 'manual']).default(defaults.approval),

@@ -115,7 +115,7 @@ export const rolloutPolicySchema = z
      */
     stopLeader: z.boolean().exactOptional(),
     allow: overridesSchema.exactOptional(),
-    /** A member that does not start on its target is rolled back, even with `onFailure: hold`. */
+    /** With `false`, `onFailure` also decides about a member that does not start on its target. */
     undoFailedStart: z.boolean().exactOptional(),
     /**
      * One or two voters may be stopped although writes fail meanwhile, and one or two members may

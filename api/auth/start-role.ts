@@ -80,6 +80,11 @@ const migration = fields<StartMigration>({
   // The node stops before the approval, whatever the state of its group.
   standalone: privileged('overrides', (standalone) => standalone !== null),
   reason: ordinary,
+  safeguards: fields<NonNullable<StartMigration['safeguards']>>({
+    rescue: ordinary,
+    undoFailedStart: afterApproval,
+    smallGroup: overridesIfSet,
+  }),
   policy: fields<StartMigration['policy']>({
     ...replicaPolicy,
     approval: privileged('approves', (approval) => approval !== 'manual'),

@@ -17,7 +17,7 @@ export function migrationInput(
   given: StartMigration & Required<Pick<StartMigration, 'host' | 'source'>>,
   as: { readonly operationId: string; readonly by: string },
 ): MigrationInput {
-  const { reason: _reason, standalone, ...rest } = given;
+  const { reason: _reason, safeguards: _safeguards, standalone, ...rest } = given;
   const asked = {
     ...rest,
     contractVersion,

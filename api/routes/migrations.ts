@@ -1,6 +1,7 @@
 /** Migrations of single replicas. */
 import { migrationSubject } from '../../client/run-names.ts';
 import { migrationRequests } from '../../client/steering-requests.ts';
+import type { MigrationRequest } from '../../client/migration-request.ts';
 import type { MigrationReport } from '../../client/migrations.ts';
 import { replicaWorkflowId } from '../../core/ids.ts';
 import { replicaView, type ReplicaView } from '../../core/view/replica-view.ts';
@@ -186,7 +187,7 @@ function addStarts(app: ApiApp, context: ApiContext): void {
       does: withInput(given, as, (input) => ({
         digests: [],
         run: async () => ({
-          ...(await clients(as.by).migrations.plan(input)),
+          ...(await clients(as.by).migrations.plan(requestOf(given, input))),
           ...(await runInTheWay(
             context.temporal,
             replicaWorkflowId(given.replica),
@@ -204,7 +205,7 @@ function addStarts(app: ApiApp, context: ApiContext): void {
       reason: given.reason ?? given.standalone?.note,
       does: withInput(given, as, (input) => ({
         digests: [inputDigest(input)],
-        run: () => clients(as.by).migrations.start(input),
+        run: () => clients(as.by).migrations.start(requestOf(given, input)),
       })),
     };
   }
@@ -223,6 +224,10 @@ function addStarts(app: ApiApp, context: ApiContext): void {
     return async () =>
       deed(migrationInput({ ...named, ...(await placementOf(context, named)) }, as));
   }
+}
+
+function requestOf({ safeguards }: StartMigration, input: MigrationInput): MigrationRequest {
+  return { ...input, ...(safeguards && { safeguards }) };
 }
 
 function addResumeFromRecord(app: ApiApp, context: ApiContext): void {

@@ -39,6 +39,9 @@ export interface StartOptions extends ConnectionOptions, SideOptions, WatchOptio
   readonly proofMaxAge?: number;
   readonly validateEvery: number;
   readonly deleteSource?: boolean;
+  readonly rescue?: boolean;
+  readonly undoFailedStart?: boolean;
+  readonly smallGroup?: boolean;
   readonly allow?: Override[];
   readonly throttle?: number | false;
   readonly standalone?: boolean;
@@ -76,7 +79,7 @@ function warnOfMissingAgent(replica: string, missing: string): void {
 export async function migrationInput(
   replicaArgument: string,
   options: StartOptions,
-): Promise<MigrationInput> {
+): Promise<MigrationInput & Pick<MigrationRequest, 'safeguards'>> {
   const replica = parseReplica(replicaArgument);
   const request: MigrationRequest = {
     ...(options.id !== undefined && { migrationId: options.id }),
@@ -100,7 +103,13 @@ export async function migrationInput(
     mode: options.binary === true ? 'binary' : (options.mode ?? null),
     standalone: options.standalone === true ? { note: options.note ?? '' } : null,
   };
-  return completeMigration(request, identity());
+  const safeguards = {
+    ...(options.rescue === false && { rescue: false }),
+    ...(options.undoFailedStart === false && { undoFailedStart: false }),
+    ...(options.smallGroup === true && { smallGroup: true }),
+  };
+  const input = completeMigration(request, identity());
+  return Object.keys(safeguards).length === 0 ? input : { ...input, safeguards };
 }
 
 interface Sides {

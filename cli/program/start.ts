@@ -64,6 +64,9 @@ export function addStartOptions(command: Command): Command {
       ).choices(['live', 'stopped']),
     )
     .option('--binary', 'upgrade the program with the "replace" hook, and move no storage')
+    .option('--small-group', 'stop one of two voters, although writes fail meanwhile')
+    .option('--no-undo-failed-start', 'wait for an operator if the node fails on its target')
+    .option('--no-rescue', 'leave a stopped node down while the control plane is unreachable')
     .addOption(stateDirOption())
     .optionsGroup('Health probes:')
     .option(

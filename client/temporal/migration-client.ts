@@ -8,7 +8,8 @@ import type { Client } from '@temporalio/client';
 import type { ProofName } from '../../activities/contract.ts';
 import { fail, hasCode } from '../../core/errors.ts';
 import { replicaText, replicaWorkflowId, type ReplicaName } from '../../core/ids.ts';
-import type { Override } from '../../core/migration/overrides.ts';
+import { strictTerms, type Override } from '../../core/migration/overrides.ts';
+import { withSafeguards } from '../../core/migration/safeguards.ts';
 import type { Accepted, MigrateReplicaResult, MigrationStatus } from '../../workflows/messages.ts';
 import type { PlanAnswer, planReplica } from '../../workflows/replica/plan-replica.ts';
 import { awaitedResult, type ResultOptions } from '../awaited-resume.ts';
@@ -103,13 +104,14 @@ export class MigrationClient implements Migrations {
    * @throws `usage.invalid`, `agent.unreachable`, `agent.duplicate`, `control.unreachable`
    */
   async plan(request: MigrationRequest): Promise<PlanAnswer> {
-    const input = await this.#starter.inputOf(request);
+    const { input, chosen } = await this.#starter.parse(request);
+    const site = withSafeguards(strictTerms, strictTerms, chosen);
     const { replica, host } = input;
     const subject = { workflowId: replicaText(replica), text: replicaText(replica) };
     await this.#starter.requireOneAgent('plan', input);
     try {
       const plan = { workflow: 'planReplica', input, subject, host, signer: this.#calls.signer };
-      const answer = await runPlan<typeof planReplica>(this.#client, plan);
+      const answer = await runPlan<typeof planReplica>(this.#client, { ...plan, site });
       const frozen = await this.#interruptions.freezes.read({ clusters: [replica.cluster] });
       return { ...answer, ...frozen };
     } catch (cause) {

@@ -1,11 +1,15 @@
 /** Starts a migration's workflow: for a request, from a machine's record, or for a resume. */
 import type { Client, WorkflowExecutionDescription } from '@temporalio/client';
 
-import type { Marked } from '../../activities/contract.ts';
 import { assert, fail } from '../../core/errors.ts';
 import { controlTaskQueue, replicaText, replicaWorkflowId } from '../../core/ids.ts';
 import { migrationDifference } from '../../core/migration/input-difference.ts';
-import { strictTerms } from '../../core/migration/overrides.ts';
+import { strictTerms, warningTerms } from '../../core/migration/overrides.ts';
+import {
+  withSafeguards,
+  type Safeguards,
+  type WithSafeguards,
+} from '../../core/migration/safeguards.ts';
 import type { Signed } from '../../core/signed-orders.ts';
 import { inputDigest } from '../../schemas/input-digest.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
@@ -64,7 +68,7 @@ export class MigrationStarter {
     options: StartOptions,
     { resume, earlier }: Continuing = {},
   ): Promise<StartedMigration> {
-    const input = await this.inputOf(request);
+    const { input, chosen } = await this.parse(request);
     const workflowId = replicaWorkflowId(input.replica);
     const digest = inputDigest(input);
     const { migrationId, replica } = input;
@@ -79,7 +83,10 @@ export class MigrationStarter {
       start: async () => {
         await this.requireOneAgent('start', input);
         const notifies = !(await isStoreless(this.#client));
-        const seen = await this.#seenByLastRun(workflowId, migrationId);
+        const described = await this.#calls.describe(workflowId);
+        const last = described?.memo?.['migrationId'] === migrationId ? described : null;
+        // A new run must not hide that the machine has lost what its predecessor saw (CUT-20).
+        const seen = last && (await lastSeenBy(this.#client.workflow.getHandle(workflowId)));
         const isNamed = notifies && request.migrationId !== undefined;
         const recalled = isNamed
           ? await this.#sources.recall({ subject: workflowId, id: migrationId })
@@ -93,6 +100,12 @@ export class MigrationStarter {
           options.isFromRecord === true || resume !== undefined || recalled?.past?.endedMs === null;
         if (!isContinued && rollback === null)
           await new FreezeReader(this.#options).requireUnfrozen(replica);
+        // A workflow that has failed was refused, so its migration has not begun.
+        const hasBegun = isContinued || (last !== null && last.status.name !== 'FAILED');
+        const begun = (last?.memo as WithSafeguards | undefined) ?? recalled?.kept?.site ?? {};
+        const terms = options.isFromRecord === true ? warningTerms : strictTerms;
+        const site = withSafeguards(terms, hasBegun ? begun : strictTerms, chosen);
+        const { safeguards } = site;
         const back = { kind: 'rollback', subject: workflowId, id: migrationId } as const;
         const signed = await this.#calls.signed(async (signer) => ({
           ...(options.isFromRecord !== true &&
@@ -110,16 +123,15 @@ export class MigrationStarter {
               searchAttributes,
               notifies,
               ...seen,
-              ...(options.isFromRecord === true
-                ? { resumedBy: this.#calls.identity }
-                : { site: strictTerms }),
+              site,
+              ...(options.isFromRecord === true && { resumedBy: this.#calls.identity }),
               ...(rollback && { rollback }),
               ...(heldBy && { heldBy }),
               ...(resume && { resume, resumedBy: resume.by }),
               ...(earlier?.signed === undefined ? signed : earlier),
             },
           ],
-          memo: { migrationId, inputDigest: digest },
+          memo: { migrationId, inputDigest: digest, ...(safeguards && { safeguards }) },
           typedSearchAttributes,
           workflowIdConflictPolicy: 'FAIL',
           workflowIdReusePolicy: 'ALLOW_DUPLICATE',
@@ -153,23 +165,17 @@ export class MigrationStarter {
    * Builds the migration's input from a request. It loads the schemas and storage families on
    * demand, because only a start or a plan needs them.
    */
-  async inputOf(request: MigrationRequest): Promise<MigrationInput> {
-    const { migrationInput } = await import('../migration-request.ts');
-    return migrationInput(request, this.#calls.identity);
+  async parse(
+    request: MigrationRequest,
+  ): Promise<{ input: MigrationInput; chosen: Partial<Safeguards> }> {
+    const { chosenSafeguards, migrationInput } = await import('../migration-request.ts');
+    const input = migrationInput(request, this.#calls.identity);
+    return { input, chosen: chosenSafeguards(request) };
   }
 
   requireOneAgent(verb: string, { replica, host }: MigrationInput): Promise<void> {
     const action = `${verb} the migration of ${replicaText(replica)}`;
     return new MachineClient(this.#client).requireOneAgent([host], action);
-  }
-
-  /**
-   * Reads the last step that this migration's previous run saw. A new run must not hide that the
-   * machine has lost what its predecessor saw (CUT-20).
-   */
-  async #seenByLastRun(workflowId: string, migrationId: string): Promise<Marked> {
-    if ((await this.#calls.describe(workflowId))?.memo?.['migrationId'] !== migrationId) return {};
-    return lastSeenBy(this.#client.workflow.getHandle(workflowId));
   }
 
   /**

@@ -1,5 +1,6 @@
 /** What a step's error means for the way on, in a workflow and in `recover` alike. Pure. */
 import type { ErrorCode } from '../errors.ts';
+import type { Phase } from '../phases.ts';
 import { choicesIn, type Loss } from './losses.ts';
 
 /** The state, the record or the files' owner is in doubt, or an operator is at work. */
@@ -12,6 +13,13 @@ const forbiddingStart: readonly (ErrorCode | null)[] = [
   'hook.still-running',
   'site.still-running',
 ];
+
+/** Whether `undoFailedStart` answers this error of a step that goes forward (AVAIL-3). */
+export function isFailedStart(phase: Phase | null, code: string | undefined): boolean {
+  if (phase !== 'start' && phase !== 'probe') return false;
+  // If only a dependent is down, the node serves, and a rollback would stop both again.
+  return code !== 'site.dependent-down' && !forbiddingStart.some((one) => one === code);
+}
 
 export function consequencesOf(
   code: ErrorCode | null,

@@ -2,6 +2,7 @@
  * The refusals that an operator may override by name, and how workflows carry that to the agents
  * (SITE-1). Pure. Only agents judge a site, so an override changes no replay.
  */
+import { defaultSafeguards, type WithSafeguards } from './safeguards.ts';
 
 /** These hold until their migration or rollout ends, and may stand in a policy. */
 export const standingNames = [
@@ -50,7 +51,7 @@ export function isExplicit(name: Override): boolean {
   return name === 'trim-source' || !isStanding(name);
 }
 
-export interface SiteTerms {
+export interface SiteTerms extends WithSafeguards {
   /** The overrides that apply in addition to those of the policy. */
   readonly allow: readonly Override[];
   /** An earlier release began the migration, so no check of the site refuses. */
@@ -71,7 +72,11 @@ export interface WithSiteTerms {
 }
 
 /** The terms of whatever this release begins. */
-export const strictTerms: SiteTerms = { allow: [], budgetsSpace: true };
+export const strictTerms: SiteTerms = {
+  allow: [],
+  budgetsSpace: true,
+  safeguards: defaultSafeguards,
+};
 
 export const warningTerms: SiteTerms = { allow: [], warnsOnly: true };
 

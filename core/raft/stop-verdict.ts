@@ -27,6 +27,8 @@ export interface StopQuestion extends Candidate {
   readonly isLocked?: boolean;
   /** The operator accepts that a group that has lost members counts as a small one (SITE-5). */
   readonly mayBeShrunken?: boolean;
+  /** The operator has not accepted that the stop of one of two voters costs the quorum. */
+  readonly keepsTwoVoters?: boolean;
 }
 
 export interface StopVerdict {
@@ -36,6 +38,8 @@ export interface StopVerdict {
   readonly isAbsent: boolean;
   /** What the operator should know although it may be stopped. */
   readonly warning: string | null;
+  /** It is one of two voters, so no wait ends the refusal. */
+  readonly needsSmallGroup?: true;
 }
 
 const allowed: StopVerdict = { refusals: [], isAbsent: false, warning: null };
@@ -129,11 +133,17 @@ function byOwnSight(sight: OwnSight, question: StopQuestion): StopVerdict {
   const size = Math.max(sight.voters ?? 0, raft === null ? 0 : groupSize(raft));
   if (size === 1 || size === 2) {
     const shrunken = raft && shrunkenText(raft);
-    if (shrunken !== null && !staysUp && !isRollback && !mayBeShrunken) {
+    const isAvoidable = !staysUp && !isRollback;
+    if (shrunken !== null && isAvoidable && !mayBeShrunken) {
       const reason = `${shrunken}: bring the missing server back, ${overrideText('shrunken-group')}`;
       return refused({ kind: 'no-quorum', member: null, reason });
     }
     const warning = `the group has ${size === 1 ? 'one voter' : 'two voters'}, and accepts no writes while a voter is stopped`;
+    const isOneOfTwo = size === 2 && shrunken === null && raft?.role !== 'learner';
+    if (isOneOfTwo && isAvoidable && question.keepsTwoVoters === true) {
+      const reason = `${warning}: add a third voter, or accept that with "--small-group"`;
+      return { ...refused({ kind: 'no-quorum', member: null, reason }), needsSmallGroup: true };
+    }
     return staysUp ? allowed : { ...allowed, warning };
   }
   if (raft === null) {

@@ -4,9 +4,6 @@ compact: true
 # A server with less to gain is not stopped.
 minReclaimable: 30%
 
-# A server that does not start on its new files returns to the old ones.
-undoFailedStart: true
-
 # A cluster that cannot begin is skipped and reported. The next run tries it again.
 skipBlockedAfterSeconds: 5m
 

@@ -6,6 +6,7 @@ import { phaseNames } from '../../core/phases.ts';
 import { unansweredKinds } from '../../core/view/run-view.ts';
 import {
   instanceUrisSchema,
+  chosenSafeguardsSchema,
   migrationInputSchema,
   migrationModeSchema,
   replicaNameSchema,
@@ -47,6 +48,7 @@ export const startMigrationSchema = z
       .describe('by default from the machine’s record, or else the stored inventory'),
     target: instanceSchema,
     policy: requestMigrationPolicySchema,
+    safeguards: chosenSafeguardsSchema.exactOptional(),
     /**
      * How to migrate. If null, live if a storage host serves the replica, else stopped. For
      * `binary`, target is source.

@@ -111,7 +111,8 @@ describe.skipIf(missing('temporal'))('a program', () => {
     ['n3', 'was paused and terminated'],
   ] as const)('resumes the cutover of %s, which %s [OPS-6]', async ([member, how]) => {
     await fleet.breakProbe('kv');
-    const { replica } = await fleet.migrations.start(requestFor(member));
+    const safeguards = { undoFailedStart: false };
+    const { replica } = await fleet.migrations.start({ ...requestFor(member), safeguards });
     await fleet.untilReplica(replica, 'its failure', ({ waiting }) => waiting?.kind === 'failed');
     if (how !== 'has failed') {
       await plane.migrations.pause(replica);

@@ -1,4 +1,5 @@
 /** Carries out what a rollout does next. */
+import { safeguardsOf } from '../../core/migration/safeguards.ts';
 import { workflowInfo } from '@temporalio/workflow';
 
 import { contractVersion } from '../../core/ids.ts';
@@ -307,9 +308,10 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
 
   async 'handle-failure'({ state, log }, { member: name }) {
     const member = theMember(state, name);
-    const { onFailure, undoFailedStart } = rolloutOf(state).policy;
+    const { onFailure, undoFailedStart = safeguardsOf(state.controls.site).undoFailedStart } =
+      rolloutOf(state).policy;
     const isUndone =
-      onFailure === 'rollback-replica' || (undoFailedStart === true && hasFailedToStart(member));
+      onFailure === 'rollback-replica' || (undoFailedStart && hasFailedToStart(member));
     const reason = `${member.spec.member} failed: ${member.reason ?? ''}`;
     const decision = { by: 'quorumshift', reason };
     markHandled(member, true);

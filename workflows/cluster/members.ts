@@ -1,4 +1,5 @@
 /** A rollout's view of its members, each from the newest report of its migration. Pure. */
+import { isFailedStart } from '../../core/migration/failure-consequences.ts';
 import { type Effect, totalEffect, type WithEffect } from '../../core/migration/compaction.ts';
 import { pausedLocally } from '../../core/migration/machine-notes.ts';
 import { isInherited } from '../../core/migration/holds.ts';
@@ -122,10 +123,8 @@ export function isGoingBack(member: Member): boolean {
  * to the same start again.
  */
 export function hasFailedToStart({ report, ordered }: Member): boolean {
-  const isStarting = report?.phase === 'start' || report?.phase === 'probe';
-  if (!isStarting || report.waiting?.kind !== 'failed' || ordered.isBack) return false;
-  // If only a dependent is down, the node serves, and a rollback would stop both again.
-  return report.waiting.code !== 'site.dependent-down';
+  if (report?.waiting?.kind !== 'failed' || ordered.isBack) return false;
+  return isFailedStart(report.phase, report.waiting.code);
 }
 
 /** Whether it is tried again as soon as it has rolled back, and needs no operator for that. */

@@ -161,8 +161,13 @@ export function rolloutOf({ rollout }: Pick<ClusterState, 'rollout'>): ClusterRo
   return rollout;
 }
 
+/** The terms of its members, for which the rollout applies the safeguards itself. */
 export function siteTermsOf(state: ClusterState): SiteTerms {
-  return addOverrides(state.controls, rolloutOf(state).policy.allow);
+  const { safeguards: _own, ...terms } = addOverrides(
+    state.controls,
+    rolloutOf(state).policy.allow,
+  );
+  return terms;
 }
 
 /** What a cluster of a fleet knows of its rollout before it has read the pinned configuration. */

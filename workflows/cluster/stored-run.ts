@@ -32,7 +32,7 @@ import {
   type Member,
 } from './members.ts';
 import { sendOrder } from './orders.ts';
-import { addApproval, allowOverrides, restorePause, throttleTo } from './parts/controls.ts';
+import { addApproval, restoreTerms, restorePause, throttleTo } from './parts/controls.ts';
 import { allowUnhealthy } from './parts/finalizing.ts';
 import { noteAmended } from './parts/fleet-link.ts';
 import { areFound, rollbackOf, rollsBackAll } from './parts/stages.ts';
@@ -168,7 +168,7 @@ function takeDecisions(state: ClusterState, stored: KeptCluster, isByFleet: bool
   const { request } = state;
   const input = rolloutOf(state);
   noteDecisions(state, stored);
-  allowOverrides(state, stored.site.allow);
+  restoreTerms(state, stored.site);
   restoreSigned(state, stored.signed);
   if (!wasRequested(state, 'throttle') && (!isByFleet || stored.isThrottledAlone))
     throttleTo(state, stored.bytesPerSecond, stored.isThrottledAlone);

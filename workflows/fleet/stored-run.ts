@@ -13,7 +13,7 @@ import { restoreSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import type { FleetCluster } from './clusters.ts';
 import {
-  allowOverrides,
+  restoreTerms,
   beginLifting,
   restoreFleetHolds,
   restoreRollback,
@@ -82,7 +82,7 @@ export async function readStored(
 
 function takeDecisions(state: FleetState, stored: KeptFleet): void {
   const { bytesPerSecond, isLimitRemoved, begunWaves, approvedWaves = 0, resume } = stored;
-  allowOverrides(state, stored.site.allow);
+  restoreTerms(state, stored.site);
   restoreSigned(state, stored.signed);
   if (!wasRequested(state, 'throttle')) throttleTo(state, bytesPerSecond, isLimitRemoved);
   if (stored.rollback !== null) restoreRollback(state, stored.rollback);

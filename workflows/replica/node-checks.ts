@@ -1,16 +1,20 @@
 /** Asks about a migration's node and its group, for the decisions of stop-rules.ts. */
 import type { Finding, MemberAnswer, MemberRequest } from '../../activities/contract.ts';
-import { addOverrides, isAllowed } from '../../core/migration/overrides.ts';
+import { replicaText } from '../../core/ids.ts';
+import { addOverrides, isAllowed, type SiteTerms } from '../../core/migration/overrides.ts';
+import { safeguardsOf } from '../../core/migration/safeguards.ts';
 import {
   groupSize,
   refusalsText,
   stopVerdict,
   whyNotServing,
   type OwnSight,
+  type StopQuestion,
   type StopVerdict,
 } from '../../core/raft/stop-verdict.ts';
 import { checkGroup } from '../cluster/check-group.ts';
 import type { AgentCalls } from '../shared/agent-calls.ts';
+import { requirePassed } from '../shared/failures.ts';
 import { noteFindings } from './parts/steps.ts';
 import { modeOf, type ReplicaState } from './state.ts';
 import { addresseeOf } from './step-request.ts';
@@ -38,14 +42,22 @@ export async function checkStop(
       : { ...own, voters: node.voters };
   const { member } = input.replica;
   const question = { member, staysUp, isUnderWay: false, isRollback, isLocked: true };
-  const mayBeShrunken = isAllowed(
-    addOverrides(state.controls, input.policy.allow),
-    'shrunken-group',
-  );
-  const verdict = stopVerdict(seen, { ...question, mayBeShrunken });
+  const terms = addOverrides(state.controls, input.policy.allow);
+  const verdict = stopVerdict(seen, { ...question, ...acceptedBy(terms) });
   node.verdict = { ...verdict, ...(!stops && { refusals: [] }), atMs: Date.now() };
   const others = state.steps.findings.filter(({ check }) => check !== checkName);
-  noteFindings(state, verdict.warning === null ? others : [...others, groupFinding(verdict)]);
+  const isRefused = verdict.needsSmallGroup === true && state.view === null;
+  const found = verdict.warning !== null || isRefused ? [groupFinding(verdict)] : [];
+  noteFindings(state, [...others, ...found]);
+  if (isRefused) requirePassed(replicaText(input.replica), found);
+}
+
+/** What the operator has accepted for a group that cannot spare a voter. */
+export function acceptedBy(
+  terms: SiteTerms,
+): Pick<StopQuestion, 'mayBeShrunken' | 'keepsTwoVoters'> {
+  const keepsTwoVoters = !safeguardsOf(terms).smallGroup;
+  return { mayBeShrunken: isAllowed(terms, 'shrunken-group'), keepsTwoVoters };
 }
 
 export async function readNode(
@@ -75,10 +87,13 @@ export function sightOf(answer: MemberAnswer): OwnSight {
   return { ...answer, hasAdapter: answer.hasAdapter ?? answer.raft !== null };
 }
 
-export function groupFinding({ refusals, isAbsent, warning }: StopVerdict): Finding {
+export function groupFinding(verdict: StopVerdict): Finding {
+  const { refusals, isAbsent, warning, needsSmallGroup } = verdict;
   const check = { check: checkName, limit: 'a healthy majority of the other voters' };
   if (refusals.length > 0) {
-    const remedy = 'repair or unseal the other voters, or use --standalone';
+    const remedy = needsSmallGroup
+      ? 'use --small-group if the group’s clients can bear the stop'
+      : 'repair or unseal the other voters, or use --standalone';
     return {
       ...check,
       ok: false,

@@ -3,12 +3,12 @@ import type { Finding, PreflightScope } from '../../activities/contract.ts';
 import { contractVersion } from '../../core/ids.ts';
 import type { Space } from '../../core/migration/compaction.ts';
 import type { WithFreezes } from '../../core/migration/freezes.ts';
-import { addOverrides, isAllowed } from '../../core/migration/overrides.ts';
+import { addOverrides } from '../../core/migration/overrides.ts';
 import { firstPhase, stepsFrom, type MigrationMode, type Phase } from '../../core/phases.ts';
 import { stopVerdict } from '../../core/raft/stop-verdict.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
-import { groupFinding, sightOf } from './node-checks.ts';
+import { acceptedBy, groupFinding, sightOf } from './node-checks.ts';
 
 export interface PlanAnswer extends WithFreezes {
   readonly agentId: string;
@@ -65,9 +65,9 @@ export async function planReplica(
       if (found.every(({ ok }) => ok)) throw error;
     });
     const question = { ...replica, staysUp: mode === 'live', isUnderWay: false, isRollback: false };
-    const mayBeShrunken = isAllowed(addOverrides(scope, input.policy.allow), 'shrunken-group');
+    const accepted = acceptedBy(addOverrides(scope, input.policy.allow));
     if (nodeStatus?.hasAdapter)
-      findings.push(groupFinding(stopVerdict(nodeStatus, { ...question, mayBeShrunken })));
+      findings.push(groupFinding(stopVerdict(nodeStatus, { ...question, ...accepted })));
   }
   return {
     agentId,

@@ -7,6 +7,8 @@ import type {
 } from '../../activities/contract.ts';
 import { errorRegistry } from '../../core/error-registry.ts';
 import { replicaText } from '../../core/ids.ts';
+import { isFailedStart } from '../../core/migration/failure-consequences.ts';
+import { safeguardsOf } from '../../core/migration/safeguards.ts';
 import { commonFactsOf, factsOf } from '../../core/migration/step-facts.ts';
 import { mayServe, type Phase } from '../../core/phases.ts';
 import type { MigrationOutcome } from '../messages.ts';
@@ -256,8 +258,11 @@ function isFailedProbe({ decided }: ReplicaState, { code }: Failure): boolean {
 function turnToRestart(state: ReplicaState, failure: Failure): boolean {
   const { reason, forbidsStart } = failure;
   const phase = phaseOf(state);
-  // After a failed start, the failure policy or an operator decides.
-  const isDown = !mayServe(modeOf(state), phase);
+  // After any other failure of a node that may serve, its rollout or an operator decides.
+  const { undoFailedStart } = safeguardsOf(state.controls.site);
+  const isUndone =
+    undoFailedStart && state.decided.rollback === null && isFailedStart(phase, failure.code);
+  const isDown = isUndone || !mayServe(modeOf(state), phase);
   const mayTurn = isDown && forbidsStart !== true && !state.trouble.hasTurned;
   if (!mayTurn) return false;
   const decision = { by: 'quorumshift', reason };

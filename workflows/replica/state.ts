@@ -11,6 +11,7 @@ import type {
   ProofName,
 } from '../../activities/contract.ts';
 import type { Loss } from '../../core/migration/losses.ts';
+import { safeguardsOf } from '../../core/migration/safeguards.ts';
 import type { TightSpace } from '../../core/migration/space-budget.ts';
 import {
   forwardStart,
@@ -122,7 +123,8 @@ export class ReplicaState {
     this.machine.agentId = input.agentId;
     this.lastSeen = request.lastSeen;
     if (roster !== undefined) this.node.roster = roster;
-    const { rescues: isDefault = false, holdsForWindow = false } = request;
+    const { rescue } = safeguardsOf(request.site ?? {});
+    const { rescues: isDefault = rescue, holdsForWindow = false } = request;
     this.rescue = { isDefault, holdsForWindow, isRescued: false };
     this.rollout = new RolloutLink(coordinator, nowMs);
     this.controls = new Controls(request);

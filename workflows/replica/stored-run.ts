@@ -16,7 +16,7 @@ import { countedSoak, restoreSoak } from './soak-time.ts';
 import type { ReplicaState } from './state.ts';
 import { canGoForward, canRollBack, isPresentProof, isSoaking } from './state.ts';
 
-/** Undefined while there is nothing to store, so that most migrations write only in their soak. */
+/** Undefined while there is nothing to store, so that most members write only in their soak. */
 export function storedMigration(
   state: ReplicaState,
 ): { id: string; run: KeptMigration | null } | undefined {
@@ -29,7 +29,9 @@ export function storedMigration(
   const requests = { ...earlier, ...ownRequests(state) };
   const site = addOverrides(state.controls);
   const isThrottled = state.controls.bytesPerSecond !== input.policy.bytesPerSecond;
-  const isEmpty = Object.keys(requests).length + site.allow.length === 0 && !isThrottled;
+  const hasSafeguards = site.safeguards !== undefined && view !== null;
+  const isEmpty =
+    Object.keys(requests).length + site.allow.length === 0 && !isThrottled && !hasSafeguards;
   const counted = soak ?? countedSoak(state);
   if (isEmpty && counted === undefined && !hasRow) return undefined;
   const { generation = 0, lease = 0, step = 0 } = record ?? view ?? {};

@@ -29,6 +29,7 @@ describe.skipIf(missing('temporal'))('a fleet in a file', { timeout: timeLimits.
     inventory = JSON.parse(await readFile(fleet.path('inventory.yaml'), 'utf8'));
     await fleet.files({
       finalize: 'auto',
+      undoFailedStart: false,
       replica: { probeEverySeconds: null, deleteSource: true },
     });
     const policy = JSON.parse(await readFile(fleet.path('policy.yaml'), 'utf8'));

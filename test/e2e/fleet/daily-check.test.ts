@@ -103,6 +103,7 @@ test.skipIf(missing('temporal') || !isExhaustive)(
     await fleet.run();
     await cli(`inventory put ${fleet.path('inventory.yaml')}`);
     await fleet.files({
+      undoFailedStart: false,
       target: undefined,
       compact: true,
       replica: { deleteSource: true },

@@ -92,6 +92,7 @@ describe.skipIf(missing('temporal'))('a fleet of clusters migrates by a workflow
       const [canary = '', last = ''] = [first[0], first.at(-1)];
       await environment.breakProbe(canary);
       const files = await environment.files({
+        undoFailedStart: false,
         waves: [{ name: 'canary', clusters: 1 }, { clusters: '20%' }, { clusters: '100%' }],
         concurrency: { clusters: 3, perMachine: 3 },
         finalize: 'per-cluster',

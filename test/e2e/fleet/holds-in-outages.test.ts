@@ -233,7 +233,7 @@ describe.skipIf(missing('temporal'))('a hold', { timeout: timeLimits.journey }, 
       withPrograms: ['kv'],
     });
     await fleet.breakProbe('kv');
-    await fleet.startCluster('kv', { onFailure: 'hold' });
+    await fleet.startCluster('kv', { undoFailedStart: false });
     await fleet.untilNotified(/failed: .*resume/);
     const notice = (await fleet.notices()).find((one) => /failed: .*resume/.test(one)) ?? '';
     await fleet.cli('pause', 'kv/n2', '--reason', 'repairing');

@@ -21,6 +21,7 @@ describe.skipIf(missing('temporal'))('a failure with a voter down is notified', 
   async function start(name: string, id: string, clusters: readonly string[]): Promise<void> {
     const files = await fleet.files({
       approval: 'per-cluster',
+      undoFailedStart: false,
       waves: [{ clusters: '100%' }],
       concurrency: { perMachine: 2 },
     });
@@ -33,7 +34,7 @@ describe.skipIf(missing('temporal'))('a failure with a voter down is notified', 
 
   test('once, by a cluster that has no fleet, and not by its member', async () => {
     await fleet.breakProbe('e');
-    await fleet.startCluster('e');
+    await fleet.startCluster('e', { undoFailedStart: false });
     await fleet.untilNotified(/^cluster\/e failed: .*probe/);
     expect(await fleet.notices()).toHaveLength(1);
   });

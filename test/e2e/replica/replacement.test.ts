@@ -119,13 +119,10 @@ describe.skipIf(missing('temporal'))('the program of a running replica', () => {
       process.exit(1);`;
     await writeFile(join(programs, 'v2/replica.mjs'), broken);
     await start();
-    await eventually('an operator is asked', async () => {
-      const { status } = await environment.client.status(environment.replica);
-      const waiting = status?.waiting;
-      return waiting?.kind === 'failed' && waiting.reason.includes('probe') ? waiting : null;
+    expect(await environment.outcome()).toMatchObject({
+      outcome: 'rolled-back',
+      reason: expect.stringContaining('probe'),
     });
-    await environment.client.rollback(environment.replica, 'it does not come up');
-    expect(await environment.outcome()).toMatchObject({ outcome: 'rolled-back' });
     await servesAll('v1');
   });
 

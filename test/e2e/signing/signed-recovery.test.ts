@@ -37,7 +37,11 @@ describe.skipIf(missing('temporal'))('where orders are enforced [OPS-8]', long, 
     const env = { NO_COLOR: '1', QUORUMSHIFT_API: fleet.apiUrl, QUORUMSHIFT_API_TOKEN: secret };
     const api = async (...args: string[]) =>
       expect(await runCli(args, { env })).toMatchObject({ code: 0, stderr: '' });
-    const files = await fleet.files({ approval: 'per-cluster', finalize: 'manual' });
+    const files = await fleet.files({
+      approval: 'per-cluster',
+      finalize: 'manual',
+      undoFailedStart: false,
+    });
     const start = ['fleet', 'start', 'f', '--id', 'r', '--clusters', 'a', ...files];
     await api('inventory', 'put', fleet.path('inventory.yaml'));
     await api(...start);

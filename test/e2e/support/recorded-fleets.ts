@@ -23,6 +23,7 @@ async function recordFleet(environment: FleetEnvironment): Promise<void> {
   const { client } = environment;
   await environment.breakProbe('a');
   const files = await environment.files({
+    undoFailedStart: false,
     waves: [{ clusters: 1 }, { clusters: '100%' }],
     approval: 'per-wave',
     finalize: 'per-wave',
@@ -143,7 +144,7 @@ async function recordGone(environment: FleetEnvironment): Promise<void> {
 async function recordBack(environment: FleetEnvironment): Promise<void> {
   const { client } = environment;
   await environment.breakProbe('a');
-  const files = await environment.files({ finalize: 'manual' });
+  const files = await environment.files({ finalize: 'manual', undoFailedStart: false });
   await environment.cli('fleet', 'start', 'back', ...files, '--id', 'back');
   await environment.untilCluster('a', 'a member needs an operator', ({ members }) =>
     members.some(({ report }) => report?.waiting?.kind === 'failed' || report?.outcome != null),

@@ -1,6 +1,7 @@
 /** What `cluster start` and `start` send to Temporal. */
 import { contractVersion } from '../../../core/ids.ts';
 import { strictTerms } from '../../../core/migration/overrides.ts';
+import { withSafeguards } from '../../../core/migration/safeguards.ts';
 import { clusterRolloutSchema } from '../../../schemas/cluster-rollout.ts';
 import { inputDigest } from '../../../schemas/input-digest.ts';
 import { migrationInputSchema } from '../../../schemas/migration.ts';
@@ -41,7 +42,7 @@ export function rolloutStart({ policy, change }: Plan, members: readonly Member[
 }
 
 export function migrationStart(
-  { policy, change, site }: Plan,
+  { policy, change, site, voters }: Plan,
   { member, host, uris, workflowId }: Member,
   migrationId = 'm1',
 ): StartOptions {
@@ -61,6 +62,7 @@ export function migrationStart(
       finalize: policy.finalize === 'manual' ? 'manual' : 'auto',
     },
   });
-  const args = [{ input, inputDigest: inputDigest(input), notifies: true, site: strictTerms }];
+  const terms = withSafeguards(strictTerms, strictTerms, { smallGroup: voters === 2 });
+  const args = [{ input, inputDigest: inputDigest(input), notifies: true, site: terms }];
   return { type: 'migrateReplica', workflowId, args };
 }

@@ -64,15 +64,6 @@ describe.each(Object.entries(interruptions))('if %s, a stopped member [AVAIL-6]'
 });
 
 describe('a rescue [AVAIL-6]', () => {
-  test('is no default for a single migration', async () => {
-    const fleet = await openFleet();
-    fleet.migrate('c1/n1');
-    await fleet.after('c1/n1 stop');
-    fleet.server.loseAll();
-    await fleet.pass(20 * minuteMs);
-    expect(fleet.node('c1/n1').isStopped).toBe(true);
-  });
-
   test('that a new workflow finishes is no failure', async () => {
     const { fleet, run } = await withNodeDown({ onFailure: 'rollback-cluster' });
     fleet.server.terminate(run);

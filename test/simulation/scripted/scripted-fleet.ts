@@ -4,6 +4,7 @@
  */
 import type { AuditEntry } from '../../../activities/contract.ts';
 import { contractVersion } from '../../../core/ids.ts';
+import { warningTerms, type SiteTerms } from '../../../core/migration/overrides.ts';
 import { isPhase } from '../../../core/phases.ts';
 import type { Interruption } from '../../../core/view/interruption.ts';
 import type { ClusterRollout } from '../../../schemas/cluster-rollout.ts';
@@ -38,6 +39,8 @@ export class ScriptedFleet implements AgentObserver {
   readonly control: ControlPlane;
   /** The steps that have ended, as `c1/n1 stop`. */
   readonly steps: string[] = [];
+  /** The terms of the runs that it starts from now on. */
+  terms: SiteTerms = warningTerms;
   readonly #audit: AuditEntry[] = [];
   readonly rollouts: readonly ClusterRollout[];
   readonly #groups: ReadonlyMap<string, RaftGroup>;
@@ -113,7 +116,8 @@ export class ScriptedFleet implements AgentObserver {
   ): string {
     const input = { ...this.inputOf(name, policy), ...(migrationId && { migrationId }) };
     const workflowId = `replica/${name}`;
-    const args = [{ input, inputDigest: inputDigest(input), notifies: true, searchAttributes }];
+    const usual = { notifies: true, searchAttributes, site: this.terms };
+    const args = [{ input, inputDigest: inputDigest(input), ...usual }];
     void this.server.start({ type: 'migrateReplica', workflowId, args });
     return workflowId;
   }
@@ -127,7 +131,7 @@ export class ScriptedFleet implements AgentObserver {
     const options = startOf({ scope }, rollouts);
     void this.server.start({
       ...options,
-      args: [{ ...(options.args[0] as object), searchAttributes }],
+      args: [{ ...(options.args[0] as object), searchAttributes, site: this.terms }],
     });
     return options.workflowId;
   }

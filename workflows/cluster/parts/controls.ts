@@ -1,6 +1,7 @@
 /** What operators and the fleet have requested of the whole rollout. */
 import type { Authored, Hold } from '../../../core/migration/holds.ts';
 import { addOverrides, type Override, type SiteTerms } from '../../../core/migration/overrides.ts';
+import { withSafeguards } from '../../../core/migration/safeguards.ts';
 import type { ClusterRollout, RolloutMember } from '../../../schemas/cluster-rollout.ts';
 import type { Decision, Lifting, MigrateClusterRequest } from '../../messages.ts';
 import { addHold, liftHolds, restoreHolds } from '../../shared/holds.ts';
@@ -94,4 +95,9 @@ export function endAmendment({ controls }: Whole): void {
 
 export function requestAbandon({ controls }: Whole, decision: Decision): void {
   controls.abandon = decision;
+}
+
+/** A start that is repeated has today's safeguards, but the rollout keeps those that it began with. */
+export function restoreTerms({ controls }: Whole, stored: SiteTerms): void {
+  controls.site = withSafeguards(addOverrides(controls, stored.allow), stored);
 }

@@ -7,6 +7,7 @@ import {
   type SiteTerms,
   type WithSiteTerms,
 } from '../../../core/migration/overrides.ts';
+import { withSafeguards } from '../../../core/migration/safeguards.ts';
 import type { KeptFleet } from '../../../schemas/kept-run.ts';
 import type { Decision, Lifting } from '../../messages.ts';
 import { addHold, isSelective, liftHolds, restoreHolds } from '../../shared/holds.ts';
@@ -107,4 +108,9 @@ export function throttleTo({ controls }: Whole, limit: number | null, isRemoved:
 
 export function allowOverrides({ controls }: Whole, names: readonly Override[]): void {
   controls.site = addOverrides(controls, names);
+}
+
+/** A start that is repeated has today's safeguards, but the rollout keeps those that it began with. */
+export function restoreTerms({ controls }: Whole, stored: SiteTerms): void {
+  controls.site = withSafeguards(addOverrides(controls, stored.allow), stored);
 }
