@@ -26,6 +26,12 @@ const connectTimeoutMs = 5_000;
 const reconnectArgs = { 'grpc.max_reconnect_backoff_ms': 2_000 };
 
 /**
+ * A page of a history may exceed gRPC's default of 4 MiB. The SDK means to allow this size, but
+ * omits the option's prefix.
+ */
+const sizeArgs = { 'grpc.max_receive_message_length': 128 * 1024 * 1024 };
+
+/**
  * Connects to Temporal.
  * @param withinMs a server that does not respond within this time is reported as unavailable
  * @param readMs the deadline of a call that only describes, lists or counts
@@ -43,6 +49,7 @@ export async function connectClient(
     const channelArgs = {
       ...configured.channelArgs,
       ...reconnectArgs,
+      ...sizeArgs,
       ...proxyChannelArgs(address),
     };
     const options = { ...configured, address, channelArgs, connectTimeout: withinMs };

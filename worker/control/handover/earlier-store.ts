@@ -21,7 +21,7 @@ export async function showStore(client: Client, signal: AbortSignal): Promise<vo
   if (previousStoreTaskQueue === storeTaskQueue) return;
   const { namespace, identity } = client.options;
   const asked = { namespace, identity, taskQueue: { name: previousStoreTaskQueue } };
-  return keepPolling(client, signal, () => client.workflowService.pollActivityTaskQueue(asked));
+  return keepPolling(client, { signal }, () => client.workflowService.pollActivityTaskQueue(asked));
 }
 
 /** Notifies once of each run that cannot be handed over, until `signal` is aborted. */

@@ -33,8 +33,7 @@ export async function handBack(client: Client): Promise<string[]> {
   const handover = new Handover(route, { log: quiet, signal: ended.signal });
   const polling = handover.poll();
   try {
-    await handover.round();
-    await handover.moveSchedules();
+    await handover.finish();
   } finally {
     ended.abort();
     await polling;

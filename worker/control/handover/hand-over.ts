@@ -5,6 +5,10 @@
  * no task gets a signal, which causes one. It keeps no state: a run is either still open on its
  * queue or handed over, so any number of workers may do this, and each may be killed at any time.
  *
+ * Parts go before their parents, whose tasks are held until then. A part can take minutes, because
+ * Temporal delays a task that has failed repeatedly. So a round waits only briefly for each run,
+ * and leaves the late ones and their own parents to the next round.
+ *
  * It continues for as long as the worker runs, because the previous release's commands still start
  * their runs on the previous queue.
  */
@@ -22,7 +26,7 @@ import { keepPolling } from '../../temporal/keep-polling.ts';
 import { withOwnSignal } from '../../temporal/own-signal.ts';
 import { moveSchedule, schedulesOf } from '../move-schedules.ts';
 import { answerTask, refuseQuery, type Route, type Task } from './answer-task.ts';
-import { describeOpen, openRuns, type OpenRun } from './open-runs.ts';
+import { describeOpen, openRunOf, openRuns, type DescribedRun, type OpenRun } from './open-runs.ts';
 import { rankOf, ranks } from './successor.ts';
 
 /** A worker of an earlier release may be running, and take the first task of a new run. */
@@ -32,14 +36,21 @@ const roundMs = 10_000;
 const polls = 4;
 const runsAtOnce = 16;
 
-/** A run is described again after this time, because another worker may have answered its task. */
+/** How long a round waits for a run's task, and the pause after a round that has left runs. */
 const lookMs = 1_000;
 
-/** A task expires after 10 s, and is then issued again. */
-const usableMs = 8_000;
-
-/** A run that takes longer is tried again in the next round, and so are its parents. */
+/** A run that takes longer is reported. The task of a killed worker expires after 10 s. */
 const patienceMs = 60_000;
+
+/** A problem that lasts is logged again after this time. */
+const remindMs = 10 * 60_000;
+
+interface Round {
+  /** How many runs it has handed over. */
+  readonly count: number;
+  /** The runs that are still open, apart from those that cannot be continued. */
+  readonly left: readonly OpenRun[];
+}
 
 export class Handover {
   readonly #route: Route;
@@ -48,12 +59,13 @@ export class Handover {
   /** Emits `task` for a task that must wait, and a workflow's id once its task is answered. */
   readonly #events = new EventEmitter().setMaxListeners(0);
   /** The tasks of parents whose parts may not be handed over yet, by workflow id. */
-  readonly #waiting = new Map<string, { readonly task: Task; readonly sinceMs: number }>();
+  readonly #waiting = new Map<string, Task>();
   /** The ids of the runs that cannot be continued. */
   readonly #stranded = new Set<string>();
   /** The workflows that the present round has listed, and whose turn has come. */
-  #due = new Set<string>();
-  #problem = '';
+  readonly #due = new Set<string>();
+  /** When each problem was logged. */
+  readonly #problems = new Map<string, number>();
 
   constructor(route: Route, { log, signal }: { readonly log: Log; readonly signal: AbortSignal }) {
     this.#route = route;
@@ -67,63 +79,100 @@ export class Handover {
   async poll(): Promise<void> {
     const { client, identity, from } = this.#route;
     const { namespace } = client.options;
+    const onError = (error: unknown): void => this.#warn(messageOf(error));
     const pollOf = (name: string) => async (): Promise<void> => {
       const asked = { namespace, identity, taskQueue: { name } };
       const task = await client.workflowService.pollWorkflowTaskQueue(asked);
-      if (task.taskToken.length > 0) await this.#take(task).catch((error) => this.#warn(error));
+      if (task.taskToken.length > 0) await this.#take(task).catch(onError);
     };
     const all = from.flatMap((name) => Array.from({ length: polls }, () => pollOf(name)));
-    await Promise.all(all.map((poll) => keepPolling(client, this.#signal, poll)));
+    await Promise.all(
+      all.map((poll) => keepPolling(client, { signal: this.#signal, onError }, poll)),
+    );
   }
 
-  /** Repeats the rounds until the signal is aborted. @param onRound called after each attempt */
-  async keepUp(onRound: () => void): Promise<void> {
-    for (let hasMoved = false; !this.#signal.aborted;) {
+  /**
+   * Repeats the rounds until the signal is aborted.
+   * @param onSettled called whenever no run is left, or none can be expected soon
+   */
+  async keepUp(onSettled: () => void): Promise<void> {
+    let [hasMoved, settledMs] = [false, performance.now()];
+    while (!this.#signal.aborted) {
       try {
-        const count = await this.round();
-        if (count > 0 || !hasMoved) await this.moveSchedules();
-        hasMoved = true;
-        this.#problem = '';
-        onRound();
-        if (this.#waiting.size === 0) await this.#until('task', roundMs);
+        const { count, left } = await this.#round();
+        hasMoved &&= count === 0;
+        if (!hasMoved && left.every(({ type }) => type !== 'watchSchedule')) {
+          await this.#moveSchedules();
+          hasMoved = true;
+        }
+        const isLate = left.length > 0 && performance.now() > settledMs + patienceMs;
+        if (isLate) this.#warn(lateText(left));
+        if (isLate || left.length === 0) onSettled();
+        if (left.length > 0 || this.#waiting.size === 0)
+          await this.#until('task', left.length > 0 ? lookMs : roundMs);
+        if (left.length === 0) settledMs = performance.now();
       } catch (error) {
-        this.#warn(error);
+        this.#warn(messageOf(error));
         hasMoved = false;
-        onRound();
+        onSettled();
         await delay(roundMs, null, { signal: this.#signal }).catch(() => {});
       }
     }
   }
 
-  /** Hands over the runs that are open now. @returns their number */
-  async round(): Promise<number> {
-    const { client, from } = this.#route;
-    // The list may lag behind a run whose task has arrived.
-    const held = [...this.#waiting].map(([workflowId, { task }]) => {
-      return { workflowId, type: task.workflowType?.name ?? '' };
-    });
-    const listed = await this.#abortable(() => openRuns(client, from));
-    const runs = [...new Map([...held, ...listed].map((one) => [one.workflowId, one])).values()];
-    let count = 0;
-    try {
-      for (let rank = 0; rank < ranks; rank += 1) {
-        const some = runs.filter(({ type }) => rankOf(type) === rank);
-        for (const { workflowId } of some) this.#due.add(workflowId);
-        const ends = await Promise.allSettled(some.map((one) => this.#limit(() => this.#see(one))));
-        const failed = ends.find((end) => end.status === 'rejected');
-        if (failed !== undefined) throw failed.reason;
-        count += ends.filter((end) => end.status === 'fulfilled' && end.value).length;
-      }
-    } finally {
-      this.#due = new Set();
+  /** Hands over the runs that are open now, and the schedules. @throws if a run takes too long */
+  async finish(): Promise<void> {
+    const untilMs = performance.now() + patienceMs;
+    for (let { left } = await this.#round(); left.length > 0; { left } = await this.#round()) {
+      if (performance.now() > untilMs) throw new Error(lateText(left));
+      await this.#until('task', lookMs);
     }
-    return count;
+    await this.#moveSchedules();
+  }
+
+  async #round(): Promise<Round> {
+    const runs = await this.#abortable(() => this.#openRuns());
+    const left: OpenRun[] = [];
+    let count = 0;
+    const see = async (run: OpenRun): Promise<void> => {
+      const fate = await this.#see(run).catch((error: unknown) => {
+        this.#warn(`${run.workflowId}: ${messageOf(error)}`);
+        return 'left';
+      });
+      if (fate === 'left') left.push(run);
+      if (fate === 'moved') count += 1;
+    };
+    for (let rank = 0; rank < ranks; rank += 1) {
+      const delayed = new Set(left.map(({ parent }) => parent));
+      const isDelayed = ({ names }: OpenRun): boolean => names.some((name) => delayed.has(name));
+      const some = runs.filter(({ type }) => rankOf(type) === rank);
+      const due = some.filter((run) => !isDelayed(run));
+      left.push(...some.filter(isDelayed));
+      for (const { workflowId } of due) this.#due.add(workflowId);
+      await this.#limit.map(due, see);
+    }
+    this.#due.clear();
+    return { count, left };
+  }
+
+  /** The list may lag behind a run whose task has arrived. */
+  async #openRuns(): Promise<OpenRun[]> {
+    const { client, from } = this.#route;
+    const held = [...this.#waiting];
+    const runs = await openRuns(client, from);
+    const listed = new Set(runs.map(({ workflowId }) => workflowId));
+    for (const [workflowId, task] of held.filter(([id]) => !listed.has(id))) {
+      const open = await describeOpen(client, workflowId, from);
+      if (open !== null) runs.push(openRunOf(open.info));
+      else if (this.#waiting.get(workflowId) === task) this.#waiting.delete(workflowId);
+    }
+    return runs;
   }
 
   readonly #limit = pLimit(runsAtOnce);
 
   /** A schedule's watcher has moved it already, unless it has none. */
-  async moveSchedules(): Promise<void> {
+  async #moveSchedules(): Promise<void> {
     await this.#abortable(async () => {
       for (const name of await schedulesOf(this.#route.client))
         await moveSchedule(this.#route, name);
@@ -136,7 +185,7 @@ export class Handover {
     if (!workflowId || this.#stranded.has(runId ?? '')) return;
     if (rankOf(task.workflowType?.name ?? '') === 0 || this.#due.has(workflowId))
       return this.#answer(task);
-    this.#waiting.set(workflowId, { task, sinceMs: performance.now() });
+    this.#waiting.set(workflowId, task);
     this.#events.emit('task');
   }
 
@@ -153,21 +202,23 @@ export class Handover {
     if (successor !== null) this.#events.emit(`run ${id}`);
   }
 
-  /** Waits until the run has left its queue. @returns whether it was still there */
-  async #see({ workflowId }: OpenRun): Promise<boolean> {
+  /** Tries once to hand the run over. It is `absent` if there was nothing to do. */
+  async #see({ workflowId }: OpenRun): Promise<'absent' | 'moved' | 'left'> {
     const { client, from } = this.#route;
-    const untilMs = performance.now() + patienceMs;
-    for (let looks = 0; ; looks += 1) {
-      const held = this.#waiting.get(workflowId);
-      this.#waiting.delete(workflowId);
-      if (held && performance.now() < held.sinceMs + usableMs) await this.#answer(held.task);
+    const look = async (): Promise<DescribedRun | null> => {
       const open = await this.#abortable(() => describeOpen(client, workflowId, from));
-      if (open === null || this.#stranded.has(open.info.execution?.runId ?? '')) return looks > 0;
-      if (performance.now() > untilMs) throw new Error(`${workflowId} gets no workflow task`);
-      const answered = this.#until(`run ${workflowId}`, lookMs);
-      if (!open.hasTask) await this.#abortable(() => this.#causeTask(open.info.execution ?? {}));
-      await answered;
-    }
+      return this.#stranded.has(open?.info.execution?.runId ?? '') ? null : open;
+    };
+    const held = this.#waiting.get(workflowId);
+    this.#waiting.delete(workflowId);
+    // Its time-out may be minutes by now, and the server ignores the answer if it has expired.
+    if (held !== undefined) await this.#answer(held);
+    const open = await look();
+    if (open === null) return held === undefined ? 'absent' : 'moved';
+    const answered = this.#until(`run ${workflowId}`, lookMs);
+    if (!open.hasTask) await this.#abortable(() => this.#causeTask(open.info.execution ?? {}));
+    await answered;
+    return (await look()) === null ? 'moved' : 'left';
   }
 
   async #causeTask(execution: NonNullable<Task['workflowExecution']>): Promise<void> {
@@ -201,10 +252,17 @@ export class Handover {
     return withOwnSignal(this.#signal, (own) => this.#route.client.withAbortSignal(own, work));
   }
 
-  #warn(error: unknown): void {
-    const problem = messageOf(error);
-    if (this.#signal.aborted || problem === this.#problem) return;
-    this.#problem = problem;
+  #warn(problem: string): void {
+    const nowMs = performance.now();
+    for (const [text, atMs] of this.#problems)
+      if (nowMs > atMs + remindMs) this.#problems.delete(text);
+    if (this.#signal.aborted || this.#problems.has(problem)) return;
+    this.#problems.set(problem, nowMs);
     this.#log(`runs of earlier releases are not being handed over: ${problem}`, {}, 'warn');
   }
+}
+
+/** Names the first run, which is a part and so delays some of the others. */
+function lateText([first]: readonly OpenRun[]): string {
+  return `${first?.workflowId} gets no workflow task, which Temporal delays by up to ten minutes after failures`;
 }

@@ -3,6 +3,8 @@ import { status } from '@grpc/grpc-js';
 import type { Client } from '@temporalio/client';
 import type { temporal } from '@temporalio/proto';
 
+import { payloadValue } from '../../../activities/control/describe-workflow.ts';
+import { clusterWorkflowId, fleetWorkflowId } from '../../../core/ids.ts';
 import { hasStatus } from '../../temporal/grpc-status.ts';
 import { earlierRun, type EarlierRun, type HistoryEvent } from './earlier-run.ts';
 import type { RunInfo } from './successor.ts';
@@ -10,6 +12,26 @@ import type { RunInfo } from './successor.ts';
 export interface OpenRun {
   readonly workflowId: string;
   readonly type: string;
+  /** The names by which its parts know it. */
+  readonly names: readonly string[];
+  /** A name of the run that steers it, if there is such a run. */
+  readonly parent: string | null;
+}
+
+/** A part need not be a child workflow, because it may have been resumed or adopted. */
+export function openRunOf({ execution, type, memo, parentExecution }: RunInfo): OpenRun {
+  const workflowId = execution?.workflowId ?? '';
+  const run = { workflowId, type: type?.name ?? '', names: [workflowId], parent: null };
+  const noted = (name: string): unknown => payloadValue(memo?.fields?.[name]);
+  const rollout = `rollout ${String(noted('rolloutId'))}`;
+  if (run.type === 'migrateReplica')
+    return { ...run, parent: clusterWorkflowId(workflowId.split('/')[1] ?? '') };
+  if (run.type === 'migrateCluster') {
+    const fleet = noted('fleet');
+    return { ...run, parent: typeof fleet === 'string' ? fleetWorkflowId(fleet) : rollout };
+  }
+  if (run.type !== 'migrateFleet') return run;
+  return { ...run, names: [workflowId, rollout], parent: parentExecution?.workflowId ?? null };
 }
 
 /** The list lags by a moment. */
@@ -22,8 +44,7 @@ export async function openRuns(client: Client, queues: readonly string[]): Promi
   do {
     const asked = { namespace, query, nextPageToken };
     const page = await client.workflowService.listWorkflowExecutions(asked);
-    for (const { execution, type } of page.executions)
-      runs.push({ workflowId: execution?.workflowId ?? '', type: type?.name ?? '' });
+    runs.push(...page.executions.map(openRunOf));
     ({ nextPageToken } = page);
   } while (nextPageToken.length > 0);
   return runs;
