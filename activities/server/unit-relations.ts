@@ -56,10 +56,11 @@ async function startProblem(
   unit: Unit,
   { needer, setting }: { readonly needer: Unit; readonly setting: string },
 ): Promise<string | null> {
+  // The job that verifies it fails at once, and takes the start with it in either order (job.c).
+  if (setting === 'Requisite') return 'would not be active';
   const isBound = setting === 'BindsTo';
   // Otherwise the start does not wait for its result.
   if (!isBound && !needer.words('After').includes(unit.name)) return null;
-  if (setting === 'Requisite') return 'would not be active';
   if (unit.name.endsWith('.device')) return 'is absent';
   if (unit.value('ActiveState') === 'failed') return 'has failed';
   // An unmet condition skips a unit, which only BindsTo= minds.

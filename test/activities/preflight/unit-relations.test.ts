@@ -29,6 +29,8 @@ test.for<[Record<string, string>, RegExp, string[]?]>([
   [{ u: 'LoadState=masked' }, /^failed: u would not start again, because it is masked$/],
   [{ u: 'Requisite=a, After=a', a: 'Requires=b', b: 'LoadState=masked' }, /^passed/],
   [{ u: 'Requisite=a, After=a', a: inactive }, /^failed: .*would not be active/],
+  [{ u: 'Requisite=a', a: inactive }, /^failed: .*would not be active/],
+  [{ u: 'Requisite=a' }, /^passed/],
   [{ u: 'Requisite=a, After=a' }, /^failed: .*would not be active/, ['a']],
   [{ u: 'Requires=a, After=a', a: inactive }, /^passed/],
   [{ u: 'Requires=a, After=a', a: 'ActiveState=failed' }, /^failed: .*which has failed/],
