@@ -113,7 +113,7 @@ export const phases = {
     ...afterSwap,
   },
   soak: {
-    says: 'soak: the replica runs on the target',
+    says: 'soak: the target is the primary, and the source is kept',
     kind: 'wait',
     node: 'settled',
     ...afterSwap,

@@ -3,8 +3,11 @@
  * nothing.
  */
 import { fail } from '../../core/errors.ts';
+import { lastSighting } from '../../core/migration/sighting.ts';
+import type { Sighting } from '../../core/migration/step-facts.ts';
 import { requireWanted } from '../../host/replicas/deletion-request.ts';
 import type { BindingRecord, MigrationState } from '../../schemas/binding-record.ts';
+import { copiesOf, type Migration } from '../../storage/binding/migration/copies.ts';
 import { requireUnpaused } from '../../storage/binding/migration/local-pause.ts';
 import {
   checkAddressee,
@@ -14,8 +17,10 @@ import {
   type Attempt,
 } from '../agent-context.ts';
 import type { SoakAnswer, SoakRequest } from '../contract.ts';
+import { hooksOf } from '../hooks/hook-step.ts';
 import { probeTarget } from '../hooks/probe-target.ts';
 import { revertedSetting } from '../server/site-steps.ts';
+import { formerNode, lookAtNode, mostSeen } from '../server/started-node.ts';
 import { checkDisk } from '../space/watch-space.ts';
 import { inspectionOf } from '../steps/checks/copy-findings.ts';
 import { changedByHand, signOfRepair } from '../steps/checks/repair-checks.ts';
@@ -45,11 +50,30 @@ export async function checkSoak(
   }
   const setting = await revertedSetting(context, migration, request);
   const status = sharedStatus(context, request.replica);
-  const failure =
-    (await probeTarget(context, migration, signal)) ?? (await slowness(migration, status));
+  const probed = await probeTarget(context, migration, signal);
+  const { wrong = null, ...seen } = probed === null ? await lookAgain(context, migration) : {};
+  const failure = probed ?? wrong ?? (await slowness(migration, status));
   const disk = await checkDisk(context, migration, { status });
   const alarms = migration.mode === 'live' && (await alarmsOf(status));
-  return { failure, ...(setting && { setting }), ...disk, ...alarms };
+  return { failure, ...(setting && { setting }), ...seen, ...disk, ...alarms };
+}
+
+/** A node that the probe after its start did not see may have been started since (SITE-18). */
+async function lookAgain(
+  context: AgentContext,
+  migration: Migration,
+): Promise<{ readonly wrong?: string; readonly seen?: Sighting }> {
+  const former = formerNode(migration);
+  const seen = lastSighting(migration.results);
+  if (seen === undefined || seen === mostSeen(former)) return {};
+  const { replica } = migration.input;
+  const node = { replica, uris: copiesOf(migration).new.uris };
+  const serves = hooksOf(context, replica).probe !== 'none';
+  const look = { node, former, serves };
+  const verdict = await lookAtNode(contextOf(context, migration), look).catch(() => ({}));
+  return 'wrong' in verdict
+    ? { wrong: `the node is not itself on ${node.uris.log}: ${verdict.wrong}` }
+    : verdict;
 }
 
 /** Describes appends that exceed their latency limit; null if they do not, or there is none. */

@@ -8,6 +8,7 @@ import type { Loss } from '../../core/migration/losses.ts';
 import type { MachineNotes } from '../../core/migration/machine-notes.ts';
 import type { WithSiteTerms } from '../../core/migration/overrides.ts';
 import type { TightSpace } from '../../core/migration/space-budget.ts';
+import type { Sighting } from '../../core/migration/step-facts.ts';
 import type { CheckCodes } from '../../core/migration/warnings.ts';
 import type { Direction, MigrationMode, Phase } from '../../core/phases.ts';
 import type { Signed } from '../../core/signed-orders.ts';
@@ -273,6 +274,8 @@ export interface SoakAnswer extends Pick<SpaceAnswer, 'space' | 'writes'>, Marke
   readonly isRepair?: true;
   /** The setting of the store was reverted. Unless it is `ok`, that blocks finalize (SITE-7). */
   readonly setting?: Finding;
+  /** Absent if the probe after the start has seen everything, and before 0.17.0 (SITE-18). */
+  readonly seen?: Sighting;
   /** The storage host's alarms. Absent if there is none to answer, and before 0.10.0. */
   readonly alarms?: readonly string[];
 }

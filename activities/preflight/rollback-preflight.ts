@@ -4,18 +4,21 @@
  */
 import { fail, hasCode, messageOf } from '../../core/errors.ts';
 import { replicaText } from '../../core/ids.ts';
+import { warningTerms } from '../../core/migration/overrides.ts';
 import { ownPaths, urisNow } from '../../storage/binding/fences/parking.ts';
 import { existingParent } from '../../storage/binding/locations/access-checks.ts';
 import { bytesText } from '../../core/text/amount-text.ts';
 import { unlessFailing } from '../../storage/binding/locations/location-marker.ts';
 import { copiesOf } from '../../storage/binding/migration/copies.ts';
 import { resultsOf } from '../../storage/binding/migration/migration-history.ts';
+import { isLocked } from '../members/absence.ts';
 import { locationDoubt, type Inspection } from '../steps/checks/copy-findings.ts';
 import { replacedTarget } from '../steps/checks/repair-checks.ts';
 import { requireCurrentVaultDb } from '../steps/checks/vault-db-checks.ts';
 import { gatherFindings, type Check } from './findings.ts';
 import { requireFreeBytes } from './free-space.ts';
 import { checkHooks, hooksOfMode, runHookChecks } from './hook-checks.ts';
+import { judge } from './site-checks.ts';
 import { fileBytes } from './state-size.ts';
 
 /**
@@ -28,6 +31,7 @@ export async function requireWayBack(inspection: Inspection): Promise<void> {
   const { findings, check } = gatherFindings();
   await checkHooks(context, { replica: input.replica, mode }, check);
   await runHookChecks(context, { ...input, direction: 'back', hooks: hooksOfMode[mode] }, check);
+  if (mode !== 'live') await checkSameMember(inspection, check);
   if (mode === 'stopped' && (await areBothThere(inspection))) {
     await checkStrayFiles(inspection, check);
     await checkRoom(inspection, check);
@@ -41,6 +45,15 @@ export async function requireWayBack(inspection: Inspection): Promise<void> {
   const summary = failed.map(({ measured, remedy }) => `${measured} (${remedy})`).join('; ');
   const replica = replicaText(input.replica);
   throw fail('rollback.refused', { replica, summary: summary.slice(0, 900) });
+}
+
+/** A rollback must not stop a server on its copy that would not come back (SITE-17). */
+async function checkSameMember({ context, migration }: Inspection, check: Check): Promise<void> {
+  const { replica, source, target } = migration.input;
+  const { uris } = copiesOf(migration).new;
+  if (context.sites === undefined || !(await unlessFailing(() => isLocked(context, uris)))) return;
+  const site = await context.sites.find({ replica, uris }).catch(() => null);
+  if (site?.sameMember) await judge([site.sameMember([source, target])], warningTerms, check);
 }
 
 async function areBothThere(inspection: Inspection): Promise<boolean> {

@@ -48,8 +48,9 @@ export async function checkSite(
   const [from, to] = [input.source, input.target].map((one) => context.families.familyOf(one).name);
   const change = input.mode === 'binary' ? 'program' : from === to ? 'nothing' : 'setting';
   const kept = from === 'wal' && to === 'wal' ? [settingCheck(site)] : [];
+  const same = site.sameMember?.([input.source, input.target]) ?? [];
   await judge(
-    [...(await dependentChecks(site, terms)), ...site.checks(change), ...kept],
+    [await dependentChecks(site, terms), same, site.checks(change), kept].flat(),
     terms,
     check,
   );
@@ -66,6 +67,7 @@ export async function judge(
       measure().catch((error: unknown) => {
         if (!(error instanceof Obstacle)) return unanswered(claim, error);
         const { message, remedy } = error;
+        if (override === undefined) throw error;
         if (isAllowed(terms, override)) return { warning: message, remedy, override };
         throw new Obstacle(message, `${remedy}, ${overrideText(override)}`, override);
       }),

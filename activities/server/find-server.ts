@@ -8,7 +8,7 @@ import { readFile, readlink, stat } from 'node:fs/promises';
 import { uptime } from 'node:os';
 import { basename } from 'node:path';
 
-import { hasVaultApi, type ProgramName } from '../../core/raft/programs.ts';
+import type { ProgramName } from '../../core/raft/programs.ts';
 import { serverProcesses } from '../../core/raft/server-processes.ts';
 import { ownPaths } from '../../storage/binding/fences/parking.ts';
 import { processStat } from '../../storage/os/process-info.ts';
@@ -91,13 +91,17 @@ export async function runningProcess(
 ): Promise<RunningProcess | null> {
   const [found, root] = [await processStat(pid), await statOf(`/proc/${pid}/root`)];
   if (found === null || (root !== null && !isSameFile(root, await stat('/')))) return null;
-  const declared = /\/.*/.exec(unit?.value('WorkingDirectory') ?? '')?.[0] ?? '/';
   return {
     pid,
     argv: (await procText(pid, 'cmdline')).split('\0').slice(0, -1),
-    cwd: await readlink(`/proc/${pid}/cwd`).catch(() => declared),
+    cwd: await readlink(`/proc/${pid}/cwd`).catch(() => declaredDirectory(unit)),
     startedMs: startedMsOf(found),
   };
+}
+
+/** The working directory of a unit's start. */
+export function declaredDirectory(unit: Unit | null, usual = '/'): string {
+  return /\/.*/.exec(unit?.value('WorkingDirectory') ?? '')?.[0] ?? usual;
 }
 
 /** Both clocks are rounded down, so one more tick keeps this after the real start. */
@@ -156,7 +160,7 @@ export async function serversIn(unit: Unit, program: ProgramName): Promise<numbe
 
 /** The same executable is also the program's command line, and `vault agent` a wrapper. */
 export function isServing(program: ProgramName, argv: readonly string[]): boolean {
-  return argv[1] === (hasVaultApi(program) ? 'server' : 'agent');
+  return argv[1] === serverProcesses[program].subcommand;
 }
 
 export async function isInUnit(pid: number, unit: Unit): Promise<boolean> {

@@ -1,6 +1,10 @@
 /** The sites of this machine, from systemd, /proc and the servers' files. */
 import { hasVaultApi } from '../../core/raft/programs.ts';
+import type { ServerAccess } from '../../schemas/agent-config.ts';
+import { directoryOf } from '../../storage/binding/fences/in-place.ts';
+import type { InstanceUris } from '../../storage/contracts.ts';
 import type { AgentContext } from '../agent-context.ts';
+import { isLocked } from '../members/absence.ts';
 import { serverAccessOf, serverPrograms } from '../members/adapters/registry.ts';
 import { ServerApi } from '../members/adapters/server-api.ts';
 import { Obstacle, uncheckable, type Warning } from '../preflight/findings.ts';
@@ -9,6 +13,7 @@ import { requireKeyPairs } from './key-pairs.ts';
 import { machineSupervision } from './machine-supervision.ts';
 import { procText } from './processes.ts';
 import { requireFiles, type Started } from './required-files.ts';
+import { requireInUse, requireSameMember, sameMemberClaim } from './same-member.ts';
 import { sealCheck } from './seal-check.ts';
 import { configAt, configOf, type ServerConfig } from './server-config.ts';
 import { serverOutputFile } from './server-output.ts';
@@ -61,6 +66,8 @@ async function find(context: AgentContext, node: NodeOnStorage): Promise<Site | 
       ...configChecks(seen, change),
       ...(hasVaultApi(access?.kind) ? [sealCheck({ access, config, running })] : []),
     ],
+    sameMember:
+      access && ((copies) => memberCheck(context, { ...node, copies }, { ...server, access })),
     settingProblem: async () =>
       program === null ? undefined : examineSetting({ ...server, program }, store, askVersion),
     editedStore: async () => {
@@ -86,6 +93,25 @@ async function wrappedSignals({ unit, program, running }: Server): Promise<numbe
     return undefined;
   const processes = await processesIn(unit);
   return signalsReceived({ unit, program, serverPid: running.pid, processes });
+}
+
+function memberCheck(
+  context: AgentContext,
+  { uris, copies }: NodeOnStorage & { readonly copies: readonly InstanceUris[] },
+  { access, running, unit }: Server & { readonly access: ServerAccess },
+): SiteCheck {
+  const measure = async (): Promise<string | Warning> => {
+    const { families } = context;
+    const present = directoryOf(families, uris);
+    if (present === null || families.familyOf(uris).programLock?.(uris) === undefined)
+      return uncheckable(`whether ${sameMemberClaim}: it does not open ${uris.log} itself`);
+    await requireInUse(access, { raftDir: present, isLocked: () => isLocked(context, uris) });
+    if (running === null)
+      return uncheckable(`whether ${sameMemberClaim}: its process is not found`);
+    const other = copies.map((one) => directoryOf(families, one)).find((path) => path !== present);
+    return requireSameMember({ access, running, unit }, { present, other: other ?? undefined });
+  };
+  return { name: 'same member', claim: sameMemberClaim, measure };
 }
 
 function relationChecks({ unit }: Server): SiteCheck[] {

@@ -6,20 +6,26 @@
 import { basename } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 
+import { hasVaultApi } from '../../core/raft/programs.ts';
 import { serverProcesses } from '../../core/raft/server-processes.ts';
+import { directoryOf } from '../../storage/binding/fences/in-place.ts';
 import { processStat } from '../../storage/os/process-info.ts';
 import type { AgentContext } from '../agent-context.ts';
+import { serverAccessOf } from '../members/adapters/registry.ts';
 import {
   findServer,
   holdersOf,
   isInUnit,
+  isSameFile,
   isServing,
   serversIn,
   startedMsOf,
+  statOf,
   variableOf,
   type Server,
 } from './find-server.ts';
-import { procText } from './processes.ts';
+import { openLog, procText } from './processes.ts';
+import { configuredId, differencesOfStart } from './same-member.ts';
 import type { NodeOnStorage, Stray, Supervision } from './site.ts';
 import { killCommand } from './stop-signal.ts';
 import { readUnits, spanMs, stateText, type Unit } from './systemd.ts';
@@ -77,7 +83,45 @@ export function machineSupervision(context: AgentContext): Supervision {
       }
       return null;
     },
+    foresee: (node, raftId) => foresee(context, node, raftId).catch(() => null),
+    hasServer: async (node) => {
+      if (serverAccessOf(context.config, node.replica) === null) return false;
+      const server = await findServer(context, node).catch(() => null);
+      return server?.unit?.value('ActiveState') === 'active';
+    },
+    otherLog: (node) => otherLog(context, node).catch(() => null),
+    serverId: (node) => serverId(context, node).catch(() => undefined),
   };
+}
+
+async function foresee(
+  context: AgentContext,
+  node: NodeOnStorage,
+  raftId: string | undefined,
+): Promise<string[] | null> {
+  if (serverAccessOf(context.config, node.replica) === null) return null;
+  const { program, unit } = await findServer(context, node);
+  const raftDir = directoryOf(context.families, node.uris);
+  if (program === null || unit === null || raftDir === null) return null;
+  return differencesOfStart({ program, unit }, { raftDir, raftId });
+}
+
+async function otherLog(context: AgentContext, node: NodeOnStorage): Promise<string | null> {
+  if (serverAccessOf(context.config, node.replica) === null) return null;
+  const { running } = await findServer(context, node);
+  const own = await statOf(directoryOf(context.families, node.uris) ?? '');
+  if (running === null || own === null) return null;
+  const log = await openLog(running.pid);
+  // The unit may have mounts of its own.
+  const found = log && (await statOf(`/proc/${running.pid}/root${log.raftDir}`));
+  return found && !isSameFile(found, own) ? log.path : null;
+}
+
+async function serverId(context: AgentContext, node: NodeOnStorage): Promise<string | undefined> {
+  const access = serverAccessOf(context.config, node.replica);
+  if (access === null || !hasVaultApi(access.kind)) return undefined;
+  const { running, unit } = await findServer(context, node);
+  return running === null ? undefined : configuredId({ access, running, unit });
 }
 
 interface Seen {

@@ -22,3 +22,10 @@ export async function openPaths(pid: number): Promise<string[]> {
   const names = await readdir(`/proc/${pid}/fd`).catch(() => []);
   return Promise.all(names.map((name) => readlink(`/proc/${pid}/fd/${name}`).catch(() => '')));
 }
+
+/** The log of hashicorp/raft that the process has open, on BoltDB or on WAL. */
+export async function openLog(pid: number): Promise<{ path: string; raftDir: string } | undefined> {
+  const logs = (await openPaths(pid)).map((path) => /^(.+)\/(raft|wal\/wal-meta)\.db$/.exec(path));
+  const [path, raftDir] = logs.find(Boolean) ?? [];
+  return path === undefined || raftDir === undefined ? undefined : { path, raftDir };
+}

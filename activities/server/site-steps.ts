@@ -88,7 +88,7 @@ function termsAfterStop(migration: Migration, request: WithSiteTerms): SiteTerms
 }
 
 /**
- * Runs the site and group checks, and returns the findings that name an override. It returns none
+ * Runs the site and group checks, and returns their refusals, even if overridden. It returns none
  * for a node that is down, perhaps after an earlier attempt, because a refusal would leave it down.
  */
 async function objections(
@@ -100,7 +100,7 @@ async function objections(
   if (site?.isRunning !== true) return [];
   const terms = addOverrides(asked, asked.input.policy.allow);
   await judge(groupChecks(context, asked.input, site.stopManner), terms, check);
-  return findings.filter(({ override }) => override !== undefined);
+  return findings.filter(({ ok, override }) => !ok || override !== undefined);
 }
 
 function refuse(

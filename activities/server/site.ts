@@ -28,7 +28,8 @@ export interface Dependent {
 export interface SiteCheck {
   readonly name: string;
   readonly claim: string;
-  readonly override: Override;
+  /** Absent if no operator may accept the outcome. */
+  readonly override?: Override;
   /** An `Obstacle` means "no", and any other error "unknown". */
   readonly measure: () => Promise<string | Warning>;
 }
@@ -46,6 +47,11 @@ export interface Site {
   dependents(): Promise<readonly Dependent[] | null>;
   /** Whether it would start again. */
   checks(change: Change): readonly SiteCheck[];
+  /**
+   * Whether it would start on its storage, as the same member. Absent for an unknown program.
+   * @param copies those of the migration, between which a hook may move it
+   */
+  readonly sameMember?: ((copies: readonly InstanceUris[]) => SiteCheck) | undefined;
   /** Null if its configuration on disk selects its own store; undefined if that is not visible. */
   settingProblem(): Promise<string | null | undefined>;
   /** The store that the file of a hook of `init` selects; null for any other hook. */
@@ -71,6 +77,14 @@ export interface Supervision {
   untilLooping(node: NodeOnStorage, signal: AbortSignal): Promise<string>;
   /** @returns the unit's state if it does not become active, or does not stay so */
   untilActive(node: NodeOnStorage, signal: AbortSignal): Promise<string | null>;
+  /** How its unit's next start differs from this storage and id; null if that is not visible. */
+  foresee(node: NodeOnStorage, raftId: string | undefined): Promise<readonly string[] | null>;
+  /** Whether the unit of a known program is active. */
+  hasServer(node: NodeOnStorage): Promise<boolean>;
+  /** A Raft log outside the node's storage that the server's process has open. */
+  otherLog(node: NodeOnStorage): Promise<string | null>;
+  /** The id of a server that does not report it, from the settings that it has started with. */
+  serverId(node: NodeOnStorage): Promise<string | undefined>;
 }
 
 /** The machine's own, or those of a simulation. */

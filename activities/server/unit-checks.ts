@@ -44,23 +44,25 @@ export const definitions = (unit: Unit): string[] => [
   ...unit.words('DropInPaths'),
 ];
 
+export const environmentFiles = (unit: Unit): string[] =>
+  unit.values('EnvironmentFiles').map((text) => text.replace(/ \(\S+\)$/, ''));
+
 /** The files whose change takes effect at the next start. */
 export function unitFiles(unit: Unit): string[] {
-  const environment = unit.values('EnvironmentFiles').map((text) => text.replace(/ \(\S+\)$/, ''));
   const programs = unit.commands('ExecStartPre', 'ExecStart').map(({ path }) => path);
-  return [...definitions(unit), ...environment, ...programs];
+  return [...definitions(unit), ...environmentFiles(unit), ...programs];
 }
 
 /** The variables that the unit would give its next start. */
 export async function unitVariables(unit: Unit): Promise<Record<string, string>> {
   const lines = unit.words('Environment');
-  for (const text of unit.values('EnvironmentFiles'))
+  for (const path of environmentFiles(unit))
     lines.push(
-      ...(await readFile(text.replace(/ \(\S+\)$/, ''), 'utf8').catch(() => '')).split('\n'),
+      ...(await readFile(path, 'utf8').catch(() => '')).replaceAll('\\\n', '').split('\n'),
     );
   return Object.fromEntries(
     lines.flatMap((line) => {
-      const [, name, , value = ''] = /^\s*(\w+)=(["']?)(.*)\2\s*$/.exec(line) ?? [];
+      const [, name, , value = ''] = /^\s*(\w+)\s*=\s*(["']?)(.*?)\2\s*$/.exec(line) ?? [];
       return name === undefined ? [] : [[name, value]];
     }),
   );

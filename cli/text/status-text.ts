@@ -6,6 +6,7 @@ import { replicaText } from '../../core/ids.ts';
 import { alarmCheck } from '../../core/migration/host-alarms.ts';
 import { writesCheck } from '../../core/migration/live-remedies.ts';
 import { pausedLocally } from '../../core/migration/machine-notes.ts';
+import { sightingCheck } from '../../core/migration/sighting.ts';
 import { isWarning } from '../../core/migration/warnings.ts';
 import type { MigrationMode } from '../../core/phases.ts';
 import { attemptView } from '../../core/view/attempt-view.ts';
@@ -66,6 +67,7 @@ export function reportText(report: MergedReport, options: TextOptions & GivenPat
     ...waitingLines(view.waiting),
     ...refusalLines(status),
     ...warningLines(status, view),
+    ...unseenLines(status),
     ...failed,
     ...(status.reason == null || failure !== null ? [] : [`because  ${oneLine(status.reason)}`]),
     ...unsaidNotes(report, view),
@@ -129,6 +131,13 @@ function warningLines({ findings }: MigrationStatus, { outcome }: ReplicaView): 
     const todo = check === writesCheck ? ` (${remedy})` : '';
     return `${pc.yellow('warning')}  ${measured}${todo}`;
   });
+}
+
+/** Also after the end, because the outcome does not say whether the node has come back. */
+function unseenLines({ findings }: MigrationStatus): string[] {
+  return findings.flatMap(({ check, measured }) =>
+    check === sightingCheck ? `node     ${measured}` : [],
+  );
 }
 
 function refusalLines({ findings }: MigrationStatus): string[] {

@@ -1,7 +1,18 @@
 /** Why a migration that has cut over, or whose machine went back in time, waits for a person. */
+import { retry } from '../text/advice.ts';
 import { advising, needsOperator, type ErrorDefinition } from './definition.ts';
 
 export const afterCutoverErrors = {
+  'start.wrong-state': {
+    ...needsOperator,
+    message: 'The node of {replica} does not come back as itself on {copy}: {found}. {action}',
+    ...advising(
+      'Both copies are kept. Any writes that the node has accepted on other storage are only there. Correct its configuration, its unit or the "repoint" hook. If it has created a log of another family in the directory of the copy, move that away. Then ',
+      retry('resume'),
+      '.',
+      { installed: ' If the node has no adapter, start it first.' },
+    ),
+  },
   'finalize.target-damaged': {
     ...needsOperator,
     message: 'Cannot finalize {replica}, because its source may be the last good copy. {found}',

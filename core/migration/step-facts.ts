@@ -84,6 +84,16 @@ interface Trim {
   trimmedBytes: number;
 }
 
+/**
+ * How much the agent has seen of a started node (SITE-18). `node`: it serves, on storage that the
+ * agent cannot see. `copy`: it has the copy open. `member`: it also has the identity that it had.
+ */
+export type Sighting = 'nothing' | 'node' | 'copy' | 'member';
+
+interface Seen {
+  seen: Sighting;
+}
+
 interface Room {
   /** Free space and the source's free pages, from which the soak's low mark follows (SPACE-6). */
   roomBytes: number;
@@ -97,8 +107,17 @@ interface Room {
  * for people.
  */
 interface FactsByPhase {
-  /** The checks of its site could have refused it, so they may refuse later steps too. */
-  stop: { siteChecked: true };
+  stop: {
+    /** The checks of its site could have refused it, so they may refuse later steps too. */
+    siteChecked: true;
+    /** Its adapter answered before the stop and not after it, so it speaks for this very node. */
+    fellSilent: true;
+    /** The agent's reading of its unit agreed with the running server, and so can be trusted. */
+    isForeseen: true;
+    /** As the node reported them before the stop. */
+    raftId: string;
+    commitIndex: string;
+  };
   look: Search;
   mirror: { mirror: string; digestVersion: number };
   copy: Range & { place: string; digestVersion: number } & Trim;
@@ -109,7 +128,8 @@ interface FactsByPhase {
   swap: Cutover & Saving;
   /** The copy's log URI, the tag that it was parked under, and its stamp. */
   admit: { admitted: string; from: string; generation: number } & Saving & PlacedVaultDb;
-  probe: Room;
+  probe: Room & Seen;
+  'probe-back': Seen;
   /**
    * `deleted`, `not found`, or where it is kept. Earlier agents did not check the survivor. Its
    * sizes are those of the cutover, unless the compacted `vault.db` has been replaced.

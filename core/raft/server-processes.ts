@@ -13,6 +13,8 @@ export interface Listener {
 
 interface ServerProcess {
   readonly executable: RegExp;
+  /** The first argument of a server. */
+  readonly subcommand: string;
   readonly configFlags: readonly string[];
   /** Where its API may be. `blocks` has the same settings, apart for each block. */
   readonly listeners: (settings: Settings, blocks: readonly Settings[]) => Listener[];
@@ -29,6 +31,7 @@ const isOn = (value: string) => /^(1|t|true)$/i.test(value);
 export const serverProcesses: Readonly<Record<ProgramName, ServerProcess>> = {
   consul: {
     executable: /^consul/,
+    subcommand: 'agent',
     configFlags: ['-config-dir', '-config-file'],
     listeners: (settings) => {
       const at = (scheme: string, usual: number) => ({
@@ -42,6 +45,7 @@ export const serverProcesses: Readonly<Record<ProgramName, ServerProcess>> = {
   },
   nomad: {
     executable: /^nomad/,
+    subcommand: 'agent',
     configFlags: ['-config'],
     listeners: (settings) => {
       const get = (...names: string[]) => first(settings, ...names);
@@ -67,6 +71,7 @@ function vaultProcess(executable: RegExp, idVariable: string): ServerProcess {
   const storages = ['ha_storage', 'ha_backend', 'storage', 'backend'];
   return {
     executable,
+    subcommand: 'server',
     configFlags: ['-config'],
     listeners: (_settings, blocks) =>
       blocks.flatMap((block) => {

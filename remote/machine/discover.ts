@@ -7,12 +7,7 @@ import { basename, join } from 'node:path';
 
 import { serverPrograms } from '../../activities/members/adapters/registry.ts';
 import { runningProcess } from '../../activities/server/find-server.ts';
-import {
-  environmentOf,
-  openPaths,
-  processes,
-  procText,
-} from '../../activities/server/processes.ts';
+import { environmentOf, openLog, processes, procText } from '../../activities/server/processes.ts';
 import { configAt, configOf } from '../../activities/server/server-config.ts';
 import { blocksOf, flagsOf, unitOf } from '../../activities/server/server-settings.ts';
 import { pathToEdit, settingProblem } from '../../activities/server/setting-checks.ts';
@@ -110,7 +105,7 @@ export async function serverProcess(given: Question) {
         ? serverProcesses[given.program].executable.test(basename(argv[0] ?? ''))
         : unit === given.unit.replace(/\.service$/, '');
     if (!isMeant || unit === undefined) continue;
-    const raftDir = await openRaftDir(pid);
+    const raftDir = (await openLog(pid))?.raftDir;
     if (raftDir !== undefined) found.push({ pid, argv, unit, raftDir: given.raftDir ?? raftDir });
     else withoutLog.push(pid);
   }
@@ -129,11 +124,6 @@ export async function serverProcess(given: Question) {
   throw new Error(`${server.unit} and ${other.unit} both run ${title}; choose one with --unit`);
 }
 
-async function openRaftDir(pid: number): Promise<string | undefined> {
-  const logs = (await openPaths(pid)).map((path) => /^(.+)\/(raft|wal\/wal-meta)\.db$/.exec(path));
-  return logs.find(Boolean)?.[1];
-}
-
 const withHooks = 'use --inventory with hooks that stop and start it (docs/integrate/hooks.md)';
 
 function containerText(program: ProgramName): string {
@@ -150,7 +140,7 @@ async function otherServerText({ program, unit: named }: Question): Promise<stri
   const { title } = programs[program];
   for (const { pid, argv } of await processes()) {
     const runs = serverProcesses[program].executable.test(basename(argv[0] ?? ''));
-    if (!runs || (await openRaftDir(pid)) === undefined) continue;
+    if (!runs || (await openLog(pid)) === undefined) continue;
     if (await isInContainer(pid)) return containerText(program);
     const unit = unitOf(await procText(pid, 'cgroup'));
     return unit === undefined

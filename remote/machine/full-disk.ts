@@ -1,13 +1,15 @@
 /** Finds a server that does not answer by its unit and its files, and frees its disk (SPACE-7). */
 import { lookup } from 'node:dns/promises';
 import { realpath } from 'node:fs/promises';
-import { networkInterfaces } from 'node:os';
-import { dirname, resolve } from 'node:path';
+import { hostname, networkInterfaces } from 'node:os';
+import { dirname } from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
 
+import { declaredDirectory } from '../../activities/server/find-server.ts';
+import { memberSettings } from '../../activities/server/member-settings.ts';
+import { declaredWords } from '../../activities/server/next-start.ts';
 import { unitVariables } from '../../activities/server/unit-checks.ts';
 import { configOf } from '../../activities/server/server-config.ts';
-import { blocksOf, flagsOf } from '../../activities/server/server-settings.ts';
 import { readUnits, startUnits, type Unit } from '../../activities/server/systemd.ts';
 import { hasCode } from '../../core/errors.ts';
 import { leastFreeBytes } from '../../core/migration/space-budget.ts';
@@ -21,16 +23,6 @@ import { freedBytes, trimmingOf, type TrimmedDirectory } from '../../storage/tri
 import type { DiskQuestion, FullDisk, FullDiskCalls } from '../full-disk.ts';
 import { serverProcess } from './discover.ts';
 import { unitOf } from './server-output.ts';
-
-const ofVault = { settings: ['storage/raft/path', 'ha_storage/raft/path'], raft: 'raft' };
-
-/** The settings that name the data directory, by precedence, and the Raft directory in it. */
-const dataDirectories: Readonly<Record<ProgramName, { settings: string[]; raft: string }>> = {
-  consul: { settings: ['-data-dir', 'data_dir'], raft: 'raft' },
-  nomad: { settings: ['-data-dir', 'data_dir'], raft: 'server/raft' },
-  vault: ofVault,
-  openbao: ofVault,
-};
 
 /** A server that systemd keeps restarting holds its lock for about this long each time. */
 const crashSeconds = 15;
@@ -119,14 +111,11 @@ async function installedServer(
 }
 
 async function configuredRaftDir(program: ProgramName, unit: Unit): Promise<string> {
-  const argv = unit.commands('ExecStart').flatMap(({ line }) => line.split(' '));
-  const cwd = /\/.*/.exec(unit.value('WorkingDirectory'))?.[0] ?? '/';
-  const config = await configOf(program, { argv, cwd }, await unitVariables(unit));
-  const inFiles = config.files.flatMap(({ text }) => blocksOf(text ?? '').flat());
-  const values = new Map([...inFiles, ...flagsOf(argv)]);
-  const { settings, raft } = dataDirectories[program];
-  const data = settings.map((name) => values.get(name)).find(Boolean);
-  return data === undefined ? programs[program].raftDir : resolve(cwd, data, raft);
+  const variables = await unitVariables(unit);
+  const [argv, cwd] = [declaredWords(unit, variables), declaredDirectory(unit)];
+  const config = await configOf(program, { argv, cwd }, variables);
+  const launch = { argv, cwd, variables, files: config.files };
+  return memberSettings(program, launch, hostname()).storage?.raftDir ?? programs[program].raftDir;
 }
 
 async function isThisMachine(host: string): Promise<boolean> {

@@ -135,8 +135,8 @@ export async function failedAttempt(
     hasCode(error, 'target.damaged');
   const said = isLoss ? String(error.details['found']) : withoutOutput(messageOf(error));
   const reason = said.slice(0, longestReason);
-  if (isLoss || hasCode(error, 'start.not-repeated') || previous?.isRepeated === false)
-    return { reason, isRepeated: false };
+  const needsPerson = hasCode(error, 'start.not-repeated') || hasCode(error, 'start.wrong-state');
+  if (isLoss || needsPerson || previous?.isRepeated === false) return { reason, isRepeated: false };
   const record = await recordStore(context, { replica }).read();
   const isStart = record !== null && isStartPhase(record.migration?.phase ?? null);
   // Only a start of its own may have changed the files since the previous attempt.

@@ -142,6 +142,75 @@ describe.skipIf(lacksMachines || missing('consul'))('three Consul servers', long
   );
 });
 
+describe.runIf(isExhaustive && !lacksMachines && !missing('consul'))(
+  'a Consul server',
+  long,
+  () => {
+    const file = '/etc/consul.d/consul.hcl';
+    const move = `sed -i s,/opt/consul,/opt/consul/new, ${file}`;
+    shareCluster('consul', { size: 1 });
+
+    test('another data_dir, and a requisite that has ended, are refused [SITE-15] [SITE-17]', async () => {
+      await first.write('/etc/systemd/system/gate.service', '[Service]\nExecStart=/bin/true\n');
+      await amendUnit(first, '[Unit]\nRequisite=gate.service\n');
+      await first.run(`cp ${file} before; ${move}`);
+      const text = await refused('--compact --soak 1');
+      expect(text).toContain(`data_dir is "/opt/consul/new" in ${file}, but was "/opt/consul"`);
+      expect(text).toContain('has Requisite=gate.service, which would not be active');
+      await first.run(`cp before ${file}`);
+      await amendUnit(first, '');
+    });
+
+    test('one whose data_dir changes while it is down is not started, or is stopped at once [SITE-18]', async () => {
+      const moving = (at: string): Promise<void> =>
+        amendUnit(first, `[Service]\n${at}=+/bin/${move}\n`);
+      await moving('ExecStopPost');
+      expect(await refused('--compact --soak 1')).toMatch(/data_dir is .*It was not started/);
+      await first.run(`test ! -e /opt/consul/new; cp before ${file}`);
+      await moving('ExecStartPre');
+      expect(await refused('--compact --soak 1')).toContain(
+        'has opened /opt/consul/new/raft/raft.db. The agent has stopped it',
+      );
+      await first.run('systemctl show -P MainPID consul | grep -x 0');
+      await first.run(`ls /opt/consul/raft{,.quorumshift-*-source}/raft.db; cp before ${file}`);
+      await amendUnit(first, '');
+      expect((await migrate('--compact --soak 1').result()).outcome).toBe('soaked');
+      expect(await cluster.lostKeys()).toEqual([]);
+    });
+
+    test('a rollback leaves a server running that would not come back [SITE-17]', async () => {
+      await first.run(`echo 'datacenter = "other"' >>${file}`);
+      expect(await refused('--rollback')).toMatch(/datacenter is \W+other/);
+      await first.run(`systemctl is-active consul; cp before ${file}`);
+      expect((await migrate('--rollback').result()).outcome).toBe('rolled-back');
+    });
+  },
+);
+
+for (const [program, edit, found] of [
+  ['nomad', 'echo region = \\"other\\" >>/etc/nomad.d/nomad.hcl', /region is \W+other/],
+  ['vault', 'echo VAULT_RAFT_NODE_ID=other >>/etc/vault.d/vault.env', /NODE_ID is \W+other/],
+] as const) {
+  const isMissing = program === 'nomad' ? missing('nomad') : missing('vault');
+  describe.runIf(isExhaustive && !lacksMachines && !isMissing)(
+    `${program}’s identity`,
+    long,
+    () => {
+      shareCluster(program);
+
+      test('is confirmed after a harmless change, and guarded on every server [SITE-17]', async () => {
+        for (const server of cluster.servers) await server.run(`touch /etc/${program}.d/*`);
+        const { code, text, out } = await migrate('--compact --dry-run').ended;
+        expect(code, text).toBe(0);
+        expect(text + out).not.toContain('same member');
+        for (const server of cluster.servers) await server.run(edit);
+        const refusal = await refused('--compact --dry-run');
+        expect(refusal.match(new RegExp(found, 'g'))?.length).toBeGreaterThanOrEqual(3);
+      });
+    },
+  );
+}
+
 describe.runIf(isExhaustive && !lacksMachines && !missing('vault'))('a Vault server', long, () => {
   const file = '/etc/vault.d/vault.hcl';
   shareCluster('vault', { size: 1 });
