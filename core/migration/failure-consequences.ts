@@ -24,9 +24,18 @@ export function isFailedStart(phase: Phase | null, code: string | undefined): bo
 export function consequencesOf(
   code: ErrorCode | null,
   details: unknown,
-): { readonly choices?: readonly Loss[]; readonly forbidsStart?: true } {
-  if (code === 'migration.needs-choice') return { choices: choicesIn(details), forbidsStart: true };
-  const side = typeof details === 'object' && details !== null && 'side' in details && details.side;
+): {
+  readonly choices?: readonly Loss[];
+  readonly instead?: 'rollback';
+  readonly forbidsStart?: true;
+} {
+  const { side, instead } = (details ?? {}) as { side?: unknown; instead?: unknown };
+  if (code === 'migration.needs-choice')
+    return {
+      choices: choicesIn(details),
+      ...(instead === 'rollback' && { instead }),
+      forbidsStart: true,
+    };
   const lacksSource = code === 'location.missing' && side !== 'target';
   return lacksSource || forbiddingStart.includes(code) ? { forbidsStart: true } : {};
 }

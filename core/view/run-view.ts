@@ -9,7 +9,7 @@ import { clusterWorkflowId, replicaText, replicaWorkflowId, type ReplicaName } f
 import { effectText, totalEffectText, type WithEffect } from '../migration/compaction.ts';
 import { freezeText, type WithFreezes } from '../migration/freezes.ts';
 import { holdText, type Hold } from '../migration/holds.ts';
-import { lossNames } from '../migration/losses.ts';
+import { sides } from '../migration/losses.ts';
 import type { Account } from '../situation/answers.ts';
 import { resumeCommand } from '../situation/commands.ts';
 import { situationTexts, standingText } from '../situation/sentences.ts';
@@ -52,6 +52,8 @@ export interface Wait {
   readonly remedy: string;
   /** The code of the error that caused the wait. */
   readonly code?: string;
+  /** The request that avoids an offered loss, if a repair and a resume do not. */
+  readonly instead?: 'rollback';
   /** The start of the wait. Null if the workflow does not record when it began. */
   readonly sinceMs: number | null;
 }
@@ -253,6 +255,8 @@ export function namedWait(
 
 /**
  * The command for a pending decision, which a plain `resume` would only ask again; null if none.
+ * It gives up data only if each copy has writes of its own. A disk or a file may come back, and a
+ * resume then loses nothing (CUT-12).
  * @param of whose status shows it. A fleet leaves a reverted machine to its cluster (OPS-10)
  */
 export function choiceCommand(
@@ -266,9 +270,10 @@ export function choiceCommand(
       const form = status.accounts === undefined ? {} : { lift: [] };
       return `${resumeCommand(run, form)} --allow reverted-machine`;
     }
-    const choices = lossNames.filter((loss) => status?.actions.includes(`accept ${loss}`));
-    // Even a single loss is in brackets, so that nobody accepts it by pasting the line.
-    if (choices.length > 0)
+    if (status?.waiting?.instead === 'rollback' && status.actions.includes('rollback'))
+      return `quorumshift rollback ${replicaText(replica)}`;
+    const choices = sides.map((side) => `${side}-lost`);
+    if (choices.every((loss) => status?.actions.includes(`accept ${loss}`)))
       return `quorumshift accept ${replicaText(replica)} <${choices.join('|')}>`;
   }
   return null;

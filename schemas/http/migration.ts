@@ -24,6 +24,7 @@ import {
   migrationSummarySchema,
   spaceSchema,
   stepOutcomeSchema,
+  insteadSchema,
 } from './summary.ts';
 
 const count = z.number().int().min(0);
@@ -219,7 +220,7 @@ export const waitingFields = {
 };
 
 export const waitingSchema = z
-  .object({ kind: z.enum(waitingKinds), ...waitingFields })
+  .object({ kind: z.enum(waitingKinds), ...waitingFields, instead: insteadSchema })
   .meta({ id: 'Waiting' });
 
 export const migrationStatusSchema = z

@@ -23,11 +23,17 @@ export const headline = z
   })
   .meta({ id: 'Headline' });
 
+export const insteadSchema = z
+  .literal('rollback')
+  .exactOptional()
+  .describe('the request that avoids an offered loss, if a repair and a resume do not');
+
 const wait = z
   .object({
     kind: z.string(),
     reason: z.string(),
     remedy: z.string(),
+    instead: insteadSchema,
     code: z.string().exactOptional(),
     sinceMs: moment,
     endsMs: z.number().exactOptional().describe('of a soak: the earliest time of its end'),

@@ -122,10 +122,8 @@ compaction('two copies at one path are told apart [CUT-9] [CUT-15]', {
   'at repoint, source is deleted, repoint': proofLeadsTo(undefined, 'raft:m1-target'),
   'at repoint, source is unfenced by hand, source is written, repoint': refuses('target.damaged'),
   'at repoint, source loses its fences, source starts empty, repoint': asks('source-lost'),
-  'at repoint, source loses its fences, source starts empty, accept source-lost, admit': [
-    fails('fence.unexpected'),
-    leaves('old', 'old:m1-source', 'old:m1-target'),
-  ],
+  'at repoint, source loses its fences, source starts empty, repoint fails, accept source-lost, admit':
+    [fails('fence.unexpected'), leaves('old', 'old:m1-source', 'old:m1-target')],
   'at repoint, target is unfenced by hand, repoint': goesTo('admit', { warning: undefined }),
   'at repoint, target is unfenced by hand, start': leaves('old', 'old:m1-source'),
   'at repoint, admit': [

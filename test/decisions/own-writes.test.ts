@@ -1,4 +1,6 @@
 /** The decisions about a copy with writes of its own. stories.ts explains the tables. */
+import { expect } from 'vitest';
+
 import { events } from './events.ts';
 import { liveStories } from './live-events.ts';
 import { Machine } from './machine.ts';
@@ -103,7 +105,10 @@ const returning = 'at soak, rollback, at repoint-back, target is restored over i
 
 stories('a node is not pointed away from its own writes [CUT-26]', {
   [`${cancelled}, repoint`]: asks('source-lost', 'The target holds entries 1..9'),
-  [`${cancelled}, accept source-lost, at ended`]: [runsOn('target'), leaves('old:m1-found', 'new')],
+  [`${cancelled}, repoint fails, accept source-lost, at ended`]: [
+    runsOn('target'),
+    leaves('old:m1-found', 'new'),
+  ],
   [`${cancelled}, source is unmounted, repoint`]: asks('source-lost', 'had no fence'),
   [`${unfenced}, ${further}, rollback, at rollback-digest, cancel, source is unmounted, repoint`]:
     fails('migration.needs-choice', 'had no fence'),
@@ -121,15 +126,26 @@ stories('a node is not pointed away from its own writes [CUT-26]', {
 stories('finalize asks before it leaves writes behind, and never deletes them [CUT-26] [CUT-7]', {
   [`${restored}, finalize`]: [leaves('old:m1-found', 'new'), fences('source', 'deleted')],
   [`${diverged}, finalize`]: asks('source-lost', 'To keep the source and delete nothing'),
-  [`${diverged}, accept source-lost, finalize`]: [
+  [`${diverged}, finalize fails, accept source-lost, finalize`]: [
     leaves('old:m1-found', 'new'),
     records({ lastEnded: { leftAside: [{ kind: 'instance' }] } }),
   ],
   [`${restored}, node runs on its source, accept target-behind, finalize`]:
     refuses('replica.changed-by-hand'),
-  'at soak, source is written, finalize': asks('source-lost'),
+  'at soak, source is written, finalize': [
+    asks('source-lost', 'A rollback keeps'),
+    ({ error }) => expect(error).toHaveProperty('details.instead', 'rollback'),
+  ],
   'at soak, source is written, target is written, finalize': leaves('new'),
-  'at soak, source is written, accept source-lost, finalize': [
+  'at soak, source is written, finalize fails, accept source-lost, source is written, finalize':
+    asks('source-lost'),
+  'at soak, source is written, finalize fails, accept source-lost, source is written, finalize fails, finalize':
+    asks('source-lost'),
+  'at soak, source is written, finalize fails, accept source-lost, source is written, finalize fails, accept source-lost, finalize':
+    leaves('old:retired-m1', 'new'),
+  'at soak, target loses its stamp, finalize fails, accept target-behind, source is written, finalize':
+    asks('source-lost'),
+  'at soak, source is written, finalize fails, accept source-lost, finalize': [
     goesTo('ended', { reason: /writes that the target lacks/ }),
     leaves('old:retired-m1', 'new'),
   ],

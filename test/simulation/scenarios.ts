@@ -33,6 +33,7 @@ export const scenarios: Readonly<Record<string, AnyScenario>> = {
       ...faultKinds.map((kind) => `fault ${kind}`),
       ...['source', 'target'].map((side) => `in memory: ${side}`),
       'a machine goes back in time',
+      ...['resume', 'rollback', 'accept'].map((verb) => `a loss is offered, and next is ${verb}`),
     ],
   },
   cluster: {

@@ -219,7 +219,7 @@ export function afterFailure(
     isComparison = phaseOf(state) === 'soak-validate',
   }: { readonly isResumed: boolean; readonly isComparison?: boolean; readonly nowMs: number },
 ): void {
-  const { kind, reason, remedy, choices = [] } = failure;
+  const { kind, reason, choices = [] } = failure;
   if (kind === 'too-late') {
     const isAhead = (state.decided.approval?.untilMs ?? 0) - nowMs > clockSlackMs;
     expireApproval(state, isAhead ? 'the machine’s clock is ahead' : 'its window had ended');
@@ -239,7 +239,7 @@ export function afterFailure(
       state.trouble.suspended &&
       `${state.trouble.suspended.problem.reason}. Its restart failed too: `;
     if (before !== undefined) withdraw(state, 'forward');
-    const said = { reason: (before ?? '') + reason, remedy: orRollBack(state, remedy) };
+    const said = { reason: (before ?? '') + reason, remedy: orRollBack(state, failure) };
     noteProblem(state, { ...problemOf(failure), ...said }, choices);
   }
 }
@@ -279,13 +279,21 @@ function turnToRestart(state: ReplicaState, failure: Failure): boolean {
   return true;
 }
 
-export function problemOf({ reason, remedy, code }: Failure): Problem {
-  return { kind: 'failed', reason, remedy, code: code ?? 'unexpected' };
+export function problemOf({ reason, remedy, code, instead }: Failure): Problem {
+  return {
+    kind: 'failed',
+    reason,
+    remedy,
+    code: code ?? 'unexpected',
+    ...(instead && { instead }),
+  };
 }
 
 /** Adds the alternatives for a replica that stays down until an operator decides. */
-function orRollBack(state: ReplicaState, remedy: string): string {
+function orRollBack(state: ReplicaState, { remedy, instead }: Failure): string {
   if (state.decided.rollback !== null || !canRollBack(state)) return remedy;
   const name = replicaText(state.input.replica);
+  if (instead === 'rollback')
+    return `Keep those writes with "quorumshift rollback ${name}". Otherwise accept the offered loss.`;
   return `${remedy} Or roll back to the source with "quorumshift rollback ${name}".`;
 }

@@ -34,6 +34,8 @@ export interface Failure {
   readonly code?: ErrorCode;
   /** The losses that the machine offers an operator to accept; absent if none. */
   readonly choices?: readonly Loss[];
+  /** The request that avoids those losses, if a repair and a resume do not. */
+  readonly instead?: 'rollback';
   /** No node may be started before an operator has acted, in either direction (AVAIL-3). */
   readonly forbidsStart?: true;
 }

@@ -76,8 +76,6 @@ export async function judgeFinalize(
 
 /** @throws `migration.needs-choice` if finalize would leave writes behind (CUT-26) */
 async function requireNoRival(inspection: Inspection): Promise<void> {
-  // That choice covers whatever the target lacks, and finalize then keeps the source.
-  if (hasAccepted(inspection.migration, 'target-behind')) return;
   const rivals = await undecidedRivals(inspection, { kept: 'target' });
   const isAdoptable = rivals.some(({ side, tag }) => side === 'source' && tag === null);
   await requireGivenUp(inspection, rivals, isAdoptable ? [sourceOffer(inspection)] : []);

@@ -2,7 +2,7 @@
  * Reads the copies that a step of a stopped migration would leave behind, and finds those with
  * writes that the kept copy lacks (CUT-26). The node may be running, so no lock is taken.
  */
-import type { Side } from '../../../core/migration/losses.ts';
+import { sides, type Side } from '../../../core/migration/losses.ts';
 import { commonFactsOf, type StepFacts } from '../../../core/migration/step-facts.ts';
 import { instanceText } from '../../../core/text/instance-text.ts';
 import { unlessFailing } from '../../../storage/binding/locations/location-marker.ts';
@@ -11,7 +11,6 @@ import { needsChoice } from '../../../storage/binding/migration/loss-choice-erro
 import { copiedRanges } from '../../../storage/binding/migration/earlier-records.ts';
 import {
   copiedOutline,
-  hasAccepted,
   recordedOutline,
   resultsOf,
 } from '../../../storage/binding/migration/migration-history.ts';
@@ -30,6 +29,7 @@ import type { AgentContext } from '../../agent-context.ts';
 import { locationDoubt, readingText, type Inspection } from './copy-findings.ts';
 import { otherCopies, type OtherCopy } from './other-copies.ts';
 import { asDamage, locate, peek, readOutline } from './read-copy.ts';
+import { noteOffer, wasAnswered } from './shown-writes.ts';
 
 /** A copy that holds, or may hold, writes that the kept copy lacks. */
 export interface Rival extends Pick<OtherCopy, 'side' | 'tag' | 'isOwn'> {
@@ -68,7 +68,7 @@ export async function undecidedRivals(inspection: Inspection, choice: Choice): P
 /**
  * For a step that keeps the target.
  * @param offer another way out, for the operator
- * @throws `migration.needs-choice` unless the operator has given up each rival
+ * @throws `migration.needs-choice` unless the operator has given up each rival as it is now
  */
 export async function requireGivenUp(
   inspection: Inspection,
@@ -76,11 +76,19 @@ export async function requireGivenUp(
   offer: readonly string[] = [],
 ): Promise<void> {
   const { context, migration } = inspection;
-  const open = rivals.find(({ side }) => !hasAccepted(migration, `${side}-lost`));
-  if (open === undefined) return;
-  const kept = readingText('target', await readOutline(context, copyOn(migration, 'target')));
-  const found = [open.found, kept, ...offer];
-  throw needsChoice({ replica: migration.input.replica, found, choices: [`${open.side}-lost`] });
+  for (const side of sides) {
+    const own = rivals.filter((rival) => rival.side === side);
+    const asked = { loss: `${side}-lost`, states: own.map(stateOf).join('; ') } as const;
+    if (own.length === 0 || (await wasAnswered(inspection, asked))) continue;
+    await noteOffer(inspection, asked);
+    const kept = readingText('target', await readOutline(context, copyOn(migration, 'target')));
+    throw needsChoice({
+      replica: migration.input.replica,
+      found: [...own.slice(0, 2).map(({ found }) => found), kept, ...offer],
+      choices: [asked.loss],
+      mayRollBack: side === 'source' && migration.rollback === null,
+    });
+  }
 }
 
 /** The facts by which later steps know not to ask again. A further write makes them ask. */

@@ -11,15 +11,20 @@ export interface Question {
   readonly found: readonly string[];
   /** Empty if no copy is left to choose. */
   readonly choices: readonly Loss[];
+  /** A rollback keeps the writes in question, unless it finds that both copies have their own. */
+  readonly mayRollBack?: boolean;
 }
 
 /** In characters. Temporal replaces a failure of more than 4 KiB, details included. */
 const longestFinding = 280;
 
+const rollbackKeeps = 'A rollback keeps these writes, or asks if the target has its own too';
+
 /** `details.choices` holds the choices, separated by spaces. The workflow offers only these. */
-export function needsChoice({ replica, found, choices }: Question): QuorumshiftError {
+export function needsChoice(question: Question): QuorumshiftError {
+  const { replica, found, choices, mayRollBack = false } = question;
   const name = replicaText(replica);
-  const findings = found.map(shortened).join('. ');
+  const findings = [...found.map(shortened), ...(mayRollBack ? [rollbackKeeps] : [])].join('. ');
   if (choices.length === 0) return fail('migration.no-copy', { replica: name, found: findings });
   const offer = offerText(choices, (loss) =>
     ownReader() === 'migrate'
@@ -31,6 +36,7 @@ export function needsChoice({ replica, found, choices }: Question): QuorumshiftE
     found: findings,
     offer,
     choices: choices.join(' '),
+    ...(mayRollBack && { instead: 'rollback' }),
   });
 }
 

@@ -202,18 +202,20 @@ test.each([
   },
 );
 
-test('a pending choice of loss is named in place of resume, also by the rollout', () => {
-  const failed = waits('failed');
-  const state = at('start', {
-    ...failed,
-    problem: failed.waiting,
-    choices: ['target-lost', 'target-behind'],
-  });
-  const next = 'quorumshift accept kv/n1 <target-lost|target-behind>';
-  expect(seen(state).next).toBe(next);
+test.each([
+  [['source-lost'], {}, /^quorumshift resume kv\/n1/],
+  [['target-lost', 'target-behind'], {}, /^quorumshift resume kv\/n1/],
+  [['source-lost'], { instead: 'rollback' }, /^quorumshift rollback kv\/n1$/],
+  [['source-lost', 'target-lost'], {}, /^quorumshift accept kv\/n1 <source-lost\|target-lost>$/],
+] as const)('with the choices %j and %j, next is %s [CUT-12]', (choices, more, next) => {
+  const waiting = { ...waits('failed').waiting, ...more };
+  const state = at('soak', { waiting, problem: waiting, choices });
+  expect(seen(state).next).toMatch(next);
   const run = 'running';
   const migrations = [{ ...state.input, run, status: replicaStatus(state), progress: null }];
-  expect(clusterView({ run, status: clusterStatus(cluster(), nowMs), migrations }).next).toBe(next);
+  const ofRollout = clusterView({ run, status: clusterStatus(cluster(), nowMs), migrations }).next;
+  // Without a decision of its member, the rollout has its own advice.
+  expect(ofRollout === seen(state).next).toBe(!next.source.includes('resume'));
 });
 
 test('a paused migration says that its rollback waits', () => {

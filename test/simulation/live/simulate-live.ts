@@ -154,6 +154,7 @@ class LiveSimulation implements LiveObserver {
     const ending = error === null ? `${outcome}` : `${outcome}: ${messageOf(error)}`;
     this.#noteOnce('status', `the run has ended as ${ending}`);
     world.reached.add(`outcome ${outcome}`);
+    operator.checkAdvice();
     if (!this.#faults.isCalm) return;
     if (outcome === 'finalized' || outcome === 'rolled-back' || operator.hasPromoted) {
       return this.#checkEnd(outcome);

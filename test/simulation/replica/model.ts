@@ -103,6 +103,8 @@ export class Model {
 
   /** The product has changed something on the machine. */
   touched(what: string): void {
+    // A keep-alive tells a reverted machine that its node is meant to stay down (AVAIL-6).
+    if (what.includes('contact.json')) return;
     if (this.isReverted) this.#world.violate('a reverted machine is changed unasked', what);
   }
 

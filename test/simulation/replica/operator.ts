@@ -8,10 +8,12 @@ import { lastSeenIn } from '../../../client/temporal/last-seen.ts';
 import { messageOf } from '../../../core/errors.ts';
 import { replicaWorkflowId } from '../../../core/ids.ts';
 import type { Loss } from '../../../core/migration/losses.ts';
+import { strictTerms, warningTerms } from '../../../core/migration/overrides.ts';
+import { withSafeguards } from '../../../core/migration/safeguards.ts';
 import { inputDigest } from '../../../schemas/input-digest.ts';
 import type { MigrationInput } from '../../../schemas/migration.ts';
 import type { MigrationStatus, Waiting } from '../../../workflows/messages.ts';
-import { checkNextSteps } from '../next-steps.ts';
+import { checkNextSteps, printed } from '../next-steps.ts';
 import type { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
 import type { Model } from './model.ts';
@@ -34,6 +36,8 @@ export class Operator {
   readonly workflowId: string;
   /** No sound copy is left, and the operator replaces the member. */
   hasGivenUp = false;
+  /** Without them, the migration is one that 0.16.0 has begun. */
+  hasSafeguards = false;
   /** Stops the node by hand, bypassing the hooks. */
   stopNode: () => void = () => {};
   /** Undoes {@link stopNode}. Another node that is down is started only if it `hasCrashed`. */
@@ -50,6 +54,8 @@ export class Operator {
   /** By the reason of the wait. */
   readonly #resumes = new Map<string, number>();
   #shown = '';
+  #advisedLoss: string | null = null;
+  #hasAccepted = false;
 
   constructor(server: Server, { input, model }: { input: MigrationInput; model: Judge }) {
     this.#server = server;
@@ -63,7 +69,8 @@ export class Operator {
   start(): void {
     const input = this.#input;
     const seen = lastSeenIn(this.#server.runOf(this.workflowId)?.received ?? []);
-    const args = [{ input, inputDigest: inputDigest(input), notifies: true, ...seen }];
+    const site = withSafeguards(warningTerms, this.hasSafeguards ? strictTerms : {});
+    const args = [{ input, inputDigest: inputDigest(input), notifies: true, site, ...seen }];
     void this.#server.start({ type: 'migrateReplica', workflowId: this.workflowId, args });
   }
 
@@ -71,7 +78,9 @@ export class Operator {
     const status = this.#server.runOf(this.workflowId)?.query('status') as
       | MigrationStatus
       | undefined;
-    if (status !== undefined) checkNextSteps(this.#server, this.workflowId, status);
+    if (status === undefined) return undefined;
+    checkNextSteps(this.#server, this.workflowId, status);
+    this.#noteNext(status);
     return status;
   }
 
@@ -92,6 +101,7 @@ export class Operator {
     this.#world.reached.add(`request ${action}`);
     if (action === continuing) this.onContinue();
     if (verb === 'accept') this.#model.accept(loss as Loss);
+    this.#hasAccepted ||= verb === 'accept';
     try {
       await this.#server.update(this.workflowId, { name: updates[action] ?? verb, given });
     } catch (error) {
@@ -120,13 +130,33 @@ export class Operator {
     }
   }
 
-  async #followRemedy({ reason, remedy }: Waiting, actions: readonly string[]): Promise<void> {
+  /** If the migration ends without an acceptance, `next` must never have named one. */
+  checkAdvice(): void {
+    const { outcome } = this.status() ?? {};
+    const hasEnded = outcome === 'finalized' || outcome === 'rolled-back';
+    if (hasEnded && this.#advisedLoss !== null && !this.#hasAccepted)
+      this.#world.violate('next gave up data although another way existed', this.#advisedLoss);
+  }
+
+  #noteNext(status: MigrationStatus): void {
+    if (!status.actions.some((action) => action.startsWith('accept'))) return;
+    const { next } = printed(this.#server, status).view;
+    const [, verb] = next?.split(' ') ?? [];
+    this.#world.reached.add(`a loss is offered, and next is ${verb}`);
+    if (verb === 'accept') this.#advisedLoss = next;
+  }
+
+  async #followRemedy(
+    { reason, remedy, instead }: Waiting,
+    actions: readonly string[],
+  ): Promise<void> {
     // A node that still runs changes the states that a question shows.
     const question = reason.replace(/(writes that the \w+ lacks):.*/s, '$1');
     const resumes = this.#resumes.get(question) ?? 0;
     this.#resumes.set(question, resumes + 1);
     if (remedy.startsWith('Stop that process')) this.stopNode();
     if (reason.includes('The probe hook')) await this.restartNode();
+    if (instead !== undefined && this.#world.oneIn(2)) return this.request(instead);
     if (resumes < resumesFirst)
       return this.request(actions.includes(continuing) ? continuing : 'resume');
     const losses = actions.filter((action) => action.startsWith('accept'));

@@ -57,6 +57,7 @@ export interface Plan {
   readonly seed: number;
   readonly policy: Partial<MigrationInput['policy']>;
   readonly faults: readonly Fault[];
+  readonly hasSafeguards?: boolean;
   /** This side is of the `memory` family; absent: both are `local`. */
   readonly inMemory?: Side;
   /** Source and target name the same directory, on the disk `old`. */
@@ -104,7 +105,7 @@ export function planOf(seed: number): Plan {
     soakSeconds: 150,
     deleteSource: world.oneIn(2),
   };
-  const plan = { seed, policy, faults: withinLimits(faults) };
+  const plan = { seed, policy, hasSafeguards: seed % 2 === 1, faults: withinLimits(faults) };
   if (!world.oneIn(5)) {
     if (!world.oneIn(3)) {
       if (!world.oneIn(3)) return plan;

@@ -48,7 +48,7 @@ class ReplicaSimulation implements MachineObserver {
   #failedRuns = 0;
   #isOver = false;
 
-  constructor(world: World, { policy, faults, inMemory, inPlace }: Plan) {
+  constructor(world: World, { policy, faults, inMemory, inPlace, hasSafeguards }: Plan) {
     const directories = directoriesOf(inPlace);
     this.#directories = directories;
     const server = new Server(world);
@@ -78,6 +78,7 @@ class ReplicaSimulation implements MachineObserver {
       requestedBy: 'operator',
     });
     const operator = new Operator(server, { input, model });
+    operator.hasSafeguards = hasSafeguards === true;
     this.#world = world;
     this.#server = server;
     this.#machine = machine;
@@ -178,6 +179,7 @@ class ReplicaSimulation implements MachineObserver {
     world.reached.add(`outcome ${outcome}`);
     const sides = { node: this.#machine.node, directories: this.#directories };
     if (status !== undefined) checkOutcome(world, sides, status);
+    operator.checkAdvice();
     this.#isOver =
       outcome === 'finalized' ||
       outcome === 'rolled-back' ||

@@ -4,7 +4,7 @@ import type { Phase } from '../../../core/phases.ts';
 import type { Waiting } from '../../../schemas/http/migration.ts';
 import type { Decision } from '../../messages.ts';
 
-export type Problem = Pick<Waiting, 'kind' | 'reason' | 'remedy' | 'code'>;
+export type Problem = Pick<Waiting, 'kind' | 'reason' | 'remedy' | 'code' | 'instead'>;
 
 /** A failed start that is repeated. repeated-start.ts changes it. */
 export interface Restart {
