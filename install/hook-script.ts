@@ -1,4 +1,5 @@
 /** The shell script with a server's four hooks and their checks. Operators read and edit it. */
+import { generatedHeader } from '../activities/hooks/output-terms.ts';
 import type { ConfigFlags } from '../activities/server/server-config.ts';
 import { requestUrl, socketOf } from '../core/raft/api-address.ts';
 import { programs, programNames, type StoreSetting } from '../core/raft/programs.ts';
@@ -17,8 +18,7 @@ export function hookScript(setup: ClusterSetup, machine: Machine): string {
         command: machine.command,
       })
     : withoutWal(setup.release);
-  return `#!/bin/sh
-# Quorumshift's hooks for the server ${machine.member} (${setup.release}).
+  return `${generatedHeader}${machine.member} (${setup.release}).
 set -eu
 export LC_ALL=C
 

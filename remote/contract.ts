@@ -123,6 +123,8 @@ export interface OutputQuestion {
   readonly replica: ReplicaName;
   /** Of the unit's log; null for the output of the program's validator. */
   readonly period: Period | null;
+  /** Asks for the output of this failed hook, check or adapter command instead. */
+  readonly command?: string;
 }
 
 /** A copy that a migration has moved aside. */

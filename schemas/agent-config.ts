@@ -17,6 +17,13 @@ const execSchema = z
   .min(1)
   .describe('Program and arguments. They are not passed through a shell.');
 
+const showOutputSchema = z
+  .boolean()
+  .exactOptional()
+  .describe(
+    'A failure quotes the end of standard error, which must then hold no secret. By default, only for generated hooks.',
+  );
+
 const hookSchema = z.union([
   z.literal('none'),
   z.strictObject({
@@ -33,6 +40,7 @@ const hookSchema = z.union([
       .max(3600)
       .default(defaultHookTimeoutSeconds)
       .describe('A hook that runs longer is killed, and its step fails.'),
+    showOutput: showOutputSchema,
   }),
 ]);
 
@@ -69,7 +77,11 @@ const adapterTimeout = z
   .default(longestAdapterSeconds)
   .describe('A response that takes longer counts as a failure.');
 
-const adapterCommandSchema = z.strictObject({ exec: execSchema, timeoutSeconds: adapterTimeout });
+const adapterCommandSchema = z.strictObject({
+  exec: execSchema,
+  timeoutSeconds: adapterTimeout,
+  showOutput: showOutputSchema,
+});
 
 const fileSchema = z.string().startsWith('/').exactOptional();
 

@@ -29,6 +29,10 @@ const notifySchema = z.union([
         'Program and arguments, without a shell. It receives the notification as JSON on standard input, and acknowledges it with exit code 0.',
       ),
     timeoutSeconds,
+    showOutput: z
+      .boolean()
+      .exactOptional()
+      .describe('The log quotes the end of standard error, which must then hold no secret.'),
   }),
   z.strictObject({
     webhook: z

@@ -12,6 +12,7 @@ import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { fail, type QuorumshiftError } from '../../core/errors.ts';
 import type { FileLayer } from '../../storage/files/file-layer.ts';
+import { failureText, type OutputTerms } from '../../storage/os/private-output.ts';
 import { endOrInterrupt, exitText } from '../../storage/os/run-command.ts';
 import { commandEnvironment } from './command-environment.ts';
 import {
@@ -36,6 +37,7 @@ export interface HookRun {
   readonly env: Readonly<Record<string, string>>;
   readonly timeoutMs: number;
   readonly ledgerPath: string;
+  readonly output: OutputTerms;
   readonly files: FileLayer;
   /** Ends the command as a time-out does. */
   readonly signal?: AbortSignal;
@@ -57,9 +59,6 @@ export interface PreviousHook {
   readonly ledgerPath: string;
 }
 
-/** How much standard error a failure includes. No other output leaves the machine (OPS-7). */
-const messageCharacters = 400;
-
 const gateScript = 'read go && exec "$@"';
 
 /**
@@ -75,13 +74,14 @@ export async function runHook(run: HookRun): Promise<HookResult> {
     const { child, ledger } = await guard(() => launchHook(run, output));
     const begun = performance.now();
     const ended = await keptShort(output, () => waitForEnd(run, child, ledger));
-    const stderrTail = await readTail(output.stderr);
+    const printed = {
+      stdout: await readTail(output.stdout),
+      stderr: await readTail(output.stderr),
+    };
     const hasLeftNode = run.hook === 'start' && (await livingProcesses(ledger)).length > 0;
     if (hasLeftNode) await leaveOutput(run.ledgerPath);
-    if (ended !== null) {
-      const said = stderrTail.trim().slice(-messageCharacters);
-      throw failed(run, said === '' ? ended : `${ended}: ${said}`);
-    }
+    // The next hook, such as that of a rollback, empties the files beside the ledger.
+    if (ended !== null) throw failed(run, (await failureText(ended, printed, run.output)).message);
     return { durationMs: performance.now() - begun };
   } finally {
     await output.stdout.close();

@@ -8,6 +8,7 @@ import type { AgentContext } from '../agent-context.ts';
 import type { StepBody } from '../step-runner/step.ts';
 import { hookVariables } from './hook-environment.ts';
 import { runHook, waitForPreviousHook, type HookResult } from './hook-runner.ts';
+import { outputTerms } from './output-terms.ts';
 import { hasCode } from '../../core/errors.ts';
 import { refuseOtherBackend, requireBackend } from './backend-in-use.ts';
 
@@ -80,6 +81,7 @@ async function runConfigured(
   // A hook of a killed agent may still be running. Wait for it, then report it (OPS-7).
   const leftTimeoutMs = asked.isFirstAttempt === true ? firstWaitMs : timeoutMs;
   await waitForPreviousHook({ files, ledgerPath, timeoutMs, leftTimeoutMs, signal });
+  const name = asked.migration.rollback === null ? hook : `${hook}-back`;
   return runHook({
     hook,
     replica: replicaText(store.replica),
@@ -88,6 +90,7 @@ async function runConfigured(
     env: { ...hookEnvironment(context, asked), QUORUMSHIFT_REPLICA_DIR: store.directory.root },
     timeoutMs,
     ledgerPath,
+    output: outputTerms(context.config, { ...configured, replica: store.replica, name }),
     files,
     signal,
     guard: effect,

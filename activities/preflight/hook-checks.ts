@@ -4,11 +4,12 @@ import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import type { MigrationMode } from '../../core/phases.ts';
 import type { HookName } from '../../schemas/agent-config.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
-import { CommandFailed, runCommand } from '../../storage/os/run-command.ts';
+import { OperatorCommandFailed, runOperatorCommand } from '../../storage/os/private-output.ts';
 import type { AgentContext } from '../agent-context.ts';
 import { commandEnvironment } from '../hooks/command-environment.ts';
 import { hookVariables, type HookOccasion } from '../hooks/hook-environment.ts';
 import { hooksOf } from '../hooks/hook-step.ts';
+import { outputTerms } from '../hooks/output-terms.ts';
 import { Obstacle, unchecked, type Check } from './findings.ts';
 import { commandProblem } from './runnable-command.ts';
 
@@ -73,12 +74,14 @@ export async function runHookChecks(
       timeoutMs: Math.min(hook.timeoutSeconds, longestCheckSeconds) * 1000,
       maxOutputBytes: 1024 * 1024,
     };
+    const named = { ...hook, exec: hook.check, replica: given.replica, name: `${name}-check` };
+    const terms = outputTerms(context.config, named);
     await check(`${name} hook works`, 'its check exits with code 0', async () => {
       try {
-        await runCommand(command);
+        await runOperatorCommand(command, terms);
         return 'its check passes';
       } catch (error) {
-        const failed = error instanceof CommandFailed ? error : null;
+        const failed = error instanceof OperatorCommandFailed ? error : null;
         const said = failed === null || failed.said === '' ? messageOf(error) : failed.said;
         if (failed?.code === cannotTell) {
           return unchecked(`whether the ${name} hook works: ${said}`, 'make sure of it yourself');

@@ -44,7 +44,7 @@ import type { Display } from './text/display.ts';
 import { machineOf } from './text/progress-text.ts';
 import { ask } from './text/prompts.ts';
 import { memberResults, resultText, type Outcome } from './text/result-text.ts';
-import { showValidators } from './text/server-output.ts';
+import { showCommandOutputs, showValidators } from './text/server-output.ts';
 
 interface Command {
   readonly options: MigrateOptions;
@@ -183,6 +183,7 @@ async function confirm(running: Running, draft: Draft): Promise<boolean> {
     return confirm(running, draft);
   }
   await showValidators(running);
+  await showCommandOutputs(running, plan);
   const agents = agentNotes([...machines.links.values()]);
   for (const note of [...agents, ...notes]) display.write(`\n${note}`);
   const soak = durationText(rollout.policy.soakSeconds * 1000);

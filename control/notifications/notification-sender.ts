@@ -2,11 +2,14 @@
  * Sends notifications through the configured hook or webhook, one at a time. A caller waits only
  * until its notification is stored, so no receiver can delay a rollout.
  */
+import { hostname } from 'node:os';
+
 import { messageOf } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
 import { oneLine } from '../../core/text/one-line.ts';
 import type { NotifyConfig } from '../../schemas/control-config.ts';
-import { CommandFailed, CommandTimedOut, runCommand } from '../../storage/os/run-command.ts';
+import { runOperatorCommand } from '../../storage/os/private-output.ts';
+import { CommandTimedOut } from '../../storage/os/run-command.ts';
 import type { ControlStore } from '../store/control-store.ts';
 import type { StoredNotice } from './notification-table.ts';
 import { postWebhook } from './webhook.ts';
@@ -19,6 +22,7 @@ const lookMs = 1_000;
 export class NoticeSender {
   readonly #store: ControlStore;
   readonly #notify: NotifyConfig;
+  readonly #controlDir: string;
   readonly #log: Log;
   #timer: NodeJS.Timeout | null = null;
   #round: Promise<void> = Promise.resolve();
@@ -27,10 +31,13 @@ export class NoticeSender {
   constructor(options: {
     readonly store: ControlStore;
     readonly notify: NotifyConfig;
+    /** Gets the output of a command that has failed. */
+    readonly controlDir: string;
     readonly log: Log;
   }) {
     this.#store = options.store;
     this.#notify = options.notify;
+    this.#controlDir = options.controlDir;
     this.#log = options.log;
   }
 
@@ -62,7 +69,7 @@ export class NoticeSender {
 
   async #sendOne(notice: StoredNotice): Promise<void> {
     try {
-      await send(this.#notify, notice);
+      await send(this.#notify, notice, this.#controlDir);
     } catch (error) {
       const reason = messageOf(error);
       const againMs = await this.#store.notices.failed(notice.id, reason);
@@ -75,17 +82,18 @@ export class NoticeSender {
   }
 }
 
-async function send(notify: NotifyConfig, notice: StoredNotice): Promise<void> {
+async function send(notify: NotifyConfig, notice: StoredNotice, directory: string): Promise<void> {
   const timeoutMs = notify.timeoutSeconds * 1000;
   const body = JSON.stringify({ ...notice, text: chatText(notice.text) });
   if (!('exec' in notify)) return postWebhook(notify, { id: notice.id, body });
   const command = { exec: notify.exec, input: `${body}\n`, timeoutMs, env: withoutOwnSecrets() };
-  await runCommand(command).catch((cause: unknown) => {
+  const isShown = (): boolean => notify.showOutput === true;
+  const terms = { directory, file: 'output/notify.log', machine: hostname(), isShown };
+  await runOperatorCommand(command, terms).catch((cause: unknown) => {
     if (cause instanceof CommandTimedOut) {
       throw new Error(`the hook did not exit within ${timeoutMs} ms`, { cause });
     }
-    if (!(cause instanceof CommandFailed) || cause.code === null) throw cause;
-    throw new Error(`the hook exited with ${cause.code}: ${cause.said}`, { cause });
+    throw cause;
   });
 }
 

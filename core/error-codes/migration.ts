@@ -175,7 +175,7 @@ export const migrationErrors = {
     message: 'The {hook} hook of {replica} failed: {actual}',
     ...advising(
       {
-        installed: 'Run the hook by hand to find the cause, fix it, then ',
+        installed: 'Find the cause in the hook’s output or by running it, fix it, then ',
         migrate: 'Find the cause in the server’s log, fix it, then ',
       },
       retry('resume'),

@@ -1,11 +1,13 @@
 /**
- * What a server itself said about a failure. It may contain secrets, so it goes straight to the
+ * What a server itself, or one of its hooks, said about a failure. It may contain secrets, so it goes straight to the
  * operator's terminal, and never through Temporal.
  */
 import { readFile } from 'node:fs/promises';
+import { join } from 'node:path';
 
 import { unitNamedIn } from '../../activities/server/find-server.ts';
 import { serverOutputFile } from '../../activities/server/server-output.ts';
+import { outputFile } from '../../core/text/output-file.ts';
 import { runTool } from '../../storage/os/run-command.ts';
 import { readAgentConfig } from '../../worker/agent/agent-configuration.ts';
 import { agentConfigFile, home, type OutputQuestion } from '../contract.ts';
@@ -15,9 +17,17 @@ import { logExcerpt } from '../log-excerpt.ts';
 const readLines = 10_000;
 const shownLines = 12;
 
-export async function serverOutput({ replica, period }: OutputQuestion): Promise<string[]> {
+export async function serverOutput({
+  replica,
+  period,
+  command,
+}: OutputQuestion): Promise<string[]> {
   if (period === null) {
-    const file = serverOutputFile((await readAgentConfig(agentConfigFile)).stateDir, replica);
+    const { stateDir } = await readAgentConfig(agentConfigFile);
+    const file =
+      command === undefined
+        ? serverOutputFile(stateDir, replica)
+        : join(stateDir, outputFile(replica, command));
     return (await readFile(file, 'utf8').catch(() => ''))
       .split('\n')
       .filter(Boolean)

@@ -6,8 +6,8 @@ import { promisify } from 'node:util';
 import { messageOf } from '../../core/errors.ts';
 
 /**
- * Runs a system tool, such as `tar`, without a shell, and returns its output. An operator's command
- * needs {@link runCommand}, which also ends the command's children.
+ * Runs a system tool, such as `tar`, without a shell, and returns its output. Unlike
+ * {@link runCommand}, it does not end the command's children.
  */
 export const runTool = promisify(execFile);
 
@@ -26,23 +26,35 @@ export interface Command {
 
 const shownCharacters = 400;
 
+/** Enough for the lines that say why a command failed. */
+const keptCharacters = 4096;
+
 /** The command has ended by itself, but not with exit code 0. */
 export class CommandFailed extends Error {
   readonly code: number | null;
   /** The end of its standard error. Its standard output is never shown: it may hold a secret. */
   readonly said: string;
+  /** More of that. */
+  readonly stderr: string;
+  /** The program and how it has ended, without any output. */
+  readonly ending: string;
 
-  constructor(child: ChildProcess, said: string) {
-    super([child.spawnfile, exitText(child), said].filter((part) => part !== '').join(': '));
+  constructor(child: ChildProcess, stderr: string) {
+    const ending = `${child.spawnfile}: ${exitText(child)}`;
+    const said = stderr.trim().slice(-shownCharacters);
+    super(said === '' ? ending : `${ending}: ${said}`);
     this.code = child.exitCode;
     this.said = said;
+    this.stderr = stderr;
+    this.ending = ending;
   }
 }
 
 export class CommandTimedOut extends Error {}
 
 /**
- * Runs an operator's command within its time limit, and returns its standard output.
+ * Runs a command within its time limit, and returns its standard output. Its failure quotes its
+ * standard error, so an operator's command goes through private-output.ts.
  * @throws CommandFailed, CommandTimedOut, Error
  */
 export async function runCommand(command: Command): Promise<string> {
@@ -67,7 +79,7 @@ export async function runCommand(command: Command): Promise<string> {
     else printed.push(piece);
   });
   child.stderr?.setEncoding('utf8').on('data', (text: string) => {
-    stderr = (stderr + text).slice(-shownCharacters);
+    stderr = (stderr + text).slice(-keptCharacters);
   });
   // A command need not read its input.
   child.stdin?.on('error', () => {}).end(input);
@@ -81,7 +93,7 @@ export async function runCommand(command: Command): Promise<string> {
       : new CommandTimedOut(`${program} ran longer than ${timeoutMs / 1000} s and was killed`);
   }
   if (child.exitCode === 0) return Buffer.concat(printed).toString('utf8');
-  throw new CommandFailed(child, stderr.trim());
+  throw new CommandFailed(child, stderr);
 }
 
 /** Waits for a process, and returns null when it has ended. Otherwise the caller must kill it. */

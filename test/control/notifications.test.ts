@@ -1,5 +1,6 @@
-import { existsSync, readFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { createServer, type Server } from 'node:http';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 
 import { describe, expect, onTestFinished, test } from 'vitest';
@@ -20,9 +21,12 @@ async function sending(
 ): Promise<void> {
   const log: string[] = [];
   const { notify } = controlConfigSchema.parse({ notify: given });
+  const controlDir = mkdtempSync(join(tmpdir(), 'notices-'));
+  onTestFinished(() => rmSync(controlDir, { recursive: true }));
   const sender = new NoticeSender({
     store,
     notify: notify as NotifyConfig,
+    controlDir,
     log: (line) => log.push(line),
   });
   sender.start();
@@ -102,7 +106,7 @@ describe('notifications', () => {
       onTestFinished(() => names.forEach((name) => delete process.env[name]));
       await store.notices.put({ ...notice, id: 'a' });
       const script = `echo "[$${names.join('$')}]" >&2; exit 1`;
-      await sending(store, { exec: ['sh', '-c', script] }, async (log) => {
+      await sending(store, { exec: ['sh', '-c', script], showOutput: true }, async (log) => {
         await expect.poll(() => log[0]).toContain('[PAGER_TOKEN]');
       });
     }));
@@ -123,7 +127,11 @@ describe('notifications', () => {
     ));
 
   test.each([
-    ['that fails', ['sh', '-c', 'echo no route >&2; exit 3'], /exited with 3: no route/],
+    [
+      'that fails',
+      ['sh', '-c', 'echo no route >&2; exit 3'],
+      /exit code 3; to see its output, run .*notify.log/,
+    ],
     ['that hangs', ['sh', '-c', 'sleep 60 & wait'], /did not exit within 3000 ms/],
     ['that does not exist', ['/no/such/hook'], /ENOENT/],
   ])('name a hook %s, which does not stop the next notification', (_what, exec, says) =>

@@ -44,7 +44,7 @@ export async function createStoreWorker(options: {
   readonly taskQueue?: string;
 }): Promise<StoreWorker> {
   const { connection, namespace, config, log } = options;
-  const { notify } = config;
+  const { notify, controlDir } = config;
   const client = await connectClient(options);
   const store = await openControlStore(config).catch(async (error: unknown) => {
     await client.connection.close();
@@ -64,7 +64,7 @@ export async function createStoreWorker(options: {
       maxConcurrentActivityTaskExecutions: concurrentActivities,
       shutdownGraceTime: shutdownGraceMs,
     });
-    const sender = notify === null ? null : new NoticeSender({ store, notify, log });
+    const sender = notify === null ? null : new NoticeSender({ store, notify, controlDir, log });
     log(`the control plane's store is in ${store.place}`);
     return {
       run: async () => {

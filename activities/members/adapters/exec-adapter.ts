@@ -5,31 +5,33 @@
  * takes too long is killed.
  */
 import type { ReplicaName } from '../../../core/ids.ts';
-import type { AdapterCommand, AdapterConfig } from '../../../schemas/agent-config.ts';
-import { runCommand } from '../../../storage/os/run-command.ts';
+import type { AdapterCommand, AdapterConfig, AgentConfig } from '../../../schemas/agent-config.ts';
+import { runOperatorCommand } from '../../../storage/os/private-output.ts';
 import { commandEnvironment } from '../../hooks/command-environment.ts';
+import { outputTerms } from '../../hooks/output-terms.ts';
 import type { MemberAdapter } from './member-adapter.ts';
 import { mostAnswerBytes, parseView } from './parse-view.ts';
 
 export function execAdapter(
   { status, transferLeadership }: AdapterConfig & { readonly kind: 'exec' },
-  { cluster, member }: ReplicaName,
+  { agent, replica }: { readonly agent: AgentConfig; readonly replica: ReplicaName },
 ): MemberAdapter {
-  const env = { QUORUMSHIFT_CLUSTER: cluster, QUORUMSHIFT_MEMBER: member };
+  const names = { QUORUMSHIFT_CLUSTER: replica.cluster, QUORUMSHIFT_MEMBER: replica.member };
+  const outputOf = (name: string, command: AdapterCommand, more = {}): Promise<string> => {
+    const { exec, timeoutSeconds } = command;
+    const limits = { timeoutMs: timeoutSeconds * 1000, maxOutputBytes: mostAnswerBytes };
+    const env = commandEnvironment({ ...names, ...more });
+    return runOperatorCommand(
+      { exec, env, ...limits },
+      outputTerms(agent, { ...command, replica, name }),
+    );
+  };
   return {
-    view: async () => parseView(await outputOf(status, env), (answer) => answer),
+    view: async () => parseView(await outputOf('status', status), (answer) => answer),
     transferLeadership:
       transferLeadership &&
       (async (to) => {
-        await outputOf(transferLeadership, { ...env, QUORUMSHIFT_TO: to });
+        await outputOf('transfer', transferLeadership, { QUORUMSHIFT_TO: to });
       }),
   };
-}
-
-function outputOf(
-  { exec, timeoutSeconds }: AdapterCommand,
-  env: Readonly<Record<string, string>>,
-): Promise<string> {
-  const limits = { timeoutMs: timeoutSeconds * 1000, maxOutputBytes: mostAnswerBytes };
-  return runCommand({ exec, env: commandEnvironment(env), ...limits });
 }

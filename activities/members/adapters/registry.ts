@@ -24,7 +24,7 @@ export const serverPrograms: Readonly<Record<ProgramName, ServerProgram>> = {
 export function configuredAdapters(agent: AgentConfig): MemberAdapters {
   return (replica) => {
     const config = configOf(agent, replica) ?? hostedAdapter(agent, replica);
-    return config === undefined ? null : adapterOf(config, replica);
+    return config === undefined ? null : adapterOf(config, { agent, replica });
   };
 }
 
@@ -46,9 +46,9 @@ function configOf(
   return replicas[replicaText(replica)]?.adapter ?? clusters[replica.cluster]?.adapter;
 }
 
-function adapterOf(config: AdapterConfig, replica: ReplicaName): MemberAdapter {
-  if (config.kind === 'braft') return braftAdapter(config, replica.cluster);
+function adapterOf(config: AdapterConfig, of: Parameters<typeof execAdapter>[1]): MemberAdapter {
+  if (config.kind === 'braft') return braftAdapter(config, of.replica.cluster);
   if (config.kind === 'http') return httpAdapter(config);
-  if (config.kind === 'exec') return execAdapter(config, replica);
+  if (config.kind === 'exec') return execAdapter(config, of);
   return serverPrograms[config.kind].adapter(config);
 }

@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import { access, mkdtemp, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { inspect } from 'node:util';
 
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
 
@@ -15,7 +16,7 @@ import {
 } from '../../../activities/hooks/hook-runner.ts';
 import { makeDirectories } from '../../../storage/files/durable-files.ts';
 import { nodeFileLayer } from '../../../storage/files/node-file-layer.ts';
-import { runCommand } from '../../../storage/os/run-command.ts';
+import { runOperatorCommand, type OutputTerms } from '../../../storage/os/private-output.ts';
 import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 
 let directory: string;
@@ -32,6 +33,10 @@ afterEach(async () => {
   await rm(directory, { recursive: true });
 });
 
+function terms(isShown: boolean): OutputTerms {
+  return { directory, file: 'output/stop.log', machine: 'm1', isShown: () => isShown };
+}
+
 function shell(script: string, options: Partial<HookRun> = {}): HookRun {
   return {
     hook: 'stop',
@@ -42,6 +47,7 @@ function shell(script: string, options: Partial<HookRun> = {}): HookRun {
     timeoutMs: 20_000,
     graceMs: 100,
     ledgerPath,
+    output: terms(true),
     files,
     ...options,
   };
@@ -92,16 +98,37 @@ describe('a hook', () => {
   });
 
   it.each([
-    ['echo secret; exit 3', /exit code 3$/],
+    ['exit 3', /exit code 3$/],
+    ['set -x; token=secret; echo why >&2; exit 3', /exit code 3: why$/],
     ['echo secret; echo why >&2; exit 3', /exit code 3: why$/],
   ])(
-    'or another command that runs %j and fails reports only its standard error [OPS-7]',
+    'or another command that runs %j and fails may show only its standard error [OPS-7]',
     async (script, end) => {
       await expect(runHook(shell(script))).rejects.toThrow(end);
       const command = { exec: ['sh', '-c', script], timeoutMs: 60_000, maxOutputBytes: 100 };
-      await expect(runCommand(command)).rejects.toThrow(end);
+      await expect(runOperatorCommand(command, terms(true))).rejects.toThrow(end);
     },
   );
+
+  it('that fails keeps its output in a private file, which outlasts the next hook [OPS-7]', async () => {
+    const failing = shell('set -x; token=secret; echo why; exit 3', { output: terms(false) });
+    const error: unknown = await runHook(failing).catch((thrown: unknown) => thrown);
+    await runHook(shell('true'));
+    const file = join(directory, 'output/stop.log');
+    expect(inspect(error)).not.toMatch(/secret|why/);
+    expect(error).toMatchObject({
+      message: `The stop hook of c1/m1 failed: exit code 3; to see its output, run "sudo cat ${file}" on machine m1`,
+    });
+    expect(await readFile(file, 'utf8')).toMatch(/^why\n\+ token=secret\n/);
+    expect((await stat(file)).mode & 0o777).toBe(0o600);
+  });
+
+  it('that fails shows no output even if its file cannot be written [OPS-7]', async () => {
+    await writeFile(join(directory, 'output'), '');
+    await expect(
+      runHook(shell('echo secret >&2; exit 3', { output: terms(false) })),
+    ).rejects.toThrow(/exit code 3; its output could not be kept (?!.*secret)/);
+  });
 
   it('that prints without end keeps only the end of its output, which its failure reports', async () => {
     const noise = 'yes 12345678 | head -c 36000000';

@@ -29,8 +29,8 @@ const view: RaftView = {
 const agent = { host: 'h1', roots: ['/data'] };
 
 /** As the agent makes it, of this configuration. */
-function adapterOf(adapter: unknown): MemberAdapter {
-  const config = agentConfigSchema.parse({ ...agent, clusters: { kv: { adapter } } });
+function adapterOf(adapter: unknown, stateDir = '/no/state'): MemberAdapter {
+  const config = agentConfigSchema.parse({ ...agent, stateDir, clusters: { kv: { adapter } } });
   const made = configuredAdapters(config)({ cluster: 'kv', member: 'n1' });
   if (made === null) throw new Error('no adapter');
   return made;
@@ -71,7 +71,7 @@ describe('an adapter that runs a command', () => {
 
   function status(script: string, timeoutSeconds = 4): MemberAdapter {
     const exec = ['/bin/sh', '-c', script];
-    return adapterOf({ kind: 'exec', status: { exec, timeoutSeconds } });
+    return adapterOf({ kind: 'exec', status: { exec, timeoutSeconds, showOutput: true } });
   }
 
   test('reads the printed state with every u64 exact, and ignores other fields', async () => {
@@ -91,6 +91,16 @@ describe('an adapter that runs a command', () => {
     ['its end by a signal', 'kill -9 $$', /ended by SIGKILL/],
   ])('says that it got %s', async (_what, script, said) => {
     expect(await problemOf(status(script))).toMatch(said);
+  });
+
+  test('keeps the output of a failed command on the machine [OPS-7]', async () => {
+    const exec = ['/bin/sh', '-c', 'echo secret >&2; exit 3'];
+    const said = await problemOf(adapterOf({ kind: 'exec', status: { exec } }, directory));
+    const file = join(directory, 'output/kv/n1/status.log');
+    expect(said).toBe(
+      `/bin/sh: exit code 3; to see its output, run "sudo cat ${file}" on machine h1`,
+    );
+    expect(await readFile(file, 'utf8')).toBe('secret\n');
   });
 
   test('reports a program that does not exist', async () => {

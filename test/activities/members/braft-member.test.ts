@@ -85,7 +85,10 @@ describe.for(['built-in adapter', 'example script'])('the %s for braft', (kind) 
             : {
                 kind: 'exec',
                 status: command('status'),
-                transferLeadership: command('transfer', '--braft-cli', cli),
+                transferLeadership: {
+                  ...command('transfer', '--braft-cli', cli),
+                  showOutput: true,
+                },
               },
         },
       },

@@ -1,6 +1,10 @@
 /** What a plan learns from the checks of hooks, and from the server itself [ROLL-2]. */
+import { mkdir, readFile, writeFile } from 'node:fs/promises';
+import { join } from 'node:path';
+
 import { expect, test } from 'vitest';
 
+import { commandsNamedIn, outputFile } from '../../../core/text/output-file.ts';
 import { serverPrograms } from '../../../activities/members/adapters/registry.ts';
 import { gatherFindings } from '../../../activities/preflight/findings.ts';
 import { runHookChecks } from '../../../activities/preflight/hook-checks.ts';
@@ -12,7 +16,11 @@ import { consul, nomad, standIn, vault } from '../members/stand-in-server.ts';
 import { migrationInput, replica } from '../steps/machine-driver.ts';
 import { families, planMachine } from './plan-machine.ts';
 
-const checked = (script: string) => ({ exec: ['false'], check: ['sh', '-c', script] });
+const checked = (script: string) => ({
+  exec: ['false'],
+  check: ['sh', '-c', script],
+  showOutput: true,
+});
 const input = migrationInput('m1', {
   source: families.expand('boltdb:///r'),
   target: families.expand('wal:///r'),
@@ -37,6 +45,32 @@ test('a failed check refuses the migration, and an inconclusive one does not pas
   expect(await plan({ hooks, target: 'sqlite:///outside' })).toMatchObject([
     { check: 'paths allowed' },
   ]);
+});
+
+test.for([
+  { header: '# mine', given: {}, isShown: false },
+  { header: '# mine', given: { showOutput: true }, isShown: true },
+  { header: "# Quorumshift's hooks for the server s", given: {}, isShown: true },
+  {
+    header: "# Quorumshift's hooks for the server s",
+    given: { showOutput: false },
+    isShown: false,
+  },
+])('a check with "$header" and $given shows its output: $isShown [OPS-7]', async (row) => {
+  const { plan, context } = await planMachine();
+  const { stateDir } = context.config;
+  await mkdir(stateDir, { recursive: true });
+  const script = join(stateDir, 'check');
+  await writeFile(script, `#!/bin/sh\n${row.header}\necho its words >&2; exit 1`, { mode: 0o700 });
+  const findings = await plan({
+    hooks: { stop: { exec: ['true'], check: [script], ...row.given } },
+  });
+  const text = JSON.stringify(findings);
+  expect(text.includes('its words')).toBe(row.isShown);
+  const kept = commandsNamedIn(text, input.replica).map((command) =>
+    readFile(join(stateDir, outputFile(input.replica, command)), 'utf8'),
+  );
+  expect(await Promise.all(kept)).toEqual(row.isShown ? [] : ['its words\n']);
 });
 
 test('the checks of a rollback get the same source and target as its hooks', async () => {
