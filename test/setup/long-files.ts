@@ -317,6 +317,8 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'Waits for failing workflow tasks. e2e/replay keeps the histories replayable',
   'e2e/machines/migrate-troubles.test.ts':
     'Waits out step-downs and probes. cli/migrate-next-move and the simulator have the rules',
+  'e2e/fleet/upgrade-waits.test.ts':
+    'Leaves twenty migrations open for each release. worker/handover reads their recorded histories',
   'e2e/machines/migrate-upgrade.test.ts': 'Builds earlier releases, and boots five clusters',
   'e2e/machines/migrate-versions.test.ts':
     'Boots four clusters of older servers. storage/families/hashicorp/msgpack-versions runs their libraries',

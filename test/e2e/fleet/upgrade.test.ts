@@ -1,153 +1,61 @@
 /**
- * Real builds of earlier releases leave runs open in every kind of wait, and today's control
- * workers take them over. The gate has the previous release, and `--all` the others too.
+ * A real build of an earlier release migrates real nodes while a client writes, and is upgraded
+ * meanwhile. The gate has the previous release, and `--all` the others too.
  */
-import { readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 
-import { ScheduleClient } from '../../../client/temporal/schedule-client.ts';
-import {
-  controlTaskQueue,
-  earlierTaskQueues,
-  parseReplica,
-  previousRelease,
-  previousTaskQueue,
-  scheduleId,
-} from '../../../core/ids.ts';
+import { controlTaskQueue, previousRelease, previousTaskQueue } from '../../../core/ids.ts';
 import type { HttpControlPlane } from '../../../library/http.ts';
 import { openRuns } from '../../../worker/control/handover/open-runs.ts';
-import { releases, type Release } from '../../setup/earlier-release.ts';
-import { isLong } from '../../setup/long.ts';
+import { releases } from '../../setup/earlier-release.ts';
 import { timeLimits } from '../../setup/time-limits.ts';
 import { missing } from '../../setup/toolchain.ts';
 import { eventually } from '../support/eventually.ts';
 import { storeless } from './fleet-environment.ts';
-import { UpgradedSite, waitsFor } from './upgraded-site.ts';
+import { tried, UpgradedSite, waitsFor } from './upgraded-site.ts';
+import { WritingCluster } from './writing-cluster.ts';
 
 /** The earlier release may have to be built first. */
 const long = { timeout: timeLimits.longJourney };
 
-const tried = (Object.keys(releases) as Release[]).filter(
-  (release) => isLong || releases[release] === previousRelease,
-);
+const isMissing = missing('temporal') || missing('go');
 
-const machines = ['m1', 'm2'];
-const alone = ['soaking', 'unapproved', 'paused', 'failed', 'undone', 'back', 'frozen'];
-const withOneLeft = [...alone, 'single', 'wave1', 'wave2', 'scheduled', 'later', 'last'];
-
-describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', (release) => {
+describe.skipIf(isMissing).each(tried)('an upgrade from %s [OPS-24]', (release) => {
   const isPrevious = releases[release] === previousRelease;
   let site: UpgradedSite;
-  let stops: { release(): Promise<void> }[];
-  let upgradedMs: number;
+  let writing: WritingCluster;
   let overHttp: Promise<unknown> | undefined;
-  let freeze = '';
 
   beforeAll(async () => {
-    site = await UpgradedSite.create(release, {
-      machines: machines.length,
-      clusters: [...withOneLeft, 'moving', 'locked'],
-      // The first release refuses a member that is at its target already.
-      withOneLeft: release === 'd4c7126' ? ['single'] : withOneLeft,
-      withPrograms: ['moving', 'back'],
-    });
+    const clusters = ['scheduled', 'later', 'last'];
+    // The first release refuses a member that is at its target already.
+    const withOneLeft = release === 'd4c7126' ? [] : clusters;
+    site = await UpgradedSite.create(release, { machines: 1, clusters, withOneLeft });
+    writing = await WritingCluster.start(site);
   }, long.timeout);
 
-  afterAll(() => site.fleet.close());
+  afterAll(async () => {
+    await writing.close();
+    await site.fleet.close();
+  });
 
-  async function start(cluster: string, policy: Readonly<Record<string, unknown>>): Promise<void> {
-    const files = await site.files({ finalize: 'manual', ...policy });
-    await site.before('cluster', 'start', cluster, ...files, '--id', `r-${cluster}`);
-  }
-
-  /** The first releases have no `finalize`, and the later ones ask before it. */
-  const update = (workflowId: string, name: string, given: object = {}) =>
-    site.fleet
-      .workflow(workflowId)
-      .executeUpdate(name, { args: [{ operationId: `${name}-1`, by: 'ann', ...given }] });
-
-  test('the earlier release leaves runs open', long, async () => {
+  test('the earlier release mirrors a node that writes, and pauses a fleet', long, async () => {
     const { fleet } = site;
+    await writing.run();
     await fleet.run([...fleet.processes, ...(isPrevious ? ['api'] : [])]);
-    await Promise.all(['failed', 'single'].map((cluster) => fleet.breakProbe(cluster)));
-    const waves = { waves: [{ clusters: 1 }, { clusters: '100%' }], approval: 'per-wave' };
-    const inWaves = await site.files({ ...waves, finalize: 'per-cluster' });
+    await writing.startRollout();
     const yearly = ['--fleet', 'g', '--clusters', 'scheduled', '--cron', '0 3 1 1 *'];
-    const single = (name: string, approval: string) => {
-      const [cluster = '', member = ''] = name.split('/');
-      const policy = ['--approval', approval, '--finalize', 'auto', '--soak', '0'];
-      return site.before('start', name, ...site.placeOf(cluster, member), ...policy);
-    };
-    const asking = { approval: 'per-cluster', finalize: 'per-cluster' };
-    await Promise.all([
-      ...['paused', 'undone', 'back', 'failed'].map((cluster) => start(cluster, {})),
-      single('locked/n2', 'manual'),
-      site.before(
-        'schedule',
-        'create',
-        'yearly',
-        ...(await site.files({ finalize: 'manual' })),
-        ...yearly,
-      ),
-    ]);
-    await Promise.all([
-      start('soaking', { soakSeconds: 3600 }),
-      ...['unapproved', 'moving'].map((cluster) => start(cluster, asking)),
-      site.before('fleet', 'start', 'f', ...inWaves, '--clusters', 'wave1', 'wave2'),
-      site.before('schedule', 'trigger', 'yearly'),
-      single('single/n2', 'none'),
-    ]);
-    await site.untilMigration('locked/n2', waitsFor('approval'));
-    await single('locked/n3', 'none');
-
-    await site.untilCluster('paused', waitsFor('finalize'));
-    await update('replica/paused/n2', 'pause', { reason: 'a repair' });
-    await site.untilMigration('paused/n2', waitsFor('paused'));
-    await site.before('cluster', 'pause', 'paused');
-    if (site.has('0.6.0')) await site.before('cluster', 'finalize', 'paused', '--yes');
-    else await update('cluster/paused', 'complete');
-    await site.untilCluster('undone', waitsFor('finalize'));
-    await site.migrations.rollback({ cluster: 'undone', member: 'n2' }, 'a doubt');
-    await site.untilMigration('undone/n2', ({ outcome }) => outcome);
-    await site.untilCluster('undone', waitsFor('stopped'));
-    await site.untilFleet('f', waitsFor('wave-approval'));
-    await site.fleets.stop('f', 'an incident');
+    const files = await site.files({ finalize: 'manual' });
+    await site.before('schedule', 'create', 'yearly', ...files, ...yearly);
+    await site.before('schedule', 'trigger', 'yearly');
     await site.untilFleet('g', waitsFor('finalize'));
-    await site.untilCluster('soaking', waitsFor('soak'));
-    await site.untilCluster('unapproved', waitsFor('approval'));
-    await site.untilCluster('failed', waitsFor('stopped'));
-    await site.untilMigration('single/n2', waitsFor('failed'));
-    await site.untilMigration('locked/n3', waitsFor('lease'));
-    if (site.has('0.15.0')) {
-      // Each control worker's start would check every cluster of the stored inventory.
-      const all: { clusters: Record<string, object> } = JSON.parse(
-        await readFile(fleet.path('inventory.yaml'), 'utf8'),
-      );
-      const one = { ...all, clusters: { frozen: all.clusters['frozen'] } };
-      await writeFile(fleet.path('frozen.yaml'), JSON.stringify(one));
-      await site.before('inventory', 'put', fleet.path('frozen.yaml'));
-      const given = ['--cluster', 'frozen', '--reason', 'a sale', '-o', 'json'];
-      freeze = /"id": ?"([^"]+)"/.exec(await site.before('freeze', 'create', ...given))?.[1] ?? '';
-      await start('frozen', { finalize: 'per-cluster' });
-      await site.untilCluster('frozen', waitsFor('frozen'));
-    }
-
-    // Two nodes are in the middle of their stop, one of them for a rollback.
-    await site.untilCluster('back', waitsFor('finalize'));
-    await site.untilCluster('moving', waitsFor('approval'));
-    const back = await fleet.holdStop('back');
-    await site.clusters.rollback('back', { member: null, reason: 'a doubt' });
-    await back.reached();
-    // The first releases stop a member before they ask, and the next one after the approval.
-    const moving = await fleet.holdStop('moving');
-    await site.clusters.approve('moving');
-    await moving.reached();
-    stops = [back, moving];
-    // A retry would now succeed.
-    await Promise.all(['failed', 'single'].map((cluster) => fleet.mend(cluster)));
+    await site.before('fleet', 'pause', 'g');
+    await site.untilCluster('kv', waitsFor('approval'));
+    await writing.expectWrites();
   });
 
   test.runIf(isPrevious)('its program waits for a result over HTTP', async () => {
@@ -156,117 +64,42 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
     const created = await site.before('token', 'create', 'program', '--role', 'view', '-o', 'json');
     const { secret: token } = JSON.parse(created) as { secret: string };
     const { clusters } = new earlier.HttpControlPlane({ url: site.fleet.apiUrl, token });
-    expect(await clusters.status('unapproved')).toMatchObject({ rolloutId: 'r-unapproved' });
-    overHttp = clusters.result('unapproved').catch((error: unknown) => error);
+    expect(await clusters.status('kv')).toMatchObject({ rolloutId: 'r-kv' });
+    overHttp = clusters.result('kv').catch((error: unknown) => error);
   });
 
   test('two control workers hand everything over, although they are killed', long, async () => {
-    const { fleet } = site;
-    await fleet.kill('control');
-    upgradedMs = Date.now();
-    site.upgraded.add('control').add('second');
+    await site.clusters.approve('kv');
     if (isPrevious) await site.upgrade(['api']);
-    for (const kind of ['replica', 'cluster', 'fleet']) {
-      await fleet.run(['control']);
-      await fleet.untilPrinted(new RegExp(`${kind}/\\S+ was handed over`));
-      await fleet.kill('control');
-    }
-    await fleet.run(['control', 'second']);
-    const left = () => openRuns(fleet.temporal, earlierTaskQueues);
-    await eventually('no run is left', async () => (await left()).length === 0);
-    for (const stop of stops) await stop.release();
-    const { action } = await fleet.temporal.schedule.getHandle(scheduleId('yearly')).describe();
-    expect(action.taskQueue).toBe(controlTaskQueue);
+    await site.handOver();
+    await site.untilFleet('g', waitsFor('paused'));
+    await writing.expectWrites();
   });
 
-  test.runIf(!isPrevious)(
-    'its agents bring their nodes back, and get no new step',
-    long,
-    async () => {
-      await site.untilMigration('back/n2', ({ outcome }) => outcome === 'rolled-back');
-      await site.untilCluster('moving', ({ members }) =>
-        members.some(({ stage }) => stage === 'soaking'),
-      );
-      await site.untilCluster('moving', ({ waiting }) => /upgrade/.test(JSON.stringify(waiting)));
-      await site.upgrade(machines);
-    },
-  );
-
-  test('runs that were in progress end without another request', long, async () => {
-    const resultOf = (cluster: string) =>
-      site.clusters.result({ cluster, rolloutId: `r-${cluster}` });
-    expect(await resultOf('moving')).toMatchObject({ outcome: 'finalized' });
-    // It is `partly` if the new workflow has checked the two members that were at their targets.
-    expect(['rolled-back', 'partly']).toContain((await resultOf('back')).outcome);
-    await site.untilMigration('back/n2', ({ outcome }) => outcome === 'rolled-back');
-    const sources = site.fleet.sources('back').map((uri) => `${uri}/log`);
-    expect(await site.fleet.primaries('back')).toEqual(sources);
-    expect(await site.fleet.lastIndexes('moving')).toEqual([10n, 10n, 10n]);
-  });
-
-  test('every hold and failure stands, and the soak keeps its start', long, async () => {
-    const { timeline } = await site.untilMigration('soaking/n2', waitsFor('soak'));
-    expect(timeline?.at(-1)?.startedMs).toBeLessThan(upgradedMs);
-    await site.untilCluster('unapproved', waitsFor('approval'));
-    expect((await site.untilCluster('paused', waitsFor('paused'))).paused).toBe(true);
-    await site.untilMigration('paused/n2', waitsFor('paused'));
-    await site.untilCluster('failed', waitsFor('stopped'));
-    for (const name of ['failed/n2', 'single/n2'])
-      expect((await site.untilMigration(name, waitsFor('failed'))).results).toEqual([]);
-    await site.untilCluster('undone', waitsFor('stopped'));
-    await site.untilFleet('f', ({ stage }) => stage === 'stopped');
-    await site.untilFleet('g', waitsFor('finalize'));
-    await site.untilMigration('locked/n2', waitsFor('approval'));
-    const { waiting, view } = await site.untilMigration('locked/n3', waitsFor('lease'));
-    expect([waiting?.reason, view]).toEqual([expect.not.stringContaining('was lost'), null]);
-    if (freeze !== '') await site.untilCluster('frozen', waitsFor('frozen'));
-  });
-
-  test('every run ends as it would have [I14]', long, async () => {
-    const { fleet, clusters, migrations, fleets } = site;
-    await clusters.finalize('soaking');
-    await clusters.approve('unapproved');
-    for (const cluster of ['paused', 'failed', 'undone']) await clusters.resume(cluster);
-    await migrations.resume({ cluster: 'single', member: 'n2' });
-    const { view } = await site.untilMigration('locked/n2', waitsFor('approval'));
-    const proof = view?.proof ?? { digest: '', generation: 0 };
-    await migrations.approve({ cluster: 'locked', member: 'n2' }, proof);
-    await fleets.resume('f');
-    await site.untilFleet('f', waitsFor('wave-approval'));
-    await fleets.approve('f');
-    await fleets.finalize('g');
-    if (freeze !== '') await site.now('freeze', 'lift', freeze);
-    for (const cluster of ['failed', 'undone']) {
-      await site.untilCluster(cluster, waitsFor('finalize'));
-      await clusters.finalize(cluster);
-    }
-
-    const ended = alone.filter((one) => one !== 'back' && (one !== 'frozen' || freeze !== ''));
-    for (const cluster of ended) {
-      const { outcome } = await clusters.result({ cluster, rolloutId: `r-${cluster}` });
-      expect([cluster, outcome]).toEqual([cluster, 'finalized']);
-    }
-    for (const name of ['single/n2', 'locked/n2', 'locked/n3'])
-      expect(await migrations.result(parseReplica(name))).toMatchObject({ outcome: 'finalized' });
-    for (const name of ['f', 'g'])
-      expect(await fleets.result(name)).toMatchObject({ outcome: 'finalized' });
-    for (const cluster of [...ended, 'single', 'wave1', 'wave2', 'scheduled']) {
-      expect(await fleet.primaries(cluster)).toEqual(fleet.targets(cluster));
-      expect(new Set(await fleet.lastIndexes(cluster))).toEqual(new Set([10n]));
-    }
+  test('the nodes that write are migrated, and keep every write [ROLL-5]', long, async () => {
+    // The previous release's agents and storage hosts cut over, and today's end their migrations.
+    if (!isPrevious) await writing.upgrade();
+    await site.untilCluster('kv', waitsFor('finalize'));
+    if (isPrevious) await writing.upgrade();
+    await site.clusters.finalize('kv');
+    expect(await site.clusters.result('kv')).toMatchObject({ outcome: 'finalized' });
+    await writing.expectMoved();
+    await writing.close();
     if (isPrevious) expect(await overHttp).toMatchObject({ outcome: 'finalized' });
-    const schedules = new ScheduleClient({ client: fleet.temporal });
-    const { recent, next } = await schedules.describe('yearly');
-    expect(next).not.toEqual([]);
-    const run = { schedule: 'yearly', scheduledAt: recent[0]?.scheduledAt ?? '' };
-    expect(await schedules.result(run)).toMatchObject({ outcome: 'finalized' });
-    const notices = (await fleet.notices()).join('\n');
+  });
+
+  test('the fleet ends after its resume, and nobody was alarmed', long, async () => {
+    if (!isPrevious) await site.upgrade(site.fleet.machines);
+    await site.fleets.resume('g');
+    await site.fleets.finalize('g');
+    expect(await site.fleets.result('g')).toMatchObject({ outcome: 'finalized' });
+    const notices = (await site.fleet.notices()).join('\n');
     expect(notices).not.toMatch(/interrupted|terminated|is gone|was lost|missed|cannot continue/);
   });
 
   test('its command starts a run that is served, or is refused', long, async () => {
-    const started = start('later', { finalize: 'per-cluster' });
-    if (site.has('0.6.0')) {
+    const started = site.startBefore('later', { finalize: 'per-cluster' });
+    if (isPrevious) {
       await started;
       expect(await site.clusters.result('later')).toMatchObject({ outcome: 'finalized' });
       return;
@@ -277,13 +110,13 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
 
   test.runIf(isPrevious)('its control worker gets no work, and doctor names it', long, async () => {
     const { fleet } = site;
-    // It would refuse the converted store.
+    // It would refuse a converted store.
     await fleet.run([storeless]);
     const files = await fleet.files({ approval: 'per-cluster', finalize: 'per-cluster' });
     await site.now('cluster', 'start', 'last', ...files);
     await site.untilCluster('last', waitsFor('approval'));
     await expect(site.now('doctor')).rejects.toMatchObject({
-      stdout: expect.stringMatching(/release of control workers.*\(0\.15\.0\)/s),
+      stdout: expect.stringMatching(`release of control workers[^]*\\(${previousRelease}\\)`),
     });
     await expect(site.now('downgrade')).rejects.toThrow(/workflows are open: cluster\/last/);
     await site.clusters.approve('last');
@@ -302,10 +135,12 @@ describe.skipIf(missing('temporal')).each(tried)('an upgrade from %s [OPS-24]', 
 
     site.upgraded.clear();
     const names = await readdir(fleet.controlDir);
-    for (const name of names.filter((one) => one.startsWith('control.db')))
-      await rm(join(fleet.controlDir, name));
-    const backup = names.find((name) => name.startsWith('before-conversion-')) ?? '';
-    await site.before('restore', join(fleet.controlDir, backup), '--reason', 'going back');
+    const backup = names.find((name) => name.startsWith('before-conversion-'));
+    if (backup !== undefined) {
+      for (const name of names.filter((one) => one.startsWith('control.db')))
+        await rm(join(fleet.controlDir, name));
+      await site.before('restore', join(fleet.controlDir, backup), '--reason', 'going back');
+    }
     await fleet.run(['control']);
     const policy = ['--approval', 'none', '--finalize', 'auto', '--soak', '0'];
     const source = fleet.target('last', 'n2');

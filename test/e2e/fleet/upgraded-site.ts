@@ -7,18 +7,31 @@ import { promisify } from 'node:util';
 import { ClusterClient } from '../../../client/temporal/cluster-client.ts';
 import { FleetClient } from '../../../client/temporal/fleet-client.ts';
 import { MigrationClient } from '../../../client/temporal/migration-client.ts';
-import { clusterWorkflowId, fleetWorkflowId, replicaWorkflowId } from '../../../core/ids.ts';
+import {
+  clusterWorkflowId,
+  earlierTaskQueues,
+  fleetWorkflowId,
+  previousRelease,
+  replicaWorkflowId,
+} from '../../../core/ids.ts';
 import { isOlder } from '../../../core/text/versions.ts';
+import { openRuns } from '../../../worker/control/handover/open-runs.ts';
 import { freePort } from '../../../worker/dev/temporal-server.ts';
 import type { ClusterStatus, FleetStatus, MigrationStatus } from '../../../workflows/messages.ts';
 import { program } from '../../cli/run-cli.ts';
 import { earlierRelease, releases, type Release } from '../../setup/earlier-release.ts';
+import { isLong } from '../../setup/long.ts';
 import { lightNode } from '../../setup/process-environment.ts';
 import { configure, enforceSigning } from '../signing/signing-fleet.ts';
 import { eventually } from '../support/eventually.ts';
 import { FleetEnvironment } from './fleet-environment.ts';
 
 type Shape = Omit<Parameters<typeof FleetEnvironment.create>[0], 'commandOf' | 'sourceFamily'>;
+
+/** The previous release, and with `--all` the others too. */
+export const tried: readonly Release[] = (Object.keys(releases) as Release[]).filter(
+  (release) => isLong || releases[release] === previousRelease,
+);
 
 export class UpgradedSite {
   readonly fleet: FleetEnvironment;
@@ -76,6 +89,12 @@ export class UpgradedSite {
     return this.#run(this.earlier, args);
   }
 
+  /** Starts a cluster's rollout with the earlier release's command. */
+  async startBefore(cluster: string, policy: Readonly<Record<string, unknown>>): Promise<void> {
+    const files = await this.files({ finalize: 'manual', ...policy });
+    await this.before('cluster', 'start', cluster, ...files, '--id', `r-${cluster}`);
+  }
+
   /** Runs today's command. */
   now(...args: readonly string[]): Promise<string> {
     return this.#run(program, args);
@@ -103,6 +122,21 @@ export class UpgradedSite {
       this.upgraded.add(name);
     }
     await this.fleet.run(names);
+  }
+
+  /** Upgrades the control worker, kills it three times in its handover, and adds a second one. */
+  async handOver(): Promise<void> {
+    const { fleet } = this;
+    await fleet.kill('control');
+    this.upgraded.add('control').add('second');
+    for (const kind of ['replica', 'cluster', 'fleet']) {
+      await fleet.run(['control']);
+      await fleet.untilPrinted(new RegExp(`${kind}/\\S+ was handed over`));
+      await fleet.kill('control');
+    }
+    await fleet.run(['control', 'second']);
+    const left = () => openRuns(fleet.temporal, earlierTaskQueues);
+    await eventually('no run is left', async () => (await left()).length === 0);
   }
 
   /** These three query the workflow itself, so that they work with a worker of any release. */

@@ -62,20 +62,22 @@ export class KvCluster {
    * @param trailingLogs entries that nodes keep after a snapshot; 0: hashicorp/raft's own
    * @param electionTimeout such as "3s"; "0s": hashicorp/raft's own second
    * @param spares nodes that run besides, and wait to be added
+   * @param checkout has the example, and the command of its storage hosts
    */
   static async start({
     families = threeFamilies,
     trailingLogs = 0,
     electionTimeout = '0s',
     spares = 0,
+    checkout = '.',
   } = {}): Promise<KvCluster> {
     const port = await freePorts(2 * (families.length + spares));
     const data = await mkdtemp(join(tmpdir(), 'quorumshift-kv-'));
-    const program = resolve('examples/hashicorp-raft/run.mjs');
+    const program = resolve(checkout, 'examples/hashicorp-raft/run.mjs');
     const args = ['--data', data, '--port', String(port), '--families', families.join()];
     args.push('--trailing-logs', String(trailingLogs), '--spares', String(spares));
     args.push('--election-timeout', electionTimeout);
-    const launcher = spawn(process.execPath, [program, ...args], {
+    const launcher = spawn(process.execPath, ['--preserve-symlinks-main', program, ...args], {
       stdio: ['ignore', 'pipe', 'pipe'],
       env: proxyEnvironment(),
     });
