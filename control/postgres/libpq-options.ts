@@ -1,71 +1,119 @@
-/** The options of libpq's URLs that `pg` would ignore or misread. */
-import { existsSync } from 'node:fs';
+/**
+ * Reads a connection's options from its URL and the environment, as libpq does. `pg` would ignore
+ * most of them, and so connect with less protection than the operator has asked for. Each option
+ * is therefore either honored or refused by name. The list is `PQconninfoOptions` in libpq's
+ * fe-connect.c. No error quotes a value, which could be a secret.
+ */
 
-import type { Client } from 'pg';
+interface Rule {
+  readonly variable?: string;
+  /** The values that are honored; absent if all are. */
+  readonly values?: readonly string[];
+}
 
-/** Of Debian and Alpine, Red Hat, and SUSE. */
-const bundles = [
-  '/etc/ssl/certs/ca-certificates.crt',
-  '/etc/pki/tls/certs/ca-bundle.crt',
-  '/etc/ssl/ca-bundle.pem',
+const tlsVersions = ['TLSv1', 'TLSv1.1', 'TLSv1.2', 'TLSv1.3'];
+
+const rules = {
+  host: { variable: 'PGHOST' },
+  port: { variable: 'PGPORT' },
+  dbname: { variable: 'PGDATABASE' },
+  user: { variable: 'PGUSER' },
+  password: { variable: 'PGPASSWORD' },
+  options: { variable: 'PGOPTIONS' },
+  application_name: { variable: 'PGAPPNAME' },
+  fallback_application_name: {},
+  connect_timeout: { variable: 'PGCONNECT_TIMEOUT' },
+  client_encoding: { variable: 'PGCLIENTENCODING', values: ['UTF8', 'UTF-8', 'utf8', 'utf-8'] },
+  keepalives: { values: ['0', '1'] },
+  keepalives_idle: {},
+  target_session_attrs: {
+    variable: 'PGTARGETSESSIONATTRS',
+    values: ['any', 'read-write', 'primary'],
+  },
+  load_balance_hosts: { variable: 'PGLOADBALANCEHOSTS', values: ['disable'] },
+  channel_binding: { variable: 'PGCHANNELBINDING', values: ['disable', 'prefer', 'require'] },
+  // Without Kerberos, libpq too continues after `prefer`.
+  gssencmode: { variable: 'PGGSSENCMODE', values: ['disable', 'prefer'] },
+  sslmode: {
+    variable: 'PGSSLMODE',
+    values: ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full'],
+  },
+  sslnegotiation: { variable: 'PGSSLNEGOTIATION', values: ['postgres', 'direct'] },
+  sslcompression: { variable: 'PGSSLCOMPRESSION', values: ['0'] },
+  sslsni: { variable: 'PGSSLSNI', values: ['1'] },
+  sslcertmode: { variable: 'PGSSLCERTMODE', values: ['disable', 'allow'] },
+  sslcert: { variable: 'PGSSLCERT' },
+  sslkey: { variable: 'PGSSLKEY' },
+  sslrootcert: { variable: 'PGSSLROOTCERT' },
+  sslcrl: { variable: 'PGSSLCRL' },
+  ssl_min_protocol_version: { variable: 'PGSSLMINPROTOCOLVERSION', values: tlsVersions },
+  ssl_max_protocol_version: { variable: 'PGSSLMAXPROTOCOLVERSION', values: tlsVersions },
+} as const satisfies Record<string, Rule>;
+
+/** The variables of libpq's other options. `pg` reads PGPASSFILE itself. */
+const refusedVariables = [
+  'PGSERVICE',
+  'PGHOSTADDR',
+  'PGSSLCRLDIR',
+  'PGREQUIRESSL',
+  'PGREQUIREPEER',
+  'PGREQUIREAUTH',
+  'PGMINPROTOCOLVERSION',
+  'PGMAXPROTOCOLVERSION',
+  'PGKRBSRVNAME',
+  'PGGSSLIB',
+  'PGGSSDELEGATION',
+  'PGOAUTHCAFILE',
 ];
 
-/** Replaces `sslrootcert=system` by the system's file. As in libpq, it implies `verify-full`. */
-export function resolveSystemRoots({ searchParams: options }: URL): void {
-  if (options.get('sslrootcert') !== 'system') return;
-  if ((options.get('sslmode') ?? 'verify-full') !== 'verify-full') {
-    throw new Error('sslrootcert=system needs sslmode=verify-full');
-  }
-  const bundle = process.env['SSL_CERT_FILE'] ?? bundles.find((file) => existsSync(file));
-  if (bundle === undefined) throw new Error('sslrootcert=system needs the package ca-certificates');
-  options.set('sslrootcert', bundle);
-  options.set('sslmode', 'verify-full');
-}
+export type OptionName = keyof typeof rules;
 
-const sslModes = ['disable', 'allow', 'prefer', 'require', 'verify-ca', 'verify-full'];
+/** An option that is empty is absent. */
+export type LibpqOptions = Readonly<Partial<Record<OptionName, string>>>;
 
-/** An option of the URL, or else its variable. Null if both are absent or empty. */
-function choiceOf(url: URL, option: string, values: readonly string[]): string | null {
-  const variable = `PG${option.replace('_', '').toUpperCase()}`;
-  if (url.searchParams.get(option) === '') url.searchParams.delete(option);
-  const value = url.searchParams.get(option) ?? (process.env[variable] || null);
-  if (value === null || values.includes(value)) return value;
-  const name = url.searchParams.has(option) ? option : variable;
-  throw new Error(`${name} must be one of ${values.join(', ')}`);
-}
-
-export function channelBindingOf(url: URL): string | null {
-  return choiceOf(url, 'channel_binding', ['disable', 'prefer', 'require']);
-}
-
-/**
- * Makes `prefer` the default, as in libpq, because `pg` would not request TLS. A URL that names a
- * certificate or has `ssl=true` needs no default, because `pg` then verifies the server.
- * @returns whether TLS is only preferred
- */
-export function requestTls(url: URL): boolean {
-  const options = url.searchParams;
-  const mode = choiceOf(url, 'sslmode', sslModes);
-  const isVerified =
-    ['sslrootcert', 'sslcert', 'sslkey', 'sslnegotiation'].some((name) => options.get(name)) ||
-    /^(true|1)$/.test(options.get('ssl') ?? '');
-  if (isVerified || ![null, 'allow', 'prefer'].includes(mode)) return false;
-  options.set('sslmode', 'prefer');
-  return true;
-}
-
-/** `pg` only prefers channel binding, so other requests are cut off before it sends a password. */
-export async function connectWithChannelBinding(client: Client): Promise<void> {
-  const { connection } = client;
-  const unbound = new Error('channel_binding=require needs TLS and SCRAM authentication');
-  const refuse = () => connection.stream.destroy(unbound);
-  let isBound = false;
-  connection.on('authenticationCleartextPassword', refuse).on('authenticationMD5Password', refuse);
-  connection.on('authenticationSASL', ({ mechanisms }: { mechanisms: readonly string[] }) => {
-    if (!mechanisms.includes('SCRAM-SHA-256-PLUS')) refuse();
+/** The URL takes precedence. @throws Error that names the option or variable */
+export function libpqOptions(url: string, env: NodeJS.ProcessEnv): LibpqOptions {
+  const given = optionsIn(url);
+  const unknown = [...given.keys()].find((name) => !Object.hasOwn(rules, name));
+  if (unknown !== undefined)
+    throw new Error(`the URL's option "${unknown}" is not supported, so correct or remove it`);
+  const refused = refusedVariables.find((name) => env[name]);
+  if (refused !== undefined) throw new Error(`${refused} is not supported, so unset it`);
+  const entries = Object.entries<Rule>(rules).flatMap(([name, { variable = '', values }]) => {
+    const value = given.get(name) ?? env[variable] ?? '';
+    if (value === '') return [];
+    if (values?.includes(value) === false)
+      throw new Error(`${given.has(name) ? name : variable} must be one of ${values.join(', ')}`);
+    return [[name, value] as const];
   });
-  // `pg` fails unless this message proves that the server knows the password.
-  connection.on('authenticationSASLFinal', () => (isBound = true));
-  await client.connect();
-  if (!isBound) throw unbound;
+  return Object.fromEntries(entries);
+}
+
+/** Unlike in a form, `+` is no space. The last of several values counts. */
+function optionsIn(url: string): Map<string, string> {
+  const { username, hostname, port, pathname } = new URL(url);
+  const host = hostname.replace(/^\[(.*)\]$/, '$1');
+  const parts = Object.entries({ user: username, host, port, dbname: pathname.slice(1) });
+  const query = (/\?(.*)/s.exec(url)?.[1] ?? '').split('&').filter((pair) => pair !== '');
+  const pairs = query.map((pair) => {
+    const [name = '', value, ...more] = pair.split('=');
+    if (value === undefined || more.length > 0)
+      throw new Error(`the URL's option "${name}" needs one "=", and %3D for any other`);
+    return [name, value] as const;
+  });
+  return new Map(
+    [...parts.filter(([, value]) => value !== ''), ...pairs].map(([name, value]) => [
+      decodeURIComponent(name),
+      decodeURIComponent(value),
+    ]),
+  );
+}
+
+/** @throws Error unless the option is absent or a whole number from 1 to `most` */
+export function numberIn(options: LibpqOptions, name: OptionName, most: number): number | null {
+  const text = options[name];
+  if (text === undefined) return null;
+  if (/^[1-9]\d*$/.test(text) && Number(text) <= most) return Number(text);
+  const { variable }: Rule = rules[name];
+  throw new Error(`${name}${variable ? ` (${variable})` : ''} must be a number from 1 to ${most}`);
 }
