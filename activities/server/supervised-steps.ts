@@ -9,7 +9,8 @@ import { hasStoppedNode, type StepFacts } from '../../core/migration/step-facts.
 import { copiesOf, type CopyName } from '../../storage/binding/migration/copies.ts';
 import { isInPlace } from '../../storage/binding/migration/path-occupant.ts';
 import type { StepEnding } from '../../storage/binding/migration/step-guard.ts';
-import { readJournal } from '../../storage/binding/record/journal.ts';
+import { findLastLine, readJournal } from '../../storage/binding/record/journal.ts';
+import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import { hookOn, hooksOf } from '../hooks/hook-step.ts';
 import { isLocked } from '../members/absence.ts';
 import { inspect } from '../step-runner/step-locations.ts';
@@ -17,6 +18,8 @@ import type { Step, StepBody } from '../step-runner/step.ts';
 import { signOfRepair } from '../steps/checks/repair-checks.ts';
 import type { NodeOnStorage, Stray, Supervision } from './site.ts';
 import { beforeStop, formerNode, lookAtNode, mostSeen, type Verdict } from './started-node.ts';
+
+const wrongEvent = 'wrong-state';
 
 /** A lone server elects itself, and so accepts writes, a second after its start at the earliest. */
 const lookEveryMs = 250;
@@ -73,9 +76,23 @@ export function supervisedStart(hook: 'start' | 'probe', on: CopyName): StepBody
       const serves = hasCode(error, 'probe.backend-unused');
       const verdict = error instanceof WrongNode ? error : await look(start, serves);
       if (verdict === null || !('wrong' in verdict)) throw error;
-      throw wrongState(verdict.wrong, await stopWrongNode(start));
+      const action = await stopWrongNode(start);
+      const audit = { event: wrongEvent, by: step.guard.migration.claim };
+      await step.guard.note({}, { ...audit, details: { found: verdict.wrong } });
+      throw wrongState(verdict.wrong, action);
     }
   };
+}
+
+/** Whether the node's last start went wrong in that way, and no step has succeeded since. */
+export async function hasStartedWrong(store: RecordStore, migrationId: string): Promise<boolean> {
+  const last = await findLastLine(
+    store.files,
+    store.directory.journal,
+    ({ migration, event }) =>
+      migration === migrationId && (event === wrongEvent || event === 'finish'),
+  );
+  return last?.line['event'] === wrongEvent;
 }
 
 interface Start {

@@ -9,6 +9,7 @@ import type { AgentContext } from '../../activities/agent-context.ts';
 import type { Supervision } from '../../activities/server/site.ts';
 import { lookAtNode } from '../../activities/server/started-node.ts';
 import type { RaftView } from '../../core/raft/raft-view.ts';
+import { rescueReplica } from '../../worker/recovery/rescue.ts';
 import { replica } from '../activities/steps/machine-driver.ts';
 import { events, lock, put } from './events.ts';
 import { Machine } from './machine.ts';
@@ -96,6 +97,8 @@ const ownEvents: Events<UnitMachine> = {
     const verdict = await lookAtNode(m.context, look);
     if ('wrong' in verdict) throw new Error(verdict.wrong);
   },
+  rescue: (m) => rescueReplica(m.context, replica),
+  'it is repaired': having(null),
   'the start hangs': (m) => (m.world.hooks['start'] = { exec: ['sleep', 'infinity'] }),
   'the server outlives its unit': having('stray'),
   'the process is ended': having(null),
@@ -157,6 +160,19 @@ stories('a node that does not come back as itself [SITE-18]', {
     fails('start.wrong-state', 'Stop it at once'),
     isUp(true),
   ],
+});
+
+stories('a rescue of such a node [SITE-18]', {
+  'a node, at start, it opens another log, rescue': [
+    fails('recovery.stopped', otherLog),
+    isUp(false),
+  ],
+  'a node, at start, it opens another log, start fails, rescue': [
+    refuses('start.not-repeated'),
+    isUp(false),
+  ],
+  'a node, at start, it opens another log, start fails, it is repaired, rollback, at start-back, rescue':
+    [succeeds, isUp(true)],
 });
 
 stories('a node that is not stopped without evidence [SITE-18]', {

@@ -4,6 +4,7 @@
  */
 import { contextOf, recordStore, type AgentContext } from '../../activities/agent-context.ts';
 import { Sealed } from '../../activities/members/adapters/member-adapter.ts';
+import { hasStartedWrong } from '../../activities/server/supervised-steps.ts';
 import { interruptSteps } from '../../activities/step-runner/running-steps.ts';
 import { fingerprintOf } from '../../activities/steps/checks/repeated-start.ts';
 import { fail, hasCode, messageOf } from '../../core/errors.ts';
@@ -85,6 +86,10 @@ export async function rescueReplica(
     throw fail('start.not-repeated', { replica: name, actual: 'its files have changed' });
   const rescue = startsAgain ? 'finish' : rescueOf(record.migration, wasRunning);
   if (rescue === null || !(await isAllowed())) return;
+  if (!wasRunning && (await hasStartedWrong(recordStore(context, { replica }), id))) {
+    const actual = 'its last start was on other storage, or as another member';
+    throw fail('start.not-repeated', { replica: name, actual });
+  }
   const repair = await pendingRecovery(context, record.primary.uris);
   if (repair !== null) throw new Error(repair);
 
@@ -135,8 +140,8 @@ export async function failedAttempt(
     hasCode(error, 'target.damaged');
   const said = isLoss ? String(error.details['found']) : withoutOutput(messageOf(error));
   const reason = said.slice(0, longestReason);
-  const needsPerson = hasCode(error, 'start.not-repeated') || hasCode(error, 'start.wrong-state');
-  if (isLoss || needsPerson || previous?.isRepeated === false) return { reason, isRepeated: false };
+  if (isLoss || hasCode(error, 'start.not-repeated') || previous?.isRepeated === false)
+    return { reason, isRepeated: false };
   const record = await recordStore(context, { replica }).read();
   const isStart = record !== null && isStartPhase(record.migration?.phase ?? null);
   // Only a start of its own may have changed the files since the previous attempt.

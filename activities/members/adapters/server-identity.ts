@@ -42,12 +42,13 @@ const consulSchema = z
 
 const nomadSchema = z
   .object({
-    config: z.object({ NodeName: z.string(), Ports: z.object({ RPC: z.number() }) }),
-    member: memberSchema,
+    config: z.object({ Ports: z.object({ RPC: z.number() }) }),
+    member: memberSchema.extend({ Name: z.string() }),
   })
-  .transform(({ config, member: { Addr, Tags } }): Identity => ({
+  .transform(({ config, member: { Name, Addr, Tags } }): Identity => ({
     id: one(Tags['id']),
-    name: [config.NodeName],
+    // `config.NodeName` is empty for the default name.
+    name: [Name.slice(0, Name.lastIndexOf(`.${Tags['region']}`))],
     group: one(Tags['region']),
     isServer: ['true'],
     address: [Addr],

@@ -30,7 +30,11 @@ interface Site {
   readonly isFresh?: boolean;
 }
 
-const member = { Addr: '10.0.0.2', Tags: { id: 'id-2', region: 'global', port: '8300' } };
+const member = {
+  Name: `${hostname()}.global`,
+  Addr: '10.0.0.2',
+  Tags: { id: 'id-2', region: 'global', port: '8300' },
+};
 
 const vaultSite = {
   raftDir: 'data/raft',
@@ -60,7 +64,7 @@ const usual = {
       'etc/a.hcl': 'data_dir = "@/data"\nserver { enabled = true }',
       'data/server/node-id': 'id-2',
     },
-    answers: { 'agent/self': { config: { NodeName: hostname(), Ports: { RPC: 4647 } }, member } },
+    answers: { 'agent/self': { config: { NodeName: '', Ports: { RPC: 4647 } }, member } },
   },
   vault: { command: 'vault server -config=@/etc', ...vaultSite },
   openbao: { command: 'bao server -config=@/etc', ...vaultSite },

@@ -166,11 +166,11 @@ describe.runIf(isExhaustive && !lacksMachines && !missing('consul'))(
         amendUnit(first, `[Service]\n${at}=+/bin/${move}\n`);
       await moving('ExecStopPost');
       expect(await refused('--compact --soak 1')).toMatch(/data_dir is .*It was not started/);
-      await first.run(`test ! -e /opt/consul/new; cp before ${file}`);
+      await first.run('test ! -e /opt/consul/new');
       await moving('ExecStartPre');
-      expect(await refused('--compact --soak 1')).toContain(
-        'has opened /opt/consul/new/raft/raft.db. The agent has stopped it',
-      );
+      // With the command gone, the agent starts the server as soon as its configuration fits.
+      await first.run(`cp before ${file}`);
+      await first.until('grep -rh "has opened /opt/consul/new/raft/raft.db" /var/lib/quorumshift');
       await first.run('systemctl show -P MainPID consul | grep -x 0');
       await first.run(`ls /opt/consul/raft{,.quorumshift-*-source}/raft.db; cp before ${file}`);
       await amendUnit(first, '');
@@ -202,7 +202,7 @@ for (const [program, edit, found] of [
         for (const server of cluster.servers) await server.run(`touch /etc/${program}.d/*`);
         const { code, text, out } = await migrate('--compact --dry-run').ended;
         expect(code, text).toBe(0);
-        expect(text + out).not.toContain('same member');
+        expect(out.match(/"measured": "it would"/g)).toHaveLength(3);
         for (const server of cluster.servers) await server.run(edit);
         const refusal = await refused('--compact --dry-run');
         expect(refusal.match(new RegExp(found, 'g'))?.length).toBeGreaterThanOrEqual(3);
