@@ -99,16 +99,53 @@ describe.skipIf(isMissing)('migrate', { timeout: timeLimits.longJourney }, () =>
     await expectUnharmed();
   });
 
-  test('follows an inventory and a policy, with the hooks beside them', async () => {
+  /** Writes an inventory, a policy and the agents' files to `kv`. @returns the options for them */
+  async function initFiles(): Promise<string> {
     for (const server of cluster.servers) await server.write('/etc/tls/token', cluster.token);
     await cluster.network.operator.run(`
+      rm -rf kv
       node ${process.cwd()}/bin/quorumshift.mjs init consul --url https://consul-1:8501 --dir kv \\
         --token-file $PWD/token --ca-file $PWD/tls/ca.pem --server-name server.dc1.consul
       sed -i "s|$PWD/tls|/etc/tls|; s|$PWD/token|/etc/tls/token|" kv/machines/*/*
       sed -i '/"consul-3":/,$ s|/opt/consul|/opt/a b;$(c)|' kv/inventory.yaml
       sed -i 's|/opt/consul|/opt/a b;$(c)|' kv/machines/consul-3/agent.json
       sed -i 's/finalize: manual/finalize: per-cluster/' kv/policy.yaml`);
-    const files = '--inventory kv/inventory.yaml --policy kv/policy.yaml';
+    return '--inventory kv/inventory.yaml --policy kv/policy.yaml';
+  }
+
+  test('shows the output of a failed check or hook only to its operator, and rolls back [OPS-7] [AVAIL-3]', async () => {
+    const given = `${await initFiles()} --ssh admin@consul-1 --soak 1 --yes`;
+    const { operator } = cluster.network;
+    // The token is made of two parts, so that the configuration does not have it.
+    const script =
+      'set -x; echo "$0-$1"; [ $QUORUMSHIFT_DIRECTION = back ] && systemctl start consul';
+    const setStart = async (hook: object): Promise<void> => {
+      const change = `const fs = require('fs'), file = process.argv[2];
+        const config = JSON.parse(fs.readFileSync(file, 'utf8'));
+        for (const { hooks } of Object.values(config.replicas)) hooks.start = ${JSON.stringify(hook)};
+        fs.writeFileSync(file, JSON.stringify(config));`;
+      await operator.write('/tmp/change.cjs', change);
+      await operator.run(
+        'for file in kv/machines/*/agent.json; do node /tmp/change.cjs $file; done',
+      );
+    };
+    await setStart({ exec: ['true'], check: ['sh', '-c', script, 'check', 'token'] });
+    const refused = await startMigrate(cluster, given).ended;
+    expect(refused.text).toMatch(/"start-check" command printed:\n +\| \+ echo check-token/);
+
+    await setStart({ exec: ['sh', '-c', script, 'hook', 'token'] });
+    const { text } = await startMigrate(cluster, given).ended;
+    expect(text).toMatch(/"start" command printed:\n +\| hook-token/);
+    await cluster.untilHealthy();
+    const search = 'grep -rl hook-token /var/lib/quorumshift* || true';
+    const found = await Promise.all(cluster.servers.map((server) => server.run(search)));
+    expect(found.join('').trim()).toMatch(/^\S+\/output\/consul\/consul-\d\/start\.log$/);
+    await startMigrate(cluster, `${given} --rollback`).ended;
+    await expectUninstalled(cluster);
+  });
+
+  test('follows an inventory and a policy, with the hooks beside them', async () => {
+    const files = await initFiles();
     const migrate = startMigrate(cluster, `${files} --ssh admin@consul-1 --soak 1 --yes`);
     expect((await migrate.result()).outcome).toBe('finalized');
     await expectUninstalled(cluster);
