@@ -10,8 +10,8 @@ import { promisify } from 'node:util';
 
 import { openControlStore, type ControlStore } from '../control/store/control-store.ts';
 import { clusterWorkflowId, fleetWorkflowId } from '../core/ids.ts';
+import type { KeptCluster } from '../schemas/checkpoint/kept-run.ts';
 import type { ClusterRollout } from '../schemas/cluster-rollout.ts';
-import type { KeptCluster } from '../schemas/kept-run.ts';
 import { rolloutPolicySchema } from '../schemas/rollout-policy.ts';
 import { clusterNames, simulatedRollouts } from '../test/soak/fleet/simulated-fleet.ts';
 import { KillableServer } from '../test/soak/killable-server.ts';
@@ -61,7 +61,13 @@ async function storeFleet(store: ControlStore, fleet: string, size: number): Pro
   };
   const coordinator = fleetWorkflowId(fleet);
   await audit(coordinator, 'start');
-  const decisions = { site: { allow: [] }, bytesPerSecond: null, rollback: null, skipped: [] };
+  const decisions = {
+    checkpoint: 1 as const,
+    site: { allow: [] },
+    bytesPerSecond: null,
+    rollback: null,
+    skipped: [],
+  };
   const run = { kind: 'fleet', isLimitRemoved: false, begunWaves: 1, rollingBack: [] } as const;
   await store.runs.put({
     subject: coordinator,

@@ -60,7 +60,11 @@ export const hooksSchema = z.strictObject({
     .describe(
       'For a program upgrade: installs the new program, or the previous one if QUORUMSHIFT_DIRECTION is "back".',
     ),
-  start: hookSchema.default('none').describe("Starts the replica's process."),
+  start: hookSchema
+    .exactOptional()
+    .describe(
+      'Starts the replica\'s process. Required beside a stop hook: write "none" if something else starts it.',
+    ),
   probe: hookSchema.default('none').describe('Exits with code 0 if the replica is serving.'),
 });
 

@@ -4,7 +4,7 @@ import { z } from 'zod';
 import { holdKinds } from '../core/migration/holds.ts';
 import { interruptionCauses } from '../core/situation/answers.ts';
 
-const authoredSchema = z.object({
+export const authoredSchema = z.object({
   by: z.string(),
   reason: z.string(),
   atMs: z.number().exactOptional(),

@@ -9,22 +9,21 @@ import type { Marked, ProofName } from '../activities/contract.ts';
 import type { ReplicaName } from '../core/ids.ts';
 import type { WithEffect } from '../core/migration/compaction.ts';
 import type { Hold, KeptHold } from '../core/migration/holds.ts';
-import type { Loss } from '../core/migration/losses.ts';
 import type { Override, WithSiteTerms } from '../core/migration/overrides.ts';
-import type { Phase } from '../core/phases.ts';
 import type { Signed } from '../core/signed-orders.ts';
 import type { Account } from '../core/situation/answers.ts';
 import type { ResumeForm } from '../core/situation/commands.ts';
 import type { Resumed } from '../core/situation/situation.ts';
+import type { InboxMessage } from '../schemas/checkpoint/checkpoint.ts';
 import type { ClusterRollout, RolloutMember } from '../schemas/cluster-rollout.ts';
 import type { MigrationStatus, Waiting } from '../schemas/http/migration.ts';
+import type { ReportTotals } from '../schemas/http/report.ts';
 import type {
   ClusterStatus,
   FleetStatus,
   MemberReport,
   MemberStatus,
 } from '../schemas/http/rollout.ts';
-import type { ReportTotals } from '../schemas/http/report.ts';
 import type { MigrationInput } from '../schemas/migration.ts';
 import type { RolloutPolicy } from '../schemas/rollout-policy.ts';
 
@@ -106,46 +105,14 @@ export interface Accepted extends WithAccounts {
   readonly resumed?: Resumed;
 }
 
+/** A start that is handed over before it has begun brings the signals that it has received. */
+export interface WithSignals {
+  readonly inbox?: readonly InboxMessage[];
+}
+
 /** The resume that has started a workflow. A retry of that request must not lift a pause. */
-export interface Resuming {
+export interface Resuming extends WithSignals {
   readonly resume?: Pick<Operation, 'operationId' | 'by'>;
-}
-
-/** A request that an earlier release's workflow has accepted, by the name of its update. */
-interface HandedOverRequest {
-  readonly name: string;
-  readonly given: Operation;
-}
-
-/** What only the history of an earlier release's migration has (worker/control/handover/). */
-export interface HandedOverMigration {
-  /** Those that have not reached the machine. */
-  readonly requests: readonly HandedOverRequest[];
-  readonly failure?: {
-    readonly phase: Phase;
-    readonly problem: Pick<Waiting, 'kind' | 'reason' | 'remedy' | 'code'>;
-    readonly choices: readonly Loss[];
-  };
-  readonly soak?: {
-    readonly startedMs: number;
-    readonly watchedMs: number;
-    readonly unwatchedMs?: number;
-  };
-}
-
-/** The same for a cluster or a fleet. */
-export interface HandedOverRollout {
-  /** Those that the control store lacks. */
-  readonly requests: readonly (HandedOverRequest & { readonly isLogged: boolean })[];
-  /** A fleet's other pauses and stops. The store has them too, unless 0.1.0 wrote their lines. */
-  readonly holds?: readonly HandedOverRequest[];
-  /** By member or cluster, the failures that wait for an operator. */
-  readonly failed: Readonly<Record<string, string>>;
-  /** Why a cluster's preflight has failed. */
-  readonly preflight?: string;
-  /** The member that has won the election again after each of its step-downs. */
-  readonly heldLeader?: string;
-  readonly approvedWaves?: number;
 }
 
 export interface SentHold {
@@ -179,7 +146,6 @@ export interface GroupRoster {
 
 export interface MigrateReplicaRequest extends Signed, Marked, WithSiteTerms, Resuming {
   readonly input: MigrationInput;
-  readonly handedOver?: HandedOverMigration;
   readonly inputDigest: string;
   /** Who has started this run from the machine's record. The input names the first requester. */
   readonly resumedBy?: string;
@@ -316,18 +282,15 @@ export interface LeaseStatus {
 
 export const leaseStatusQuery = defineQuery<LeaseStatus>('leaseStatus');
 
-export interface GroupLeaseRequest {
+export interface GroupLeaseRequest extends WithSignals {
   readonly group: string;
   /** An earlier run was terminated, or failed: who holds the lock is not known. */
   readonly isUnsure?: boolean;
-  /** Those of an earlier release's workflow. */
-  readonly handedOver?: Pick<LeaseStatus, 'holders' | 'queue'>;
 }
 
 /* A cluster's rollout: `cluster/<name>`. */
 
 export interface MigrateClusterRequest extends Signed, WithSiteTerms, Resuming {
-  readonly handedOver?: HandedOverRollout;
   /** The whole rollout, or a reference into a fleet's pinned configuration. */
   readonly rollout:
     | { readonly kind: 'given'; readonly input: ClusterRollout }
@@ -480,7 +443,6 @@ export interface SentClusterReport extends ClusterReport, OfSlot, WithEffect, Wi
 export const clusterReportSignal = defineSignal<[SentClusterReport]>('clusterReport');
 
 export interface MigrateFleetRequest extends Signed, WithSiteTerms, Resuming {
-  readonly handedOver?: HandedOverRollout;
   readonly fleet: string;
   readonly rolloutId: string;
   /** The digest of the pinned configuration (inventory and policy). */
@@ -503,7 +465,7 @@ export const fleetStatusQuery = defineQuery<FleetStatus>('fleetStatus');
 /* Schedules. */
 
 /** The input of each run of a schedule. */
-export interface ScheduledFleetRequest extends Signed {
+export interface ScheduledFleetRequest extends Signed, WithSignals {
   readonly schedule: string;
   readonly fleet: string;
   readonly snapshot: string;
@@ -511,11 +473,6 @@ export interface ScheduledFleetRequest extends Signed {
   /** What to do if a rollout of the fleet is still in progress, whoever started it. */
   readonly overlap: 'skip' | 'buffer-one';
   readonly searchAttributes?: readonly string[];
-  /** The id derived from the scheduled time, which a waiting run hands to the next. */
-  readonly rolloutId?: string;
-  readonly isTriggeredInPause?: boolean | undefined;
-  /** The id of the rollout that an earlier release's workflow has started for this run. */
-  readonly beganAs?: string;
 }
 
 export type ScheduledFleetResult = {
@@ -535,11 +492,6 @@ export type ScheduledFleetResult = {
 
 export interface WatchScheduleRequest {
   readonly schedule: string;
-  /** Missed runs that have been reported. */
-  readonly told?: number;
-  /** Runs that the server has started too late, and that have counted themselves as missed. */
-  readonly late?: number;
-  readonly runs?: readonly RunNews[];
 }
 
 export const lateRunSignal = defineSignal('lateRun');

@@ -5,9 +5,9 @@ import { recallRun } from '../../control/runs/recall-run.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { haveSameMembers, rolloutDifference } from '../../core/migration/input-difference.ts';
 import { runState } from '../../core/temporal/run-state.ts';
+import type { KeptCluster } from '../../schemas/checkpoint/kept-run.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { rolloutDigest } from '../../schemas/input-digest.ts';
-import type { KeptCluster } from '../../schemas/kept-run.ts';
 import type { DescribeRunsRequest, RunAnswer } from '../contract.ts';
 import { describeWorkflow } from './describe-workflow.ts';
 

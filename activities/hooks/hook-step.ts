@@ -101,8 +101,8 @@ async function runConfigured(
 export function hooksOf(
   { config }: Pick<AgentContext, 'config'>,
   replica: ReplicaName,
-): AgentContext['config']['hooks'] {
-  return config.replicas[replicaText(replica)]?.hooks ?? config.hooks;
+): Required<AgentContext['config']['hooks']> {
+  return { start: 'none', ...(config.replicas[replicaText(replica)]?.hooks ?? config.hooks) };
 }
 
 function hookEnvironment(

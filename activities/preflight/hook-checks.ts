@@ -37,6 +37,14 @@ export async function checkHooks(
     await requireRunnable(configured.map((name) => [name, hooks[name]]));
     return configured.length === 0 ? 'none configured' : configured.join(', ');
   });
+  if (mode !== 'live' && lacksStart(context, replica)) {
+    await check('start hook', 'a hook that starts the node again', async () => {
+      throw new Obstacle(
+        'the node is stopped by a hook, but its "hooks" have no "start", so it would stay down',
+        'add a "start" hook beside that "stop" hook, or "start": "none" if something else starts the node; then restart the agent',
+      );
+    });
+  }
   const restarts = hooks.stop !== 'none' || hooks.start !== 'none';
   if (mode !== 'stopped' || isCompaction || !restarts || hooks.repoint !== 'none') return;
   // Only a warning, because a start hook may pass the URIs to the node itself.
@@ -46,6 +54,12 @@ export async function checkHooks(
     remedy:
       'add a "repoint" hook to the agent’s configuration (docs/integrate/hooks.md), unless the "start" hook passes QUORUMSHIFT_LOG_URI and the other URIs to the node',
   }));
+}
+
+/** A replica's own hooks replace the agent's as a whole. */
+function lacksStart({ config }: AgentContext, replica: ReplicaName): boolean {
+  const { stop, start } = config.replicas[replicaText(replica)]?.hooks ?? config.hooks;
+  return stop !== 'none' && start === undefined;
 }
 
 /** The exit code of a check that cannot tell, as of a skipped test in Automake. */
@@ -110,7 +124,7 @@ export async function checkSchemes(
   });
 }
 
-type Hook = AgentContext['config']['hooks'][HookName];
+type Hook = ReturnType<typeof hooksOf>[HookName];
 
 /** @throws naming each hook that cannot be run, and why */
 export async function requireRunnable(

@@ -8,6 +8,7 @@ import { queryRun } from '../../client/temporal/run-query.ts';
 import { TemporalSources } from '../../client/temporal/temporal-sources.ts';
 import { queryTimeoutMs } from '../../client/temporal/workflow-calls.ts';
 import { hasCode } from '../../core/errors.ts';
+import type { ClusterCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { ClusterStatus, MigrateClusterRequest } from '../../workflows/messages.ts';
 import { storeReader, type ApiContext } from '../context.ts';
@@ -17,7 +18,7 @@ type Context = Pick<ApiContext, 'temporal' | 'store'>;
 /** The argument of a first run, or of one that has continued as new. */
 type Argument = Partial<MigrateClusterRequest> & {
   readonly state?: { readonly rollout: ClusterRollout | null };
-};
+} & Partial<Pick<ClusterCheckpoint, 'input' | 'snapshot' | 'start'>>;
 
 /** Null if the input cannot be read, in which case no worker can run it either. */
 export async function rolloutOfRun(
@@ -29,9 +30,11 @@ export async function rolloutOfRun(
   const { status } = await queryRun<ClusterStatus>(temporal, query);
   if (status !== null) return status.rollout;
   const sources = new TemporalSources({ client: temporal, runs: storeReader(context.store) });
-  const { rollout, state } = ((await sources.argumentOf(workflowId)) ?? {}) as Argument;
+  const { rollout, state, input, snapshot, start } = ((await sources.argumentOf(workflowId)) ??
+    {}) as Argument;
   if (rollout?.kind === 'snapshot') return pinnedRollout(context, rollout);
-  return rollout?.input ?? state?.rollout ?? null;
+  if (!input && snapshot && start) return pinnedRollout(context, { ...start, snapshot });
+  return input ?? rollout?.input ?? state?.rollout ?? null;
 }
 
 /** Null if the pinned configuration does not have the cluster. */

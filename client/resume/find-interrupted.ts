@@ -2,7 +2,7 @@
  * Finds out whether a name's newest run is interrupted, and how a resume would continue it
  * (OPS-16). It changes nothing.
  */
-import type { Recalled } from '../../activities/contract.ts';
+import type { Recalled } from '../../control/runs/recall-run.ts';
 import { clusterWorkflowId, fleetWorkflowId, parseReplica, rolloutIdOf } from '../../core/ids.ts';
 import { causeOf, isLeftBy, type Cause, type RunAnswers } from '../../core/situation/answers.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
@@ -129,8 +129,9 @@ async function findMigration(
 
 /** @param argument of a migration's workflow */
 export function inputIn(argument: unknown): MigrationInput | undefined {
-  const given = (argument ?? {}) as { input?: MigrationInput; state?: { input?: MigrationInput } };
-  return given.input ?? given.state?.input;
+  type Holding = { input?: MigrationInput };
+  const given = (argument ?? {}) as Holding & { state?: Holding; start?: Holding };
+  return (given.start ?? given.state ?? given).input;
 }
 
 /** The run for which a resume starts a workflow. */

@@ -3,6 +3,7 @@ import { fail } from '../../core/errors.ts';
 import { strictTerms, type WithSiteTerms } from '../../core/migration/overrides.ts';
 import type { Signed } from '../../core/signed-orders.ts';
 import { subjectText } from '../../core/view/interruption.ts';
+import { checkpointSchema, type FleetCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import { clusterRolloutSchema, type ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { MigrateClusterRequest, MigrateFleetRequest } from '../../workflows/messages.ts';
 import type { InterruptedRun } from './find-interrupted.ts';
@@ -21,9 +22,13 @@ export type Revival =
       readonly root: string | null;
     };
 
-/** The argument of a workflow: its request, or its state. */
+/** The argument of a workflow: its request, its checkpoint, or its state before 0.17.0. */
 type Argument<Request> = Partial<Request> & {
-  readonly state?: { readonly request?: Request; readonly rollout?: unknown } & Partial<Request>;
+  readonly state?: {
+    readonly request?: Request;
+    readonly rollout?: unknown;
+    readonly controls?: WithSiteTerms;
+  } & Partial<Request>;
 };
 
 /**
@@ -57,8 +62,8 @@ function ofCluster(
   { id, recalled }: InterruptedRun,
   argument: Argument<MigrateClusterRequest>,
 ): Revival | null {
-  const kept = recalled?.kept;
-  if (kept?.kind !== 'cluster') return ofClusterHistory(argument);
+  const kept = recalled?.kept ?? checkpointSchema.safeParse(argument).data;
+  if (kept?.kind !== 'cluster' || kept.input === null) return ofClusterHistory(argument);
   const { input, snapshot, coordinator, deadlineAtMs, site, signed } = kept;
   const { cluster } = input;
   const rollout: MigrateClusterRequest['rollout'] =
@@ -71,7 +76,7 @@ function ofCluster(
 
 function ofClusterHistory({ state, ...first }: Argument<MigrateClusterRequest>): Revival | null {
   const { rollout, coordinator = null, deadlineAtMs = null } = state?.request ?? first;
-  const { site, signed } = state ?? first;
+  const { site, signed } = { ...first, ...state, ...state?.controls };
   const input = clusterRolloutSchema.safeParse(
     state?.rollout ?? (rollout?.kind === 'given' && rollout.input),
   ).data;
@@ -89,13 +94,21 @@ function ofClusterHistory({ state, ...first }: Argument<MigrateClusterRequest>):
 
 function ofFleet(
   run: InterruptedRun,
-  { state, ...first }: Argument<MigrateFleetRequest>,
+  {
+    state,
+    start,
+    ...first
+  }: Argument<MigrateFleetRequest> & Partial<Pick<FleetCheckpoint, 'start'>>,
 ): Revival | null {
   const { workflowId, id: rolloutId, recalled } = run;
   const { root = null, ...pinned } = recalled?.details?.pinned ?? {};
-  const { snapshot, policy, requestedBy } = { ...(state?.request ?? first), ...pinned };
+  const { snapshot, policy, requestedBy } = { ...(start ?? state?.request ?? first), ...pinned };
   if (snapshot === undefined || policy === undefined || requestedBy === undefined) return null;
-  const { site = strictTerms, signed }: WithSiteTerms & Signed = recalled?.kept ?? state ?? first;
+  const { site = strictTerms, signed }: WithSiteTerms & Signed = recalled?.kept ?? {
+    ...first,
+    ...state,
+    ...state?.controls,
+  };
   const fleet = workflowId.slice('fleet/'.length);
   const request = {
     fleet,

@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 
 import { WorkflowExecutionAlreadyStartedError } from '@temporalio/client';
 
-import type { PlacedReplica } from '../../activities/contract.ts';
+import type { PlacedReplica } from '../../control/runs/recall-run.ts';
 import { fail, hasCode } from '../../core/errors.ts';
 import { controlTaskQueue } from '../../core/ids.ts';
 import { freezesBefore } from '../../core/migration/freezes.ts';
@@ -34,7 +34,7 @@ import {
 
 export interface ResumeOptions extends OperationOptions, ResumeRequest {}
 
-type Resume = Required<Resuming>;
+type Resume = Required<Pick<Resuming, 'resume'>>;
 
 /** The report of a run that Temporal does not have. */
 export type LostReport = RunReport<never> & { readonly id: string };

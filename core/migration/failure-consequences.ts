@@ -12,6 +12,7 @@ const forbiddingStart: readonly (ErrorCode | null)[] = [
   'record.corrupt',
   'hook.still-running',
   'site.still-running',
+  'start.wrong-state',
 ];
 
 /** Whether `undoFailedStart` answers this error of a step that goes forward (AVAIL-3). */

@@ -89,6 +89,12 @@ export function addOverrides(
   return { ...site, allow: standingNames.filter((name) => all.has(name)) };
 }
 
+/** The terms as a checkpoint has them. */
+export function standingTerms(kept: WithSiteTerms): SiteTerms & { allow: StandingOverride[] } {
+  const terms = addOverrides(kept);
+  return { ...terms, allow: terms.allow.filter(isStanding) };
+}
+
 /** The terms of one request, with that override if it was given. */
 export function addOverrideOnce(kept: WithSiteTerms, name: Override, isGiven: boolean): SiteTerms {
   const terms = addOverrides(kept);

@@ -7,7 +7,7 @@ import type { KeptVersion } from '../../control/runs/kept-run-table.ts';
 import { openRollouts } from '../../control/runs/open-rollouts.ts';
 import { recallRun } from '../../control/runs/recall-run.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
-import { storedCluster } from '../../workflows/cluster/stored-run.ts';
+import { storedCluster } from '../../workflows/cluster/checkpoint.ts';
 import { ClusterState } from '../../workflows/cluster/state.ts';
 import { missing } from '../setup/toolchain.ts';
 import { auditFact, manyRollouts, onBothDatabases } from './open-store.ts';
@@ -21,7 +21,8 @@ onBothDatabases(missing('postgres'), (withStore) => {
       for (const [n, line] of lines.entries()) {
         const stored = { ...(JSON.parse(line) as KeptVersion), id: `r${n}` };
         await runs.put(stored);
-        expect(await runs.withId(stored.id)).toEqual([stored]);
+        const run = { ...stored.run, checkpoint: 1 };
+        expect(await runs.withId(stored.id)).toEqual([{ ...stored, run }]);
       }
     }));
 
@@ -29,6 +30,7 @@ onBothDatabases(missing('postgres'), (withStore) => {
     withStore(async ({ runs }) => {
       const name = { subject: 'fleet/f', id: 'r1' };
       const common = {
+        checkpoint: 1,
         kind: 'fleet',
         site: { allow: [] },
         rollback: null,

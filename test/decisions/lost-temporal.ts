@@ -5,8 +5,8 @@ import { defaultPayloadConverter, WorkflowNotFoundError } from '@temporalio/comm
 import type { ControlStore } from '../../control/store/control-store.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
-import type { KeptRun } from '../../schemas/kept-run.ts';
 import { auditFact } from '../control/open-store.ts';
+import type { KeptRun } from '../../schemas/checkpoint/kept-run.ts';
 
 /** @param fleets the pinned configurations of the fleets that its list has */
 export function temporalWith(fleets: { running?: string; closed?: string } = {}): Client {
@@ -44,7 +44,14 @@ export async function storeStart(
 ): Promise<void> {
   const { rolloutId: id } = input;
   const [kind, fleet = ''] = subject.split('/');
-  const common = { signed, site: { allow: [] }, bytesPerSecond: null, rollback: null, skipped: [] };
+  const common = {
+    checkpoint: 1 as const,
+    signed,
+    site: { allow: [] },
+    bytesPerSecond: null,
+    rollback: null,
+    skipped: [],
+  };
   const run: KeptRun =
     kind === 'fleet'
       ? { ...common, kind, isLimitRemoved: false, begunWaves: 0, rollingBack: [] }

@@ -1,5 +1,5 @@
 /**
- * The runs that 0.15.0 left, and messages to add to them. A history that is cut after an event is
+ * The runs that earlier releases left, and messages to add to them. A history that is cut after an event is
  * what an upgrade at that moment finds.
  */
 import { readFileSync } from 'node:fs';
@@ -8,6 +8,7 @@ import { gunzipSync } from 'node:zlib';
 import proto from '@temporalio/proto';
 import { expect } from 'vitest';
 
+import type { Checkpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import {
   earlierRun,
   type EarlierRun,
@@ -16,8 +17,10 @@ import {
 
 const { History } = proto.temporal.api.history.v1;
 
+/** @param name of a run of 0.15.0, unless it begins with the folder of another release */
 export function eventsOf(name: string) {
-  const text = gunzipSync(readFileSync(`test/histories/952c719/${name}.json.gz`)).toString();
+  const path = name.includes('/') ? name : `952c719/${name}`;
+  const text = gunzipSync(readFileSync(`test/histories/${path}.json.gz`)).toString();
   return History.fromObject(JSON.parse(text) as object).events;
 }
 
@@ -46,15 +49,22 @@ export function and(
 export const update = (name: string, given: object = {}) =>
   ({ kind: 'update', name, given: { operationId: name, by: 'ann', ...given } }) as const;
 
+const usual: Readonly<Record<string, object>> = { audit: { by: 'quorumshift', action: '' } };
+
 export const call = (name: string, given: object = {}, result: unknown = null) =>
-  ({ kind: 'call', name, given, end: { at: 0, atMs: 0, result } }) as const;
+  ({
+    kind: 'call',
+    name,
+    given: { ...usual[name], ...given },
+    end: { at: 0, atMs: 0, result },
+  }) as const;
 
-export const namesOf = (request: {
-  readonly handedOver?: { requests: readonly { name: string }[] };
-}) => request.handedOver?.requests.map(({ name }) => name);
+export const namesOf = ({ inbox }: Checkpoint): string[] => inbox.map(({ name }) => name);
 
-export const signal = (name: string, given: object = {}) =>
-  ({ kind: 'signal', name, given }) as const;
+export const signal = (name: string, given: object = {}) => {
+  const sender = name.endsWith('Order') && { operationId: name, by: 'fleet/f' };
+  return { kind: 'signal', name, given: { ...sender, ...given } } as const;
+};
 
 export const sent = (name: string, given: object = {}) => ({ kind: 'sent', name, given }) as const;
 
@@ -63,11 +73,40 @@ export const failedCall = (name: string, code: string, at = 1) => {
   return { ...call(name), end: { at, atMs: 0, failure } };
 };
 
+/** The least that a state of 0.15.0 has, by the type of its workflow. */
+const blank: Readonly<Record<string, object>> = {
+  migrateReplica: { problem: null, view: null, soak: {}, rollout: { coordinator: null } },
+  migrateCluster: {
+    rollout: null,
+    members: [],
+    fleet: { coordinator: null },
+    waiting: null,
+    transfer: {},
+  },
+  migrateFleet: {
+    stopped: null,
+    rollback: null,
+    skip: [],
+    approvedWaves: 0,
+    announcedWaves: 0,
+    clusters: [],
+  },
+  groupLease: { group: 'kv', holders: [], queue: [], sureAtMs: 0 },
+};
+
 /** The run as it is just after it has continued as new with these fields in its state. */
 export function continuedWith(run: EarlierRun, fields: object): EarlierRun {
   type Argument = { state?: { request: Argument }; input?: object; inputDigest?: string };
   const argument = run.argument as Argument;
   const request = argument.state?.request ?? argument;
-  const state = { request, input: request.input, inputDigest: request.inputDigest, ...fields };
+  const { input, inputDigest } = request;
+  const common = {
+    version: 3,
+    startedMs: 0,
+    log: { lines: [] },
+    paused: false,
+    bytesPerSecond: null,
+  };
+  const state = { ...common, ...blank[run.type], request, input, inputDigest, ...fields };
   return { ...run, argument: { state }, messages: [], listed: null };
 }

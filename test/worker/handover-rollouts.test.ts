@@ -1,8 +1,10 @@
 /** What the handover reads from the histories of clusters and fleets. */
 import { describe, expect, test } from 'vitest';
 
+import type { ClusterCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import type { EarlierRun } from '../../worker/control/handover/earlier-run.ts';
-import { clusterRequest, fleetRequest } from '../../worker/control/handover/of-rollout.ts';
+import { clusterCheckpoint } from '../../worker/control/handover/earlier/of-cluster.ts';
+import { fleetCheckpoint } from '../../worker/control/handover/earlier/of-fleet.ts';
 import {
   after,
   and,
@@ -27,9 +29,9 @@ describe('a rollout [OPS-24]', () => {
       name: 'memberReport',
       given: { member: 'n2', outcome: 'rolled-back', reason: 'its probe failed' },
     });
-    expect(clusterRequest(failed).handedOver?.failed).toEqual({ n2: 'its probe failed' });
+    expect(clusterCheckpoint(failed).failed).toEqual({ n2: 'its probe failed' });
     const resumed = and(failed, { ...update('resume'), at: 20_000 });
-    expect(clusterRequest(resumed).handedOver?.failed).toEqual({});
+    expect(clusterCheckpoint(resumed).failed).toEqual({});
   });
 
   test.each([
@@ -49,41 +51,48 @@ describe('a rollout [OPS-24]', () => {
       ],
     ],
   ])('repeats %j, which the store lacks (%#)', (names, messages) => {
-    expect(namesOf(clusterRequest(and(unapproved, ...messages)))).toEqual(names);
+    expect(namesOf(clusterCheckpoint(and(unapproved, ...messages)))).toEqual(names);
   });
 
   test('lets no leader step down a third time, until a resume [AVAIL-7]', () => {
-    const reason = 'n3 is the leader again after each step-down';
-    const held = and(unapproved, call('audit', { action: 'stop', reason }));
-    expect(clusterRequest(held).handedOver?.heldLeader).toBe('n3');
+    const transfer = call('transferLeadership', { replica: { member: 'n3' } });
+    const held = and(unapproved, transfer, transfer, line('stop'));
+    const failure = signal('memberReport', { member: 'n2', failed: true });
+    expect(clusterCheckpoint(and(unapproved, transfer)).heldLeader).toBeUndefined();
+    expect(
+      clusterCheckpoint(and(unapproved, transfer, failure, line('stop'))).heldLeader,
+    ).toBeUndefined();
+    expect(clusterCheckpoint(held).heldLeader).toBe('n3');
     const resumed = and(held, { ...update('resume'), at: 20_000 });
-    expect(clusterRequest(resumed).handedOver?.heldLeader).toBeUndefined();
+    expect(clusterCheckpoint(resumed).heldLeader).toBeUndefined();
   });
 
   test('does not repeat a preflight that has failed', () => {
     const findings = [{ check: 'space', ok: false, measured: 'none' }];
     const refused = and(unapproved, call('preflight', {}, { findings }));
     const listed = { state: 'waiting-failed', at: 20_000 };
-    expect(clusterRequest({ ...refused, listed }).handedOver?.preflight).toBe('space: none');
-    expect(clusterRequest(unapproved).handedOver?.preflight).toBeUndefined();
+    expect(clusterCheckpoint({ ...refused, listed }).preflight?.reason).toBe('space: none');
+    expect(clusterCheckpoint(unapproved).preflight?.reason).toBeUndefined();
   });
 
-  test('has a slot in its fleet only after the fleet grants a new one', () => {
-    expect(clusterRequest(whole('open-cluster-canary'))).toMatchObject({
-      rollout: { kind: 'snapshot' },
+  test('reads its pinned configuration again, and keeps its fleet', () => {
+    expect(clusterCheckpoint(whole('open-cluster-canary'))).toMatchObject({
+      snapshot: expect.any(String),
+      input: null,
       coordinator: 'fleet/stopped',
-      needsSlot: true,
     });
   });
 
   test('keeps the approval of a wave that has not begun, and approves no other', () => {
-    const waves = (run: EarlierRun) => fleetRequest(run).handedOver?.approvedWaves;
+    const waves = (run: EarlierRun) => fleetCheckpoint(run).approvedWaves;
     const name = 'fleet-approved-in-pause';
     const approved = after(name, (one) => one.kind === 'update' && one.name === 'approve');
     expect(waves({ ...approved, messages: approved.messages.slice(0, -1) })).toBe(1);
     expect([waves(approved), waves(whole(name))]).toEqual([2, 2]);
   });
 });
+
+const waitsOf = ({ failed, heldLeader }: ClusterCheckpoint) => [failed, heldLeader];
 
 describe('a cluster [OPS-24]', () => {
   const run = continuedWith(whole('open-cluster-unapproved'), {});
@@ -114,7 +123,7 @@ describe('a cluster [OPS-24]', () => {
     ],
     [{}, [report({ failed: true }), update('resume'), stop]],
   ])('keeps the failed members %j, for which it has stopped (%#)', (failed, messages) => {
-    expect(clusterRequest(and(run, ...messages)).handedOver?.failed).toEqual(failed);
+    expect(clusterCheckpoint(and(run, ...messages)).failed).toEqual(failed);
   });
 
   test.each([
@@ -146,55 +155,68 @@ describe('a cluster [OPS-24]', () => {
     [[], [signal('clusterOrder', { order: 'pause' })]],
     [[], [signal('clusterOrder', { order: 'resume' })]],
   ])('repeats the requests %j, which nobody else would repeat (%#)', (names, messages) => {
-    expect(namesOf(clusterRequest(and(run, ...messages)))).toEqual(names);
+    expect(namesOf(clusterCheckpoint(and(run, ...messages)))).toEqual(names);
   });
 
   test('repeats a resume of its fleet, and a refused finalize, if its code has not seen them', () => {
     const unseen = (...messages: Parameters<typeof and>[1][]) =>
-      namesOf(clusterRequest({ ...and(run, ...messages), seenTo: 1 }));
+      namesOf(clusterCheckpoint({ ...and(run, ...messages), seenTo: 1 }));
     expect(unseen(signal('clusterOrder', { order: 'resume' }))).toEqual(['resume']);
     expect(unseen(update('complete'), failedCall('checkFinalize', 'order.refused', 2))).toEqual([
       'complete',
     ]);
   });
 
+  const member = { spec: { member: 'n1' }, stage: 'soaking', reason: null };
   const unstored = {
     rollsBackAll: true,
     bytesPerSecond: 5,
-    members: [{ spec: { member: 'n1' }, isLeftOut: true }],
+    members: [{ ...member, isLeftOut: true }],
   };
   const entry = (action: string) => ({ entry: { action, by: 'ann', reason: '' } });
 
   test.each([
     [['approve'], { approvedBy: 'ann' }],
-    [['complete'], { members: [{ ordered: { final: { by: 'ann', sentMs: null } } }] }],
-    [[], { members: [{ ordered: { final: { by: 'ann', sentMs: 5 } } }] }],
+    [['complete'], { members: [{ ...member, ordered: { final: { by: 'ann', sentMs: null } } }] }],
+    [[], { members: [{ ...member, ordered: { final: { by: 'ann', sentMs: 5 } } }] }],
     [['rollback', 'throttle', 'skip'], unstored],
     [['skip'], { ...unstored, storing: {} }],
     [[], { ...unstored, keeping: {} }],
+    [
+      [],
+      {
+        members: [
+          { ...member, ordered: { final: { by: 'ann', sentMs: null, isAutomatic: true } } },
+        ],
+      },
+    ],
     [['pause'], { log: { lines: ['pause', 'stop', 'abandon'].map(entry) } }],
     [['skip'], { log: { lines: [{ ...entry('x'), request: update('skip') }] } }],
   ])('repeats the requests %j, which only its state has (%#)', (names, state) => {
-    expect(namesOf(clusterRequest(continuedWith(run, state)))).toEqual(names);
+    expect(namesOf(clusterCheckpoint(continuedWith(run, state)))).toEqual(names);
   });
 
   test('keeps the failures and the held leader that its state has, until a resume', () => {
     const stages = { n1: 'failed', n2: 'rolled-back', n3: 'soaking' };
     const stopped = continuedWith(run, {
-      members: Object.entries(stages).map(([member, stage]) => ({ spec: { member }, stage })),
+      members: Object.entries(stages).map(([name, stage]) => ({
+        spec: { member: name },
+        stage,
+        reason: null,
+      })),
       transfer: { from: 'n3', round: { isHeld: true } },
-      waiting: { kind: 'failed', reason: 'no space' },
     });
-    expect(clusterRequest(stopped).handedOver).toEqual({
-      requests: [],
+    expect(clusterCheckpoint(stopped)).toMatchObject({
+      inbox: [],
       failed: { n1: 'failed', n2: 'rolled-back' },
       heldLeader: 'n3',
-      preflight: 'no space',
     });
+    const refused = continuedWith(run, { waiting: { kind: 'failed', reason: 'no space' } });
+    expect(clusterCheckpoint(refused).preflight?.reason).toBe('no space');
     const resumed = and(stopped, update('resume'), line('resume'));
-    expect(clusterRequest(resumed).handedOver).toEqual({ requests: [], failed: {} });
+    expect(waitsOf(clusterCheckpoint(resumed))).toEqual([{}, undefined]);
     const moving = continuedWith(run, { transfer: { from: 'n3', round: {} } });
-    expect(clusterRequest(moving).handedOver).toEqual({ requests: [], failed: {} });
+    expect(waitsOf(clusterCheckpoint(moving))).toEqual([{}, undefined]);
   });
 
   const refusal = sent('clusterReport', { waiting: { kind: 'failed', reason: 'no space' } });
@@ -206,27 +228,23 @@ describe('a cluster [OPS-24]', () => {
     [undefined, [call('preflight'), sent('start migrateReplica'), refusal]],
     [undefined, [sent('clusterReport', { waiting: { kind: 'approval', reason: '' } })]],
   ])('keeps the refusal of its checks that it has told its fleet: %s (%#)', (reason, messages) => {
-    expect(clusterRequest(and(run, ...messages)).handedOver?.preflight).toBe(reason);
+    expect(clusterCheckpoint(and(run, ...messages)).preflight?.reason).toBe(reason);
   });
 
-  test('is resumed only if it has begun, and keeps its deadline and its newest fleet', () => {
-    expect(clusterRequest(run)).toMatchObject({
-      resume: { by: 'quorumshift (upgrade)' },
+  test('keeps its deadline and its newest fleet', () => {
+    expect(clusterCheckpoint(run)).toMatchObject({
+      resumedBy: 'quorumshift (upgrade)',
       deadlineAtMs: null,
     });
-    expect(clusterRequest(run).needsSlot).toBeUndefined();
     const argument = { ...(whole('open-cluster-unapproved').argument as object), deadlineAtMs: 7 };
     const linked = and(
       { ...run, argument },
       signal('coordinateCluster', { coordinator: 'fleet/f' }),
     );
-    expect(clusterRequest(linked)).toMatchObject({
+    expect(clusterCheckpoint(linked)).toMatchObject({
       coordinator: 'fleet/f',
-      needsSlot: true,
       deadlineAtMs: 7,
     });
-    const { resume, needsSlot } = clusterRequest({ ...linked, isUnbegun: true });
-    expect([resume, needsSlot]).toEqual([undefined, undefined]);
   });
 });
 
@@ -245,25 +263,37 @@ describe('a fleet [OPS-24]', () => {
     [[], {}, [update('stop'), line('stop')]],
     [[], {}, [update('complete'), line('complete')]],
   ])('repeats the requests %j, which the store lacks (%#)', (names, state, messages) => {
-    expect(namesOf(fleetRequest(and(continuedWith(run, state), ...messages)))).toEqual(names);
+    expect(namesOf(fleetCheckpoint(and(continuedWith(run, state), ...messages)))).toEqual(names);
   });
 
   test.each([
     [['pause', 'stop'], { paused: true, stopped: { by: 'ann', reason: 'a doubt' } }, []],
-    [[], { paused: true, stopped: {} }, [update('resume'), line('resume')]],
+    [[], { paused: true, stopped: { by: 'ann' } }, [update('resume'), line('resume')]],
     [
       ['stop'],
       {},
-      [update('pause'), update('resume'), update('stop'), line('stop'), update('skip')],
+      [
+        update('pause'),
+        line('pause'),
+        update('resume'),
+        line('resume'),
+        update('stop'),
+        line('stop'),
+      ],
     ],
-    [[], {}, [update('stop')]],
-  ])('keeps the holds %j, whose audit lines may name no run (%#)', (names, state, messages) => {
-    const { holds } = fleetRequest(and(continuedWith(run, state), ...messages)).handedOver ?? {};
-    expect(holds?.map(({ name }) => name)).toEqual(names);
+    [['stop'], {}, [update('stop')]],
+  ])('keeps the holds %j, whose audit lines name no run (%#)', (names, state, messages) => {
+    const nameless = and(
+      continuedWith(run, state),
+      call('audit', { id: 'fleet/f/start' }),
+      ...messages,
+    );
+    const holds = namesOf(fleetCheckpoint(nameless)).filter((name) => name !== 'skip');
+    expect([...new Set(holds)]).toEqual(names);
   });
 
   test('repeats a finalize whose audit line its code has not seen', () => {
-    expect(namesOf(fleetRequest({ ...and(run, update('complete')), seenTo: 1 }))).toEqual([
+    expect(namesOf(fleetCheckpoint({ ...and(run, update('complete')), seenTo: 1 }))).toEqual([
       'complete',
     ]);
   });
@@ -283,12 +313,12 @@ describe('a fleet [OPS-24]', () => {
     [{}, [ended('rolled-back'), update('resume')]],
   ])('keeps the failed clusters %j, until a resume (%#)', (failed, messages) => {
     const stopped = and(continuedWith(run, { clusters }), ...messages);
-    expect(fleetRequest(stopped).handedOver?.failed).toEqual(failed);
+    expect(fleetCheckpoint(stopped).failed).toEqual(failed);
   });
 
   const begun = (id: string) => call('audit', { action: 'begin-wave', id });
   const signed = update('approve', { signed: {} });
-  const failure = signal('clusterReport', { stage: 'failed' });
+  const failure = signal('clusterReport', { cluster: 'a', stage: 'failed' });
 
   test.each([
     [3, { approvedWaves: 3 }, []],
@@ -299,7 +329,7 @@ describe('a fleet [OPS-24]', () => {
     [2, {}, [begun('1'), failure, update('approve')]],
     [1, {}, [begun('1'), failure, signed]],
   ])('counts %i approved waves, and never too many (%#)', (waves, state, messages) => {
-    const request = fleetRequest(and(continuedWith(run, state), ...messages));
-    expect(request.handedOver?.approvedWaves).toBe(waves);
+    const request = fleetCheckpoint(and(continuedWith(run, state), ...messages));
+    expect(request.approvedWaves).toBe(waves);
   });
 });

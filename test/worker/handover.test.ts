@@ -5,9 +5,12 @@ import { describe, expect, test } from 'vitest';
 import { controlTaskQueue, earlierTaskQueues, previousTaskQueue } from '../../core/ids.ts';
 import { inputDigest as digestOf } from '../../schemas/input-digest.ts';
 import { earlierRun, type EarlierRun } from '../../worker/control/handover/earlier-run.ts';
-import { lockRequest } from '../../worker/control/handover/of-lock.ts';
-import { migrationRequest } from '../../worker/control/handover/of-migration.ts';
-import { scheduledRequest, watcherRequest } from '../../worker/control/handover/of-schedule.ts';
+import { lockCheckpoint } from '../../worker/control/handover/earlier/of-lock.ts';
+import { migrationCheckpoint } from '../../worker/control/handover/earlier/of-migration.ts';
+import {
+  scheduledCheckpoint,
+  watcherCheckpoint,
+} from '../../worker/control/handover/earlier/of-schedule.ts';
 import { successorOf } from '../../worker/control/handover/successor.ts';
 import {
   after,
@@ -23,31 +26,33 @@ import {
   whole,
 } from './earlier-runs.ts';
 
+const pauseOf = (by: string) => ({ kind: 'paused', by, reason: '' });
+
 describe('a migration [OPS-24]', () => {
   const failed = whole('open-replica-failed-n2');
   const soaking = whole('open-replica-soaking-n2');
 
   test('keeps its rollout, its last step and its failure, until a resume', () => {
-    expect(migrationRequest(failed)).toMatchObject({
-      coordinator: 'cluster/failed',
-      roster: { cluster: 'failed' },
+    expect(migrationCheckpoint(failed)).toMatchObject({
+      rollout: { coordinator: 'cluster/failed', roster: { cluster: 'failed' } },
       lastSeen: { step: 'start' },
-      handedOver: { failure: { phase: 'probe', problem: { code: 'hook.failed' } } },
+      progress: { failure: { phase: 'probe', problem: { code: 'hook.failed' } } },
     });
-    expect(migrationRequest(and(failed, update('resume'))).handedOver?.failure).toBeUndefined();
+    expect(migrationCheckpoint(and(failed, update('resume'))).progress.failure).toBeUndefined();
   });
 
   test('shows its failure without reports too, once it has decided to wait', () => {
     const single = { ...failed, messages: failed.messages.filter(({ kind }) => kind !== 'sent') };
-    expect(migrationRequest(single).handedOver?.failure?.problem.code).toBe('hook.failed');
+    expect(migrationCheckpoint(single).progress.failure?.problem.code).toBe('hook.failed');
     const seenTo = single.messages.find(({ end }) => end?.failure)?.end?.at ?? 0;
-    expect(migrationRequest({ ...single, seenTo }).handedOver?.failure).toBeUndefined();
+    expect(migrationCheckpoint({ ...single, seenTo }).progress.failure).toBeUndefined();
   });
 
   test('keeps the start of its soak, and counts no time without probes', () => {
-    const { input, handedOver } = migrationRequest(soaking);
+    const { start, progress } = migrationCheckpoint(soaking);
+    const { input } = start;
     const startedMs = soaking.messages.find(({ name }) => name === 'probe')?.end?.atMs ?? 0;
-    expect(handedOver).toEqual({ requests: [], soak: { startedMs, watchedMs: startedMs } });
+    expect(progress).toEqual({ soak: { startedMs, watchedMs: startedMs, unwatchedMs: 0 } });
     const policy = { ...input.policy, probeEverySeconds: 60, soakSeconds: 3600 };
     const probed = { ...input, policy };
     const argument = { input: probed, inputDigest: digestOf(probed) };
@@ -55,7 +60,7 @@ describe('a migration [OPS-24]', () => {
       const atMs = startedMs + seconds * 1000;
       return { ...call('checkSoak'), atMs, end: { at: 0, atMs, result: {} } };
     });
-    expect(migrationRequest(and({ ...soaking, argument }, ...probes)).handedOver?.soak).toEqual({
+    expect(migrationCheckpoint(and({ ...soaking, argument }, ...probes)).progress.soak).toEqual({
       startedMs,
       watchedMs: startedMs + 1_060_000,
       unwatchedMs: 880_000,
@@ -69,10 +74,13 @@ describe('a migration [OPS-24]', () => {
     [['rollback'], [update('complete'), update('rollback')]],
     [
       [],
-      [update('rollback'), call('decideRollback', {}, { result: { outcome: 'done', info: {} } })],
+      [
+        update('rollback'),
+        call('decideRollback', {}, { result: { did: 'soak', outcome: 'done', info: {} } }),
+      ],
     ],
     [[], [update('rollback'), update('cancelRollback')]],
-    [[], [{ kind: 'signal', name: 'memberOrder', given: { order: 'rollback' } } as const]],
+    [[], [signal('memberOrder', { order: 'rollback' })]],
     [['pause'], [{ kind: 'signal', name: 'cancel' } as const]],
     [[], [signal('cancel'), signal('memberOrder', { order: 'rollback' })]],
     [['complete'], [signal('memberOrder', { order: 'complete' })]],
@@ -83,7 +91,7 @@ describe('a migration [OPS-24]', () => {
     [[], [update('complete', { migrationId: 'another' })]],
     [['abandon'], [update('complete'), update('abandon'), failedCall('finalize', 'order.refused')]],
   ])('repeats %j, which its machine has not got (%#)', (names, messages) => {
-    expect(namesOf(migrationRequest(and(soaking, ...messages)))).toEqual(names);
+    expect(namesOf(migrationCheckpoint(and(soaking, ...messages)))).toEqual(names);
   });
 
   const bare = continuedWith(soaking, { view: { phase: 'copy' } });
@@ -117,45 +125,41 @@ describe('a migration [OPS-24]', () => {
     [{ code: 'replica.changed-by-hand' }, [call('checkSoak', {}, { isRepair: true })]],
     [undefined, [call('checkSoak', {}, {})]],
   ])('keeps the failure %j only if it waits for an operator (%#)', (problem, messages) => {
-    const found = migrationRequest(and(bare, ...messages)).handedOver?.failure?.problem;
+    const found = migrationCheckpoint(and(bare, ...messages)).progress.failure?.problem;
     expect(found).toEqual(problem && expect.objectContaining(problem));
   });
 
   test('keeps no failure of a step that its listed state shows it to be repeating', () => {
     const failureIn = (state: string) =>
-      migrationRequest({ ...and(bare, step('different')), listed: { state, at: 1 } }).handedOver
-        ?.failure;
+      migrationCheckpoint({ ...and(bare, step('different')), listed: { state, at: 1 } }).progress
+        .failure;
     expect([failureIn('waiting-failed')?.phase, failureIn('running')]).toEqual(['copy', undefined]);
     expect(whole('open-replica-failed-n2').listed?.state).toBe('waiting-failed');
   });
 
   test.each([
     [['pause'], { paused: true }],
-    [['pause', 'pause'], { paused: true, holds: [{ by: 'ann' }, { by: 'bob' }] }],
-    [[], { paused: false, holds: [{ by: 'ann' }] }],
-    [['approveCutover'], { approval: {}, coordinator: null }],
-    [[], { approval: {}, coordinator: 'cluster/soaking' }],
-    [['rollback'], { rollbackWish: {} }],
-    [['abandon'], { rollback: {}, abandon: {}, view: { rollingBack: true } }],
+    [['pause', 'pause'], { paused: true, holds: [pauseOf('ann'), pauseOf('bob')] }],
+    [[], { paused: false, holds: [pauseOf('ann')] }],
+    [['approveCutover'], { approval: {} }],
+    [[], { approval: {}, rollout: { coordinator: 'cluster/soaking' } }],
+    [['rollback'], { rollback: {} }],
+    [['abandon'], { rollback: {}, abandon: {}, view: { phase: 'discard', rollingBack: true } }],
   ])('repeats %j, which only its state has (%#)', (names, state) => {
-    expect(namesOf(migrationRequest(continuedWith(soaking, state)))).toEqual(names);
+    expect(namesOf(migrationCheckpoint(continuedWith(soaking, state)))).toEqual(names);
   });
 
   test('takes the same from the state with which it has continued as new', () => {
-    const { input, inputDigest } = migrationRequest(soaking);
     const problem = { kind: 'failed', reason: 'it differs', remedy: 'roll back' };
     const state = {
-      input,
-      inputDigest,
-      rollout: { coordinator: null },
       view: { phase: 'soak' },
       soak: { startedMs: 5, watchedMs: 9 },
       complete: { by: 'ann', reason: '' },
       problem,
     };
-    expect(migrationRequest({ ...soaking, argument: { state }, messages: [] })).toMatchObject({
-      handedOver: {
-        requests: [{ name: 'complete', given: { by: 'ann' } }],
+    expect(migrationCheckpoint(continuedWith(soaking, state))).toMatchObject({
+      inbox: [{ name: 'complete', given: { by: 'ann' } }],
+      progress: {
         failure: { phase: 'soak', problem },
         soak: { startedMs: 5, watchedMs: 9 },
       },
@@ -163,31 +167,43 @@ describe('a migration [OPS-24]', () => {
   });
 });
 
-const granted = signal('acquireLease', { holder: 'a', requestId: '1', isRejoining: true });
+const asking = {
+  migrationId: 'm',
+  replica: { cluster: 'kv', member: 'a' },
+  host: 'm1',
+  agentId: '',
+  standalone: false,
+};
+const granted = signal('acquireLease', {
+  ...asking,
+  holder: 'a',
+  requestId: '1',
+  isRejoining: true,
+});
 
 test('a lock keeps its holder until the release [OPS-24] [I14]', () => {
-  const holders = (run: EarlierRun) =>
-    lockRequest(run, 0).handedOver?.holders.map(({ holder }) => holder);
+  const holders = (run: EarlierRun) => lockCheckpoint(run).holders.map(({ holder }) => holder);
   expect(holders(whole('open-group-failed'))).toEqual(['replica/failed/n2']);
   expect(holders(whole('open-group-soaking'))).toEqual([]);
   const asked = after('open-group-soaking', ({ name }) => name === 'acquireLease');
-  expect(lockRequest(asked, 0)).toMatchObject({
-    isUnsure: false,
-    handedOver: { holders: [], queue: [{ holder: 'replica/soaking/n2' }] },
+  expect(lockCheckpoint(asked)).toMatchObject({
+    sureAtMs: 0,
+    holders: [],
+    queue: [{ holder: 'replica/soaking/n2' }],
   });
 });
 
 test.each([
-  [[], ['a'], [signal('acquireLease', { holder: 'a', requestId: '1' })]],
-  [['a'], [], [granted, signal('acquireLease', { holder: 'a', requestId: '1' })]],
-  [['a'], ['a'], [granted, signal('acquireLease', { holder: 'a', requestId: '2' })]],
+  [[], ['a'], [signal('acquireLease', { ...asking, holder: 'a', requestId: '1' })]],
+  [['a'], [], [granted, signal('acquireLease', { ...asking, holder: 'a', requestId: '1' })]],
+  [['a'], ['a'], [granted, signal('acquireLease', { ...asking, holder: 'a', requestId: '2' })]],
   [['a'], [], [granted, signal('releaseLease', { holder: 'a', requestId: 'earlier' })]],
   [[], [], [granted, signal('releaseLease', { holder: 'a', requestId: '1' })]],
 ])(
   'a lock has the holders %j and the queue %j after its requests (%#) [I14]',
   (held, queued, messages) => {
     const run = and(continuedWith(whole('open-group-soaking'), {}), ...messages);
-    const { holders = [], queue = [] } = lockRequest(run, 0).handedOver ?? {};
+    const { holders, queue } = lockCheckpoint(run);
     expect([holders, queue].map((all) => all.map(({ holder }) => holder))).toEqual([held, queued]);
   },
 );
@@ -195,20 +211,20 @@ test.each([
 test('a schedule’s run begins no second rollout, and a missed run is reported once [OPS-24]', () => {
   const dueAt = new Date('2030-01-02T03:04:05Z');
   const waiting = after('scheduled-fleet', ({ name }) => name === 'describeRuns');
-  expect(scheduledRequest(waiting, dueAt)).toMatchObject({ rolloutId: 's20300102T030405Z' });
-  expect(scheduledRequest(waiting, dueAt).beganAs).toBeUndefined();
-  expect(scheduledRequest(whole('scheduled-fleet'), dueAt).beganAs).toMatch(/^s20/);
+  expect(scheduledCheckpoint(waiting, dueAt)).toMatchObject({ rolloutId: 's20300102T030405Z' });
+  expect(scheduledCheckpoint(waiting, dueAt).beganAs).toBeUndefined();
+  expect(scheduledCheckpoint(whole('scheduled-fleet'), dueAt).beganAs).toMatch(/^s20/);
   const seen = and(whole('open-schedule-weekly'), call('describeSchedule', {}, { missed: 2 }));
-  expect(watcherRequest(seen, { late: 1 })).toMatchObject({ told: 0, late: 1 });
-  expect(watcherRequest(and(seen, call('notify')), {}).told).toBe(2);
-  expect(watcherRequest(and(seen, call('describeRuns')), {}).told).toBe(0);
-  expect(watcherRequest(and(seen, { kind: 'call', name: 'notify' }), {}).told).toBe(0);
+  expect(watcherCheckpoint(seen, { late: 1 })).toMatchObject({ told: 0, late: 1 });
+  expect(watcherCheckpoint(and(seen, call('notify')), {}).told).toBe(2);
+  expect(watcherCheckpoint(and(seen, call('describeRuns')), {}).told).toBe(0);
+  expect(watcherCheckpoint(and(seen, { kind: 'call', name: 'notify' }), {}).told).toBe(0);
   const late = and(
     seen,
     { ...signal('lateRun'), at: 20_000 },
     { ...signal('lateRun'), at: 20_002 },
   );
-  expect(watcherRequest({ ...late, seenTo: 20_001 }, {}).late).toBe(1);
+  expect(namesOf(watcherCheckpoint({ ...late, seenTo: 20_001 }, {}))).toEqual(['lateRun']);
 });
 
 describe('a run on an earlier task queue [OPS-24]', () => {

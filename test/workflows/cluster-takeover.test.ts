@@ -2,11 +2,11 @@
 import { describe, expect, test } from 'vitest';
 
 import type { Recalled } from '../../activities/contract.ts';
-import type { KeptCluster } from '../../schemas/kept-run.ts';
+import type { KeptCluster } from '../../schemas/checkpoint/kept-run.ts';
+import { continueDecisions, storedCluster, takeOver } from '../../workflows/cluster/checkpoint.ts';
 import { nextAction } from '../../workflows/cluster/next-action.ts';
 import { rollBack } from '../../workflows/cluster/rollbacks.ts';
 import { ClusterState, rolloutOf } from '../../workflows/cluster/state.ts';
-import { continueDecisions, storedCluster, takeOver } from '../../workflows/cluster/stored-run.ts';
 import { asked, reports, soaks, waiting } from './cluster-rows.ts';
 import {
   finding,
@@ -29,6 +29,11 @@ function kept(more: Partial<KeptCluster>): Recalled {
   return { ...nothing, kept: run ? { ...run, ...more } : null };
 }
 
+function resumed(state: ClusterState, recalled: Recalled): string | null {
+  edit(state.storing).stage = 'reading';
+  return takeOver(state, recalled);
+}
+
 function byFleet(state: ClusterState): void {
   finding(state);
   inFleet(state);
@@ -43,7 +48,7 @@ function byResume(state: ClusterState): void {
 describe('a new workflow [OPS-16]', () => {
   test('ignores another input that is stored under the id of its fleet [OPS-17]', () => {
     const state = cluster({}, byFleet);
-    takeOver(state, { ...kept({ rollback: asked }), difference: 'the policy differs' });
+    resumed(state, { ...kept({ rollback: asked }), difference: 'the policy differs' });
     expect(state.stages.direction).toEqual({ is: 'forward' });
     expect(nextAction(state, nowMs)).toEqual({ do: 'go-on' });
   });
@@ -53,7 +58,7 @@ describe('a new workflow [OPS-16]', () => {
     [false, null],
   ])('of a fleet keeps only an operator’s throttle (%s)', (isThrottledAlone, limit) => {
     const state = cluster({}, byFleet);
-    takeOver(state, kept({ bytesPerSecond: 5_000, isThrottledAlone }));
+    resumed(state, kept({ bytesPerSecond: 5_000, isThrottledAlone }));
     expect(state.controls).toMatchObject({ bytesPerSecond: limit, isThrottledAlone });
   });
 
@@ -64,7 +69,7 @@ describe('a new workflow [OPS-16]', () => {
     const state = cluster({}, byFleet);
     edit(state.controls).paused = paused;
     const past = { hold: { kind: 'paused', by: fleetId, reason: '' }, endedMs: null };
-    expect(takeOver(state, { ...nothing, past: past as Recalled['past'] })).toBe(liftedBy);
+    expect(resumed(state, { ...nothing, past: past as Recalled['past'] })).toBe(liftedBy);
     expect(state.controls.paused).toBe(paused);
   });
 
@@ -87,14 +92,14 @@ describe('a new workflow [OPS-16]', () => {
   ])('of a resume %s', (_what, stored, more, count) => {
     const state = cluster({}, byResume);
     more(state);
-    takeOver(state, kept({ input: stored }));
+    resumed(state, kept({ input: stored }));
     expect([state.members.length, state.fleet.isAmended]).toEqual([count, false]);
   });
 
   test('repeats the skips, except of a member that is in progress or was removed [ROLL-9]', () => {
     const state = cluster({}, (one) => reports(one, 'n2'));
     const skips = ['n9', 'n1', 'n2'].map((member) => ({ member, givenUp: null }));
-    takeOver(state, kept({ skipped: [...skips, { member: 'n3', givenUp: asked }] }));
+    resumed(state, kept({ skipped: [...skips, { member: 'n3', givenUp: asked }] }));
     expect(stagesOf(state)).toBe('skipped moving pending');
     expect(memberOf(state, 'n3').removal.givenUpAsGone).toEqual(asked);
     expect(nextAction(state, nowMs)).toEqual({ do: 'drop', member: 'n3' });
@@ -105,7 +110,7 @@ describe('a new workflow [OPS-16]', () => {
     ['r-s2', null],
   ])('repeats a rollback of %s only for that migration', (migrationId, back) => {
     const state = cluster({}, (one) => reports(one, 'n2', soaks));
-    takeOver(state, kept({ rollbacks: [{ ...asked, member: 'n2', migrationId, next: 'out' }] }));
+    resumed(state, kept({ rollbacks: [{ ...asked, member: 'n2', migrationId, next: 'out' }] }));
     expect(memberOf(state, 'n2').back).toEqual(back);
   });
 

@@ -10,9 +10,9 @@ import { noteStalls } from '../../workflows/fleet/attention.ts';
 import { nextAction } from '../../workflows/fleet/next-action.ts';
 import { fleetRequests } from '../../workflows/fleet/requests.ts';
 import { receiveReport } from '../../workflows/fleet/results.ts';
-import { packFleet, unpackFleet } from '../../workflows/fleet/state.ts';
 import { fleetStatus } from '../../workflows/fleet/status.ts';
 import { begin, fleet, nowMs, report } from './fleet-rows.ts';
+import { continuation, continuedFrom } from './fleet-states.ts';
 import { cluster, edit, report as memberReport } from './situations.ts';
 
 test('a paused cluster is in the headline and in one notification, across runs [OPS-14]', () => {
@@ -20,7 +20,7 @@ test('a paused cluster is in the headline and in one notification, across runs [
   receiveReport(state, report(0, { stage: 'soaking', paused: true }), nowMs);
   for (const [n, notices] of [0, 1, 1].entries()) {
     noteStalls(state, nowMs + n * lastingMs);
-    state = unpackFleet(packFleet(state), nowMs);
+    state = continuedFrom(continuation(state));
     expect(state.notices).toHaveLength(notices);
     expect(fleetView({ run: 'running', status: fleetStatus(state, nowMs) })).toMatchObject({
       headline: { state: 'waiting-paused', text: '1 cluster needs attention' },

@@ -2,10 +2,14 @@
 import { expect, test } from 'vitest';
 
 import { fleetInvariants } from '../../workflows/fleet/invariants.ts';
-import { packFleet, unpackFleet } from '../../workflows/fleet/state.ts';
 import { brokenInvariants } from '../../workflows/shared/invariants.ts';
-import { nowMs } from './fleet-rows.ts';
-import { described, type Begun, type Described } from './fleet-states.ts';
+import {
+  continuation,
+  continuedFrom,
+  described,
+  type Begun,
+  type Described,
+} from './fleet-states.ts';
 
 test.each<Begun>([
   { isUnapproved: true },
@@ -15,8 +19,8 @@ test.each<Begun>([
   { hasRefused: true },
   { accounts: [{ subject: 'replica/c0/n1', isDown: true }] },
 ])('a soaking cluster keeps %j', (more) => {
-  const state = described({ clusters: [{ standing: 'soaking', ...more }] });
-  expect(unpackFleet(packFleet(state), nowMs).clusters).toEqual(state.clusters);
+  const state = described({ clusters: [{ standing: 'soaking', hosts: [], ...more }] });
+  expect(continuedFrom(continuation(state)).clusters).toEqual(state.clusters);
 });
 
 test.each<[Described, string[]]>([
@@ -28,4 +32,13 @@ test.each<[Described, string[]]>([
 ])('%j breaks the invariants %j', (given, broken) => {
   const state = described({ announced: 0, ...given });
   expect(brokenInvariants(fleetInvariants, state)).toEqual(broken);
+});
+
+test('a fleet of 8,000 clusters that all finalize continues with less than 1 MB [OPS-6]', () => {
+  const clusters = Array.from({ length: 8_000 }, (_, n): Begun => {
+    return { cluster: `consul-eu-west-${n}`, standing: 'soaked', finalize: 'sent' };
+  });
+  const state = described({ clusters });
+  expect(continuation(state).length).toBeLessThan(1_000_000);
+  expect(continuedFrom(continuation(state)).clusters.at(-1)?.finalize).toBe('sent');
 });

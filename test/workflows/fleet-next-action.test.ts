@@ -1,16 +1,17 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 
+import { checkpointOf } from '../../workflows/fleet/checkpoint.ts';
 import type { FleetCluster } from '../../workflows/fleet/clusters.ts';
 import { nextAction } from '../../workflows/fleet/next-action.ts';
 import { hasBegun, passPosition } from '../../workflows/fleet/parts/queue.ts';
 import { fleetRequests } from '../../workflows/fleet/requests.ts';
-import { failCluster, receiveReport, loseCluster } from '../../workflows/fleet/results.ts';
-import { type FleetState, countsOf, packFleet, unpackFleet } from '../../workflows/fleet/state.ts';
+import { failCluster, loseCluster, receiveReport } from '../../workflows/fleet/results.ts';
+import { countsOf, type FleetState } from '../../workflows/fleet/state.ts';
 import { fleetStatus, waitingOf } from '../../workflows/fleet/status.ts';
 import type { SentClusterReport } from '../../workflows/messages.ts';
-
 import { begin, candidate, fleet, nowMs, report, total } from './fleet-rows.ts';
+import { continuation, continuedFrom } from './fleet-states.ts';
 import { edit } from './situations.ts';
 
 const asked = { by: 'test', reason: 'a test' };
@@ -299,15 +300,16 @@ describe('a rollout of a fleet', () => {
 
   test('passes its whole state to the next run, with soaking clusters in a short form', () => {
     const state = fleet({}, (one) => begin(one, 'soaking', 'under-way', 'failed'));
-    const packed = JSON.stringify(packFleet(state));
-    const next = unpackFleet(JSON.parse(packed), nowMs);
+    const packed = continuation(state);
+    const next = continuedFrom(packed);
     const kept = {
       queue: { ...state.queue, candidates: [], nextPage: state.queue.cursor },
       clusters: state.clusters.map((one) =>
         one.standing === 'soaking' ? Object.assign({}, one, { hosts: [] }) : one,
       ),
     };
-    expect(next).toEqual(Object.assign({}, state, kept));
+    expect(next).toMatchObject(kept);
+    expect(checkpointOf(next)).toEqual({ ...checkpointOf(state), approvedWaves: 9 });
     expect(packed).toContain('[0,"c0",1,"soaking"]');
   });
 
@@ -319,10 +321,10 @@ describe('a rollout of a fleet', () => {
         begin(one, ...Array.from({ length: count }, () => 'failed' as const)),
       );
       for (const one of state.clusters) one.report = report(one.position, { waiting, reason });
-      return JSON.stringify(packFleet(state));
+      return continuation(state);
     };
     expect(handedOver(1000).length).toBeLessThan(1_000_000);
-    const [first] = unpackFleet(JSON.parse(handedOver(20)), nowMs + 1).clusters;
+    const [first] = continuedFrom(handedOver(20), nowMs + 1).clusters;
     // Or a cluster that is gone would never be silent for long enough to be asked.
     expect(first).toMatchObject({ report: { waiting, reason }, heardMs: nowMs });
   });

@@ -1,9 +1,11 @@
 /** Describes a fleet's state by its fields. */
+import type { FleetCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
+import { checkpointOf, foundOf, stateFrom, type Found } from '../../workflows/fleet/checkpoint.ts';
 import type { FleetCluster } from '../../workflows/fleet/clusters.ts';
 import type { FleetState } from '../../workflows/fleet/state.ts';
 import type { RolloutWaiting, SentClusterReport } from '../../workflows/messages.ts';
 import { begin, fleet, nowMs, report } from './fleet-rows.ts';
-import { type Fields, withFields } from './situations.ts';
+import { withFields, type Fields } from './situations.ts';
 
 /** A cluster that is in progress, unless it says otherwise. `said` is its last report. */
 export interface Begun extends Partial<FleetCluster> {
@@ -42,4 +44,14 @@ export const unread: Begun = {
 /** As `c0 pause`. */
 export function ordersOf({ orders }: FleetState): string[] {
   return orders.map(({ to, order }) => `${to} ${order.order}`);
+}
+
+/** The arguments with which the fleet continues as new. */
+export function continuation(state: FleetState): string {
+  return JSON.stringify([checkpointOf(state), foundOf(state)]);
+}
+
+export function continuedFrom(text: string, atMs = nowMs): FleetState {
+  const [checkpoint, found] = JSON.parse(text) as [FleetCheckpoint, Found];
+  return stateFrom(checkpoint, found, atMs);
 }

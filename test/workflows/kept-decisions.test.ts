@@ -3,13 +3,13 @@ import { describe, expect, test } from 'vitest';
 
 import type { Phase } from '../../core/phases.ts';
 import { rolloutPolicySchema } from '../../schemas/rollout-policy.ts';
+import { continueDecisions } from '../../workflows/cluster/checkpoint.ts';
 import { nextAction as nextOfCluster } from '../../workflows/cluster/next-action.ts';
 import { holdRepeatedStarts } from '../../workflows/cluster/orders.ts';
 import { clusterRequests } from '../../workflows/cluster/requests.ts';
 import { allFound, receiveReport } from '../../workflows/cluster/results.ts';
 import { rollBack } from '../../workflows/cluster/rollbacks.ts';
 import { memberNamed, type ClusterState } from '../../workflows/cluster/state.ts';
-import { continueDecisions } from '../../workflows/cluster/stored-run.ts';
 import { FleetCluster } from '../../workflows/fleet/clusters.ts';
 import { nextAction as nextOfFleet } from '../../workflows/fleet/next-action.ts';
 import { fleetRequests } from '../../workflows/fleet/requests.ts';

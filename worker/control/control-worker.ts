@@ -7,9 +7,10 @@ import { hostname } from 'node:os';
 import { Client } from '@temporalio/client';
 import type { NativeConnection } from '@temporalio/worker';
 
-import { packageVersion } from '../../activities/package-version.ts';
+import { markActivities } from '../../activities/control/mark-checkpoint.ts';
 import { createSignalActivities } from '../../activities/control/send-signals.ts';
 import { createAnswerActivities } from '../../activities/members/signed-answers.ts';
+import { packageVersion } from '../../activities/package-version.ts';
 import { readTrustedKeys } from '../../control/signing/key-directory.ts';
 import { controlPoller, controlTaskQueue, earlierTaskQueues } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
@@ -83,6 +84,7 @@ export async function createControlWorker(options: {
     activities: {
       ...createSignalActivities(client ?? new Client({ connection, namespace })),
       ...createAnswerActivities(keyDir),
+      ...markActivities,
     },
     activityTaskPollerBehavior: signalPollers,
     maxConcurrentActivityTaskExecutions: signalBatches,

@@ -14,6 +14,7 @@ import { failureOn, hasFailedWith } from '../shared/failures.ts';
 import { nextFreezeMs } from '../shared/hold-check.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
+import { needsStore } from '../shared/stored-run.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
 import { readWindow } from '../shared/windows.ts';
 import type { ClusterActions } from './action.ts';
@@ -28,10 +29,10 @@ import {
 } from './audit-lines.ts';
 import { giveUpMs, isUntouched } from './blocked.ts';
 import { checkMembers, checkNext } from './check-members.ts';
+import { takeOver, verifyRecord } from './checkpoint.ts';
 import { dropMember, giveUpDeleted } from './departures.ts';
 import { checkBeforeFinalize } from './finalize-check.ts';
 import { checkAgainMs } from './group-risk.ts';
-import { repeatRequests, restoreFailures } from './handed-over.ts';
 import { takeKeptHold } from './kept-holds.ts';
 import { askAtOnce, awaitOnlyOutcome, stopAsking } from './member/contact.ts';
 import { markHandled } from './member/failure.ts';
@@ -57,7 +58,7 @@ import { noteFinding, requirePreflight, rollbackOf, rollsBackAll } from './parts
 import { noteVerified } from './parts/takeover.ts';
 import { holdLeader, noteTransfer } from './parts/transfer.ts';
 import { preflight } from './preflight.ts';
-import { takeOrder, type ClusterLog } from './requests.ts';
+import { repeatRequests, takeOrder, type ClusterLog } from './requests.ts';
 import { allFound, beginSecondStep } from './results.ts';
 import { rollBack } from './rollbacks.ts';
 import {
@@ -69,8 +70,7 @@ import {
   type ClusterState,
 } from './state.ts';
 import { nextRound } from './step-downs.ts';
-import { restoreRollback, restoreSoaking } from './stored-members.ts';
-import { takeOver, verifyRecord } from './stored-run.ts';
+import { restoreFailures, restoreRollback, restoreSoaking } from './stored-members.ts';
 
 /** A permission expires after this time. The member then asks again, and the group is rechecked. */
 const permitMs = 60_000;
@@ -129,7 +129,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
     if (by !== null) log.add(clusterLine(state, { by, action: 'resume', reason: '', key }));
     const { keptHolds = [], difference } = recalled;
     if (difference !== null) return;
-    repeatRequests(state, log, false);
+    repeatRequests(state, log);
     for (const hold of keptHolds) takeKeptHold(state, log, hold);
   },
 
@@ -149,7 +149,7 @@ export const clusterActions: ActionTable<ClusterRun, ClusterActions> = {
   'go-on'({ state, log }) {
     allFound(state);
     restoreFailures(state);
-    repeatRequests(state, log, true);
+    if (!needsStore(state)) repeatRequests(state, log);
   },
 
   /**

@@ -1,44 +1,46 @@
-/** Makes a rollout's state, unless it continues as new, and installs its handlers. */
+/** Makes a rollout's first state, installs its handlers, and starts what records it. */
 import { CancellationScope, workflowInfo } from '@temporalio/workflow';
 
+import type { ClusterCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import type { MigrateClusterRequest } from '../messages.ts';
 import { AuditLog } from '../shared/audit-log.ts';
-import { serveKeptHolds } from '../shared/hold-check.ts';
-import { applyRequest } from '../shared/requests.ts';
+import { isCheckpoint } from '../shared/checkpoint.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
 import { keepStored, wasStored } from '../shared/stored-run.ts';
 import { startLine } from './audit-lines.ts';
-import { takeKeptHold } from './kept-holds.ts';
+import { stateFrom, storedCluster, type Found } from './checkpoint.ts';
 import { requireSlot } from './parts/fleet-link.ts';
 import { isOver } from './parts/stages.ts';
-import { cancelCluster, clusterRequests, serveCluster, type ClusterLog } from './requests.ts';
-import { ClusterState, unreadRollout } from './state.ts';
-import { storedCluster } from './stored-run.ts';
+import { applyLogged, cancelCluster, serveCluster, type ClusterLog } from './requests.ts';
+import { ClusterState } from './state.ts';
 
-export function begin(request: MigrateClusterRequest | { readonly state: ClusterState }): {
-  state: ClusterState;
-  log: ClusterLog;
-  isStored: () => boolean;
-} {
-  const state = 'state' in request ? request.state : new ClusterState(request, Date.now());
-  if ('rollout' in request) {
-    takeSigned(state, request);
-    if (request.needsSlot === true) requireSlot(state);
-  }
+export function firstState(
+  argument: MigrateClusterRequest | ClusterCheckpoint,
+  found: Found | undefined,
+): ClusterState {
+  if (isCheckpoint(argument)) return stateFrom(argument, found, Date.now());
+  const state = new ClusterState(argument, Date.now());
+  takeSigned(state, argument);
+  if (argument.needsSlot === true) requireSlot(state);
+  return state;
+}
+
+/** @param isContinued the run has continued as new, and has its start line */
+export function begin(
+  state: ClusterState,
+  isContinued: boolean,
+): { log: ClusterLog; isStored: () => boolean } {
   const log: ClusterLog = new AuditLog(
     state,
-    (asked) => applyRequest(state, clusterRequests, asked),
+    (asked) => applyLogged(state, asked),
     () => wasStored(state) || isOver(state),
   );
   const isStored = keepStored(state, () => storedCluster(state));
-  // Requests may have arrived with the start, but the start's line comes first.
-  const { firstExecutionRunId: runId } = workflowInfo();
-  if (state.rollout !== null) log.add(startLine(state, runId));
+  // Requests may have arrived with the start, but the start's line comes first. After an abandon,
+  // that line would say that it was undone.
+  if (state.rollout !== null && !isContinued && state.controls.abandon === null)
+    log.add(startLine(state, workflowInfo().firstExecutionRunId));
   serveCluster(state, log, isStored);
-  serveKeptHolds(
-    () => (state.rollout ?? unreadRollout(state)).rolloutId,
-    (hold) => takeKeptHold(state, log, hold),
-  );
   CancellationScope.current().cancelRequested.catch(() => cancelCluster(state, log));
-  return { state, log, isStored };
+  return { log, isStored };
 }

@@ -32,7 +32,7 @@
  *
  * Two things are decided outside this loop: departures.ts finds the members that are gone, and
  * replaced-members.ts gives up those that were replaced. After a workflow was lost, a resume or the
- * fleet starts a new one, which continues through `take-over` (stored-run.ts) and `find-members`.
+ * fleet starts a new one, which continues through `take-over` (checkpoint.ts) and `find-members`.
  */
 import { isSpared } from '../../core/migration/compaction.ts';
 import type { RolloutPolicy } from '../../schemas/rollout-policy.ts';
@@ -40,6 +40,7 @@ import { lastEnd, waitFor } from '../shared/actions.ts';
 import { memberWait, paused, sendAgainMs, withoutSlot, type ClusterAction } from './action.ts';
 import { giveUpMs, toGiveUp } from './blocked.ts';
 import { afterRefusedFinalize } from './finalize-check.ts';
+import { atRisk, checkAgainMs, freshCheck, unlessFoundDown } from './group-risk.ts';
 import {
   finalizeOf,
   permissionOf,
@@ -48,7 +49,6 @@ import {
   whileFrozenAndUp,
   whilePaused,
 } from './held.ts';
-import { atRisk, checkAgainMs, freshCheck, unlessFoundDown } from './group-risk.ts';
 import { lowSpaceText, untilRoom } from './low-space.ts';
 import { isGone } from './member/removal.ts';
 import {
@@ -65,11 +65,11 @@ import {
 import type { Finding } from './parts/stages.ts';
 import { goBack, toRollBack } from './rollback-rules.ts';
 import {
-  isPausedFor,
   deadlineMsOf,
   goingBack,
   haveAllEnded,
   isChecked,
+  isPausedFor,
   lacksMembership,
   lacksSlot,
   memberNamed,

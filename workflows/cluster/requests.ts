@@ -1,11 +1,9 @@
 /** The requests that operators and the rollout's fleet may send to it. */
 import { setHandler } from '@temporalio/workflow';
 
-import { authored } from '../../core/migration/holds.ts';
-import { isInherited } from '../../core/migration/holds.ts';
+import { authored, isInherited } from '../../core/migration/holds.ts';
 import { isStanding } from '../../core/migration/overrides.ts';
 import {
-  type ClusterOrder,
   clusterOrderSignal,
   clusterStatusQuery,
   coordinateClusterSignal,
@@ -13,10 +11,20 @@ import {
   partGoneSignal,
   signedOrdersSignal,
   unfollowedSignal,
+  type ClusterOrder,
 } from '../messages.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
+import { onKeptHold } from '../shared/hold-check.ts';
 import { isSelective, requireNamed } from '../shared/holds.ts';
 import {
+  onSignal,
+  postpone,
+  repeatUpdates,
+  serveSignals,
+  type SignalHandler,
+} from '../shared/inbox.ts';
+import {
+  applyRequest,
   isNew,
   refuse,
   serveUpdates,
@@ -24,12 +32,14 @@ import {
   type RequestTable,
 } from '../shared/requests.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
-import { untilDurable } from '../shared/stored-run.ts';
+import { needsStore, untilDurable } from '../shared/stored-run.ts';
 import { clusterAccounts } from './accounts.ts';
 import { unfinishedBesides } from './amendment.ts';
 import { requestLine } from './audit-lines.ts';
+import { beforeAnyPause } from './checkpoint.ts';
 import { deletedOf } from './departure-advice.ts';
 import { askGroup, forgetRefusal, whyKept, whyNotRebuilt } from './departures.ts';
+import { takeKeptHold } from './kept-holds.ts';
 import { askAtOnce } from './member/contact.ts';
 import { decideFinalize, withdrawFinalize } from './member/ordered.ts';
 import { continueMember, restartIfLost, skipForOperator } from './member/progress.ts';
@@ -68,6 +78,7 @@ import {
   requireSlot,
 } from './parts/fleet-link.ts';
 import {
+  areFound,
   isOver,
   queueUntilRead,
   repeatPreflight,
@@ -88,7 +99,6 @@ import {
   type ClusterRequests,
   type ClusterState,
 } from './state.ts';
-import { beforeAnyPause } from './stored-run.ts';
 import { clusterStatus, mayDecline } from './status.ts';
 import { endHold } from './step-downs.ts';
 
@@ -260,26 +270,53 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
   },
 };
 
+/** Applies a request whose audit line is durable, or need not be. */
+export function applyLogged(state: ClusterState, request: PendingRequest<ClusterRequests>): void {
+  const { name, given } = request;
+  const member = name === 'rollback' ? memberNamed(state, given.member ?? '') : undefined;
+  const needsMembers = name === 'complete' || member?.migrationId === null;
+  if (needsMembers && !areFound(state)) postpone(state, request);
+  else applyRequest(state, clusterRequests, request);
+}
+
+/** Applies the requests that an earlier workflow has accepted, or that this one has postponed. */
+export function repeatRequests(state: ClusterState, log: ClusterLog): void {
+  repeatUpdates<ClusterState, ClusterRequests>(state, {
+    apply: (request) => applyLogged(state, request),
+    accept: (request) => accept(state, log, request),
+  });
+}
+
+function signalsOf(state: ClusterState, log: ClusterLog): SignalHandler[] {
+  return [
+    onSignal(memberReportSignal, (sent) => receiveSent(state, sent)),
+    onSignal(coordinateClusterSignal, ({ coordinator }) => {
+      joinFleet(state, coordinator);
+      state.news += 1;
+    }),
+    onSignal(unfollowedSignal, ({ rolloutId }) => {
+      if (rolloutId === state.rollout?.rolloutId) noteUnfollowed(state);
+    }),
+    onSignal(partGoneSignal, ({ part }) => {
+      const member = memberNamed(state, part);
+      if (member !== undefined && isOpen(member)) askAtOnce(member.contact);
+      state.news += 1;
+    }),
+    onSignal(signedOrdersSignal, (given) => takeSigned(state, given)),
+    onSignal(clusterOrderSignal, (order) => takeOrder(state, log, order)),
+    onKeptHold(
+      () => (state.rollout ?? unreadRollout(state)).rolloutId,
+      (hold) => takeKeptHold(state, log, hold),
+    ),
+  ];
+}
+
 /** @param isStored whether the control store has the present decisions */
 export function serveCluster(state: ClusterState, log: ClusterLog, isStored = () => true): void {
+  // These requests are newer than what the store has.
+  if (!needsStore(state)) repeatRequests(state, log);
+  serveSignals(state, signalsOf(state, log), () => cancelCluster(state, log));
   setHandler(clusterStatusQuery, () => clusterStatus(state, Date.now()));
-  setHandler(memberReportSignal, (sent) => receiveSent(state, sent));
-  setHandler(coordinateClusterSignal, ({ coordinator }) => {
-    joinFleet(state, coordinator);
-    state.news += 1;
-  });
-  setHandler(unfollowedSignal, ({ rolloutId }) => {
-    if (rolloutId === state.rollout?.rolloutId) noteUnfollowed(state);
-  });
-  setHandler(partGoneSignal, ({ part }) => {
-    const member = memberNamed(state, part);
-    if (member !== undefined && isOpen(member)) askAtOnce(member.contact);
-    state.news += 1;
-  });
-  setHandler(signedOrdersSignal, (given) => takeSigned(state, given));
-  setHandler(clusterOrderSignal, (order) => {
-    takeOrder(state, log, order);
-  });
   serveUpdates(state, clusterRequests, {
     check: (name) => {
       if (state.rollout === null && name !== 'abandon')

@@ -1,8 +1,9 @@
 /** Applies the news from a cluster's migrations to the rollout's state. */
-import { isInherited } from '../../core/migration/holds.ts';
 import type { Marked } from '../../activities/contract.ts';
+import { isInherited } from '../../core/migration/holds.ts';
 import { memberAttemptOf } from '../../core/migration/member-input.ts';
 import type { MemberReport, SentMemberReport } from '../messages.ts';
+import { beforeAnyPause, continueDecisions } from './checkpoint.ts';
 import { askAtOnce, awaitOnlyOutcome, endSilence } from './member/contact.ts';
 import { noteDetails, notePausedInStep, noteRestarted } from './member/details.ts';
 import { forgetResume } from './member/failure.ts';
@@ -33,7 +34,6 @@ import {
   type ClusterState,
 } from './state.ts';
 import { staysBack } from './stored-members.ts';
-import { beforeAnyPause, continueDecisions } from './stored-run.ts';
 
 /**
  * Ends the search for earlier migrations. Called when all members' states from an earlier run are

@@ -12,7 +12,7 @@ import type { ClusterAction } from './action.ts';
 import { attentionOf, isFollowed, needBehindWait, ownWaits } from './attention.ts';
 import { isDown, memberStatus } from './members.ts';
 import { forgetObstacle, noteWait } from './parts/early-end.ts';
-import { endReasonOf, outcomeOf } from './parts/stages.ts';
+import { endReasonOf, isOver, outcomeOf } from './parts/stages.ts';
 import { reportProblems } from './problems.ts';
 import { showWait, stageOf, unreadRollout, type ClusterState } from './state.ts';
 import { clusterEffect, departureOf, holdsLeader, waitingOf } from './status.ts';
@@ -83,7 +83,8 @@ export function showCluster(state: ClusterState): () => boolean {
     if (departureOf(state) !== null) return { QuorumshiftState: 'waiting-failed' };
     const waiting = waitingOf(state);
     const stage = stageOf(state, Date.now());
-    const isPaused = state.controls.paused && waiting?.kind === 'member';
+    const isPaused =
+      state.controls.paused && !isOver(state) && (waiting?.kind ?? 'member') === 'member';
     const { attention } = state.log.problem === null ? attentionOf(state) : {};
     const kind = isPaused ? 'paused' : (attention ?? waiting)?.kind;
     return { QuorumshiftState: kind === undefined ? stage : `waiting-${kind}` };

@@ -1,11 +1,12 @@
 /**
- * The state of a cluster rollout. It is plain JSON, so that a run that continues as new can hand
- * over all of it. Any file may read it, but each part is changed only by the file of its type.
+ * The state of a cluster rollout. It is plain JSON, and checkpoint.ts says which of it outlives
+ * the workflow. Any file may read it, but each part is changed only by the file of its type.
  */
-import { type HeldAction, holdsBack } from '../../core/migration/hold-table.ts';
 import { isSpared } from '../../core/migration/compaction.ts';
+import { holdsBack, type HeldAction } from '../../core/migration/hold-table.ts';
 import { addOverrides, type SiteTerms } from '../../core/migration/overrides.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
+import type { InboxMessage } from '../../schemas/checkpoint/checkpoint.ts';
 import type { ClusterRollout, RolloutMember } from '../../schemas/cluster-rollout.ts';
 import type {
   Allowance,
@@ -114,12 +115,14 @@ export class ClusterState {
   readonly orders: readonly { readonly to: string; readonly order: Order }[] = [];
   /** The ids of the latest requests, to recognize retries (shared/requests.ts). */
   readonly operationIds: readonly string[];
+  readonly inbox: readonly InboxMessage[];
   /** The signed orders to pass on to members (shared/signed-orders.ts). */
   readonly signed?: SignedOrders;
 
   constructor(request: MigrateClusterRequest, nowMs: number) {
     const { rollout, coordinator, resume } = request;
     this.request = request;
+    this.inbox = request.inbox ?? [];
     this.startedMs = nowMs;
     this.controls = new Controls(request);
     this.fleet = new FleetLink(coordinator, nowMs);
@@ -136,6 +139,11 @@ export function takeRollout(state: Own, rollout: ClusterRollout): void {
   state.members = rollout.members.map((spec) => new Member(spec, step));
   becomeFinding(state);
   takePolicy(state, rollout);
+}
+
+/** Takes what the previous workflow has found. */
+export function takeFound(state: Own, found: Partial<ClusterState>): void {
+  Object.assign(state, found);
 }
 
 export function replaceMembers(state: Own, members: readonly Member[]): void {

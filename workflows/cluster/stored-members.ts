@@ -1,7 +1,8 @@
 /** What a rollout stores about each member, and how a later workflow takes it over (OPS-16). */
 import type { BindingView } from '../../activities/messages/migration.ts';
 import { totalEffect } from '../../core/migration/compaction.ts';
-import type { KeptMember } from '../../schemas/kept-run.ts';
+import { without } from '../../core/without.ts';
+import type { KeptMember } from '../../schemas/checkpoint/kept-run.ts';
 import { isAutomaticFinalize, noteOrdered, restoreFinalize } from './member/ordered.ts';
 import {
   acceptRollback,
@@ -10,12 +11,13 @@ import {
   restoreEffect,
   restoreFailure,
 } from './member/progress.ts';
-import type { Member } from './members.ts';
-import { isOpen, isSoaking, migrationEffect, type Rollback } from './members.ts';
-import { areFound, rollsBackAll } from './parts/stages.ts';
+import { isOpen, isSoaking, migrationEffect, type Member, type Rollback } from './members.ts';
+import { areFound, endPreflight, rollsBackAll } from './parts/stages.ts';
+import { Takeover } from './parts/takeover.ts';
+import { noteTransfer } from './parts/transfer.ts';
 import { rollBack } from './rollbacks.ts';
-import type { ClusterState } from './state.ts';
-import { lastCutover } from './state.ts';
+import { lastCutover, memberNamed, membersAt, type ClusterState } from './state.ts';
+import { mostStepDowns } from './step-downs.ts';
 
 export function storedMember(state: ClusterState, member: Member): KeptMember {
   const { spec, migrationId, movedAs, stage, reason, report, ordered, failure } = member;
@@ -88,6 +90,38 @@ export function staysBack(state: ClusterState, member: Member): boolean {
   return true;
 }
 
+/** The failures that wait for an operator. A resume would retry them, and an upgrade does not. */
+export function failuresOf(state: ClusterState): Takeover['failures'] {
+  if (!areFound(state)) return state.takeover.failures;
+  const { preflight } = state.stages;
+  const failed = membersAt(state, 'failed')
+    .filter(({ failure }) => failure.isHandled && !failure.wantsRetry)
+    .map(({ spec, reason }) => [spec.member, reason ?? ''] as const);
+  const { reason = '', remedy = '' } = preflight.is === 'failed' ? preflight.waiting : {};
+  return {
+    ...(failed.length > 0 && { failed: Object.fromEntries(failed) }),
+    ...(preflight.is === 'failed' && { preflight: { reason, remedy } }),
+  };
+}
+
+/** Call it once the members are found. */
+export function restoreFailures(state: ClusterState): void {
+  const { failed = {}, preflight, heldLeader = '' } = state.takeover.failures;
+  const leader = memberNamed(state, heldLeader);
+  if (leader !== undefined) {
+    const isRollback = leader.stage === 'soaking' || leader.back !== null;
+    const round = { isRollback, requests: 0, stepDowns: mostStepDowns, term: '', isHeld: true };
+    noteTransfer(state, { atMs: 0, from: heldLeader, problem: null, round });
+  }
+  for (const [name, reason] of Object.entries(failed)) {
+    const member = memberNamed(state, name);
+    if (member?.stage === 'pending' || member?.stage === 'failed')
+      restoreFailure(member, reason, true);
+  }
+  if (preflight !== undefined)
+    endPreflight(state, { is: 'failed', waiting: { kind: 'failed', ...preflight } });
+}
+
 /** Notes that a rollback which the member's record shows was the rollout's own order. */
 export function restoreRollback(state: ClusterState, member: Member): void {
   const back = storedRollbackOf(state, member);
@@ -100,5 +134,5 @@ export function storedRollbackOf(state: ClusterState, member: Member): Rollback 
   const found = state.takeover.rollbacks.find(
     (one) => one.member === member.spec.member && one.migrationId === member.migrationId,
   );
-  return found && { by: found.by, reason: found.reason, next: found.next, sentMs: Date.now() };
+  return found && { ...without(found, ['member', 'migrationId']), sentMs: Date.now() };
 }

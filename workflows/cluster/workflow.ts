@@ -13,19 +13,23 @@ import {
   workflowInfo,
 } from '@temporalio/workflow';
 
+import type { ClusterCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import {
   clusterStandingQuery,
+  type MigrateClusterRequest,
   type MigrateClusterResult,
   type RolloutOutcome,
 } from '../messages.ts';
 import { carryOut } from '../shared/actions.ts';
+import { keepMarked } from '../shared/checkpoint.ts';
 import { HoldCheck } from '../shared/hold-check.ts';
 import { Outbox } from '../shared/outbox.ts';
 import { refuse } from '../shared/requests.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
 import { clusterActions } from './actions.ts';
 import { clusterLine } from './audit-lines.ts';
-import { begin } from './beginning.ts';
+import { begin, firstState } from './beginning.ts';
+import { checkpointOf, foundOf, readStored, type Found } from './checkpoint.ts';
 import { watchDepartures } from './departures.ts';
 import { endedMember } from './ended-members.ts';
 import { heldActionOf, holdQuestion } from './kept-holds.ts';
@@ -41,12 +45,18 @@ import type { ClusterLog } from './requests.ts';
 import { notifyAbout, show, showCluster } from './shown.ts';
 import { rolloutOf, showWait, unreadRollout, type ClusterState } from './state.ts';
 import { clusterStanding } from './status.ts';
-import { readStored } from './stored-run.ts';
 
 export async function migrateCluster(
-  request: Parameters<typeof begin>[0],
+  argument: MigrateClusterRequest | ClusterCheckpoint,
+  found?: Found,
 ): Promise<MigrateClusterResult> {
-  const { state, log, isStored } = begin(request);
+  const state = firstState(argument, found);
+  keepMarked(argument, () => checkpointOf(state));
+  return rollOut(state, found !== undefined);
+}
+
+export function rollOut(state: ClusterState, isContinued: boolean): Promise<MigrateClusterResult> {
+  const { log, isStored } = begin(state, isContinued);
   return CancellationScope.nonCancellable(() => migrate(state, log, isStored));
 }
 
@@ -81,7 +91,7 @@ async function migrate(
     if (action.do === 'end') ({ outcome } = action);
     else if (workflowInfo().continueAsNewSuggested) {
       await condition(() => migrations.areDelivered && allHandlersFinished());
-      return continueAsNew<typeof migrateCluster>({ state });
+      return continueAsNew<typeof migrateCluster>(checkpointOf(state), foundOf(state));
     } else if (holdCheck.delays(heldActionOf(state, action)))
       await untilNews(state, alarmMs(state, Date.now()));
     else await carryOut(clusterActions, run, action);

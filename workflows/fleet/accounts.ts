@@ -5,16 +5,16 @@ import type { Account } from '../../core/situation/answers.ts';
 import { holdsOf, noteworthy, pauseAdvice } from '../shared/holds.ts';
 import type { FleetCluster } from './clusters.ts';
 import { isHeld } from './parts/controls.ts';
-import { clustersAt, isResumed, type FleetState } from './state.ts';
+import { areFound, clustersAt, isResumed, type FleetState } from './state.ts';
 
 /** Limits the accounts, so that a status stays below a few tens of kB. */
 const mostAccounts = 200;
 
 export function fleetAccounts(state: FleetState): [Account, ...Account[]] {
-  const { opening, clusters } = state;
+  const { clusters } = state;
   const { holds, ...own } = ownAccount(state);
   // Until the fleet has found all its clusters, it omits `holds`, so that the store is asked.
-  const isWhole = opening.is === 'fresh' || (opening.is === 'adopted' && opening.lostFrom === null);
+  const isWhole = areFound(state);
   const urgency = ({ lost, mayBeDown }: FleetCluster): number => lost + Number(mayBeDown === true);
   // A failed cluster rolls back in its turn, so it needs no resume either.
   const awaitsTurn = ({ rollingBack }: FleetCluster) =>

@@ -9,20 +9,19 @@ import { storeCalls } from '../shared/store-calls.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
 import { readWindow } from '../shared/windows.ts';
 import { fleetLine } from './audit-lines.ts';
+import { readStored, restoreFailure } from './checkpoint.ts';
 import { FleetCluster } from './clusters.ts';
-import { repeatRequests, restoreFailure } from './handed-over.ts';
+import type { FleetActions } from './next-action.ts';
 import {
   addCandidates,
-  type Candidate,
   hasBegun,
   noteBegun,
   noteTotal,
   passPosition,
+  type Candidate,
 } from './parts/queue.ts';
 import { addEffect, countEnded } from './parts/tally.ts';
 import { noteWave } from './parts/waves.ts';
-import { readStored } from './stored-run.ts';
-import type { FleetActions } from './next-action.ts';
 import { takeKeptHold, type FleetLog } from './requests.ts';
 import { endCluster, noteRolledBack, skipBlocked, startAgain } from './results.ts';
 import type { ClusterRollouts } from './rollouts.ts';
@@ -66,7 +65,6 @@ export const fleetActions: ActionTable<FleetRun, FleetActions> = {
     state.opening = fresh ? { is: 'fresh' } : { is: 'adopting', from: 0 };
     state.startedMs = startedMs;
     log.add(fleetLine(state, { by: resume?.by ?? requestedBy, action: 'start', reason: '' }));
-    repeatRequests(state, log);
   },
 
   /**

@@ -1,32 +1,38 @@
-/** Makes a fleet's state, unless it continues as new, and installs its handlers. */
+/** Makes a fleet's first state, installs its handlers, and starts what records it. */
 import { CancellationScope } from '@temporalio/workflow';
 
+import type { FleetCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import type { MigrateFleetRequest } from '../messages.ts';
 import { AuditLog } from '../shared/audit-log.ts';
-import { applyRequest } from '../shared/requests.ts';
+import { isCheckpoint, keepMarked } from '../shared/checkpoint.ts';
+import { Outbox } from '../shared/outbox.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
 import { keepStored, wasStored } from '../shared/stored-run.ts';
-import { cancelFleet, fleetRequests, serveFleet, type FleetLog } from './requests.ts';
-import { FleetState, type PackedFleet, unpackFleet } from './state.ts';
-import { storedFleet } from './stored-run.ts';
+import type { FleetRun } from './actions.ts';
+import { checkpointOf, stateFrom, storedFleet, type Found } from './checkpoint.ts';
+import { applyLogged, cancelFleet, serveFleet, type FleetLog } from './requests.ts';
+import { ClusterRollouts } from './rollouts.ts';
+import { signalInBatches } from './signal-batches.ts';
+import { FleetState } from './state.ts';
 
-export function begin(request: MigrateFleetRequest | { readonly state: PackedFleet }): {
-  state: FleetState;
-  log: FleetLog;
-  isStored: () => boolean;
-} {
-  const nowMs = Date.now();
-  const state =
-    'state' in request ? unpackFleet(request.state, nowMs) : new FleetState(request, nowMs);
-  if ('fleet' in request) takeSigned(state, request);
+export function begin(
+  argument: MigrateFleetRequest | FleetCheckpoint,
+  found: Found | undefined,
+): { run: FleetRun; isStored: () => boolean } {
+  const state = isCheckpoint(argument)
+    ? stateFrom(argument, found, Date.now())
+    : new FleetState(argument, Date.now());
+  takeSigned(state, argument);
   const log: FleetLog = new AuditLog(
     state,
-    (asked) => applyRequest(state, fleetRequests, asked),
+    (asked) => applyLogged(state, asked),
     () => wasStored(state) || state.outcome !== null,
   );
   const isStored = keepStored(state, () => storedFleet(state));
+  const run = { state, log, rollouts: new ClusterRollouts(state, new Outbox(signalInBatches())) };
   // Reports may have come with the start.
-  serveFleet(state, log, isStored);
+  serveFleet(run, isStored);
+  keepMarked(argument, () => checkpointOf(state));
   CancellationScope.current().cancelRequested.catch(() => cancelFleet(state, log));
-  return { state, log, isStored };
+  return { run, isStored };
 }

@@ -3,6 +3,7 @@
  * new hands them over in compact form, since thousands may be in their soak.
  */
 import type { Account } from '../../core/situation/answers.ts';
+import { without } from '../../core/without.ts';
 import type {
   ClusterOrder,
   ClusterReport,
@@ -101,9 +102,13 @@ export class FleetCluster {
 }
 
 /** Most clusters are in their soak, and need nothing but their position. */
-export type PackedCluster =
-  | readonly [position: number, cluster: string, begun: number, standing: Standing]
-  | (Omit<FleetCluster, 'report'> & Partial<Pick<FleetCluster, 'report'>>);
+export type PackedCluster = readonly [
+  position: number,
+  cluster: string,
+  begun: number,
+  standing: Standing,
+  others?: Partial<FleetCluster>,
+];
 
 /**
  * Packs a cluster for the next run. Those that move or have failed keep their reports. If they were
@@ -113,27 +118,24 @@ export type PackedCluster =
  * @param isNeedy the cluster needs an operator, and so keeps its report even in its soak
  */
 export function pack(member: FleetCluster, letters: number, isNeedy = false): PackedCluster {
-  const { report, ...kept } = member;
-  const { position, cluster, begun, standing, rollingBack, finalizes, counts } = member;
-  if (
-    report !== null &&
-    (standing === 'under-way' || standing === 'failed' || report.departed || isNeedy)
-  ) {
-    const { attention, ...plain } = report;
-    const need = isNeedy &&
-      attention && { attention: { ...attention, reason: cut(attention.reason, 1_000) } };
-    return { ...kept, report: { ...shortened(plain, letters), ...need } };
-  }
-  const isIdle =
-    (standing === 'soaking' || standing === 'soaked') && !member.isUnapproved && !member.finalize;
-  return isIdle &&
-    !rollingBack &&
-    !finalizes &&
-    !counts &&
-    !member.hasRefused &&
-    !member.accounts?.length
-    ? [position, cluster, begun, standing]
-    : kept;
+  const { position, cluster, begun, standing, report, hosts, heardMs, reason, ...rest } = member;
+  const isIdle = standing === 'soaking' || standing === 'soaked';
+  const isReported = standing === 'under-way' || standing === 'failed' || report?.departed;
+  const { attention } = (isNeedy && report) || {};
+  const need = attention && { attention: { ...attention, reason: cut(attention.reason, 1_000) } };
+  const isSet = (one: unknown): boolean => (Array.isArray(one) ? one.length > 0 : Boolean(one));
+  const others: Partial<FleetCluster> = {
+    ...Object.fromEntries(Object.entries(rest).filter(([, one]) => isSet(one))),
+    ...(!isIdle && { hosts }),
+    ...(reason !== null && { reason: cut(reason, letters) }),
+    ...(report !== null &&
+      (isReported || isNeedy) && {
+        heardMs,
+        report: { ...shortened(without(report, ['attention']), letters), ...need },
+      }),
+  };
+  const head = [position, cluster, begun, standing] as const;
+  return Object.keys(others).length === 0 ? head : [...head, others];
 }
 
 export function cut(text: string, letters: number): string {
@@ -146,14 +148,9 @@ function shortened({ waiting, reason, ...rest }: ClusterReport, letters: number)
 }
 
 export function unpack(packed: PackedCluster, nowMs: number): FleetCluster {
-  if (!('length' in packed)) {
-    const { report = null } = packed;
-    return { ...packed, report, ...(report === null && { heardMs: nowMs }) };
-  }
-  const [position, cluster, begun, standing] = packed;
-  return Object.assign(new FleetCluster({ position, cluster, begun, hosts: [] }, nowMs), {
-    standing,
-  });
+  const [position, cluster, begun, standing, others] = packed;
+  const member = new FleetCluster({ position, cluster, begun, hosts: [] }, nowMs);
+  return Object.assign(member, { standing }, others);
 }
 
 const standings: Readonly<Record<ClusterStage, Standing>> = {

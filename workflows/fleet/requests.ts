@@ -2,13 +2,26 @@
 import { setHandler } from '@temporalio/workflow';
 
 import type { FleetPage } from '../../activities/messages/store.ts';
-import { authored, type Hold, holdLineKey, type KeptHold } from '../../core/migration/holds.ts';
+import { authored, holdLineKey, type Hold, type KeptHold } from '../../core/migration/holds.ts';
 import { isStanding } from '../../core/migration/overrides.ts';
-import { clusterReportSignal, fleetStatusQuery, partGoneSignal } from '../messages.ts';
+import {
+  clusterReportSignal,
+  fleetStatusQuery,
+  partGoneSignal,
+  signedOrdersSignal,
+} from '../messages.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
-import { serveKeptHolds } from '../shared/hold-check.ts';
+import { onKeptHold } from '../shared/hold-check.ts';
 import { requireNamed } from '../shared/holds.ts';
 import {
+  onSignal,
+  postpone,
+  repeatUpdates,
+  serveSignals,
+  type SignalHandler,
+} from '../shared/inbox.ts';
+import {
+  applyRequest,
   isNew,
   refuse,
   serveUpdates,
@@ -16,8 +29,9 @@ import {
   type RequestTable,
 } from '../shared/requests.ts';
 import { storeCalls } from '../shared/store-calls.ts';
-import { untilDurable } from '../shared/stored-run.ts';
+import { needsStore, untilDurable } from '../shared/stored-run.ts';
 import { fleetAccounts, ownAccount } from './accounts.ts';
+import type { FleetRun } from './actions.ts';
 import { fleetLine } from './audit-lines.ts';
 import { isPaused, isUnread, type FleetCluster } from './clusters.ts';
 import {
@@ -33,9 +47,11 @@ import { addSkips } from './parts/queue.ts';
 import { approveWaves } from './parts/waves.ts';
 import { endCluster, isUnfollowed, receiveReport, requestFinalize } from './results.ts';
 import {
+  areFound,
   clusterNamed,
   clustersAt,
   countsOf,
+  isResumed,
   leaveOut,
   sendOrder,
   waveNumber,
@@ -192,25 +208,54 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
   },
 };
 
+/** Applies a request whose audit line is durable, or need not be. */
+export function applyLogged(state: FleetState, request: PendingRequest<FleetRequests>): void {
+  if (request.name === 'complete' && !haveReported(state)) postpone(state, request);
+  else applyRequest(state, fleetRequests, request);
+}
+
+function haveReported(state: FleetState): boolean {
+  const isUnheard = (one: FleetCluster): boolean => one.report === null && !one.absent;
+  return areFound(state) && !(isResumed(state) && clustersAt(state, 'under-way').some(isUnheard));
+}
+
+/** Applies the requests that an earlier workflow has accepted, or that this one has postponed. */
+export function repeatRequests(state: FleetState, log: FleetLog): void {
+  repeatUpdates<FleetState, FleetRequests>(state, {
+    apply: (request) => applyLogged(state, request),
+    accept: (request) => accept(state, log, request),
+  });
+}
+
+function signalsOf({ state, log, rollouts }: FleetRun): SignalHandler[] {
+  return [
+    onSignal(clusterReportSignal, (report) => {
+      if (isUnfollowed(state, report)) {
+        const { cluster: to, rolloutId } = report;
+        state.orders = [...state.orders, { to, order: { order: 'unfollowed', rolloutId } }];
+      }
+      receiveReport(state, report, Date.now());
+    }),
+    onSignal(partGoneSignal, ({ part }) => {
+      const member = clusterNamed(state, part);
+      if (member !== undefined) member.heardMs = 0;
+      state.news += 1;
+    }),
+    onSignal(signedOrdersSignal, (given) => rollouts.passOn(given)),
+    onKeptHold(
+      () => state.request.rolloutId,
+      (kept) => takeKeptHold(state, log, kept),
+    ),
+  ];
+}
+
 /** @param isStored whether the control store has the present decisions */
-export function serveFleet(state: FleetState, log: FleetLog, isStored = () => true): void {
+export function serveFleet(run: FleetRun, isStored = () => true): void {
+  const { state, log } = run;
+  // These requests are newer than what the store has.
+  if (!needsStore(state)) repeatRequests(state, log);
+  serveSignals(state, signalsOf(run), () => cancelFleet(state, log));
   setHandler(fleetStatusQuery, () => fleetStatus(state, Date.now()));
-  setHandler(clusterReportSignal, (report) => {
-    if (isUnfollowed(state, report)) {
-      const { cluster: to, rolloutId } = report;
-      state.orders = [...state.orders, { to, order: { order: 'unfollowed', rolloutId } }];
-    }
-    receiveReport(state, report, Date.now());
-  });
-  setHandler(partGoneSignal, ({ part }) => {
-    const member = clusterNamed(state, part);
-    if (member !== undefined) member.heardMs = 0;
-    state.news += 1;
-  });
-  serveKeptHolds(
-    () => state.request.rolloutId,
-    (kept) => takeKeptHold(state, log, kept),
-  );
   serveUpdates(state, fleetRequests, {
     check: (name) => {
       if (state.controls.abandon !== undefined)

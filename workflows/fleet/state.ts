@@ -2,10 +2,12 @@
  * The state of a fleet rollout: its position in the fleet's order, the clusters that have not
  * ended, and the requests. Clusters that have ended are in the control plane's store.
  */
-import type { ClusterResult, Notice } from '../../activities/contract.ts';
+import type { Notice } from '../../activities/contract.ts';
+import type { ClusterResult } from '../../control/rollouts/rollout-table.ts';
 import { isBudgetSpent, planWaves, type PlannedWave } from '../../core/migration/fleet-plan.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
-import type { KeptFleet } from '../../schemas/kept-run.ts';
+import type { InboxMessage } from '../../schemas/checkpoint/checkpoint.ts';
+import type { KeptFleet } from '../../schemas/checkpoint/kept-run.ts';
 import type {
   Allowance,
   FleetCounts,
@@ -19,17 +21,9 @@ import { Freezes } from '../shared/hold-check.ts';
 import type { PendingRequest } from '../shared/requests.ts';
 import type { Storing } from '../shared/stored-run.ts';
 import type { WindowState } from '../shared/windows.ts';
-import {
-  pack,
-  unpack,
-  type FleetCluster,
-  type Order,
-  type PackedCluster,
-  type Stall,
-  type Standing,
-} from './clusters.ts';
+import type { FleetCluster, Order, Stall, Standing } from './clusters.ts';
 import { Controls } from './parts/controls.ts';
-import { type Candidate, passPosition, Queue } from './parts/queue.ts';
+import { passPosition, Queue, type Candidate } from './parts/queue.ts';
 import { noteInWave, Tally } from './parts/tally.ts';
 import { Waves } from './parts/waves.ts';
 
@@ -108,12 +102,15 @@ export class FleetState {
     stall?: Stall | undefined;
   } = { toFinalize: false, wasFinalizeRefused: false };
   notices: readonly Omit<Notice, 'subject'>[] = [];
-  /** What it has taken from the store about clusters that it has yet to find (stored-run.ts). */
-  stored: Required<Pick<KeptFleet, 'begunWaves' | 'rollingBack' | 'finalizing' | 'retried'>> = {
+  /** What it has taken from the store about clusters that it has yet to find (checkpoint.ts). */
+  stored: Required<
+    Pick<KeptFleet, 'begunWaves' | 'rollingBack' | 'finalizing' | 'retried' | 'failed'>
+  > = {
     begunWaves: 0,
     rollingBack: [],
     finalizing: [],
     retried: [],
+    failed: {},
   };
 
   // Changed in shared/, as in a cluster.
@@ -122,46 +119,18 @@ export class FleetState {
   readonly log: LogState<PendingRequest<FleetRequests>> = { lines: [], problem: null };
   orders: readonly { readonly to: string; readonly order: Order }[] = [];
   operationIds: readonly string[];
+  inbox: readonly InboxMessage[];
   /** The signed orders to pass on to clusters (shared/signed-orders.ts). */
   signed?: SignedOrders;
 
   constructor(request: MigrateFleetRequest, nowMs: number) {
     this.request = request;
+    this.inbox = request.inbox ?? [];
     this.startedMs = nowMs;
     this.controls = new Controls(request);
     this.waves = new Waves(request.policy);
     this.operationIds = request.resume === undefined ? [] : [request.resume.operationId];
   }
-}
-
-/** The state in the compact form that a run hands to the next when it continues as new. */
-export interface PackedFleet extends Omit<FleetState, 'clusters'> {
-  readonly clusters: readonly PackedCluster[];
-}
-
-/** Shared among the reports that are handed over: Temporal allows 2 MB for all of the state. */
-const reasonLetters = 100_000;
-
-/** A status names no more clusters than this. */
-const mostNeedy = 100;
-
-export function packFleet(state: FleetState): PackedFleet {
-  const { clusters, queue } = state;
-  const needy = new Set(
-    clusters.filter((one) => one.stall ?? one.report?.attention).slice(0, mostNeedy),
-  );
-  const letters = Math.ceil(
-    reasonLetters / (clustersAt(state, 'under-way', 'failed').length + needy.size),
-  );
-  return Object.assign({}, state, {
-    queue: Object.assign({}, queue, { candidates: [], nextPage: queue.cursor }),
-    clusters: clusters.map((one) => pack(one, letters, needy.has(one))),
-  });
-}
-
-export function unpackFleet(packed: PackedFleet, nowMs: number): FleetState {
-  const clusters = packed.clusters.map((one) => unpack(one, nowMs));
-  return { ...packed, clusters };
 }
 
 export function clustersAt({ clusters }: FleetState, ...standings: Standing[]): FleetCluster[] {
@@ -175,6 +144,11 @@ export function clusterNamed({ clusters }: FleetState, name: string): FleetClust
 /** Whether the store knew the rollout before this chain of runs. */
 export function isResumed({ opening }: FleetState): boolean {
   return opening.is === 'adopting' || opening.is === 'adopted';
+}
+
+/** Whether it knows every cluster that an earlier workflow has begun. */
+export function areFound({ opening }: FleetState): boolean {
+  return opening.is === 'fresh' || (opening.is === 'adopted' && opening.lostFrom === null);
 }
 
 export function wavesOf({ request, queue }: FleetState): readonly PlannedWave[] {

@@ -10,36 +10,36 @@ import {
   CancellationScope,
   condition,
   continueAsNew,
-  setHandler,
   workflowInfo,
 } from '@temporalio/workflow';
 
 import { totalEffectText } from '../../core/migration/compaction.ts';
-import { signedOrdersSignal, type MigrateFleetResult, type RolloutOutcome } from '../messages.ts';
+import type { FleetCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
+import type { MigrateFleetRequest, MigrateFleetResult, RolloutOutcome } from '../messages.ts';
 import { carryOut } from '../shared/actions.ts';
 import { unlessAbandoned } from '../shared/audit-log.ts';
 import { HoldCheck } from '../shared/hold-check.ts';
-import { Outbox } from '../shared/outbox.ts';
+import { needsStore } from '../shared/stored-run.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
 import { fleetActions, type FleetRun } from './actions.ts';
 import { noteStalls } from './attention.ts';
 import { fleetLine } from './audit-lines.ts';
 import { begin } from './beginning.ts';
+import { checkpointOf, foundOf, type Found } from './checkpoint.ts';
 import { holdQuestion, noteFrozenWave } from './frozen.ts';
 import { alarmMs, nextAction } from './next-action.ts';
 import { endLifting } from './parts/controls.ts';
 import { knownEffect } from './parts/tally.ts';
-import type { FleetLog } from './requests.ts';
-import { ClusterRollouts } from './rollouts.ts';
+import { repeatRequests } from './requests.ts';
 import { sendNotices, show, showFleet, showMissing } from './shown.ts';
-import { signalInBatches } from './signal-batches.ts';
-import { clustersAt, countsOf, notify, packFleet, type FleetState } from './state.ts';
+import { clustersAt, countsOf, notify } from './state.ts';
 
 export async function migrateFleet(
-  request: Parameters<typeof begin>[0],
+  argument: MigrateFleetRequest | FleetCheckpoint,
+  found?: Found,
 ): Promise<MigrateFleetResult> {
-  const { state, log, isStored } = begin(request);
-  return CancellationScope.nonCancellable(() => migrate(state, log, isStored));
+  const { run, isStored } = begin(argument, found);
+  return CancellationScope.nonCancellable(() => migrate(run, isStored));
 }
 
 async function untilEnd(run: FleetRun): Promise<RolloutOutcome> {
@@ -48,6 +48,7 @@ async function untilEnd(run: FleetRun): Promise<RolloutOutcome> {
   for (;;) {
     if (rollouts.areDelivered && state.opening.is !== 'unopened' && state.opening.is !== 'adopting')
       endLifting(state);
+    if (state.inbox.length > 0 && !needsStore(state)) repeatRequests(state, log);
     noteStalls(state, Date.now());
     noteFrozenWave(state, Date.now());
     const action = nextAction(state, Date.now());
@@ -59,7 +60,7 @@ async function untilEnd(run: FleetRun): Promise<RolloutOutcome> {
           rollouts.areDelivered && (allHandlersFinished() || state.controls.abandon !== undefined),
       );
       if (state.controls.abandon !== undefined) return 'abandoned';
-      return continueAsNew<typeof migrateFleet>({ state: packFleet(state) });
+      return continueAsNew<typeof migrateFleet>(checkpointOf(state), foundOf(state));
     }
     const givesSlot = ['begin', 'begin-second-step', 'skip-frozen'].includes(action.do);
     if (holdCheck.delays(givesSlot ? 'begin' : null))
@@ -68,14 +69,8 @@ async function untilEnd(run: FleetRun): Promise<RolloutOutcome> {
   }
 }
 
-async function migrate(
-  state: FleetState,
-  log: FleetLog,
-  isStored: () => boolean,
-): Promise<MigrateFleetResult> {
-  const rollouts = new ClusterRollouts(state, new Outbox(signalInBatches()));
-  const run = { state, rollouts, log };
-  setHandler(signedOrdersSignal, (given) => rollouts.passOn(given));
+async function migrate(run: FleetRun, isStored: () => boolean): Promise<MigrateFleetResult> {
+  const { state, log, rollouts } = run;
   const isShown = showFleet(state);
   void sendNotices(state);
   // An earlier run had not heard from these clusters. They report to this run when they are

@@ -9,14 +9,15 @@
  * check    the last check is old               check-holders  the wait `lease`
  * explain  a request lacks the present reason  answer         the reason of that wait
  */
+import type { InboxMessage } from '../../schemas/checkpoint/checkpoint.ts';
 import type { GroupLeaseRequest, LeaseRequest, LeaseStatus } from '../messages.ts';
 
 export type Holder = LeaseStatus['holders'][number];
 
 export class GroupState {
   readonly group: string;
-  holders: readonly Holder[];
-  queue: readonly LeaseRequest[];
+  holders: readonly Holder[] = [];
+  queue: readonly LeaseRequest[] = [];
   /** An earlier run was lost, so until this time the lock only learns who already holds it. */
   readonly sureAtMs: number;
   /** Why the first of the queue waits; null if the queue is empty. */
@@ -29,14 +30,14 @@ export class GroupState {
   idleSinceMs: number | null;
   /** The requests of holders whose members have left the group. */
   departed: readonly string[] = [];
+  inbox: readonly InboxMessage[];
   news = 0;
 
-  constructor({ group, isUnsure = false, handedOver }: GroupLeaseRequest, nowMs: number) {
+  constructor({ group, isUnsure = false, inbox = [] }: GroupLeaseRequest, nowMs: number) {
     this.group = group;
+    this.inbox = inbox;
     this.sureAtMs = isUnsure ? nowMs + unsureMs : 0;
-    this.holders = handedOver?.holders ?? [];
-    this.queue = handedOver?.queue ?? [];
-    this.idleSinceMs = this.holders.length + this.queue.length === 0 ? nowMs : null;
+    this.idleSinceMs = nowMs;
   }
 }
 

@@ -9,6 +9,7 @@ import { contractVersion, replicaText } from '../../core/ids.ts';
 import { isInTransition } from '../../core/phases.ts';
 import { whyNotServing } from '../../core/raft/stop-verdict.ts';
 import { resumeOrphansCommand } from '../../core/view/waits.ts';
+import type { LockCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import {
   acquireLeaseSignal,
   holderLeftSignal,
@@ -19,8 +20,11 @@ import {
   type LeaseRequest,
 } from '../messages.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
+import { isCheckpoint, keepMarked } from '../shared/checkpoint.ts';
+import { onSignal, serveSignals } from '../shared/inbox.ts';
 import { signalTo } from '../shared/outbox.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
+import { checkpointOf, stateFrom } from './checkpoint.ts';
 import {
   grant,
   GroupState,
@@ -49,26 +53,28 @@ const longestRejoinCheckMs = 60_000;
  */
 const longestRejoinMs = 24 * 60 * 60_000;
 
-export async function groupLease(
-  request: GroupLeaseRequest | { readonly state: GroupState },
-): Promise<void> {
-  const state = 'state' in request ? request.state : new GroupState(request, Date.now());
+export async function groupLease(argument: GroupLeaseRequest | LockCheckpoint): Promise<void> {
+  const state = isCheckpoint(argument)
+    ? stateFrom(argument, Date.now())
+    : new GroupState(argument, Date.now());
   setHandler(leaseStatusQuery, () => {
     const { holders, queue, reason } = state;
     return { holders, queue, reason };
   });
-  setHandler(acquireLeaseSignal, (asked) => {
-    if (asked.isRejoining !== true) takeRequest(state, asked);
-    else takeRejoining(state, asked, Date.now());
-  });
-  setHandler(releaseLeaseSignal, (released) => {
-    takeRelease(state, released, Date.now());
-  });
-  setHandler(holderLeftSignal, ({ holder }) => takeDeparture(state, holder));
+  serveSignals(state, [
+    onSignal(acquireLeaseSignal, (asked) => {
+      if (asked.isRejoining !== true) takeRequest(state, asked);
+      else takeRejoining(state, asked, Date.now());
+    }),
+    onSignal(releaseLeaseSignal, (released) => takeRelease(state, released, Date.now())),
+    onSignal(holderLeftSignal, ({ holder }) => takeDeparture(state, holder)),
+  ]);
+  keepMarked(argument, () => checkpointOf(state));
   for (;;) {
     const action = nextAction(state, Date.now());
     if (action.do === 'end') return;
-    if (workflowInfo().continueAsNewSuggested) await continueAsNew<typeof groupLease>({ state });
+    if (workflowInfo().continueAsNewSuggested)
+      await continueAsNew<typeof groupLease>(checkpointOf(state));
     await carryOut(state, action);
   }
 }

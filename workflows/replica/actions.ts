@@ -2,8 +2,8 @@
 import { CancellationScope, condition, isCancellation, workflowInfo } from '@temporalio/workflow';
 
 import { replicaText } from '../../core/ids.ts';
-import { addOverrides, addOverrideOnce, hasOverride } from '../../core/migration/overrides.ts';
 import { withoutNotes } from '../../core/migration/machine-notes.ts';
+import { addOverrideOnce, addOverrides, hasOverride } from '../../core/migration/overrides.ts';
 import { waitingMember } from '../../core/migration/rescue.ts';
 import { phases, type StepPhase } from '../../core/phases.ts';
 import { carryOut, type ActionTable } from '../shared/actions.ts';
@@ -11,18 +11,18 @@ import { untilOneIsBack } from '../shared/agent-return.ts';
 import {
   failureOf,
   failureOn,
-  hasRunOutOfSpace,
   hasFailedWith,
+  hasRunOutOfSpace,
   requirePassed,
   type Failure,
 } from '../shared/failures.ts';
 import type { HoldCheck } from '../shared/hold-check.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
+import { continueEarlier } from './checkpoint.ts';
 import { noteRelease, readRelease } from './earlier-agent.ts';
 import { probeUnlessSkipped } from './excused-probe.ts';
 import { findGroups, releaseLocks, requestLock, type LockRun } from './group-locks.ts';
-import { continueHandedOver } from './handed-over.ts';
 import { expectAlarms, noteAlarms, noteAlarmsOfStep } from './host-alarms.ts';
 import { noteRefusedStep } from './local-pause.ts';
 import { nextAction, type ReplicaAction, type ReplicaActions } from './next-action.ts';
@@ -30,6 +30,13 @@ import { checkStop, readNode } from './node-checks.ts';
 import { forgetRecord, foundRecord, isContested, isOwned } from './ownership.ts';
 import { noteLocalPause } from './parts/controls.ts';
 import { decide, withdraw } from './parts/decided.ts';
+import {
+  hasJustEnded,
+  noteBeginning,
+  noteEnd,
+  noteFindings,
+  noteJournaled,
+} from './parts/steps.ts';
 import { dropProblem, noteProblem, noteRecordRead } from './parts/trouble.ts';
 import { noteFailedStart, repeatStart } from './repeated-start.ts';
 import {
@@ -45,25 +52,17 @@ import {
   takeView,
 } from './results.ts';
 import { afterReversion, isReverted, showFound } from './reversion.ts';
-import { noteProbed } from './soak-time.ts';
 import { afterOtherComputer, afterRollCall, askAgents } from './second-agent.ts';
+import { noteProbed } from './soak-time.ts';
 import { noteFreeSpace, noteFreeSpaceOfStep, watchSpace } from './space-watch.ts';
 import {
-  skipsHealthCheck,
   isSoaking,
   phaseOf,
   requestedDirection,
+  skipsHealthCheck,
   type ReplicaState,
 } from './state.ts';
 import { addresseeOf, nextStepRequest } from './step-request.ts';
-import { continueStored } from './stored-run.ts';
-import {
-  hasJustEnded,
-  noteBeginning,
-  noteEnd,
-  noteFindings,
-  noteJournaled,
-} from './parts/steps.ts';
 
 /** An agent that responds within this time was not down, so something else is wrong there. */
 const atOnceMs = 1_000;
@@ -290,8 +289,7 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
       if (answer.declinesRescue) state.rescue.isDefault = false;
       if (answer.isRescued && state.rescue.isDefault) state.rescue.isRescued = true;
       afterOwn(state, answer, Date.now());
-      continueStored(state, found);
-      continueHandedOver(state);
+      continueEarlier(state, found);
       return expectAlarms(state);
     }
     afterEnd(state, answer.result);
@@ -378,16 +376,15 @@ const actions: ActionTable<ReplicaRun, ReplicaActions> = {
     const request = { ...addresseeOf(state), migrationId, lease: view?.lease ?? 0 };
     try {
       const site = addOverrides(state.controls);
-      const { failure, isRepair, setting, lastSeen, alarms, ...disk } = await probeUnlessSkipped(
-        state,
-        () => calls.probe.checkSoak({ ...request, site }),
-      );
+      const { failure, isRepair, setting, seen, lastSeen, alarms, ...disk } =
+        await probeUnlessSkipped(state, () => calls.probe.checkSoak({ ...request, site }));
       delete soak.isUnanswered;
       noteProbed(state, askedMs, Date.now());
       state.lastSeen ??= lastSeen;
       noteFreeSpace(state, disk);
       noteAlarms(state, alarms);
       soak.setting = setting ? setting : undefined;
+      soak.seen = seen ?? soak.seen;
       if (isRepair) afterRepairFound(state, failure ?? '');
       else afterProbe(state, failure);
     } catch (error) {

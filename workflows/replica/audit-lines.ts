@@ -46,10 +46,10 @@ export class MigrationLog {
     this.#log = log;
   }
 
-  started(resumedBy?: string): void {
+  started(resumedBy: string | null): void {
     const { migrationId, host, source, target, policy, requestedBy } = this.#state.input;
     const what = `${migrationId} on ${host}: ${source.log} to ${target.log}`;
-    const again = resumedBy === undefined ? '' : '; resumed from its record';
+    const again = resumedBy === null ? '' : '; resumed from its record';
     const reason = `${what}${markers.policy}${canonicalJson(policy)}${again}`;
     const by = resumedBy ?? requestedBy;
     this.#add({ by, action: 'start', reason, key: workflowInfo().firstExecutionRunId });

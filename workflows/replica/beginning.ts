@@ -1,28 +1,33 @@
-/** Makes a migration's state, unless it continues as new, and installs its handlers. */
+/** Installs a migration's handlers, and starts what records it. */
 import { CancellationScope } from '@temporalio/workflow';
 
+import type { MigrationCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import type { MigrateReplicaRequest } from '../messages.ts';
 import { AuditLog } from '../shared/audit-log.ts';
+import { isCheckpoint, keepMarked } from '../shared/checkpoint.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
 import { MigrationLog } from './audit-lines.ts';
-import { takeHandedOver } from './handed-over.ts';
+import { checkpointOf, stateFrom, type Found } from './checkpoint.ts';
 import { KeptHolds } from './kept-holds.ts';
 import { cancelReplica, serveReplica } from './requests.ts';
 import { ReplicaState } from './state.ts';
 
-export function begin(request: MigrateReplicaRequest | { readonly state: ReplicaState }): {
-  state: ReplicaState;
-  log: MigrationLog;
-  kept: KeptHolds;
-} {
-  const state = 'state' in request ? request.state : new ReplicaState(request, Date.now());
-  if ('input' in request) takeSigned(state, request);
-  if ('input' in request && request.handedOver) takeHandedOver(state, request.handedOver);
+export function begin(
+  argument: MigrateReplicaRequest | MigrationCheckpoint,
+  found: Found | undefined,
+): { state: ReplicaState; log: MigrationLog; kept: KeptHolds } {
+  const state = isCheckpoint(argument)
+    ? stateFrom(argument, found, Date.now())
+    : new ReplicaState(argument, Date.now());
+  takeSigned(state, argument);
   const lines = new AuditLog<never>(state, () => {});
   const log = new MigrationLog(state, lines);
-  if ('input' in request) log.started(request.resumedBy);
+  // A start line would say that the abandon was undone.
+  if (found === undefined && state.decided.abandon === null)
+    log.started(argument.resumedBy ?? null);
   const kept = new KeptHolds(state, log, lines);
-  serveReplica(state, log, () => kept.untilRequestsStored());
+  serveReplica(state, log, kept);
+  keepMarked(argument, () => checkpointOf(state));
   CancellationScope.current().cancelRequested.catch(() => cancelReplica(state));
   return { state, log, kept };
 }

@@ -7,23 +7,24 @@ import { condition, uuid4 } from '@temporalio/workflow';
 
 import { replicaWorkflowId, runIdOf } from '../../core/ids.ts';
 import {
-  type Hold,
   holdId,
   holdLineKey,
   isInherited,
   keepActions,
+  type Hold,
   type KeptHold,
 } from '../../core/migration/holds.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
-import { serveKeptHolds } from '../shared/hold-check.ts';
+import { onKeptHold } from '../shared/hold-check.ts';
 import { holdsOf } from '../shared/holds.ts';
+import type { SignalHandler } from '../shared/inbox.ts';
 import { applyRequest, isNew } from '../shared/requests.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 import { keepStored, untilDurable } from '../shared/stored-run.ts';
 import type { MigrationLog } from './audit-lines.ts';
+import { storedMigration, takeStored } from './checkpoint.ts';
 import { replicaRequests } from './requests.ts';
 import type { KeptPauses, ReplicaState } from './state.ts';
-import { storedMigration, takeStored } from './stored-run.ts';
 
 /** A new workflow waits this long for the store, and then continues while it keeps asking. */
 const answerMs = 5_000;
@@ -44,8 +45,11 @@ export class KeptHolds {
     this.#migrationLog = log;
     this.#memberLog = lines;
     this.#isStored = keepStored(state, () => storedMigration(state));
+  }
+
+  onSignal(): SignalHandler {
     const runId = (): string => runIdOf(this.#run);
-    serveKeptHolds(runId, (hold) => this.#take(hold));
+    return onKeptHold(runId, (hold) => this.#take(hold));
   }
 
   get #run(): { subject: string; id: string } {

@@ -23,6 +23,7 @@
 import type { BindingView } from '../../activities/contract.ts';
 import { alarmName } from '../../core/migration/host-alarms.ts';
 import { defaultRescueSeconds } from '../../core/migration/rescue.ts';
+import { soakWords } from '../../core/migration/sighting.ts';
 import { decisionIn } from '../../core/migration/step-facts.ts';
 import { durationText } from '../../core/text/amount-text.ts';
 import {
@@ -58,6 +59,7 @@ import {
   phaseOf,
   positionOf,
   requestedDirection,
+  sightingOf,
   soakProblemOf,
   type ReplicaState,
 } from './state.ts';
@@ -342,11 +344,12 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
   const problem = soakProblemOf(state) ?? soak.setting?.measured ?? null;
   const alarms = (state.alarms ?? []).map((alarm) => `; alarm: ${alarmName(alarm)}`).join('');
   const but = problem === null ? '' : `; but: ${problem}`;
+  const { subject, unseen, first } = soakWords(sightingOf(state));
   if (nowMs < endsMs) {
     const longer = soak.unwatchedMs === undefined ? '' : ', not counting the time without probes';
     const anew = soak.isCountedAnew ? ', counted anew because its earlier time was not stored' : '';
-    const reason = `the replica runs on the target for ${durationText(policy.soakSeconds * 1000)}${anew}${longer}${alarms}${but}`;
-    const remedy = 'wait, finalize or roll back';
+    const reason = `${subject} for ${durationText(policy.soakSeconds * 1000)}${anew}${longer}${unseen}${alarms}${but}`;
+    const remedy = `${first}wait, finalize or roll back`;
     return waitFor({ kind: 'soak', reason, remedy, ...lastEnd([{ endsMs }]) }, untilMs);
   }
   if (mayAutoFinalize)
@@ -356,8 +359,8 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
       untilFreezesRead(state, 'auto-finalize', nowMs) ??
       finalize
     );
-  const reason = `the soak has ended${alarms || '; the source is kept until finalize'}${but}`;
-  return waitFor({ kind: 'finalize', reason, remedy: 'finalize or roll back' }, untilMs);
+  const reason = `the soak has ended${alarms || '; the source is kept until finalize'}${unseen}${but}`;
+  return waitFor({ kind: 'finalize', reason, remedy: `${first}finalize or roll back` }, untilMs);
 }
 
 /**

@@ -3,20 +3,21 @@
  * failure stays shown meanwhile, so that the rollout keeps waiting for an operator. Once somebody
  * has touched the node, it is no longer started, but it is still probed when it answers.
  */
-import { isStartPhase } from '../../core/phases.ts';
 import { addOverrides } from '../../core/migration/overrides.ts';
 import { firstRepeatMs, nextRepeatMs } from '../../core/migration/rescue.ts';
+import { isStartPhase } from '../../core/phases.ts';
 import { lastingMs } from '../../core/view/waits.ts';
+import type { Restart } from '../../schemas/checkpoint/kept-run.ts';
 import { failureOf, filesAfterStart, hasFailedWith } from '../shared/failures.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import type { LockRun } from './group-locks.ts';
 import { noteRefusedStep } from './local-pause.ts';
 import { readNode } from './node-checks.ts';
-import { noteRestarted, planRestart, type Restart } from './parts/trouble.ts';
+import { noteBeginning, noteEnd } from './parts/steps.ts';
+import { noteRestarted, planRestart } from './parts/trouble.ts';
 import { afterStep } from './results.ts';
 import { phaseOf, type ReplicaState } from './state.ts';
 import { nextStepRequest } from './step-request.ts';
-import { noteBeginning, noteEnd } from './parts/steps.ts';
 
 /** Plans the first repetition, if this error has stopped the migration and allows one. */
 export function noteFailedStart(state: ReplicaState, error: unknown): void {

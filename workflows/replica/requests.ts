@@ -20,11 +20,13 @@ import {
   type Operation,
 } from '../messages.ts';
 import { holdsOf, requireNamed } from '../shared/holds.ts';
+import { onSignal, repeatUpdates, serveSignals, type SignalHandler } from '../shared/inbox.ts';
 import {
   applyRequest,
   isNew,
   refuse,
   serveUpdates,
+  type PendingRequest,
   type RequestTable,
 } from '../shared/requests.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
@@ -32,12 +34,12 @@ import { replicaAccount } from './account.ts';
 import type { MigrationLog } from './audit-lines.ts';
 import { addPause, allowOverrides, countResume, liftPause, throttleTo } from './parts/controls.ts';
 import {
-  type Approval,
   decide,
   decideFirst,
   noteCancelled,
-  type Requested,
   withdraw,
+  type Approval,
+  type Requested,
 } from './parts/decided.ts';
 import { allowTurn, answerProblem, noteResumed } from './parts/trouble.ts';
 import { continueReverted, isReverted } from './reversion.ts';
@@ -53,8 +55,8 @@ import {
   offeredLosses,
   phaseOf,
   positionOf,
-  type ReplicaState,
   requestedDirection,
+  type ReplicaState,
 } from './state.ts';
 import { endedByResume, replicaStatus } from './status.ts';
 
@@ -187,33 +189,41 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
   },
 };
 
-/** @param untilDurable null if there is no store */
-export function serveReplica(
-  state: ReplicaState,
-  log: MigrationLog,
-  untilDurable: () => Promise<boolean> | null,
-): void {
+interface Keeping {
+  onSignal(): SignalHandler;
+  untilRequestsStored(): Promise<boolean> | null;
+}
+
+export function serveReplica(state: ReplicaState, log: MigrationLog, kept: Keeping): void {
+  const apply = (request: PendingRequest<ReplicaRequests>): void =>
+    applyRequest(state, replicaRequests, request);
+  const accept = (request: PendingRequest<ReplicaRequests>): void => {
+    log.requested(request.name, request.given);
+    apply(request);
+  };
+  const withNews =
+    <Given>(take: (state: ReplicaState, given: Given) => void) =>
+    (given: Given): void => {
+      take(state, given);
+      state.news += 1;
+    };
+  repeatUpdates<ReplicaState, ReplicaRequests>(state, { apply, accept });
+  serveSignals(
+    state,
+    [
+      kept.onSignal(),
+      onSignal(coordinateSignal, withNews(link)),
+      onSignal(memberOrderSignal, withNews(obey)),
+      onSignal(leaseAnswerSignal, withNews(takeLockAnswer)),
+    ],
+    () => cancelReplica(state),
+  );
   setHandler(statusQuery, () => replicaStatus(state));
   serveUpdates(state, replicaRequests, {
     isPaused: () => state.controls.paused,
     accounts: () => [replicaAccount(state)],
-    untilDurable,
-    accept: (request) => {
-      log.requested(request.name, request.given);
-      applyRequest(state, replicaRequests, request);
-    },
-  });
-  setHandler(coordinateSignal, (asked: CoordinateRequest) => {
-    link(state, asked);
-    state.news += 1;
-  });
-  setHandler(memberOrderSignal, (order: MemberOrder) => {
-    obey(state, order);
-    state.news += 1;
-  });
-  setHandler(leaseAnswerSignal, (answer: LeaseAnswer) => {
-    takeLockAnswer(state, answer);
-    state.news += 1;
+    untilDurable: () => kept.untilRequestsStored(),
+    accept,
   });
 }
 
@@ -224,7 +234,10 @@ export function serveReplica(
 export function cancelReplica(state: ReplicaState): void {
   const { view } = state;
   const decision = { by: 'cancel', reason: 'workflow cancelled' };
-  if (view === null) decideFirst(state, 'abandon', decision);
+  if (view === null && state.earlier?.soak !== undefined) noteCancelled(state, true);
+  else if (view === null && state.earlier?.record === undefined)
+    decideFirst(state, 'abandon', decision);
+  else if (view === null) decideFirst(state, 'rollback', decision);
   else if (isBeforeCutover(positionOf(view))) decideFirst(state, 'rollback', decision);
   else noteCancelled(state, true);
   endOperatorWait(state);
@@ -323,7 +336,7 @@ function keepsFailure({ waiting, trouble }: ReplicaState, fromMs = never): boole
  * its order has crossed the report of the failure.
  */
 function staysFailed(state: ReplicaState, given: Pick<Operation, 'by'>): boolean {
-  if (state.trouble.problem === null) return false;
+  if (state.trouble.problem === null && state.earlier?.failure === undefined) return false;
   const wouldRetry = requestedDirection(state) !== null || state.decided.acceptance !== null;
   return wouldRetry || isInherited(given);
 }
@@ -334,6 +347,7 @@ function staysFailed(state: ReplicaState, given: Pick<Operation, 'by'>): boolean
  */
 function endOperatorWait(state: ReplicaState): void {
   answerProblem(state);
+  delete state.earlier?.failure;
   const { waiting } = state;
   if (waiting !== null && endedByResume.includes(waiting.kind)) state.waiting = null;
 }

@@ -37,7 +37,7 @@ export function afterReversion(state: ReplicaState, { reason }: Pick<Failure, 'r
   state.reversion = {
     reason: reversion?.reason ?? reason,
     obstacle: reversion === undefined ? null : reason,
-    rollback: state.decided.rollback ?? reversion?.rollback ?? recorded,
+    rollback: state.decided.rollback ?? reversion?.rollback ?? state.earlier?.rollback ?? recorded,
     isAllowed: false,
   };
   withdraw(state, 'rollback', 'forward', 'complete');

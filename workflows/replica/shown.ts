@@ -49,7 +49,7 @@ export function showReplica(state: ReplicaState): () => boolean {
 function listedState({ waiting, stage, controls }: ReplicaState): string {
   const { paused } = controls;
   if (waiting !== null) return `waiting-${waiting.kind}`;
-  return paused && stage === 'running' ? 'waiting-paused' : stage;
+  return paused && stage !== 'ended' ? 'waiting-paused' : stage;
 }
 
 /** Explains the outcome by a warning of finalize, a request, or the difference that was found. */

@@ -5,7 +5,7 @@
  * Time is counted in stretches, each from one answered probe to the next. A stretch is lost as a
  * whole if its next probe, or the soak's end, is noticed too late. Pure.
  */
-import type { KeptProgress } from '../../schemas/kept-run.ts';
+import type { KeptProgress } from '../../schemas/checkpoint/kept-run.ts';
 import { backdateSoak } from './parts/steps.ts';
 import { isSoaking, type ReplicaState } from './state.ts';
 
@@ -48,28 +48,37 @@ export function noteProbed(state: ReplicaState, askedMs: number, nowMs: number):
 /** The time is stored in this many steps, because a write for each probe would load the store. */
 const storedSteps = 20;
 
-/** The soak as the store keeps it, which changes only once in a twentieth of its length. */
-export function countedSoak(state: ReplicaState): KeptProgress['soak'] {
-  const { startedMs, watchedMs, unwatchedMs = 0, isOver } = state.soak;
+type CountedSoak = NonNullable<KeptProgress['soak']>;
+
+/** Undefined unless the replica soaks. */
+export function countedSoak(state: ReplicaState): CountedSoak | undefined {
+  const { startedMs, watchedMs, unwatchedMs = 0, isOver, isUnwatched } = state.soak;
   if (startedMs === null || !isSoaking(state)) return undefined;
   const wholeMs = state.input.policy.soakSeconds * 1000;
+  if (isOver) return { startedMs, watchedMs: startedMs + wholeMs, unwatchedMs: 0 };
+  const soak = { startedMs, watchedMs: watchedMs ?? startedMs, unwatchedMs };
+  // While the soak stands still, both times grow with each decision.
+  return isUnwatched
+    ? { startedMs, watchedMs: startedMs + countedMsOf(soak), unwatchedMs: 0 }
+    : soak;
+}
+
+export function countedMsOf({ startedMs, watchedMs, unwatchedMs }: CountedSoak): number {
+  return watchedMs - startedMs - unwatchedMs;
+}
+
+/** The soak as the store keeps it, which changes only once in a twentieth of its length. */
+export function roundedSoak({ input }: ReplicaState, soak: CountedSoak): CountedSoak {
+  const [wholeMs, countedMs] = [input.policy.soakSeconds * 1000, countedMsOf(soak)];
   const stepMs = Math.max(1, Math.ceil(wholeMs / storedSteps));
-  const countedMs = isOver ? wholeMs : (watchedMs ?? startedMs) - startedMs - unwatchedMs;
   const storedMs = countedMs >= wholeMs ? wholeMs : Math.floor(countedMs / stepMs) * stepMs;
-  return { startedMs, watchedMs: startedMs + storedMs, unwatchedMs: 0 };
+  return { startedMs: soak.startedMs, watchedMs: soak.startedMs + storedMs, unwatchedMs: 0 };
 }
 
 /** Adds the time that an earlier workflow has counted to the soak that this one has begun. */
-export function restoreSoak(
-  state: ReplicaState,
-  earlier: {
-    readonly startedMs: number;
-    readonly watchedMs: number;
-    readonly unwatchedMs?: number;
-  },
-): void {
+export function restoreSoak(state: ReplicaState, earlier: CountedSoak): void {
   const { soak, input } = state;
-  const { startedMs, watchedMs, unwatchedMs = 0 } = earlier;
+  const { startedMs, watchedMs, unwatchedMs } = earlier;
   if (soak.isCountedAnew !== true || soak.startedMs === null) return;
   const lostMs = unwatchedMs + Math.max(0, soak.startedMs - watchedMs);
   if (input.policy.probeEverySeconds !== null && input.policy.soakSeconds > 0) {

@@ -1,7 +1,6 @@
 /**
- * The state of a migration: its machine's record as last read, and the requests. It is plain JSON,
- * so that a run that continues as new can hand over all of it. The class only provides initial
- * values.
+ * The state of a migration: its machine's record as last read, and the requests. It is plain JSON.
+ * checkpoint.ts says which of it outlives the workflow. The class only provides initial values.
  */
 import type {
   BindingView,
@@ -10,8 +9,10 @@ import type {
   Marked,
   ProofName,
 } from '../../activities/contract.ts';
+import type { Sighting } from '../../cli/enroll/replacements.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import { safeguardsOf } from '../../core/migration/safeguards.ts';
+import { lastSighting } from '../../core/migration/sighting.ts';
 import type { TightSpace } from '../../core/migration/space-budget.ts';
 import {
   forwardStart,
@@ -23,12 +24,12 @@ import {
 } from '../../core/phases.ts';
 import type { StopVerdict } from '../../core/raft/stop-verdict.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
-import type { KeptProgress } from '../../schemas/kept-run.ts';
+import type { InboxMessage } from '../../schemas/checkpoint/checkpoint.ts';
+import type { KeptProgress } from '../../schemas/checkpoint/kept-run.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type {
   Decision,
   GroupRoster,
-  HandedOverMigration,
   MigrateReplicaRequest,
   MigrationOutcome,
   MigrationStatus,
@@ -43,7 +44,7 @@ import { foundRecord, type Ownership } from './ownership.ts';
 import { Controls } from './parts/controls.ts';
 import { decide, Decided } from './parts/decided.ts';
 import { Steps } from './parts/steps.ts';
-import { type Problem, Trouble } from './parts/trouble.ts';
+import { Trouble, type Problem } from './parts/trouble.ts';
 
 /** A time that never comes. Unlike Infinity, it survives JSON. */
 export const never = Number.MAX_SAFE_INTEGER;
@@ -66,9 +67,6 @@ export class ReplicaState {
   /** The wait that the status shows. */
   waiting: Waiting | null = null;
   news = 0;
-
-  /** Until the replica is owned (handed-over.ts). */
-  handedOver?: Omit<HandedOverMigration, 'requests'> & { readonly resumes: number };
 
   // The machine.
   readonly machine = new MachineState();
@@ -96,7 +94,7 @@ export class ReplicaState {
 
   // The control store, as in a rollout.
   readonly storing: Storing = { stage: 'reading', version: 0 };
-  /** What the store has of an interrupted workflow, until this one owns the replica. */
+  /** What an earlier workflow's checkpoint has, until this one owns the replica. */
   earlier?: KeptProgress;
   readonly kept: KeptPauses;
   readonly freezes = new Freezes();
@@ -108,6 +106,7 @@ export class ReplicaState {
     problem: { members: [], remedy: '', atMs: 0 },
   };
   operationIds: readonly string[];
+  inbox: readonly InboxMessage[];
   /** The signed orders to pass on to the machine (shared/signed-orders.ts). */
   signed?: SignedOrders;
 
@@ -119,6 +118,7 @@ export class ReplicaState {
     this.searchAttributes = request.searchAttributes ?? [];
     this.hasStore = request.notifies === true;
     this.isAudited = this.hasStore && coordinator === null;
+    this.inbox = request.inbox ?? [];
     this.startedMs = nowMs;
     this.machine.agentId = input.agentId;
     this.lastSeen = request.lastSeen;
@@ -237,6 +237,8 @@ export class SoakState {
   problem: string | null = null;
   /** The last probe found the setting of the store reverted, which fails no probe (SITE-7). */
   setting?: Finding | undefined;
+  /** What the last probe has seen of a node that was not seen after its start (SITE-18). */
+  seen?: Sighting | undefined;
   /** The machine has last reported a full target or a slow mirror. Only the status uses it. */
   writes?: Finding | undefined;
   /** `unhealthy-node` was allowed, and no finalize has been refused since. */
@@ -361,6 +363,12 @@ export function modeOf({ view, machine }: ReplicaState): MigrationMode {
 export function soakProblemOf({ soak, node }: ReplicaState): string | null {
   const reverted = soak.setting?.ok === false ? soak.setting.measured : null;
   return soak.problem ?? node.seal?.reason ?? reverted;
+}
+
+/** How much the agent has seen of the node since its last start; undefined if it has not looked. */
+export function sightingOf(state: ReplicaState): Sighting | undefined {
+  const ofProbe = lastSighting(state.steps.results);
+  return isSoaking(state) ? (state.soak.seen ?? ofProbe) : ofProbe;
 }
 
 export function rollbackReasonOf({ steps, decided }: ReplicaState): string | null {

@@ -1,6 +1,7 @@
 /** Builds a migration's status: its state, and the requests that an operator may send now. */
 import type { Finding } from '../../activities/contract.ts';
 import { pausedLocally } from '../../core/migration/machine-notes.ts';
+import { sightingCheck, unseenText } from '../../core/migration/sighting.ts';
 import { commonFactsOf } from '../../core/migration/step-facts.ts';
 import { rollbackPlan } from '../../core/phases.ts';
 import type { Account } from '../../core/situation/answers.ts';
@@ -23,6 +24,7 @@ import {
   positionOf,
   requestedDirection,
   rollbackReasonOf,
+  sightingOf,
   type ReplicaState,
 } from './state.ts';
 
@@ -54,6 +56,7 @@ export function replicaStatus(state: ReplicaState): MigrationStatus {
     findings: [
       ...findings,
       ...laterWarnings(state),
+      ...unseenFindings(state),
       ...spaceFindings(state),
       ...alarmFindings(state),
     ],
@@ -91,6 +94,14 @@ function laterWarnings(state: ReplicaState): Finding[] {
     ...(setting ? [{ ...setting, ok: true, status: 'warning' as const }] : []),
     ...(writes ? [writes] : []),
   ];
+}
+
+function unseenFindings(state: ReplicaState): Finding[] {
+  const measured = unseenText(sightingOf(state));
+  const limit = 'it runs on its copy, as the member that it was';
+  return measured === null
+    ? []
+    : [{ check: sightingCheck, ok: true, status: 'unchecked', measured, limit, remedy: '' }];
 }
 
 export function warningOf(result: StepResult): string | undefined {

@@ -14,7 +14,8 @@ import {
 } from '@temporalio/workflow';
 
 import { isInTransition } from '../../core/phases.ts';
-import type { MigrateReplicaResult } from '../messages.ts';
+import type { MigrationCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
+import type { MigrateReplicaRequest, MigrateReplicaResult } from '../messages.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { failureOf } from '../shared/failures.ts';
 import { HoldCheck } from '../shared/hold-check.ts';
@@ -22,6 +23,7 @@ import { Outbox } from '../shared/outbox.ts';
 import { attempt } from './actions.ts';
 import type { MigrationLog } from './audit-lines.ts';
 import { begin } from './beginning.ts';
+import { checkpointOf, foundOf, type Found } from './checkpoint.ts';
 import { keepControlled } from './control.ts';
 import { keepLocks, releaseLocks } from './group-locks.ts';
 import { holdQuestion } from './held.ts';
@@ -38,9 +40,10 @@ import { watchingSpace } from './space-watch.ts';
 import { phaseOf, type ReplicaState } from './state.ts';
 
 export async function migrateReplica(
-  request: Parameters<typeof begin>[0],
+  argument: MigrateReplicaRequest | MigrationCheckpoint,
+  found?: Found,
 ): Promise<MigrateReplicaResult> {
-  const { state, log, kept } = begin(request);
+  const { state, log, kept } = begin(argument, found);
   // A cancelled workflow, too, ends with its result: how the replica was left.
   return CancellationScope.nonCancellable(() => migrate(state, log, kept));
 }
@@ -73,7 +76,7 @@ async function migrate(
       Object.assign(state, { outcome: action.outcome, reason: action.reason });
     else if (workflowInfo().continueAsNewSuggested) {
       await condition(() => outbox.isEmpty && allHandlersFinished());
-      return continueAsNew<typeof migrateReplica>({ state });
+      return continueAsNew<typeof migrateReplica>(checkpointOf(state), foundOf(state));
     } else refusal = await attempt(run, action);
     auditOutcome();
   }

@@ -3,20 +3,21 @@
  * signals the runs that exist at that moment. The run also reads its schedule before each attempt,
  * because a client may die first, and anyone can pause a schedule in Temporal itself.
  */
-import { setHandler, workflowInfo } from '@temporalio/workflow';
+import { workflowInfo } from '@temporalio/workflow';
 
 import type { ScheduleAnswer } from '../../activities/contract.ts';
 import { dueMsOf, scheduleId } from '../../core/ids.ts';
+import type { ScheduledRunCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import {
   scheduleStoppedSignal,
-  type ScheduleStop,
-  type ScheduledFleetRequest,
   type ScheduledFleetResult,
+  type ScheduleStop,
 } from '../messages.ts';
+import { onSignal, serveSignals } from '../shared/inbox.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 
 export class RunPermit {
-  stop: ScheduleStop | null = null;
+  stop: ScheduleStop | null;
   /** Undefined until the schedule has been read. */
   isTriggeredInPause: boolean | undefined;
   /** An id that no rollout of the fleet had at the last reading. */
@@ -27,15 +28,18 @@ export class RunPermit {
   readonly #fleet: string;
   readonly #snapshot: string;
 
-  constructor({ schedule, fleet, snapshot, isTriggeredInPause }: ScheduledFleetRequest) {
+  constructor(run: ScheduledRunCheckpoint) {
+    const { schedule, fleet, snapshot, isTriggeredInPause } = run;
     this.#schedule = schedule;
     this.#fleet = fleet;
     this.#snapshot = snapshot;
     this.isTriggeredInPause = isTriggeredInPause;
-    setHandler(scheduleStoppedSignal, ({ how, atMs }) => {
+    this.stop = run.stop ?? null;
+    const onStop = onSignal(scheduleStoppedSignal, ({ how, atMs }) => {
       // The client's clock may be ahead, and the workflow's is late if no worker ran.
       this.stop = { how, atMs: Math.min(atMs, Date.now()) };
     });
+    serveSignals(run, [onStop]);
   }
 
   /** Null if the run may begin now. */

@@ -23,6 +23,7 @@ import { holdText } from '../../core/migration/holds.ts';
 import { strictTerms } from '../../core/migration/overrides.ts';
 import { subjectText } from '../../core/situation/commands.ts';
 import { triggerRemedy } from '../../core/view/schedule-view.ts';
+import type { ScheduledRunCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import type { migrateFleet } from '../fleet/workflow.ts';
 import {
   lateRunSignal,
@@ -33,6 +34,7 @@ import {
   type ScheduledFleetResult,
 } from '../messages.ts';
 import { attributePairs } from '../shared/attributes.ts';
+import { keepMarked } from '../shared/checkpoint.ts';
 import { signalTo } from '../shared/outbox.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
@@ -49,26 +51,44 @@ const lateMs = 90_000;
 const scheduledStart = defineSearchAttributeKey('TemporalScheduledStartTime', 'DATETIME');
 
 export async function scheduledFleet(
-  request: ScheduledFleetRequest,
+  argument: ScheduledFleetRequest | ScheduledRunCheckpoint,
 ): Promise<ScheduledFleetResult> {
-  const permit = new RunPermit(request);
-  const { beganAs } = request;
-  const result = await (beganAs === undefined
-    ? runUnlessMissed(request, permit)
-    : untilEnded(request, beganAs));
+  const state: ScheduledRunCheckpoint = {
+    checkpoint: 1,
+    kind: 'scheduled-run',
+    inbox: [],
+    ...argument,
+  };
+  const permit = new RunPermit(state);
+  const checkpoint = (): ScheduledRunCheckpoint => {
+    const { isTriggeredInPause, stop } = permit;
+    return { ...state, isTriggeredInPause, ...(stop && { stop }) };
+  };
+  keepMarked(argument, checkpoint);
+  const context = { state, permit, checkpoint };
+  const result = await (state.beganAs === undefined
+    ? runUnlessMissed(context)
+    : untilEnded(context, state.beganAs));
   return { ...result, ...(permit.stop && { stoppedAtMs: permit.stop.atMs }) };
+}
+
+interface Context {
+  readonly state: ScheduledRunCheckpoint;
+  readonly permit: RunPermit;
+  readonly checkpoint: () => ScheduledRunCheckpoint;
 }
 
 /** A run that was handed over is not the parent of its rollout, so it asks for the result. */
 async function untilEnded(
-  request: ScheduledFleetRequest,
+  { state, checkpoint }: Context,
   rolloutId: string,
 ): Promise<ScheduledFleetResult> {
   for (;;) {
-    const result = await storeCalls().fleetResult({ fleet: request.fleet, rolloutId });
+    const result = await storeCalls().fleetResult({ fleet: state.fleet, rolloutId });
     if (result !== null)
       return { ...(result as MigrateFleetResult), rolloutId, busyUntilMs: Date.now() };
-    if (workflowInfo().continueAsNewSuggested) await continueAsNew<typeof scheduledFleet>(request);
+    if (workflowInfo().continueAsNewSuggested)
+      await continueAsNew<typeof scheduledFleet>(checkpoint());
   }
 }
 
@@ -76,10 +96,8 @@ interface Run extends ScheduledFleetRequest {
   readonly rolloutId: string;
 }
 
-async function runUnlessMissed(
-  request: ScheduledFleetRequest,
-  permit: RunPermit,
-): Promise<ScheduledFleetResult> {
+async function runUnlessMissed(context: Context): Promise<ScheduledFleetResult> {
+  const { state: request } = context;
   const { schedule, overlap } = request;
   const { typedSearchAttributes, startTime, lastResult, lastFailure } = workflowInfo();
   const at = typedSearchAttributes.get(scheduledStart) ?? startTime;
@@ -94,7 +112,7 @@ async function runUnlessMissed(
   const dueMs = isDue ? at.getTime() : undefined;
   const deadlineMs = (request.policy.deadlineSeconds ?? Infinity) * 1000;
   const isMissed = dueMs !== undefined && Date.now() - dueMs > Math.min(lateMs, deadlineMs);
-  if (!isMissed) return runInTurn(run, permit, dueMs);
+  if (!isMissed) return runInTurn(run, context, dueMs);
   await signalTo(scheduleWatchWorkflowId(schedule), lateRunSignal);
   const why = `Temporal or the control worker did not start it in time. ${triggerRemedy(schedule)}`;
   return { ...(await giveUp(run, 'missed', why)), busyUntilMs };
@@ -103,7 +121,7 @@ async function runUnlessMissed(
 /** Rolls the fleet out once no other rollout of it runs. */
 async function runInTurn(
   run: Run,
-  permit: RunPermit,
+  { state, permit, checkpoint }: Context,
   dueMs: number | undefined,
 ): Promise<ScheduledFleetResult> {
   const { fleet, schedule, overlap, rolloutId } = run;
@@ -117,25 +135,28 @@ async function runInTurn(
     const { obstacle } = permit;
     if (obstacle !== undefined && 'freeze' in obstacle) return skipFor(run, obstacle);
     const ownId = permit.freeRolloutId ?? rolloutId;
+    // Temporal may start the rollout although this workflow is handed over before it hears of that.
+    if (!obstacle) state.beganAs = ownId;
     // A run that waits for another rollout has its whole deadline afterwards.
     const started = obstacle ? null : await start(run, ownId, hasWaited ? undefined : dueMs);
     if (started !== null) {
       await report(run, 'began', ownId === rolloutId ? {} : { beganAs: ownId });
       return { ...(await started.result()), rolloutId: ownId, busyUntilMs: Date.now() };
     }
+    delete state.beganAs;
     const [other] = await storeCalls().describeRuns({ workflowIds: [fleetWorkflowId(fleet)] });
     if (obstacle !== undefined && other?.state !== 'running') return skipFor(run, obstacle);
     if (other?.state === 'running' && overlap === 'skip') {
       const why = `rollout ${other.rolloutId ?? '?'} of fleet ${fleet} is in progress`;
       return giveUp(run, 'skipped', why);
     }
+    // A run that has waited for another rollout is not late when it continues.
+    state.rolloutId = rolloutId;
     if (!hasWaited) await report(run, 'waiting');
     await condition(() => permit.stop !== null, lookMs);
     // A rollout that soaks for a week keeps this run waiting for a week.
-    if (workflowInfo().continueAsNewSuggested && permit.stop === null) {
-      const { isTriggeredInPause } = permit;
-      await continueAsNew<typeof scheduledFleet>({ ...run, isTriggeredInPause });
-    }
+    if (workflowInfo().continueAsNewSuggested && permit.stop === null)
+      await continueAsNew<typeof scheduledFleet>(checkpoint());
   }
 }
 

@@ -7,11 +7,14 @@
  * took in time. Such a run reports itself. This workflow counts those runs in its memo, which
  * clients read without a worker. The memo also says what became of the recent runs.
  */
-import { continueAsNew, setHandler, sleep, upsertMemo, workflowInfo } from '@temporalio/workflow';
+import { continueAsNew, sleep, upsertMemo, workflowInfo } from '@temporalio/workflow';
 
 import { scheduleId, scheduleWatchWorkflowId } from '../../core/ids.ts';
 import { triggerRemedy } from '../../core/view/schedule-view.ts';
+import type { WatcherCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import { lateRunSignal, runNewsSignal, type WatchScheduleRequest } from '../messages.ts';
+import { keepMarked } from '../shared/checkpoint.ts';
+import { onSignal, serveSignals } from '../shared/inbox.ts';
 import { storeCalls } from '../shared/store-calls.ts';
 
 /** After the catch-up window of a minute it is known whether a run has begun. */
@@ -23,33 +26,47 @@ const longestSleepMs = 24 * 60 * 60_000;
 /** The memo keeps as many recent runs as Temporal lists for a schedule. */
 const recentRuns = 10;
 
-export async function watchSchedule(request: WatchScheduleRequest): Promise<void> {
-  const { schedule } = request;
+export async function watchSchedule(
+  argument: WatchScheduleRequest | WatcherCheckpoint,
+): Promise<void> {
+  const { schedule } = argument;
   const store = storeCalls();
-  let { told: known = 0, late = 0, runs = [] } = request;
-  if (late > 0) upsertMemo({ late });
-  setHandler(lateRunSignal, () => {
-    late += 1;
-    upsertMemo({ late });
-  });
-  if (runs.length > 0) upsertMemo({ runs });
-  setHandler(runNewsSignal, (news) => {
-    runs = [...runs.filter((one) => one.rolloutId !== news.rolloutId), news].slice(-recentRuns);
-    upsertMemo({ runs });
-  });
+  const unbegun = {
+    checkpoint: 1,
+    kind: 'watcher',
+    inbox: [],
+    told: 0,
+    late: 0,
+    runs: [],
+  } as const;
+  const state: WatcherCheckpoint = { ...unbegun, ...argument };
+  if (state.late > 0) upsertMemo({ late: state.late });
+  if (state.runs.length > 0) upsertMemo({ runs: state.runs });
+  serveSignals(state, [
+    onSignal(lateRunSignal, () => {
+      state.late += 1;
+      upsertMemo({ late: state.late });
+    }),
+    onSignal(runNewsSignal, (news) => {
+      const others = state.runs.filter((one) => one.rolloutId !== news.rolloutId);
+      state.runs = [...others, news].slice(-recentRuns);
+      upsertMemo({ runs: state.runs });
+    }),
+  ]);
+  keepMarked(argument, () => state);
   for (;;) {
     const { exists, missed, nextAtMs } = await store.describeSchedule({
       schedule: scheduleId(schedule),
     });
     if (!exists) return;
-    if (missed > known) {
-      const text = `${missed - known} runs of schedule ${schedule} were missed, because Temporal was down when they were due. ${triggerRemedy(schedule)}`;
+    if (missed > state.told) {
+      const text = `${missed - state.told} runs of schedule ${schedule} were missed, because Temporal was down when they were due. ${triggerRemedy(schedule)}`;
       const subject = scheduleWatchWorkflowId(schedule);
       await store.notify({ kind: 'failed', subject, text });
     }
-    known = missed;
+    state.told = missed;
     if (workflowInfo().continueAsNewSuggested) {
-      await continueAsNew<typeof watchSchedule>({ schedule, told: known, late, runs });
+      await continueAsNew<typeof watchSchedule>(state);
     }
     const untilNextMs = nextAtMs === null ? longestSleepMs : nextAtMs - Date.now() + afterRunMs;
     await sleep(Math.min(longestSleepMs, Math.max(afterRunMs, untilNextMs)));

@@ -3,19 +3,21 @@
  * the pauses and stops that were kept for it (OPS-20). While the store does not answer, the run's
  * `log.problem` says so, and the hold is `unknown`.
  */
-import { condition, setHandler, workflowInfo } from '@temporalio/workflow';
+import { condition, workflowInfo } from '@temporalio/workflow';
+
 import type { RecallRequest } from '../../control/runs/recall-run.ts';
 import {
   comingAfter,
-  type Freeze,
   freezesFreshMs,
-  type RunFreeze,
   standingAt,
+  type Freeze,
+  type RunFreeze,
 } from '../../core/migration/freezes.ts';
-import { type HeldAction, holdsBack } from '../../core/migration/hold-table.ts';
+import { holdsBack, type HeldAction } from '../../core/migration/hold-table.ts';
 import type { KeptHold } from '../../core/migration/holds.ts';
 import { keptHoldSignal } from '../messages.ts';
-import { type LogState, untilStored } from './audit-log.ts';
+import { untilStored, type LogState } from './audit-log.ts';
+import { onSignal, type SignalHandler } from './inbox.ts';
 import { storeCalls } from './store-calls.ts';
 
 /** The store's last answer. */
@@ -132,8 +134,8 @@ export class HoldCheck {
  * A client sends the signal after it has stored the hold, and so does the store worker.
  * @param runId a signal for another run of the same name is ignored
  */
-export function serveKeptHolds(runId: () => string, take: (hold: KeptHold) => void): void {
-  setHandler(keptHoldSignal, ({ id, hold }) => {
+export function onKeptHold(runId: () => string, take: (hold: KeptHold) => void): SignalHandler {
+  return onSignal(keptHoldSignal, ({ id, hold }) => {
     if (id === runId()) take(hold);
   });
 }

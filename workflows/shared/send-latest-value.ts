@@ -14,7 +14,7 @@ export interface Informed {
 export function keepSent({ value, send, delayMs = () => 0 }: Informed): () => boolean {
   let sent: string | null = null;
   let isSending = false;
-  const isNew = () => value() !== null && value() !== sent;
+  const isNew = () => ![null, sent].includes(value());
   const run = async () => {
     for (;;) {
       await condition(isNew);

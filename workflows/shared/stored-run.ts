@@ -5,7 +5,8 @@
  */
 import { CancellationScope, condition, sleep, workflowInfo } from '@temporalio/workflow';
 
-import type { KeptRun } from '../../schemas/kept-run.ts';
+import type { InFlight } from '../../schemas/checkpoint/checkpoint.ts';
+import type { KeptRun } from '../../schemas/checkpoint/kept-run.ts';
 import type { LogState } from './audit-log.ts';
 import { keepSent } from './send-latest-value.ts';
 import { storeCalls } from './store-calls.ts';
@@ -17,6 +18,8 @@ export interface Storing {
    * written to it yet.
    */
   stage: 'reading' | 'read' | 'stored';
+  /** The workflow began with a whole checkpoint, so the store's copy is not newer. */
+  isRestored?: true;
   /** The version that was sent last. */
   version: number;
   /** The run was restored as paused or stopped, so its children may still be paused. */
@@ -37,6 +40,19 @@ const answerMs = 5_000;
 
 export function noteRead({ storing }: Stored, answer: Omit<Storing, 'stage'>): void {
   Object.assign(storing, answer, { stage: 'read' });
+}
+
+/** Whether the store may know more about the run than this workflow does. */
+export function needsStore({ storing }: Stored): boolean {
+  return storing.stage === 'reading' && storing.isRestored !== true;
+}
+
+export function noteRestored({ storing }: Stored, checkpoint: InFlight): void {
+  if (!checkpoint.needsStore) storing.isRestored = true;
+}
+
+export function noteHeld({ storing }: Stored): void {
+  storing.wasHeld = true;
 }
 
 export function wasStored({ storing }: Stored): boolean {

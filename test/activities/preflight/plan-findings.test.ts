@@ -5,6 +5,10 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 
 import { instanceUris } from '../../../cli/options/instance-options.ts';
+import { gatherFindings } from '../../../activities/preflight/findings.ts';
+import { checkHooks } from '../../../activities/preflight/hook-checks.ts';
+import { hooksSchema } from '../../../schemas/agent-config.ts';
+import { replica } from '../steps/machine-driver.ts';
 import { findingText } from '../../../cli/text/plan-text.ts';
 import { mayFormat, mountImage } from '../../setup/full-disk.ts';
 import { mayMount } from '../../setup/may-mount.ts';
@@ -49,6 +53,22 @@ test('stop and start hooks without repoint pass with a warning that the plan pri
   expect(findings.map(findingText).join('')).toMatch(/warning.*no "repoint".*\n.*what to do: add/);
   expect(await plan({ hooks: { stop: hook, start: hook, repoint: hook } })).toEqual([]);
   expect(await plan()).toEqual([]);
+});
+
+test('a stop hook without a start hook is refused, unless that is written as "none" [SITE-19]', async () => {
+  const { plan, context } = await planMachine();
+  const [stop, repoint] = [{ exec: ['/bin/true'] }, { exec: ['/bin/true'] }];
+  const refusal = { check: 'start hook', ok: false };
+  expect(await plan({ hooks: { stop, repoint } })).toMatchObject([refusal]);
+  expect(await plan({ hooks: { stop, repoint, start: 'none' } })).toEqual([]);
+
+  const replicas = { 'c1/m1': { hooks: hooksSchema.parse({ stop, repoint }) } };
+  const config = { ...context.config, hooks: hooksSchema.parse({ stop, start: stop }), replicas };
+  const { findings, check } = gatherFindings();
+  await checkHooks({ ...context, config }, { replica, mode: 'live' }, check);
+  expect(findings).toMatchObject([{ ok: true }]);
+  await checkHooks({ ...context, config }, { replica, mode: 'stopped' }, check);
+  expect(findings.at(-1)).toMatchObject(refusal);
 });
 
 describe('a local path with white space, where that directory exists too [FAM-9]', () => {

@@ -4,7 +4,7 @@ import { writeFile } from 'node:fs/promises';
 import type { AgentConfig, HookName } from '../../../schemas/agent-config.ts';
 import { readAgentConfig } from '../../../worker/agent/agent-configuration.ts';
 
-export type Hook = AgentConfig['hooks'][HookName];
+export type Hook = Required<AgentConfig['hooks']>[HookName];
 
 /** @returns the hook as it was */
 export async function changeHook(
@@ -13,7 +13,7 @@ export async function changeHook(
   change: (before: Hook) => Hook,
 ): Promise<Hook> {
   const config = await readAgentConfig(file);
-  const before = config.hooks[name];
+  const before = config.hooks[name] ?? 'none';
   config.hooks[name] = change(before);
   await writeFile(file, JSON.stringify(config));
   return before;

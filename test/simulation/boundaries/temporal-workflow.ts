@@ -4,8 +4,11 @@
  */
 import { ActivityFailure, CancelledFailure, type ActivityOptions } from '@temporalio/common';
 
+import { markActivities } from '../../../activities/control/mark-checkpoint.ts';
+import type { Mark } from '../../../schemas/checkpoint/checkpoint.ts';
 import {
   ContinueAsNew,
+  overTheWire,
   WorkflowRun,
   type Handler,
   type StartOptions,
@@ -127,8 +130,14 @@ export function proxyActivities(options: ActivityOptions): object {
   return new Proxy({}, { get: (_, name: string) => (request: unknown) => call(name, request) });
 }
 
-/** Only signed rollouts have local activities, and none is simulated. */
-export { proxyActivities as proxyLocalActivities };
+/** A checkpoint's mark is written in the same activation. The others take their time. */
+export function proxyLocalActivities(options: ActivityOptions): object {
+  const markCheckpoint = (mark: Mark): Promise<Mark> => {
+    WorkflowRun.active.history.add('local', 'markCheckpoint', overTheWire(mark));
+    return markActivities.markCheckpoint(mark);
+  };
+  return Object.create(proxyActivities(options), { markCheckpoint: { value: markCheckpoint } });
+}
 
 export function getExternalWorkflowHandle(workflowId: string) {
   const run = WorkflowRun.active;

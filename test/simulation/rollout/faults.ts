@@ -67,8 +67,11 @@ const strikes: Readonly<Record<FaultKind, (strike: Strike) => unknown>> = {
     terminate(strike, `cluster/${strike.node.cluster}`);
   },
   'Temporal is lost': loseTemporal,
-  'the control plane is upgraded': ({ server, model }) =>
-    handOver(server, (workflowId) => model.handedOver(workflowId)),
+  'the control plane is upgraded': async ({ server, model, choice }) => {
+    if (choice % 2 === 0) for (const id of server.runningIds()) server.suggestContinueAsNew(id);
+    await server.world.sleep(choice % 2 === 0 ? server.world.between(1, 20_000) : 0);
+    await handOver(server, (workflowId) => model.handedOver(workflowId));
+  },
   'operator pauses, and Temporal is lost': async (strike) => {
     await hold(strike);
     loseTemporal(strike);

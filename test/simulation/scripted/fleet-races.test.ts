@@ -18,8 +18,8 @@ const { fleetLine } = await import('../../../workflows/fleet/audit-lines.ts');
 const requests = await import('../../../workflows/fleet/requests.ts');
 const { receiveReport } = await import('../../../workflows/fleet/results.ts');
 const children = await import('../../../workflows/fleet/rollouts.ts');
-const { packFleet } = await import('../../../workflows/fleet/state.ts');
-const { readStored, storedFleet } = await import('../../../workflows/fleet/stored-run.ts');
+const { checkpointOf, foundOf, readStored, storedFleet } =
+  await import('../../../workflows/fleet/checkpoint.ts');
 const { AuditLog } = await import('../../../workflows/shared/audit-log.ts');
 const { Outbox } = await import('../../../workflows/shared/outbox.ts');
 const { applyRequest } = await import('../../../workflows/shared/requests.ts');
@@ -253,7 +253,7 @@ describe('a rollback', () => {
 
 describe('a request', () => {
   const served = (parts: Parts, name: string, given: object): void => {
-    requests.serveFleet(parts.state, parts.log);
+    requests.serveFleet(parts);
     void parts.run.receive({ name, given });
   };
   const hold = { ...operation, kind: 'stopped', atMs: 1 };
@@ -398,7 +398,8 @@ test('a cancellation is an emergency stop, with a line in the audit log [OPS-3]'
 test('a new run asks only the running clusters that have not reported [OPS-6]', async () => {
   const fleet = await openFleet();
   const clusters: Begun[] = [{}, { said: {} }, { standing: 'failed', absent: true }];
-  const args = [{ state: packFleet(stateOf({ clusters, paused: true, announced: 1 })) }];
+  const state = stateOf({ clusters, paused: true, announced: 1 });
+  const args = [checkpointOf(state), foundOf(state)];
   const signalled: string[] = [];
   const { pollers } = fleet.server.activities;
   const poll = pollers.get('');

@@ -284,7 +284,7 @@ describe('the end of a rollout', () => {
     rollout.silent.clear();
     await rollout.pass(10_000);
     expect(rollout.run.closing).toMatchObject({ result: { outcome, reason: asked.reason } });
-    expect(rollout.audited).toBe('start end');
+    expect(rollout.audited).toBe(outcome === 'abandoned' ? 'end' : 'start end');
   });
 
   test('keeps the author of an abandon that a cancellation follows at once', async () => {

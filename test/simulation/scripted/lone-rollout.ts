@@ -7,11 +7,11 @@ import { ApplicationFailure, WorkflowExecutionAlreadyStartedError } from '@tempo
 
 import type { AuditEntry, Notice } from '../../../activities/contract.ts';
 import { hostControlTaskQueue, hostTaskQueue, storeTaskQueue } from '../../../core/ids.ts';
-import { MemberMigrations } from '../../../workflows/cluster/migrations.ts';
 import type { ClusterRun } from '../../../workflows/cluster/actions.ts';
+import { MemberMigrations } from '../../../workflows/cluster/migrations.ts';
 import { clusterRequests, type ClusterLog } from '../../../workflows/cluster/requests.ts';
 import type { ClusterState } from '../../../workflows/cluster/state.ts';
-import { migrateCluster } from '../../../workflows/cluster/workflow.ts';
+import { migrateCluster, rollOut } from '../../../workflows/cluster/workflow.ts';
 import type { ClusterStatus, MigrateClusterRequest } from '../../../workflows/messages.ts';
 import { AuditLog } from '../../../workflows/shared/audit-log.ts';
 import { Outbox } from '../../../workflows/shared/outbox.ts';
@@ -116,10 +116,10 @@ export class LoneRollout implements ServerOfRun {
     throw ApplicationFailure.nonRetryable(message, type);
   }
 
-  /** Starts the workflow, which keeps using a state that is handed over. */
+  /** Starts the workflow, which keeps using a given state. */
   async start(given: MigrateClusterRequest | ClusterState): Promise<void> {
     if ('members' in given) this.#runMigrations(given);
-    this.run.start(() => migrateCluster('members' in given ? { state: given } : given));
+    this.run.start(() => ('members' in given ? rollOut(given, false) : migrateCluster(given)));
     await this.pass(1_000);
   }
 

@@ -10,6 +10,7 @@ import { minuteMs, openFleet } from './open-fleet.ts';
 import type { ScriptedFleet } from './scripted-fleet.ts';
 
 const { hostControlTaskQueue } = await import('../../../core/ids.ts');
+const { checkpointOf } = await import('../../../workflows/group/checkpoint.ts');
 const { GroupState } = await import('../../../workflows/group/next-action.ts');
 
 const placed = { replica: { cluster: 'c1', member: 'n1' }, host: 'm1' };
@@ -52,7 +53,11 @@ describe('a group’s lock [I14]', () => {
     }));
     const state = new GroupState({ group: 'c1' }, Date.now());
     Object.assign(state, { holders, queue: [request(3)], idleSinceMs: null });
-    void fleet.server.start({ type: 'groupLease', workflowId: 'group/c1', args: [{ state }] });
+    void fleet.server.start({
+      type: 'groupLease',
+      workflowId: 'group/c1',
+      args: [checkpointOf(state)],
+    });
     await fleet.pass(minuteMs / 2);
     const status = fleet.server.runOf('group/c1')?.query('leaseStatus') as LeaseStatus;
     expect(status.queue).toEqual([]);

@@ -8,11 +8,11 @@ import { status } from '@grpc/grpc-js';
 import type { Client } from '@temporalio/client';
 import { defaultPayloadConverter } from '@temporalio/common';
 import proto, { type temporal } from '@temporalio/proto';
+import { z } from 'zod';
 
 import { packageVersion } from '../../../activities/package-version.ts';
 import { fail } from '../../../core/errors.ts';
 import { previousRelease } from '../../../core/ids.ts';
-import type { WatchScheduleRequest } from '../../../workflows/messages.ts';
 import { hasStatus } from '../../temporal/grpc-status.ts';
 import { moveSchedule } from '../move-schedules.ts';
 import { earlierRun } from './earlier-run.ts';
@@ -92,10 +92,12 @@ async function continuation(
 }
 
 /** The watcher must not report the missed runs that the move makes the server count again. */
-async function withMovedSchedule(route: Route, request: unknown): Promise<WatchScheduleRequest> {
-  const { schedule, told = 0, ...rest } = request as WatchScheduleRequest;
+async function withMovedSchedule(route: Route, request: unknown): Promise<object> {
+  const { schedule, told, ...rest } = watched.parse(request);
   return { ...rest, schedule, told: told + (await moveSchedule(route, schedule)) };
 }
+
+const watched = z.looseObject({ schedule: z.string(), told: z.number().default(0) });
 
 function refusal(): Command {
   const error = fail('release.too-old', { release: packageVersion(), oldest: previousRelease });

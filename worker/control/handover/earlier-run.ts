@@ -3,6 +3,7 @@
  * so only the messages count: what the run received, sent and called. Pure.
  */
 import type { temporal } from '@temporalio/proto';
+import { z } from 'zod';
 
 import { payloadValue } from '../../../activities/control/describe-workflow.ts';
 
@@ -11,8 +12,11 @@ export type HistoryEvent = temporal.api.history.v1.IHistoryEvent;
 type Payloads = temporal.api.common.v1.IPayloads | null | undefined;
 
 export interface Message<Given = unknown> {
-  /** `update` and `signal` are received, `sent` is a signal, and `call` an activity. */
-  readonly kind: 'update' | 'signal' | 'sent' | 'call';
+  /**
+   * `update` and `signal` are received, `sent` is a signal, `call` an activity, and `local` the
+   * result of a local activity.
+   */
+  readonly kind: 'update' | 'signal' | 'sent' | 'call' | 'local';
   readonly name: string;
   readonly given: Given;
   /** The number of its event. */
@@ -34,7 +38,7 @@ export interface Message<Given = unknown> {
 export interface EarlierRun {
   readonly workflowId: string;
   readonly type: string;
-  /** Its request, or the state with which it has continued as new. */
+  /** Its request, or the checkpoint or the state with which it has continued as new. */
   readonly argument: unknown;
   readonly startedMs: number;
   /** Whether a client has started it, and not a workflow or a schedule. */
@@ -87,6 +91,9 @@ export function earlierRun(workflowId: string, events: readonly HistoryEvent[]):
   };
 }
 
+/** How Temporal's SDK describes a local activity in its marker. */
+const localActivity = z.object({ activity_type: z.string() });
+
 function messageIn(event: HistoryEvent): Pick<Message, 'kind' | 'name' | 'given'> | null {
   const of = (kind: Message['kind'], name: string | null | undefined, input: Payloads) => ({
     kind,
@@ -102,6 +109,9 @@ function messageIn(event: HistoryEvent): Pick<Message, 'kind' | 'name' | 'given'
   if (sent) return of('sent', sent.signalName, sent.input);
   const child = event.childWorkflowExecutionStartedEventAttributes;
   if (child) return of('sent', `start ${child.workflowType?.name}`, null);
+  const { data, result } = event.markerRecordedEventAttributes?.details ?? {};
+  if (result)
+    return of('local', localActivity.safeParse(firstOf(data)).data?.activity_type, result);
   const call = event.activityTaskScheduledEventAttributes;
   return call ? of('call', call.activityType?.name, call.input) : null;
 }
@@ -122,14 +132,24 @@ function msOf({ eventTime }: HistoryEvent): number {
 }
 
 /** The messages of this kind, oldest first. Without names, all of them. */
-export function messagesOf<Given = object>(
+export function messagesOf(
   { messages }: EarlierRun,
   kind: Message['kind'],
   ...names: readonly string[]
-): Message<Given>[] {
+): Message[] {
   return messages.filter(
     (one) => one.kind === kind && (names.length === 0 || names.includes(one.name)),
-  ) as Message<Given>[];
+  );
+}
+
+/** @throws if a payload does not fit the schema */
+export function parsed<Given>(schema: z.ZodType<Given>, all: readonly Message[]): Message<Given>[] {
+  return all.map((one) => ({ ...one, given: schema.parse(one.given) }));
+}
+
+/** The results of the calls that have succeeded. @throws if one does not fit the schema */
+export function resultsOf<Result>(schema: z.ZodType<Result>, calls: readonly Message[]): Result[] {
+  return calls.filter(hasSucceeded).map(({ end }) => schema.parse(end?.result));
 }
 
 /** The number of the last message's event; 0 if there is none. */

@@ -5,7 +5,7 @@ import type { Client } from '@temporalio/client';
 import pLimit from 'p-limit';
 import { z } from 'zod';
 
-import type { PlacedReplica } from '../../../activities/contract.ts';
+import type { PlacedReplica } from '../../../control/runs/recall-run.ts';
 import { controlTaskQueue, earlierTaskQueues, replicaText } from '../../../core/ids.ts';
 import { isNodeStopped } from '../../../core/phases.ts';
 import type { PlacedRecord } from '../../../workflows/questions/recall-runs.ts';
@@ -48,12 +48,18 @@ const ofMigration = z.object({
 });
 const ofCluster = z.object({ cluster: z.string(), members: z.array(placed) });
 
+const holding = z.object({
+  input: z.unknown().optional(),
+  rollout: z.looseObject({ input: z.unknown().optional() }).nullish(),
+});
+const inArgument = holding.extend({ state: holding.optional(), start: holding.optional() });
+
 function replicasOf({ argument }: EarlierRun): PlacedReplica[] {
-  type Holding = { readonly input?: unknown; readonly rollout?: { readonly input?: unknown } };
-  const { state, ...first } = (argument ?? {}) as Holding & { readonly state?: Holding };
-  const { input, rollout } = state ?? first;
+  const { state, start, ...first } = inArgument.safeParse(argument).data ?? {};
+  const { input = start?.input, rollout }: z.infer<typeof holding> = state ?? first;
   const migration = ofMigration.safeParse(input).data;
-  const { cluster = '', members = [] } = ofCluster.safeParse(rollout?.input ?? rollout).data ?? {};
+  const { cluster = '', members = [] } =
+    ofCluster.safeParse(rollout?.input ?? rollout ?? input).data ?? {};
   return migration
     ? [migration]
     : members.map(({ member, host }) => ({ replica: { cluster, member }, host }));

@@ -1,16 +1,20 @@
 /** Decides what becomes of a run on an earlier generation's task queue (OPS-24). Pure. */
 import type { temporal } from '@temporalio/proto';
-import { ZodError, prettifyError } from 'zod';
+import { prettifyError, z, ZodError } from 'zod';
 
 import { payloadValue } from '../../../activities/control/describe-workflow.ts';
 import { messageOf } from '../../../core/errors.ts';
-import { controlTaskQueue, previousTaskQueue } from '../../../core/ids.ts';
+import { controlTaskQueue, earlierTaskQueues, previousTaskQueue } from '../../../core/ids.ts';
 import { oneLine } from '../../../core/text/one-line.ts';
+import { lockSchema, type Checkpoint } from '../../../schemas/checkpoint/checkpoint.ts';
 import type { EarlierRun } from './earlier-run.ts';
-import { lockRequest } from './of-lock.ts';
-import { migrationRequest } from './of-migration.ts';
-import { clusterRequest, fleetRequest } from './of-rollout.ts';
-import { scheduledRequest, watcherRequest } from './of-schedule.ts';
+import { clusterCheckpoint } from './earlier/of-cluster.ts';
+import { fleetCheckpoint } from './earlier/of-fleet.ts';
+import { lockCheckpoint } from './earlier/of-lock.ts';
+import { migrationCheckpoint } from './earlier/of-migration.ts';
+import { scheduledCheckpoint, watcherCheckpoint } from './earlier/of-schedule.ts';
+import { handedOverBy } from './earlier/received-requests.ts';
+import { newestCheckpoint, unhandledSignals } from './read-checkpoint.ts';
 
 export type RunInfo = temporal.api.workflow.v1.IWorkflowExecutionInfo;
 
@@ -49,38 +53,54 @@ function isTooOld({ type, argument }: EarlierRun, { taskQueue }: RunInfo): boole
   // Its schedule exists already.
   if (type === 'watchSchedule' || taskQueue === controlTaskQueue) return false;
   if (taskQueue !== previousTaskQueue) return true;
-  const { site, resumedBy } = (argument ?? {}) as { site?: unknown; resumedBy?: unknown };
+  const { site, resumedBy } = fields.safeParse(argument).data ?? {};
   return type.startsWith('migrate') && site === undefined && resumedBy === undefined;
 }
 
 function requestOf(run: EarlierRun, info: RunInfo, nowMs: number): unknown {
-  const { memo, searchAttributes, taskQueue } = info;
-  switch (run.type) {
-    case 'migrateReplica':
-      return migrationRequest(run);
-    case 'migrateCluster':
-      return clusterRequest(run);
-    case 'migrateFleet':
-      return fleetRequest(run);
-    case 'groupLease': {
-      const request = lockRequest(run, nowMs);
-      // When it is handed back, the previous release does not read the holders.
-      const isHeld = request.handedOver?.holders.some(({ isRejoining }) => !isRejoining);
-      return taskQueue === controlTaskQueue && isHeld ? { ...request, isUnsure: true } : request;
-    }
-    case 'scheduledFleet': {
-      const due = payloadValue(searchAttributes?.indexedFields?.['TemporalScheduledStartTime']);
-      return scheduledRequest(run, new Date(typeof due === 'string' ? due : run.startedMs));
-    }
-    case 'watchSchedule': {
-      const fields = Object.entries(memo?.fields ?? {});
-      return watcherRequest(
-        run,
-        Object.fromEntries(fields.map(([name, one]) => [name, payloadValue(one)])),
-      );
-    }
-    default:
-      // A plan or a question changes nothing, and is asked again.
-      return run.argument;
+  const reader = readers[run.type];
+  // A plan or a question changes nothing, and is asked again.
+  if (reader === undefined) return run.argument;
+  const own = newestCheckpoint(run);
+  const { inbox } = waiting.parse(run.argument);
+  if (own === null && (run.isUnbegun || inbox !== undefined)) {
+    // The reader refuses an input that this release could not run.
+    reader(run, info);
+    if (!isBeforePrevious(info))
+      return { ...fields.parse(run.argument), inbox: [...(inbox ?? []), ...unhandledSignals(run)] };
   }
+  const checkpoint = own ?? reader(run, info);
+  if ('resumedBy' in checkpoint) return { ...checkpoint, resumedBy: handedOverBy };
+  if (checkpoint.kind !== 'lock') return checkpoint;
+  // If the lock is handed back, the previous release reads only whether its holders are unknown.
+  const isHeld = checkpoint.holders.some(({ isRejoining }) => !isRejoining);
+  return { ...checkpoint, isUnsure: isHeld || nowMs < checkpoint.sureAtMs };
 }
+
+const fields = z.record(z.string(), z.unknown());
+
+/** A run that has not begun starts as it was requested, with the signals that have arrived. */
+const waiting = z.object({ inbox: lockSchema.shape.inbox.optional() });
+
+function isBeforePrevious({ taskQueue }: RunInfo): boolean {
+  return taskQueue !== previousTaskQueue && earlierTaskQueues.includes(taskQueue ?? '');
+}
+
+/** By workflow type, the reader of a run that has no checkpoint. */
+const readers: Readonly<Record<string, (run: EarlierRun, info: RunInfo) => Checkpoint>> = {
+  migrateReplica: migrationCheckpoint,
+  migrateCluster: clusterCheckpoint,
+  migrateFleet: fleetCheckpoint,
+  groupLease: lockCheckpoint,
+  scheduledFleet: (run, { searchAttributes }) => {
+    const due = payloadValue(searchAttributes?.indexedFields?.['TemporalScheduledStartTime']);
+    return scheduledCheckpoint(run, new Date(typeof due === 'string' ? due : run.startedMs));
+  },
+  watchSchedule: (run, { memo }) => {
+    const all = Object.entries(memo?.fields ?? {});
+    return watcherCheckpoint(
+      run,
+      Object.fromEntries(all.map(([name, one]) => [name, payloadValue(one)])),
+    );
+  },
+};

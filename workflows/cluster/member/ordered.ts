@@ -1,5 +1,5 @@
 /** The rollout's orders to a member's migration that are still in force. */
-import type { KeptMember } from '../../../schemas/kept-run.ts';
+import type { KeptMember } from '../../../schemas/checkpoint/kept-run.ts';
 import type { MemberOrder } from '../../messages.ts';
 
 export class Ordered {

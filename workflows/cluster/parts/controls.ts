@@ -49,6 +49,10 @@ export function addPause({ controls, fleet }: Whole, decision: Authored): void {
   controls.pauses += 1;
 }
 
+export function restorePauseCount({ controls }: Whole, pauses: number): void {
+  controls.pauses = Math.max(controls.pauses, pauses);
+}
+
 export function restorePause({ controls, fleet }: Whole, last: Hold, all: readonly Hold[]): void {
   restoreHolds(controls, all, fleet.coordinator);
   controls.paused = true;

@@ -10,6 +10,10 @@ export class Rescues {
 
 type Whole = { readonly rescues: Rescues };
 
+export function restoreRetries({ rescues }: Whole, retries: number): void {
+  rescues.retries = Math.max(rescues.retries, retries);
+}
+
 /** @returns false if no retry is left */
 export function spendRetry({ rescues }: Whole): boolean {
   if (rescues.retries >= mostRetries) return false;

@@ -1,6 +1,6 @@
-/** What the rollout takes over from an interrupted workflow with its id (stored-run.ts). */
+/** What the rollout takes over from an interrupted workflow with its id (checkpoint.ts). */
 import type { Recalled } from '../../../activities/contract.ts';
-import type { KeptCluster, KeptMember } from '../../../schemas/kept-run.ts';
+import type { KeptCluster, KeptMember } from '../../../schemas/checkpoint/kept-run.ts';
 
 export class Takeover {
   /** The store's answer, until the loop has applied it. */
@@ -8,6 +8,8 @@ export class Takeover {
   /** The stored decisions that concern single members. */
   rollbacks: KeptCluster['rollbacks'] = [];
   members: Readonly<Record<string, KeptMember>> = {};
+  /** The failures that wait for an operator, until the members are found. */
+  failures: Pick<KeptCluster, 'failed' | 'preflight' | 'heldLeader'> = {};
   /** A resume has come before the members were found, so those that have rolled back begin anew. */
   isRetried = false;
   /** This workflow or an interrupted one has compared the input with the machines' records. */
@@ -26,14 +28,22 @@ export function dropAnswer({ takeover }: Whole): void {
   delete takeover.answer;
 }
 
-export function noteDecisions({ takeover }: Whole, stored: KeptCluster): void {
-  takeover.isVerified = stored.isVerified;
+export function noteDecisions({ takeover }: Whole, stored: Omit<KeptCluster, 'input'>): void {
+  const { failed, preflight, heldLeader } = stored;
+  takeover.isVerified ||= stored.isVerified;
   takeover.rollbacks = stored.rollbacks;
   takeover.members = stored.members ?? {};
+  takeover.failures = {
+    ...(failed && { failed }),
+    ...(preflight && { preflight }),
+    ...(heldLeader !== undefined && { heldLeader }),
+    ...takeover.failures,
+  };
 }
 
 export function retryStored({ takeover }: Whole): void {
   takeover.isRetried = true;
+  takeover.failures = {};
 }
 
 export function noteVerified({ takeover }: Whole): void {

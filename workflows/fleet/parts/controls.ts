@@ -1,5 +1,5 @@
 /** What operators have requested of the whole fleet. */
-import { type HeldAction, holdsBack } from '../../../core/migration/hold-table.ts';
+import { holdsBack, type HeldAction } from '../../../core/migration/hold-table.ts';
 import type { Hold } from '../../../core/migration/holds.ts';
 import {
   addOverrides,
@@ -8,7 +8,7 @@ import {
   type WithSiteTerms,
 } from '../../../core/migration/overrides.ts';
 import { withSafeguards } from '../../../core/migration/safeguards.ts';
-import type { KeptFleet } from '../../../schemas/kept-run.ts';
+import type { KeptFleet } from '../../../schemas/checkpoint/kept-run.ts';
 import type { Decision, Lifting } from '../../messages.ts';
 import { addHold, isSelective, liftHolds, restoreHolds } from '../../shared/holds.ts';
 
@@ -92,9 +92,14 @@ export function requestRollback({ controls }: Whole, rollback: Decision): void {
   delete controls.resumedMs;
 }
 
-export function restoreRollback({ controls }: Whole, rollback: Decision): void {
+export function restoreRollback({ controls }: Whole, rollback: Decision, atMs = 0): void {
   controls.rollback = rollback;
-  controls.rollbackMs ??= 0;
+  controls.rollbackMs ??= atMs;
+  controls.liftsAll ||= atMs > 0;
+}
+
+export function restorePauseCount({ controls }: Whole, pauses: number): void {
+  controls.pauses = Math.max(controls.pauses, pauses);
 }
 
 export function requestAbandon({ controls }: Whole, decision: Decision): void {

@@ -34,7 +34,7 @@ export function addCandidates({ queue }: Whole, page: Candidate[], next: number 
 }
 
 export function addSkips({ queue }: Whole, clusters: readonly string[]): void {
-  queue.skip = [...queue.skip, ...clusters];
+  queue.skip = [...new Set([...queue.skip, ...clusters])];
 }
 
 export function hasBegun({ queue: { cursor, ahead } }: Whole, position: number): boolean {

@@ -1,8 +1,9 @@
 /** A migration's pauses, its throttle and its overrides. control.ts tells the machine of them. */
 import type { RequestedControl } from '../../../activities/messages/migration.ts';
-import { type Hold, isInherited } from '../../../core/migration/holds.ts';
+import { isInherited, type Hold } from '../../../core/migration/holds.ts';
 import type { LocalPause, MachineNotes } from '../../../core/migration/machine-notes.ts';
 import { addOverrides, type Override, type SiteTerms } from '../../../core/migration/overrides.ts';
+import type { KeptMigration } from '../../../schemas/checkpoint/kept-run.ts';
 import type { Lifting, MigrateReplicaRequest, Operation } from '../../messages.ts';
 import { addHold, isSelective, liftHolds, restoreHolds } from '../../shared/holds.ts';
 
@@ -70,6 +71,14 @@ export function restorePauses({ controls, rollout }: Whole, holds: readonly Hold
   if (holds.length === 0 || controls.hasLifted) return;
   restoreHolds(controls, holds, rollout.coordinator);
   setPause(controls, true);
+}
+
+/** Takes the pauses of a checkpoint. */
+export function restoreOwnPauses(state: Whole, { holds, hasLifted }: KeptMigration): void {
+  if (holds === undefined) return;
+  restorePauses(state, holds);
+  state.controls.isKnown.pause = true;
+  state.controls.hasLifted ||= hasLifted === true;
 }
 
 /** Takes the pause and the throttle that the machine has, as far as this workflow knows none. */

@@ -1,22 +1,11 @@
 /** A migration's failures, and what it has tried by itself to keep its node up (AVAIL-3). */
 import type { Loss } from '../../../core/migration/losses.ts';
 import type { Phase } from '../../../core/phases.ts';
+import type { Restart } from '../../../schemas/checkpoint/kept-run.ts';
 import type { Waiting } from '../../../schemas/http/migration.ts';
 import type { Decision } from '../../messages.ts';
 
 export type Problem = Pick<Waiting, 'kind' | 'reason' | 'remedy' | 'code' | 'instead'>;
-
-/** A failed start that is repeated. repeated-start.ts changes it. */
-export interface Restart {
-  /** The fingerprint of the node's files at the end of the last attempt. */
-  files: string;
-  /** Somebody may have touched the node, so it is only watched from now on. */
-  isGivenUp?: true;
-  /** Since when the node has been silent while its agent cannot rule out a running process. */
-  inDoubtSinceMs?: number;
-  pauseMs: number;
-  atMs: number;
-}
 
 export class Trouble {
   /** The failure that stops the migration until an operator has decided. */
@@ -25,7 +14,7 @@ export class Trouble {
   choices: readonly Loss[] = [];
   /** When the record was last read during `problem`, which an adoption on the machine ends. */
   recordReadMs = 0;
-  /** During `problem`, while a start that failed in the rollback is repeated. */
+  /** During `problem`, while repeated-start.ts repeats a start that failed in the rollback. */
   restart?: Restart | undefined;
   /** A repeated start has succeeded, and no operator has resumed after the first failure yet. */
   isRestarted = false;

@@ -1,67 +1,55 @@
 /**
- * Builds the request that continues an earlier release's migration. The machine's record has its
+ * Reads a migration from before 0.17.0 into a checkpoint. The machine's record has its
  * phase, pause and throttle. The history adds what no record has: the time of the soak, a failure
  * that waits for an operator, and the requests that have not reached the machine. Pure.
  */
-import type { BindingView, Marked, StepAnswer } from '../../../activities/contract.ts';
-import { errorRegistry } from '../../../core/error-registry.ts';
-import { isErrorCode } from '../../../core/errors.ts';
-import { clusterWorkflowId } from '../../../core/ids.ts';
-import { consequencesOf } from '../../../core/migration/failure-consequences.ts';
-import type { Hold } from '../../../core/migration/holds.ts';
-import { commonFactsOf } from '../../../core/migration/step-facts.ts';
-import { isPhase, type Phase } from '../../../core/phases.ts';
-import { inputDigest as digestOf } from '../../../schemas/input-digest.ts';
-import { migrationInputSchema, type MigrationInput } from '../../../schemas/migration.ts';
-import type {
-  CoordinateRequest,
-  GroupRoster,
-  HandedOverMigration,
-  MemberReport,
-  MigrateReplicaRequest,
-  Waiting,
-} from '../../../workflows/messages.ts';
-import { hasSucceeded, lastAt, messagesOf, type EarlierRun, type Message } from './earlier-run.ts';
+import { z } from 'zod';
+
+import { errorRegistry } from '../../../../core/error-registry.ts';
+import { isErrorCode } from '../../../../core/errors.ts';
+import { clusterWorkflowId } from '../../../../core/ids.ts';
+import { consequencesOf } from '../../../../core/migration/failure-consequences.ts';
+import { isPhase, type Phase } from '../../../../core/phases.ts';
+import {
+  journalMarkSchema,
+  rosterSchema,
+  type MigrationCheckpoint,
+} from '../../../../schemas/checkpoint/checkpoint.ts';
+import { failureSchema, type KeptProgress } from '../../../../schemas/checkpoint/kept-run.ts';
+import { inputDigest as digestOf } from '../../../../schemas/input-digest.ts';
+import type { MigrationInput } from '../../../../schemas/migration.ts';
+import {
+  hasSucceeded,
+  lastAt,
+  messagesOf,
+  parsed,
+  resultsOf,
+  type EarlierRun,
+  type Message,
+} from '../earlier-run.ts';
+import { earlierMigration, viewSchema, type EarlierMigration } from './migration-argument.ts';
 import {
   collectedTerms,
+  earlierFields,
   fromState,
-  handedOverBy,
   receivedRequests,
+  unhandledHolds,
   type Received,
 } from './received-requests.ts';
 
-type Failure = NonNullable<HandedOverMigration['failure']>;
+type Failure = NonNullable<KeptProgress['failure']>;
 
-/** The fields of a request, of the state of 0.2.0 to 0.15.0, and of what 0.1.0 carried. */
-interface Earlier extends Omit<MigrateReplicaRequest, 'coordinator'> {
-  readonly coordinator?: string | null;
-  readonly rollout?: { readonly coordinator: string | null };
-  readonly node?: { readonly roster?: GroupRoster };
-  readonly notified?: object;
-  readonly view?: BindingView | null;
-  readonly paused?: boolean;
-  readonly holds?: readonly Hold[];
-  readonly problem?: Failure['problem'] | null;
-  readonly choices?: Failure['choices'];
-  readonly soak?: {
-    readonly startedMs: number | null;
-    readonly probedMs?: number | null;
-    readonly watchedMs?: number;
-    readonly unwatchedMs?: number;
-  };
-  readonly soakStartedMs?: number | null;
-  readonly [decision: string]: unknown;
-}
+type Request = Pick<Received, 'name' | 'given'>;
 
-/** By the name of the request, the fields in which a state keeps it until it is carried out. */
+/** By the name of the request, the field in which a state keeps it until it is carried out. */
 const stateFields = {
-  approveCutover: ['approval', 'approved'],
-  rollback: ['rollback', 'rollbackWish'],
-  cancelRollback: ['forward', 'forwardWish'],
-  accept: ['acceptance'],
-  complete: ['complete', 'completeWish'],
-  abandon: ['abandon', 'abandonWish'],
-};
+  approveCutover: 'approval',
+  rollback: 'rollback',
+  cancelRollback: 'forward',
+  accept: 'acceptance',
+  complete: 'complete',
+  abandon: 'abandon',
+} as const;
 
 /** The calls that record a decision on the machine, by the name of its request. */
 const recordedBy: Readonly<Record<string, string>> = {
@@ -73,66 +61,75 @@ const recordedBy: Readonly<Record<string, string>> = {
 /** A probe that is this much later than due ends a stretch that does not count (CUT-25). */
 const toleratedMs = 30_000;
 
-/** @throws if today's schema refuses its input */
-export function migrationRequest(run: EarlierRun): MigrateReplicaRequest {
-  const { state, carried, ...first } = run.argument as { state?: object; carried?: object };
-  const earlier = { ...first, ...state, ...carried } as Earlier;
-  const input = migrationInputSchema.parse(earlier.input);
-  const { inputDigest, searchAttributes = [], holdsForWindow, rescues, heldBy } = earlier;
+const link = z.object({ migrationId: z.string(), coordinator: z.string().nullable() });
+const withRoster = z.object({ roster: rosterSchema.optional() });
+const marked = z.object({ lastSeen: journalMarkSchema.optional() }).nullish();
+
+/** @throws if its argument or a message has a shape that no release has written */
+export function migrationCheckpoint(run: EarlierRun): MigrationCheckpoint {
+  const earlier = earlierMigration(run);
+  const { input, inputDigest, searchAttributes = [], holdsForWindow = false } = earlier;
   // Its machine would refuse it.
   if (digestOf(input) !== inputDigest) throw new Error('it does not have the recorded digest');
-  const requests = receivedRequests(run).filter(
-    ({ given }) => (given['migrationId'] ?? input.migrationId) === input.migrationId,
-  );
-  const links = messagesOf<CoordinateRequest>(run, 'signal', 'coordinate').filter(
+  const handed = earlier.handedOver?.requests ?? [];
+  const requests = [
+    ...handed.map(({ name, given }) => fromState(run, name, given)),
+    ...receivedRequests(run),
+  ].filter(({ given }) => (given['migrationId'] ?? input.migrationId) === input.migrationId);
+  const links = parsed(link, messagesOf(run, 'signal', 'coordinate')).filter(
     ({ given }) => given.migrationId === input.migrationId,
   );
-  const { coordinator } = links.at(-1)?.given ?? earlier.rollout ?? earlier;
-  const rosters = requests.flatMap(({ given }) => (given['roster'] as GroupRoster) ?? []);
+  const { coordinator = null } = links.at(-1)?.given ?? earlier.rollout ?? earlier;
+  const isMember = coordinator !== null || (earlier.rollout?.isMember ?? !!earlier.coordinator);
+  const rosters = parsed(withRoster, requests).flatMap(({ given }) => given.roster ?? []);
   const roster = rosters.at(-1) ?? earlier.node?.roster ?? earlier.roster;
-  const results = messagesOf(run, 'call').map(({ end }) => end?.result as Marked | undefined);
-  const isResumed = requests.some(({ name }) => name === 'resume');
-  const resumedBy = run.isUnbegun ? earlier.resumedBy : handedOverBy;
+  const steps = messagesOf(run, 'call').filter((one) => isChange(one) || one.name === 'own');
+  const lastSeen = resultsOf(marked, steps).findLast((one) => one?.lastSeen)?.lastSeen;
   const failure = standingFailure(run, earlier, requests);
   const soak = soakOf(run, earlier, input);
+  const pending = [...unsentControls(run, earlier, requests), ...decisions(run, earlier, requests)];
+  const hasStore = earlier.notifies === true || isMember;
   return {
-    input,
+    ...earlierFields,
+    kind: 'migration',
+    start: { input, searchAttributes, hasStore, isMember, holdsForWindow },
     inputDigest,
-    searchAttributes,
     ...collectedTerms(run, earlier),
-    ...(coordinator && { coordinator }),
-    ...(roster && { roster }),
-    ...(holdsForWindow && { holdsForWindow }),
-    ...(rescues && { rescues }),
-    ...(heldBy && !isResumed && { heldBy }),
-    ...(resumedBy !== undefined && { resumedBy }),
-    ...(earlier.resume && { resume: earlier.resume }),
-    notifies: earlier.notifies === true || earlier.notified !== undefined || Boolean(coordinator),
-    lastSeen: results.findLast((one) => one?.lastSeen)?.lastSeen ?? earlier.lastSeen,
-    handedOver: {
-      requests: [...unsentControls(run, earlier, requests), ...decisions(run, earlier, requests)],
-      ...(failure && { failure }),
-      ...(soak && { soak }),
-    },
+    rollout: { coordinator, ...(roster && { roster }) },
+    rescue: { isDefault: earlier.rescues === true, isRescued: false },
+    lastSeen: lastSeen ?? earlier.lastSeen ?? null,
+    progress: { ...(failure && { failure }), ...(soak && { soak }) },
+    inbox: [...pending.map((one) => ({ kind: 'logged' as const, ...one })), ...unhandledHolds(run)],
   };
 }
 
-/** The pauses, resumes and throttles that the machine has not stored. */
+/** The pauses, resumes and throttles that the machine may lack. */
 function unsentControls(
   run: EarlierRun,
-  { paused, holds = [], input }: Earlier,
+  { paused, holds = [], heldBy, bytesPerSecond, cancelled, input }: EarlierMigration,
   requests: readonly Received[],
-): HandedOverMigration['requests'] {
+): Request[] {
   const sentAt = lastAt(messagesOf(run, 'call', 'setControl').filter(hasSucceeded));
-  const pauses = paused === true && holds.length === 0 ? [{}] : paused === true ? holds : [];
+  const isResumed = requests.some(({ name }) => name === 'resume');
+  const pauses = holds.length > 0 ? holds : [heldBy ?? {}];
+  const isThrottled =
+    bytesPerSecond !== undefined && bytesPerSecond !== input.policy.bytesPerSecond;
   const rollout = clusterWorkflowId(input.replica.cluster);
   // A migration that was cancelled after its cutover waits for an operator.
-  const cancels = messagesOf(run, 'signal', 'cancel')
-    .filter(({ at }) => at > lastAt(requests) && lastPhase(run) === 'soak')
-    .map(() => fromState(run, 'pause', { by: 'cancel', reason: 'the workflow was cancelled' }));
-  return [...pauses.map((hold) => fromState(run, 'pause', hold)), ...requests]
-    .filter(({ name, at }) => ['pause', 'resume', 'throttle'].includes(name) && at >= sentAt)
-    .concat(cancels)
+  const isCancelled =
+    (cancelled === true && requests.length === 0) ||
+    (lastAt(messagesOf(run, 'signal', 'cancel')) > lastAt(requests) && lastPhase(run) === 'soak');
+  const cancel = fromState(run, 'pause', { by: 'cancel', reason: 'the workflow was cancelled' });
+  return [
+    ...((paused ?? heldBy) ? pauses.map((hold) => fromState(run, 'pause', hold)) : []),
+    ...(isThrottled ? [fromState(run, 'throttle', { bytesPerSecond })] : []),
+    ...requests,
+  ]
+    .filter(({ name }) => ['pause', 'resume', 'throttle'].includes(name))
+    .filter(
+      ({ name, at, given }) => at >= sentAt || (name === 'pause' && 'kind' in given && !isResumed),
+    )
+    .concat(isCancelled ? cancel : [])
     .map(({ kind, name, given, atMs }) => ({
       name,
       given: { atMs, ...given, ...(kind === 'signal' && name === 'pause' && { by: rollout }) },
@@ -142,15 +139,16 @@ function unsentControls(
 /** A rollout repeats its own permissions and rollbacks, after a new check of the group. */
 function decisions(
   run: EarlierRun,
-  earlier: Earlier,
+  earlier: EarlierMigration,
   requests: readonly Received[],
-): HandedOverMigration['requests'] {
+): Request[] {
   const isMember = Boolean((earlier.rollout ?? earlier).coordinator);
-  const kept = Object.entries(stateFields).flatMap(([name, fields]) => {
-    const [given] = fields.flatMap((field) => (earlier[field] as object | null) ?? []);
+  const kept = Object.entries(stateFields).flatMap(([name, field]) => {
+    const given = earlier[field];
     const isOfRollout = isMember && name === 'approveCutover';
     const isRecorded = name === 'rollback' && earlier.view?.rollingBack === true;
-    return given === undefined || isOfRollout || isRecorded ? [] : fromState(run, name, given);
+    if (!given || isOfRollout || isRecorded) return [];
+    return fromState(run, name, { ...given, ...(given.isOrdered && { order: name }) });
   });
   const calls = messagesOf(run, 'call');
   const refusedAt = lastAt(calls.filter(({ end }) => end?.failure?.code === 'order.refused'));
@@ -174,16 +172,14 @@ function decisions(
 /** A member has reported its failure. A single migration shows it only by what it did next. */
 function standingFailure(
   run: EarlierRun,
-  earlier: Earlier,
+  earlier: EarlierMigration,
   requests: readonly Received[],
 ): Failure | null {
-  const changes = messagesOf(run, 'call').filter(
-    ({ name }) => isPhase(name) || name === 'checkSoak' || name.startsWith('decide'),
-  );
-  const last = changes.at(-1);
-  const report = messagesOf<MemberReport>(run, 'sent', 'memberReport').at(-1);
-  const phase = lastPhase(run) ?? earlier.view?.phase ?? null;
-  const { problem: kept, choices = [] } = earlier;
+  const last = messagesOf(run, 'call').findLast(isChange);
+  const [report] = parsed(withWait, messagesOf(run, 'sent', 'memberReport').slice(-1));
+  const { phase: handedPhase, ...handed } = earlier.handedOver?.failure ?? {};
+  const phase = lastPhase(run) ?? earlier.view?.phase ?? handedPhase ?? null;
+  const { problem: kept, choices = [] } = 'problem' in handed ? handed : earlier;
   let found = last === undefined && kept ? { problem: kept, choices, at: 0 } : failureOf(run, last);
   const { waiting } = report?.given ?? {};
   if (report !== undefined && isFailure(waiting))
@@ -205,7 +201,22 @@ function standingFailure(
   };
 }
 
-function isFailure(waiting: Waiting | null | undefined): waiting is Waiting {
+const withWait = z.object({ waiting: failureSchema.nullish() });
+const probeAnswer = z.object({ isRepair: z.boolean().optional(), failure: z.string().nullish() });
+const stepAnswer = z.object({
+  result: z.object({
+    did: z.string(),
+    outcome: z.string(),
+    info: z.object({ reason: z.string().nullish() }),
+  }),
+});
+
+/** Whether the call may change the migration's record. */
+function isChange({ name }: Message): boolean {
+  return isPhase(name) || name === 'checkSoak' || name.startsWith('decide');
+}
+
+function isFailure(waiting: Failure['problem'] | null | undefined): waiting is Failure['problem'] {
   return waiting?.kind === 'failed' || waiting?.kind === 'held';
 }
 
@@ -221,15 +232,15 @@ function failureOf(
     return { kind: 'failed', reason, remedy: errorRegistry[code].remedy, code };
   };
   if (call.name === 'checkSoak') {
-    const probe = (result ?? {}) as { isRepair?: boolean; failure?: string };
+    const probe = probeAnswer.parse(result ?? {});
     if (probe.isRepair !== true) return null;
     return { problem: problem(probe.failure ?? '', 'replica.changed-by-hand'), choices: [], at };
   }
   if (failure === undefined) {
-    const step = (result as StepAnswer).result;
+    const step = stepAnswer.parse(result).result;
     const isRepeated = ['held', 'different', 'lost', 'stale'].includes(step.outcome);
-    const isWaiting = run.listed === null || /failed|held/.test(String(run.listed.state));
-    const reason = commonFactsOf(step).reason ?? `${step.did} has ended as "${step.outcome}"`;
+    const isWaiting = run.listed === null || waitingStates.includes(run.listed.state);
+    const reason = step.info.reason ?? `${step.did} has ended as "${step.outcome}"`;
     return isRepeated && isWaiting ? { problem: problem(reason, ''), choices: [], at } : null;
   }
   // After a failed step, a workflow reads the record before it decides.
@@ -242,6 +253,8 @@ function failureOf(
   return { problem: problem(reason, code), choices, at };
 }
 
+const waitingStates: readonly unknown[] = ['waiting-failed', 'waiting-held'];
+
 /** A workflow waits these errors out, without an operator. */
 const passing: readonly string[] = [
   'host.unreachable',
@@ -253,11 +266,14 @@ const passing: readonly string[] = [
   'member.serves-again',
 ];
 
+const withView = z.object({ view: viewSchema.nullish() });
+
 /** The records that the run has received, oldest first. */
 function viewsOf(run: EarlierRun): { readonly phase: Phase | null; readonly atMs: number }[] {
   return messagesOf(run, 'call').flatMap(({ name, end }) => {
-    const result = end?.result as (BindingView & Partial<StepAnswer>) | null | undefined;
-    const view = name === 'readBinding' ? result : result?.view;
+    const hasView = name === 'own' || isPhase(name) || name.startsWith('decide');
+    const answer = name === 'readBinding' ? { view: end?.result } : hasView && end?.result;
+    const { view } = answer ? withView.parse(answer) : {};
     return view && end ? { phase: view.phase, atMs: end.atMs } : [];
   });
 }
@@ -269,12 +285,13 @@ function lastPhase(run: EarlierRun): Phase | null {
 /** Counts the stretches between answered probes, as replica/soak-time.ts does. */
 function soakOf(
   run: EarlierRun,
-  { soak, soakStartedMs = null }: Earlier,
+  earlier: EarlierMigration,
   { policy }: MigrationInput,
-): HandedOverMigration['soak'] {
+): KeptProgress['soak'] {
+  const soak = earlier.handedOver?.soak ?? earlier.soak;
   const views = viewsOf(run);
   const before = views.findLastIndex(({ phase }) => !phase?.startsWith('soak'));
-  const kept = before === -1 ? (soak?.startedMs ?? soakStartedMs) : null;
+  const kept = before === -1 ? (soak?.startedMs ?? null) : null;
   const startedMs = kept ?? views[before + 1]?.atMs;
   if (startedMs === undefined) return undefined;
   const own = kept === null ? undefined : soak;
@@ -287,5 +304,5 @@ function soakOf(
     if (atMs - watchedMs > longestMs && !isOver) unwatchedMs += end.atMs - watchedMs;
     watchedMs = end.atMs;
   }
-  return { startedMs, watchedMs, ...(unwatchedMs > 0 && { unwatchedMs }) };
+  return { startedMs, watchedMs, unwatchedMs };
 }

@@ -1,0 +1,120 @@
+/** An upgrade from this release to itself keeps what each kind of run had (OPS-24). */
+import { describe, expect, test } from 'vitest';
+
+import type { MigrationStatus } from '../../../workflows/messages.ts';
+import { minuteMs, openFleet } from './open-fleet.ts';
+import type { ScriptedFleet } from './scripted-fleet.ts';
+
+const { successorOf } = await import('../../../worker/control/handover/successor.ts');
+const { handOver, historyOf } = await import('../temporal/hand-over.ts');
+
+const member = 'replica/c1/n1';
+const day = { soakSeconds: 86_400 };
+
+describe.each([
+  ['in its first workflow', false],
+  ['after a continue-as-new', true],
+])('a run that is handed over %s [OPS-24]', (_when, isContinued) => {
+  /** The store is down meanwhile, so only the histories have the runs. */
+  async function upgrade(fleet: ScriptedFleet): Promise<void> {
+    const { server, control } = fleet;
+    for (const id of isContinued ? server.runningIds() : []) server.suggestContinueAsNew(id);
+    await fleet.pass(10_000);
+    control.storeDownUntilMs = fleet.world.nowMs + minuteMs;
+    await fleet.during(handOver(server, () => {}));
+    await fleet.pass(5 * minuteMs);
+  }
+
+  test('keeps a migration’s pause, throttle and finalize, which its machine lacks', async () => {
+    const fleet = await openFleet();
+    await fleet.waits(fleet.migrate('c1/n1', day), 'soak');
+    fleet.break('agent m1');
+    await fleet.request(member, 'pause', { by: 'ann' });
+    await fleet.request(member, 'throttle', { bytesPerSecond: 5_000 });
+    await fleet.request(member, 'complete');
+    const { accounts } = fleet.status(member) as MigrationStatus;
+    fleet.control.empty();
+    await upgrade(fleet);
+    fleet.repair();
+    await fleet.waits(member, 'paused');
+    expect(fleet.status(member)).toMatchObject({
+      accounts: [{ holds: accounts?.[0]?.holds }],
+      bytesPerSecond: 5_000,
+      requested: 'finalize',
+    });
+  });
+
+  test('keeps the time of a soak up to its last probe', async () => {
+    const fleet = await openFleet();
+    const policy = { ...day, probeEverySeconds: 600 };
+    await fleet.waits(fleet.migrate('c1/n1', policy), 'soak');
+    await fleet.pass(55 * minuteMs);
+    const endOf = (): number => fleet.status(member)?.waiting?.endsMs ?? NaN;
+    const beforeMs = endOf();
+    await upgrade(fleet);
+    expect(endOf() - beforeMs).toBeLessThan(10 * minuteMs);
+  });
+
+  test('retries no failed step, and begins no other member', async () => {
+    const fleet = await openFleet();
+    fleet.break('stop c1/n1');
+    const run = fleet.rollOut('cluster', { onFailure: 'hold' });
+    await fleet.waits(run, 'stopped');
+    fleet.repair();
+    const steps = [...fleet.steps];
+    await upgrade(fleet);
+    expect([fleet.status(run)?.waiting?.kind, fleet.steps]).toEqual(['stopped', steps]);
+  });
+
+  test('keeps a fleet’s emergency stop, and continues after its resume', async () => {
+    const fleet = await openFleet({ clusters: 2 });
+    const run = fleet.rollOut('fleet');
+    await fleet.after('c1/n1 probe');
+    await fleet.request(run, 'stop', { by: 'ann' });
+    await fleet.pass(minuteMs);
+    const holds = fleet.status(run)?.accounts?.[0]?.holds;
+    const steps = [...fleet.steps];
+    await upgrade(fleet);
+    expect([fleet.status(run)?.accounts?.[0]?.holds, fleet.steps]).toEqual([holds, steps]);
+    await fleet.request(run, 'resume', { by: 'ann' });
+    await fleet.waits(run, 'finalize');
+    expect(fleet.did('swap')).toHaveLength(6);
+  });
+
+  test('carries out a cluster’s rollback to its end', async () => {
+    const fleet = await openFleet();
+    const run = fleet.rollOut('cluster');
+    await fleet.waits(run, 'finalize');
+    await fleet.request(run, 'rollback');
+    await upgrade(fleet);
+    expect(await fleet.ends(run)).toBe('rolled-back');
+  });
+});
+
+describe('the checkpoint of a handover [OPS-24]', () => {
+  const order = { operationId: 'late', by: 'cluster/c1', order: 'abandon', reason: 'it has left' };
+
+  test.each([
+    ['an unhandled order', 'signal', 'memberOrder', order],
+    ['an update whose mark is missing', 'update', 'abandon', order],
+  ] as const)('has %s, which the next workflow carries out', async (_what, kind, name, given) => {
+    const fleet = await openFleet();
+    await fleet.waits(fleet.migrate('c1/n1', day), 'soak');
+    const run = fleet.server.runOf(member);
+    if (run === undefined) throw new Error('it does not run');
+    run.history.add(kind, name, given);
+    const successor = successorOf(historyOf(run), {}, 0);
+    run.close({ as: 'continued', args: ['request' in successor && successor.request] });
+    expect(await fleet.ends(member)).toBe('abandoned');
+  });
+
+  test('repeats no request that has taken effect, and no permission', async () => {
+    const fleet = await openFleet();
+    await fleet.waits(fleet.migrate('c1/n1', day), 'soak');
+    await fleet.request(member, 'pause');
+    const run = fleet.server.runOf(member);
+    if (run === undefined) throw new Error('it does not run');
+    run.history.add('signal', 'memberOrder', { ...order, order: 'begin' });
+    expect(successorOf(historyOf(run), {}, 0)).toMatchObject({ request: { inbox: [] } });
+  });
+});

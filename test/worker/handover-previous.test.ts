@@ -1,0 +1,138 @@
+/**
+ * The handover of real runs of 0.16.0. `statuses.json` has what that release showed of each run when
+ * its history was recorded.
+ */
+import { readdirSync, readFileSync } from 'node:fs';
+
+import { describe, expect, test } from 'vitest';
+
+import { previousTaskQueue } from '../../core/ids.ts';
+import { holdId, isInherited, type Hold } from '../../core/migration/holds.ts';
+import { without } from '../../core/without.ts';
+import { checkpointSchema, type Checkpoint } from '../../schemas/checkpoint/checkpoint.ts';
+import { earlierRun, type EarlierRun } from '../../worker/control/handover/earlier-run.ts';
+import type { Operation } from '../../workflows/messages.ts';
+import { successorOf } from '../../worker/control/handover/successor.ts';
+import { and, eventsOf, namesOf, whole } from './earlier-runs.ts';
+
+interface Shown {
+  readonly holds: readonly Hold[];
+  readonly waiting: string | null;
+  readonly requested: 'rollback' | 'finalize' | null;
+}
+
+const folder = 'test/histories/d4cdd9c';
+const statuses = JSON.parse(readFileSync(`${folder}/statuses.json`, 'utf8')) as Record<
+  string,
+  Shown
+>;
+const open = readdirSync(folder).flatMap((file) => /^(open-.*)\.json\.gz$/.exec(file)?.[1] ?? []);
+
+function handedOver(run: EarlierRun): Checkpoint {
+  const successor = successorOf(run, { taskQueue: previousTaskQueue }, 0);
+  if (successor.is !== 'request') throw new Error(JSON.stringify(successor));
+  return checkpointSchema.parse(successor.request);
+}
+
+const recorded = (name: string): EarlierRun => whole(`d4cdd9c/${name}`);
+
+/** Without the messages since its continue-as-new, only its state has its decisions. */
+function justContinued(name: string): EarlierRun {
+  return earlierRun(name, eventsOf(`d4cdd9c/${name}`).slice(0, 2));
+}
+
+function withState(name: string, change: (state: Record<string, unknown>) => object): EarlierRun {
+  const run = justContinued(name);
+  const { state } = run.argument as { state: Record<string, unknown> };
+  return { ...run, argument: { state: change(state) } };
+}
+
+test.each(open)('%s of 0.16.0 becomes a checkpoint that keeps its checks on [OPS-24]', (name) => {
+  const checkpoint = handedOver(recorded(name));
+  expect(checkpoint).not.toMatchObject({ site: { warnsOnly: true } });
+  expect(checkpoint).not.toMatchObject({ start: { hasStore: false } });
+});
+
+describe.each(Object.keys(statuses).filter((name) => name.startsWith('open-continued-')))(
+  'the state of %s [OPS-24]',
+  (name) => {
+    test('keeps the operators’ holds with their ids, a requested finalize and a failed step', () => {
+      const { holds, requested, waiting } = statuses[name] as Shown;
+      const checkpoint = handedOver(justContinued(name));
+      const given = checkpoint.inbox.flatMap((one) => (one.name === 'pause' ? [one.given] : []));
+      const kept = ('holds' in checkpoint && checkpoint.holds) || (given as Hold[]);
+      const idsOf = (all: readonly Hold[]): string[] =>
+        all.filter((one) => !isInherited(one)).map(holdId);
+      expect(idsOf(kept)).toEqual(idsOf(holds));
+      if (checkpoint.kind !== 'migration') return;
+      expect(namesOf(checkpoint).includes('complete')).toBe(requested === 'finalize');
+      expect(checkpoint.progress.failure !== undefined).toBe(waiting === 'failed');
+    });
+  },
+);
+
+describe('a run of 0.16.0 [OPS-24]', () => {
+  const single = 'open-continued-replica-single-abandon-n2';
+  const asked = { by: 'ann', reason: 'a doubt' };
+
+  test('keeps a rollback and an abandon that its machine has not got', () => {
+    const steered = recorded('open-steered-replica-single-abandon-n2');
+    expect(namesOf(handedOver(steered))).toEqual(['rollback', 'abandon']);
+    const decided = { rollback: asked, abandon: asked };
+    const { inbox } = handedOver(withState(single, (state) => ({ ...state, decided })));
+    expect(inbox).toMatchObject([
+      { name: 'rollback', given: asked },
+      { name: 'abandon', given: asked },
+    ]);
+  });
+
+  test.each([
+    [{ isAutomatic: true }, []],
+    [{ isOfWave: true }, [{ by: 'ann', only: ['n2'], isOfWave: true }]],
+    [{ isAutomatic: true, isRequested: true }, [{ by: 'ann', only: ['n2'] }]],
+    [{}, [{ by: 'ann', only: ['n2'] }]],
+  ])('with the finalize %j requests %j, so an automatic one stays automatic', (how, requests) => {
+    const final = { by: 'ann', sentMs: null, ...how };
+    const members = [
+      { spec: { member: 'n2' }, stage: 'soaking', reason: null, ordered: { final } },
+    ];
+    const run = withState('open-continued-cluster-held-wave', (state) => ({ ...state, members }));
+    const finalizes = handedOver(run).inbox.filter(({ name }) => name === 'complete');
+    const said = finalizes.map(({ given }) => without(given as Operation, ['operationId', 'atMs']));
+    expect(said).toEqual(requests);
+  });
+
+  test('keeps what it has brought from 0.15.0', () => {
+    const run = recorded('open-cluster-unapproved');
+    const earlier = { requests: [], failed: { n2: 'its probe failed' }, heldLeader: 'n3' };
+    const argument = { ...(run.argument as object), handedOver: earlier };
+    expect(handedOver({ ...run, argument })).toMatchObject(without(earlier, ['requests']));
+  });
+
+  test.each<[string, EarlierRun]>([
+    ['a state without its controls', withState(single, (state) => without(state, ['controls']))],
+    ['a state of an unknown version', withState(single, (state) => ({ ...state, version: 4 }))],
+    [
+      'a fleet without its waves',
+      withState('open-continued-fleet-stopped', (state) => without(state, ['waves'])),
+    ],
+    [
+      'a cluster without its controls',
+      withState('open-continued-cluster-paused', (state) => without(state, ['controls'])),
+    ],
+    [
+      'a lock without its holders',
+      withState('open-continued-group-locked', (state) => without(state, ['holders'])),
+    ],
+    ['a request without its author', and(justContinued(single), { kind: 'update', name: 'pause' })],
+    [
+      'a later checkpoint',
+      {
+        ...justContinued(single),
+        argument: { ...handedOver(justContinued(single)), checkpoint: 2 },
+      },
+    ],
+  ])('is left untouched if it has %s', (_what, run) => {
+    expect(successorOf(run, { taskQueue: previousTaskQueue }, 0).is).toBe('stranded');
+  });
+});
