@@ -16,7 +16,7 @@ import type { ResumeForm } from '../core/situation/commands.ts';
 import type { Resumed } from '../core/situation/situation.ts';
 import type { InboxMessage } from '../schemas/checkpoint/checkpoint.ts';
 import type { ClusterRollout, RolloutMember } from '../schemas/cluster-rollout.ts';
-import type { MigrationStatus, Waiting } from '../schemas/http/migration.ts';
+import type { MigrationStatus } from '../schemas/http/migration.ts';
 import type { ReportTotals } from '../schemas/http/report.ts';
 import type {
   ClusterStatus,

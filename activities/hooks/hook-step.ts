@@ -1,4 +1,5 @@
 /** The steps that run an operator's command: stop, repoint, replace, start, probe. */
+import { hasCode } from '../../core/errors.ts';
 import { replicaText, type ReplicaName } from '../../core/ids.ts';
 import type { Phase } from '../../core/phases.ts';
 import type { HookName } from '../../schemas/agent-config.ts';
@@ -6,11 +7,10 @@ import { copiesOf, type CopyName, type Migration } from '../../storage/binding/m
 import type { RecordStore } from '../../storage/binding/record/record-store.ts';
 import type { AgentContext } from '../agent-context.ts';
 import type { StepBody } from '../step-runner/step.ts';
+import { refuseOtherBackend, requireBackend } from './backend-in-use.ts';
 import { hookVariables } from './hook-environment.ts';
 import { runHook, waitForPreviousHook, type HookResult } from './hook-runner.ts';
 import { outputTerms } from './output-terms.ts';
-import { hasCode } from '../../core/errors.ts';
-import { refuseOtherBackend, requireBackend } from './backend-in-use.ts';
 
 /**
  * How long a step's first attempt waits for processes that the previous hook left behind. It then

@@ -20,8 +20,8 @@ import {
   rolloutIdOf,
 } from '../../core/ids.ts';
 import { instanceText } from '../../core/text/instance-text.ts';
-import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { KeptRun } from '../../schemas/checkpoint/kept-run.ts';
+import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { RolloutPolicy } from '../../schemas/rollout-policy.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import type { ClusterStatus, MigrationStatus } from '../../workflows/messages.ts';

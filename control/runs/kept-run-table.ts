@@ -1,6 +1,5 @@
 /** Keeps each run's standing decisions and a rollout's input, by its workflow id and its own id. */
-import { keptRunSchema } from '../../schemas/checkpoint/kept-run.ts';
-import type { KeptRun } from '../../schemas/checkpoint/kept-run.ts';
+import { keptRunSchema, type KeptRun } from '../../schemas/checkpoint/kept-run.ts';
 import { count, text } from '../store/control-tables.ts';
 import type { Row, StoreDatabase } from '../store/store-database.ts';
 

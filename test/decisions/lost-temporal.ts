@@ -4,9 +4,9 @@ import { defaultPayloadConverter, WorkflowNotFoundError } from '@temporalio/comm
 
 import type { ControlStore } from '../../control/store/control-store.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
+import type { KeptRun } from '../../schemas/checkpoint/kept-run.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import { auditFact } from '../control/open-store.ts';
-import type { KeptRun } from '../../schemas/checkpoint/kept-run.ts';
 
 /** @param fleets the pinned configurations of the fleets that its list has */
 export function temporalWith(fleets: { running?: string; closed?: string } = {}): Client {

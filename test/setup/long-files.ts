@@ -343,6 +343,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/replica/low-space.test.ts':
     'workflows/low-space and activities/steps/full-disk have the rules',
   'e2e/replica/replacement.test.ts': 'activities/steps/replacement has the steps',
+  'e2e/replica/safeguards.test.ts': 'simulation/scripted/safeguards has the decisions',
   'e2e/replica/watched-end.test.ts': 'cli/watch has the exit codes',
   'e2e/schedules/commands.test.ts':
     'e2e/fleet/schedules has real schedules, and simulation/scripted/schedule the rules',

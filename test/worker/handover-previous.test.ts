@@ -11,8 +11,8 @@ import { holdId, isInherited, type Hold } from '../../core/migration/holds.ts';
 import { without } from '../../core/without.ts';
 import { checkpointSchema, type Checkpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import { earlierRun, type EarlierRun } from '../../worker/control/handover/earlier-run.ts';
-import type { Operation } from '../../workflows/messages.ts';
 import { successorOf } from '../../worker/control/handover/successor.ts';
+import type { Operation } from '../../workflows/messages.ts';
 import { and, eventsOf, namesOf, whole } from './earlier-runs.ts';
 
 interface Shown {

@@ -1,9 +1,9 @@
 /** Carries out what a rollout does next. */
-import { safeguardsOf } from '../../core/migration/safeguards.ts';
 import { workflowInfo } from '@temporalio/workflow';
 
 import { contractVersion } from '../../core/ids.ts';
 import { memberAttemptOf, memberMigrationId } from '../../core/migration/member-input.ts';
+import { safeguardsOf } from '../../core/migration/safeguards.ts';
 import { hasTrait } from '../../core/raft/programs.ts';
 import { isSameRaftId } from '../../core/raft/raft-id.ts';
 import type { ActionTable } from '../shared/actions.ts';
@@ -33,7 +33,6 @@ import { takeOver, verifyRecord } from './checkpoint.ts';
 import { dropMember, giveUpDeleted } from './departures.ts';
 import { checkBeforeFinalize } from './finalize-check.ts';
 import { checkAgainMs } from './group-risk.ts';
-import { takeKeptHold } from './kept-holds.ts';
 import { askAtOnce, awaitOnlyOutcome, stopAsking } from './member/contact.ts';
 import { markHandled } from './member/failure.ts';
 import { decideFinalize, grantPermission, noteFinalizeSent } from './member/ordered.ts';
@@ -58,9 +57,10 @@ import { noteFinding, requirePreflight, rollbackOf, rollsBackAll } from './parts
 import { noteVerified } from './parts/takeover.ts';
 import { holdLeader, noteTransfer } from './parts/transfer.ts';
 import { preflight } from './preflight.ts';
-import { repeatRequests, takeOrder, type ClusterLog } from './requests.ts';
+import type { ClusterLog } from './requests.ts';
 import { allFound, beginSecondStep } from './results.ts';
 import { rollBack } from './rollbacks.ts';
+import { repeatRequests, takeKeptHold, takeOrder } from './serving.ts';
 import {
   memberNamed,
   membersAt,

@@ -11,7 +11,8 @@ import { startLine } from './audit-lines.ts';
 import { stateFrom, storedCluster, type Found } from './checkpoint.ts';
 import { requireSlot } from './parts/fleet-link.ts';
 import { isOver } from './parts/stages.ts';
-import { applyLogged, cancelCluster, serveCluster, type ClusterLog } from './requests.ts';
+import type { ClusterLog } from './requests.ts';
+import { applyLogged, cancelCluster, serveCluster } from './serving.ts';
 import { ClusterState } from './state.ts';
 
 export function firstState(

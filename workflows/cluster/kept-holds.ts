@@ -4,25 +4,12 @@
  * cluster may wake before its fleet.
  */
 import type { HeldAction } from '../../core/migration/hold-table.ts';
-import { isInherited, type KeptHold } from '../../core/migration/holds.ts';
-import { type HoldQuestion, standingFreezes } from '../shared/hold-check.ts';
+import { standingFreezes, type HoldQuestion } from '../shared/hold-check.ts';
 import type { ClusterAction } from './action.ts';
 import { finalizeOf } from './held.ts';
-import { type ClusterLog, takeOrder } from './requests.ts';
-import type { ClusterState } from './state.ts';
-import { memberNamed, rolloutOf } from './state.ts';
-
-/** Applies the hold as the original pause request, so that it counts once if both arrive. */
-export function takeKeptHold(state: ClusterState, log: ClusterLog, hold: KeptHold): void {
-  const { kind: _kind, ...request } = hold;
-  // The resume may have lifted the fleet's hold since the store was read.
-  if (isInherited(hold) && isResumePending(state)) return;
-  takeOrder(state, log, { ...request, order: 'pause' });
-}
-
-function isResumePending({ log }: ClusterState): boolean {
-  return log.lines.some(({ request }) => request?.name === 'resume');
-}
+import type { ClusterLog } from './requests.ts';
+import { isResumePending, takeKeptHold } from './serving.ts';
+import { memberNamed, rolloutOf, type ClusterState } from './state.ts';
 
 export function holdQuestion(state: ClusterState, log: ClusterLog): HoldQuestion {
   return {

@@ -13,7 +13,7 @@ import {
 } from './member/progress.ts';
 import { isOpen, isSoaking, migrationEffect, type Member, type Rollback } from './members.ts';
 import { areFound, endPreflight, rollsBackAll } from './parts/stages.ts';
-import { Takeover } from './parts/takeover.ts';
+import type { Takeover } from './parts/takeover.ts';
 import { noteTransfer } from './parts/transfer.ts';
 import { rollBack } from './rollbacks.ts';
 import { lastCutover, memberNamed, membersAt, type ClusterState } from './state.ts';

@@ -221,7 +221,7 @@ function haveReported(state: FleetState): boolean {
 
 /** Applies the requests that an earlier workflow has accepted, or that this one has postponed. */
 export function repeatRequests(state: FleetState, log: FleetLog): void {
-  repeatUpdates<FleetState, FleetRequests>(state, {
+  repeatUpdates<FleetRequests>(state, {
     apply: (request) => applyLogged(state, request),
     accept: (request) => accept(state, log, request),
   });

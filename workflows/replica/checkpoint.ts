@@ -17,7 +17,7 @@ import { needsStore, noteRead, noteRestored } from '../shared/stored-run.ts';
 import { isOwned } from './ownership.ts';
 import {
   allowOverrides,
-  Controls,
+  type Controls,
   restoreOwnPauses,
   restorePauses,
   throttleTo,

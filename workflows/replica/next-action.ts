@@ -25,7 +25,6 @@ import { alarmName } from '../../core/migration/host-alarms.ts';
 import { defaultRescueSeconds } from '../../core/migration/rescue.ts';
 import { soakWords } from '../../core/migration/sighting.ts';
 import { decisionIn } from '../../core/migration/step-facts.ts';
-import { durationText } from '../../core/text/amount-text.ts';
 import {
   isInTransition,
   isNodeDown,
@@ -36,6 +35,7 @@ import {
   type Phase,
   type StepPhase,
 } from '../../core/phases.ts';
+import { durationText } from '../../core/text/amount-text.ts';
 import { lastEnd, waitFor, waitingSince } from '../shared/actions.ts';
 import type { ReplicaAction } from './action.ts';
 import { unlessOutdated } from './earlier-agent.ts';
@@ -53,13 +53,13 @@ import { soakEndsMs } from './soak-time.ts';
 import {
   isApproved,
   isAtRisk,
-  skipsHealthCheck,
   isSoaking,
   modeOf,
   phaseOf,
   positionOf,
   requestedDirection,
   sightingOf,
+  skipsHealthCheck,
   soakProblemOf,
   type ReplicaState,
 } from './state.ts';

@@ -207,7 +207,7 @@ export function serveReplica(state: ReplicaState, log: MigrationLog, kept: Keepi
       take(state, given);
       state.news += 1;
     };
-  repeatUpdates<ReplicaState, ReplicaRequests>(state, { apply, accept });
+  repeatUpdates<ReplicaRequests>(state, { apply, accept });
   serveSignals(
     state,
     [

@@ -9,11 +9,11 @@ import type {
   Marked,
   ProofName,
 } from '../../activities/contract.ts';
-import type { Sighting } from '../../cli/enroll/replacements.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import { safeguardsOf } from '../../core/migration/safeguards.ts';
 import { lastSighting } from '../../core/migration/sighting.ts';
 import type { TightSpace } from '../../core/migration/space-budget.ts';
+import type { Sighting } from '../../core/migration/step-facts.ts';
 import {
   forwardStart,
   isInTransition,

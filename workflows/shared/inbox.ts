@@ -37,8 +37,8 @@ export function serveSignals(
 }
 
 /** Applies the updates of the inbox. They were checked when the run accepted them. */
-export function repeatUpdates<State extends Requestable & WithInbox, Requests>(
-  state: State,
+export function repeatUpdates<Requests>(
+  state: Requestable & WithInbox,
   { apply, accept }: Readonly<Record<'apply' | 'accept', (one: PendingRequest<Requests>) => void>>,
 ): void {
   for (const { kind, ...message } of takeFromInbox(state, (one) => one.kind !== 'signal')) {

@@ -4,14 +4,14 @@ import { join } from 'node:path';
 
 import { describe, expect, test } from 'vitest';
 
-import { instanceUris } from '../../../cli/options/instance-options.ts';
 import { gatherFindings } from '../../../activities/preflight/findings.ts';
 import { checkHooks } from '../../../activities/preflight/hook-checks.ts';
-import { hooksSchema } from '../../../schemas/agent-config.ts';
-import { replica } from '../steps/machine-driver.ts';
+import { instanceUris } from '../../../cli/options/instance-options.ts';
 import { findingText } from '../../../cli/text/plan-text.ts';
+import { hooksSchema } from '../../../schemas/agent-config.ts';
 import { mayFormat, mountImage } from '../../setup/full-disk.ts';
 import { mayMount } from '../../setup/may-mount.ts';
+import { replica } from '../steps/machine-driver.ts';
 import { families, mountNew, planMachine } from './plan-machine.ts';
 
 test.runIf(mayMount()).each([

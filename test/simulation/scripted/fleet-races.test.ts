@@ -5,7 +5,7 @@ import type { FleetCluster } from '../../../workflows/fleet/clusters.ts';
 import type { FleetLog } from '../../../workflows/fleet/requests.ts';
 import type { ClusterRollouts } from '../../../workflows/fleet/rollouts.ts';
 import type { FleetState } from '../../../workflows/fleet/state.ts';
-import type { Begun, Described } from '../../workflows/fleet-states.ts';
+import { continuation, type Begun, type Described } from '../../workflows/fleet-states.ts';
 import type { WorkflowRun } from '../temporal/workflow-run.ts';
 import { inWorkflow } from './in-workflow.ts';
 import { minuteMs, openFleet } from './open-fleet.ts';
@@ -18,8 +18,7 @@ const { fleetLine } = await import('../../../workflows/fleet/audit-lines.ts');
 const requests = await import('../../../workflows/fleet/requests.ts');
 const { receiveReport } = await import('../../../workflows/fleet/results.ts');
 const children = await import('../../../workflows/fleet/rollouts.ts');
-const { checkpointOf, foundOf, readStored, storedFleet } =
-  await import('../../../workflows/fleet/checkpoint.ts');
+const { readStored, storedFleet } = await import('../../../workflows/fleet/checkpoint.ts');
 const { AuditLog } = await import('../../../workflows/shared/audit-log.ts');
 const { Outbox } = await import('../../../workflows/shared/outbox.ts');
 const { applyRequest } = await import('../../../workflows/shared/requests.ts');
@@ -398,8 +397,7 @@ test('a cancellation is an emergency stop, with a line in the audit log [OPS-3]'
 test('a new run asks only the running clusters that have not reported [OPS-6]', async () => {
   const fleet = await openFleet();
   const clusters: Begun[] = [{}, { said: {} }, { standing: 'failed', absent: true }];
-  const state = stateOf({ clusters, paused: true, announced: 1 });
-  const args = [checkpointOf(state), foundOf(state)];
+  const args = JSON.parse(continuation(stateOf({ clusters, paused: true, announced: 1 })));
   const signalled: string[] = [];
   const { pollers } = fleet.server.activities;
   const poll = pollers.get('');

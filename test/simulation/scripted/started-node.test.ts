@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 
 import type { StepAnswer } from '../../../activities/contract.ts';
-import type { Sighting } from '../../../cli/enroll/replacements.ts';
+import type { Sighting } from '../../../core/migration/step-facts.ts';
 import type { MigrationStatus } from '../../../workflows/messages.ts';
 import { adding, answering, refusingOnce } from './agent-answers.ts';
 import { minuteMs, openFleet } from './open-fleet.ts';

@@ -8,7 +8,7 @@ import { without } from '../../../core/without.ts';
 import type { EarlierRun } from '../../../worker/control/handover/earlier-run.ts';
 import { newestCheckpoint } from '../../../worker/control/handover/read-checkpoint.ts';
 import { rankOf, successorOf } from '../../../worker/control/handover/successor.ts';
-import { Server } from './server.ts';
+import type { Server } from './server.ts';
 import { overTheWire, type WorkflowRun } from './workflow-run.ts';
 
 /** Parts go before their parents, and each takes a moment. @param onRun called just before */

@@ -72,7 +72,8 @@ export function collectedTerms(
   run: EarlierRun,
   first: Signed & WithSiteTerms,
 ): Pick<KeptRun, 'signed' | 'site'> {
-  const received = run.messages.filter(({ kind }) => kind === 'update' || kind === 'signal');
+  const signals = messagesOf(run, 'signal', 'memberOrder', 'clusterOrder', 'signedOrders');
+  const received = [...messagesOf(run, 'update'), ...signals].toSorted((a, b) => a.at - b.at);
   const all = parsed(carrying, received).map(({ given }) => given);
   const orders = [first, ...all].flatMap(({ signed }) => (signed ? [signed] : []));
   const allowed = all.flatMap(({ allow, site }) => [...allow, ...(site?.allow ?? [])]);
