@@ -7,10 +7,11 @@ import { openRollout } from './open-rollout.ts';
 
 const { clusterActions } = await import('../../../workflows/cluster/actions.ts');
 const { amend } = await import('../../../workflows/cluster/amendment.ts');
-const { holdQuestion, takeKeptHold } = await import('../../../workflows/cluster/kept-holds.ts');
+const { holdQuestion } = await import('../../../workflows/cluster/kept-holds.ts');
+const { cancelCluster, takeKeptHold, takeOrder } =
+  await import('../../../workflows/cluster/serving.ts');
 const { HoldCheck } = await import('../../../workflows/shared/hold-check.ts');
-const { cancelCluster, clusterRequests, takeOrder } =
-  await import('../../../workflows/cluster/requests.ts');
+const { clusterRequests } = await import('../../../workflows/cluster/requests.ts');
 const { rollBack } = await import('../../../workflows/cluster/rollbacks.ts');
 const states = await import('../../../workflows/cluster/state.ts');
 const { asked, reports, soaks, waiting } = await import('../../workflows/cluster-rows.ts');
