@@ -1,6 +1,6 @@
 /**
- * Binds an accepted loss to the writes that its question has shown (CUT-26). A step that asks has no
- * result in the record, so the journal keeps the question.
+ * Binds an accepted loss to the writes that its question has shown (CUT-26). A step that asks has
+ * no result in the record, so the journal keeps the question.
  */
 import type { Loss } from '../../../core/migration/losses.ts';
 import type { Migration } from '../../../storage/binding/migration/copies.ts';
@@ -39,7 +39,7 @@ export async function noteOffer(inspection: Inspection, offer: Offer): Promise<v
   });
 }
 
-/** How often the loss had been accepted when it was last offered; null if that was for other states. */
+/** How often the loss had been accepted at its last offer; null if that showed other states. */
 async function acceptancesAtOffer(
   { context, migration }: Inspection,
   { loss, states }: Offer,

@@ -1,4 +1,4 @@
-/** Shows what a server itself, or one of its hooks, has said about a failure. It goes only to the terminal. */
+/** Shows what a server or its hook has said about a failure. It goes only to the terminal. */
 import type { ClusterReportSeen } from '../../../client/temporal/cluster-client.ts';
 import { messageOf } from '../../../core/errors.ts';
 import { commandsNamedIn } from '../../../core/text/output-file.ts';

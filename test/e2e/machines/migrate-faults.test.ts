@@ -122,7 +122,8 @@ describe.skipIf(isMissing)('migrate', { timeout: timeLimits.longJourney }, () =>
     const setStart = async (hook: object): Promise<void> => {
       const change = `const fs = require('fs'), file = process.argv[2];
         const config = JSON.parse(fs.readFileSync(file, 'utf8'));
-        for (const { hooks } of Object.values(config.replicas)) hooks.start = ${JSON.stringify(hook)};
+        for (const { hooks } of Object.values(config.replicas))
+          hooks.start = ${JSON.stringify(hook)};
         fs.writeFileSync(file, JSON.stringify(config));`;
       await operator.write('/tmp/change.cjs', change);
       await operator.run(

@@ -101,7 +101,7 @@ export function requestAbandon({ controls }: Whole, decision: Decision): void {
   controls.abandon = decision;
 }
 
-/** A start that is repeated has today's safeguards, but the rollout keeps those that it began with. */
+/** A repeated start has today's safeguards, but the rollout keeps those that it began with. */
 export function restoreTerms({ controls }: Whole, stored: SiteTerms): void {
   controls.site = withSafeguards(addOverrides(controls, stored.allow), stored);
 }

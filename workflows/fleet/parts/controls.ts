@@ -115,7 +115,7 @@ export function allowOverrides({ controls }: Whole, names: readonly Override[]):
   controls.site = addOverrides(controls, names);
 }
 
-/** A start that is repeated has today's safeguards, but the rollout keeps those that it began with. */
+/** A repeated start has today's safeguards, but the rollout keeps those that it began with. */
 export function restoreTerms({ controls }: Whole, stored: SiteTerms): void {
   controls.site = withSafeguards(addOverrides(controls, stored.allow), stored);
 }
