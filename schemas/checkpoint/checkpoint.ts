@@ -4,7 +4,7 @@
  * for a resume. Everything else is found again, in the machines' records and the parts' reports.
  *
  * Later releases read this format, so a change of a field's meaning needs a new version, a reader
- * for this one, and golden files (test/golden/checkpoints/).
+ * for this one, and golden files (test/golden/checkpoints-1.json).
  */
 import { z } from 'zod';
 
