@@ -56,7 +56,7 @@ export class WritingCluster {
     this.#writer = new KvWriter(this.#kv, 'upgrade');
   }
 
-  /** The earlier release begins a live migration, which asks before its cutover and its finalize. */
+  /** The earlier release begins a live rollout that needs an approval and a finalize. */
   async startRollout(): Promise<void> {
     const declared = members.map((member) => {
       const source = `local://${this.#kv.directory(member)}/storage`;
