@@ -15,7 +15,7 @@ export async function lostRollouts(
   sources: RunSources,
   store: ControlStore,
 ): Promise<InterruptedRun[]> {
-  const { subjects, fleets = [] } = await openRollouts(store);
+  const { subjects, fleets } = await openRollouts(store);
   const parts = new Set(fleets.flatMap((fleet) => fleet.parts));
   const lost: InterruptedRun[] = [];
   for (const workflowId of subjects.filter((subject) => !parts.has(subject))) {

@@ -1,6 +1,7 @@
 /** Builds the start of the workflow that continues an interrupted rollout (OPS-16). */
 import { fail } from '../../core/errors.ts';
 import { strictTerms, type WithSiteTerms } from '../../core/migration/overrides.ts';
+import { withSafeguards } from '../../core/migration/safeguards.ts';
 import type { Signed } from '../../core/signed-orders.ts';
 import { subjectText } from '../../core/view/interruption.ts';
 import { checkpointSchema, type FleetCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
@@ -104,11 +105,12 @@ function ofFleet(
   const { root = null, ...pinned } = recalled?.details?.pinned ?? {};
   const { snapshot, policy, requestedBy } = { ...(start ?? state?.request ?? first), ...pinned };
   if (snapshot === undefined || policy === undefined || requestedBy === undefined) return null;
-  const { site = strictTerms, signed }: WithSiteTerms & Signed = recalled?.kept ?? {
-    ...first,
-    ...state,
-    ...state?.controls,
-  };
+  const { site = withSafeguards(strictTerms, {}), signed }: WithSiteTerms & Signed =
+    recalled?.kept ?? {
+      ...first,
+      ...state,
+      ...state?.controls,
+    };
   const fleet = workflowId.slice('fleet/'.length);
   const request = {
     fleet,

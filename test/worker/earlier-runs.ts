@@ -1,6 +1,6 @@
 /**
- * The runs that earlier releases left, and messages to add to them. A history that is cut after an event is
- * what an upgrade at that moment finds.
+ * The runs that earlier releases left, and messages to add to them. A history that is cut after an
+ * event is what an upgrade at that moment finds.
  */
 import { readFileSync } from 'node:fs';
 import { gunzipSync } from 'node:zlib';

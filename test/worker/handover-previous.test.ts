@@ -1,6 +1,6 @@
 /**
- * The handover of real runs of 0.16.0. `statuses.json` has what that release showed of each run when
- * its history was recorded.
+ * The handover of real runs of 0.16.0. `statuses.json` has what that release showed of each run
+ * when its history was recorded.
  */
 import { readdirSync, readFileSync } from 'node:fs';
 

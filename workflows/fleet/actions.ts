@@ -22,9 +22,8 @@ import {
 } from './parts/queue.ts';
 import { addEffect, countEnded } from './parts/tally.ts';
 import { noteWave } from './parts/waves.ts';
-import { takeKeptHold, type FleetLog } from './requests.ts';
+import { takeKeptHold, type FleetRun } from './requests.ts';
 import { endCluster, noteRolledBack, skipBlocked, startAgain } from './results.ts';
-import type { ClusterRollouts } from './rollouts.ts';
 import {
   clusterNamed,
   clustersAt,
@@ -43,13 +42,6 @@ const pageClusters = 100;
 
 /** An adopted cluster that has not reported within this time counts as in progress. */
 const firstReportsMs = 30_000;
-
-/** The context that the actions of a run share. */
-export interface FleetRun {
-  readonly state: FleetState;
-  readonly rollouts: ClusterRollouts;
-  readonly log: FleetLog;
-}
 
 export const fleetActions: ActionTable<FleetRun, FleetActions> = {
   wait: ({ state }, { untilMs }) => untilNews(state, untilMs),

@@ -31,7 +31,6 @@ import {
 import { storeCalls } from '../shared/store-calls.ts';
 import { needsStore, untilDurable } from '../shared/stored-run.ts';
 import { fleetAccounts, ownAccount } from './accounts.ts';
-import type { FleetRun } from './actions.ts';
 import { fleetLine } from './audit-lines.ts';
 import { isPaused, isUnread, type FleetCluster } from './clusters.ts';
 import {
@@ -46,6 +45,7 @@ import {
 import { addSkips } from './parts/queue.ts';
 import { approveWaves } from './parts/waves.ts';
 import { endCluster, isUnfollowed, receiveReport, requestFinalize } from './results.ts';
+import type { ClusterRollouts } from './rollouts.ts';
 import {
   areFound,
   clusterNamed,
@@ -63,6 +63,13 @@ import {
 import { fleetStatus, stageOf } from './status.ts';
 
 export type FleetLog = AuditLog<PendingRequest<FleetRequests>>;
+
+/** The context that the actions of a run share. */
+export interface FleetRun {
+  readonly state: FleetState;
+  readonly rollouts: ClusterRollouts;
+  readonly log: FleetLog;
+}
 
 /** These move nothing forward, so they do not wait for the audit log. */
 const atOnce: readonly (keyof FleetRequests)[] = ['pause', 'stop', 'allow', 'throttle', 'abandon'];

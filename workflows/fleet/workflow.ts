@@ -21,7 +21,7 @@ import { unlessAbandoned } from '../shared/audit-log.ts';
 import { HoldCheck } from '../shared/hold-check.ts';
 import { needsStore } from '../shared/stored-run.ts';
 import { untilNews } from '../shared/wait-for-event.ts';
-import { fleetActions, type FleetRun } from './actions.ts';
+import { fleetActions } from './actions.ts';
 import { noteStalls } from './attention.ts';
 import { fleetLine } from './audit-lines.ts';
 import { begin } from './beginning.ts';
@@ -30,7 +30,7 @@ import { holdQuestion, noteFrozenWave } from './frozen.ts';
 import { alarmMs, nextAction } from './next-action.ts';
 import { endLifting } from './parts/controls.ts';
 import { knownEffect } from './parts/tally.ts';
-import { repeatRequests } from './requests.ts';
+import { repeatRequests, type FleetRun } from './requests.ts';
 import { sendNotices, show, showFleet, showMissing } from './shown.ts';
 import { clustersAt, countsOf, notify } from './state.ts';
 

@@ -91,8 +91,8 @@ function requestsOf({ decided, soak }: ReplicaState): KeptProgress {
 }
 
 /**
- * The checkpoint as a resume needs it. A resume retries a failure, and the migration and its rollout
- * decide their own requests again. Undefined while there is nothing to store, so that most
+ * The checkpoint as a resume needs it. A resume retries a failure, and the migration and its
+ * rollout decide their own requests again. Undefined while there is nothing to store, so that most
  * members write only in their soak.
  */
 export function storedMigration(

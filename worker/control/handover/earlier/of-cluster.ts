@@ -100,7 +100,7 @@ function keptByState(run: EarlierRun, earlier: EarlierCluster): Received[] {
   ];
 }
 
-/** The policy decides its own finalize again, and that of a wave stays one, which a freeze holds. */
+/** The policy decides its own finalize again. A wave's stays one, so that a freeze holds it. */
 function unsentFinalizes(run: EarlierRun, { members = [] }: EarlierCluster): Received[] {
   return members.flatMap(({ spec, ordered }) => {
     const { by, sentMs, isAutomatic, isOfWave, isRequested } = ordered?.final ?? {};
@@ -193,7 +193,7 @@ const transfer = z.object({ replica: z.object({ member: z.string() }) });
 
 /**
  * Each further step-down would cost the group an election, so only a resume allows one. A rollout
- * that holds its leader writes a `stop` line after the last transfer, and no member has failed then.
+ * that holds its leader writes a `stop` line after the last transfer, and no member has failed.
  */
 function heldLeaderOf(
   run: EarlierRun,

@@ -106,7 +106,7 @@ export function argumentOf<Read>(
   return (state.version === undefined ? forms.parted : forms.numbered).parse(state);
 }
 
-/** 0.1.0 adds `carried` to its request. The states up to 0.15.0 are numbered, and 0.16.0's is not. */
+/** 0.1.0 adds `carried` to its request. Only the states up to 0.15.0 are numbered. */
 const outline = z.object({
   carried: z.object({}).optional(),
   state: z.looseObject({ version: z.literal([1, 2, 3]).optional() }).optional(),

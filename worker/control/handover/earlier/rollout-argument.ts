@@ -1,4 +1,4 @@
-/** The arguments with which a cluster or a fleet of 0.1.0 to 0.16.0 has begun or continued. Pure. */
+/** The arguments with which a rollout of 0.1.0 to 0.16.0 has begun or continued. Pure. */
 import { z } from 'zod';
 
 import { clusterRolloutSchema } from '../../../../schemas/cluster-rollout.ts';

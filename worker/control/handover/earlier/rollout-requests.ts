@@ -1,4 +1,4 @@
-/** The requests to a cluster or a fleet from before 0.17.0 that the control store may lack. Pure. */
+/** The requests to a rollout from before 0.17.0 that the control store may lack. Pure. */
 import { z } from 'zod';
 
 import { authored, isInherited, withHold, type Hold } from '../../../../core/migration/holds.ts';
@@ -25,7 +25,7 @@ export function handedOverOf({ request, log }: Earlier): Earlier['request']['han
   return log === undefined ? request.handedOver : undefined;
 }
 
-/** The requests in the run's argument that had not taken effect, or whose lines were not written. */
+/** The argument's requests that had not taken effect, or whose lines were not written. */
 export function unwritten(run: EarlierRun, earlier: Earlier): Received[] {
   const handed = (handedOverOf(earlier)?.requests ?? []).map(({ name, given, isLogged }) => ({
     ...fromState(run, name, given),
