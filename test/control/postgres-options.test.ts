@@ -29,13 +29,8 @@ const certificates = `
   new='openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes'
   for name in ca other; do $new -subj /CN=$name -keyout $name.key -out $name.crt; done
   signed="$new -CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE"
-<<<<<<< HEAD
   names=subjectAltName=DNS:${named},IP:${remote}
   $signed -subj /CN=server -keyout server.key -out server.crt -addext $names
-=======
-  $signed -subj /CN=server -keyout server.key -out server.crt \\
-    -addext subjectAltName=DNS:${named},IP:${remote}
->>>>>>> 08f4ccd7 (Break an import cycle, and give a resumed earlier fleet no new default)
   $signed -subj /CN=client -keyout client.key -out client.crt
   printf '[ca]\\ndefault_ca=c\\n[c]\\ndatabase=index\\ndefault_md=sha256\\ndefault_crl_days=1\\n' >ca.conf
   touch index; ca='openssl ca -config ca.conf -cert ca.crt -keyfile ca.key'
