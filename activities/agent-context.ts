@@ -2,6 +2,7 @@
 import { fail } from '../core/errors.ts';
 import { contractVersion, inPlaceContractVersion, parseReplica, replicaText } from '../core/ids.ts';
 import type { Log } from '../core/log.ts';
+import { lastSighting } from '../core/migration/sighting.ts';
 import type { AgentConfig } from '../schemas/agent-config.ts';
 import type { BindingRecord } from '../schemas/binding-record.ts';
 import { familiesBetween } from '../storage/binding/fences/in-place.ts';
@@ -87,6 +88,7 @@ export function presentView(record: BindingRecord): BindingView {
 export function viewOf(record: BindingRecord, migrationId: string): BindingView {
   const { migration, lastEnded, lease, generation, token } = record;
   const ended = migration === null && lastEnded?.id === migrationId;
+  const seen = lastSighting(migration?.results ?? []);
   return {
     lease,
     generation,
@@ -101,6 +103,7 @@ export function viewOf(record: BindingRecord, migrationId: string): BindingView 
     primary: { log: record.primary.uris.log, parkedTag: record.primary.parkedTag },
     rollingBack: migration ? migration.rollback !== null : lastEnded?.result === 'rolled-back',
     ...(migration?.rollback && { rollbackReason: migration.rollback.reason.slice(0, 1000) }),
+    ...(seen && { seen }),
     lastEnded: lastEnded?.id ?? null,
     ...(migration &&
       isInPlace(migration) && {

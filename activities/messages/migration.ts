@@ -138,6 +138,8 @@ export interface BindingView {
   readonly rollingBack: boolean;
   /** Why it is rolling back, according to the record. Absent from earlier releases. */
   readonly rollbackReason?: string;
+  /** What the probe after the node's last start has seen, for a workflow that was not there. */
+  readonly seen?: Sighting;
   /**
    * Says which side the replica is on during a migration in place, whose URIs may not tell the
    * sides apart. Present only while such a migration owns the replica.

@@ -367,7 +367,7 @@ export function soakProblemOf({ soak, node }: ReplicaState): string | null {
 
 /** How much the agent has seen of the node since its last start; undefined if it has not looked. */
 export function sightingOf(state: ReplicaState): Sighting | undefined {
-  const ofProbe = lastSighting(state.steps.results);
+  const ofProbe = lastSighting(state.steps.results) ?? state.view?.seen;
   return isSoaking(state) ? (state.soak.seen ?? ofProbe) : ofProbe;
 }
 

@@ -5,7 +5,7 @@ import type { FleetCluster } from '../../../workflows/fleet/clusters.ts';
 import type { FleetLog } from '../../../workflows/fleet/requests.ts';
 import type { ClusterRollouts } from '../../../workflows/fleet/rollouts.ts';
 import type { FleetState } from '../../../workflows/fleet/state.ts';
-import { continuation, type Begun, type Described } from '../../workflows/fleet-states.ts';
+import type { Begun, Described } from '../../workflows/fleet-states.ts';
 import type { WorkflowRun } from '../temporal/workflow-run.ts';
 import { inWorkflow } from './in-workflow.ts';
 import { minuteMs, openFleet } from './open-fleet.ts';
@@ -23,7 +23,8 @@ const { AuditLog } = await import('../../../workflows/shared/audit-log.ts');
 const { Outbox } = await import('../../../workflows/shared/outbox.ts');
 const { applyRequest } = await import('../../../workflows/shared/requests.ts');
 const { report } = await import('../../workflows/fleet-rows.ts');
-const { decision, described, ordersOf, unread } = await import('../../workflows/fleet-states.ts');
+const { continuation, decision, described, ordersOf, unread } =
+  await import('../../workflows/fleet-states.ts');
 const { condition, sleep } = await import('../boundaries/temporal-workflow.ts');
 
 const prod = 'fleet/prod';

@@ -41,6 +41,20 @@ test('no status says that the node runs until something shows it [SITE-18] [SITE
   expect(unseen(fleet)).toEqual([]);
 });
 
+test('a resumed run takes what the agent has seen from the record [SITE-18]', async () => {
+  const fleet = await openFleet();
+  const policy = { soakSeconds: 3600 };
+  await fleet.waits(fleet.migrate('c1/n1', policy), 'soak');
+  fleet.server.terminate(run);
+  answering(fleet, /./, async (real) => {
+    const answer = await real();
+    const view = answer?.['view'] as object | undefined;
+    return view ? { ...answer, view: { ...view, seen: 'nothing' } } : answer;
+  });
+  const reason = await fleet.waits(fleet.migrate('c1/n1', policy), 'soak');
+  expect(reason).toContain('nothing shows that the node runs');
+});
+
 test('the status of a rollback says what the agent has not seen [SITE-18]', async () => {
   const fleet = await openFleet();
   probesSee(fleet, 'node');
