@@ -1,6 +1,4 @@
 /** Makes a fleet's first state, installs its handlers, and starts what records it. */
-import { CancellationScope } from '@temporalio/workflow';
-
 import type { FleetCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import type { MigrateFleetRequest } from '../messages.ts';
 import { AuditLog } from '../shared/audit-log.ts';
@@ -9,7 +7,7 @@ import { Outbox } from '../shared/outbox.ts';
 import { takeSigned } from '../shared/signed-orders.ts';
 import { keepStored, wasStored } from '../shared/stored-run.ts';
 import { checkpointOf, stateFrom, storedFleet, type Found } from './checkpoint.ts';
-import { applyLogged, cancelFleet, serveFleet, type FleetLog, type FleetRun } from './requests.ts';
+import { applyLogged, serveFleet, type FleetLog, type FleetRun } from './requests.ts';
 import { ClusterRollouts } from './rollouts.ts';
 import { signalInBatches } from './signal-batches.ts';
 import { FleetState } from './state.ts';
@@ -32,6 +30,5 @@ export function begin(
   // Reports may have come with the start.
   serveFleet(run, isStored);
   keepMarked(argument, () => checkpointOf(state));
-  CancellationScope.current().cancelRequested.catch(() => cancelFleet(state, log));
   return { run, isStored };
 }

@@ -30,7 +30,7 @@ import { holdQuestion, noteFrozenWave } from './frozen.ts';
 import { alarmMs, nextAction } from './next-action.ts';
 import { endLifting } from './parts/controls.ts';
 import { knownEffect } from './parts/tally.ts';
-import { repeatRequests, type FleetRun } from './requests.ts';
+import { cancelFleet, repeatRequests, type FleetRun } from './requests.ts';
 import { sendNotices, show, showFleet, showMissing } from './shown.ts';
 import { clustersAt, countsOf, notify } from './state.ts';
 
@@ -38,8 +38,13 @@ export async function migrateFleet(
   argument: MigrateFleetRequest | FleetCheckpoint,
   found?: Found,
 ): Promise<MigrateFleetResult> {
-  const { run, isStored } = begin(argument, found);
-  return CancellationScope.nonCancellable(() => migrate(run, isStored));
+  const { cancelRequested } = CancellationScope.current();
+  // The beginning starts the loops that deliver orders, which a cancellation must not end.
+  return CancellationScope.nonCancellable(() => {
+    const { run, isStored } = begin(argument, found);
+    cancelRequested.catch(() => cancelFleet(run.state, run.log));
+    return migrate(run, isStored);
+  });
 }
 
 async function untilEnd(run: FleetRun): Promise<RolloutOutcome> {

@@ -84,7 +84,7 @@ describe.for(['built-in adapter', 'example script'])('the %s for braft', (kind) 
             ? { kind: 'braft', peer: `127.0.0.1:${port}:0` }
             : {
                 kind: 'exec',
-                status: command('status'),
+                status: { ...command('status'), showOutput: true },
                 transferLeadership: {
                   ...command('transfer', '--braft-cli', cli),
                   showOutput: true,
