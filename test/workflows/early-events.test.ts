@@ -6,6 +6,7 @@ import { gunzipSync } from 'node:zlib';
 import { NativeConnection, Worker } from '@temporalio/worker';
 import { describe, expect, onTestFinished, test } from 'vitest';
 
+import { markActivities } from '../../activities/control/mark-checkpoint.ts';
 import { queryRun } from '../../client/temporal/run-query.ts';
 import { replicaWorkflowId } from '../../core/ids.ts';
 import { quiet } from '../../core/log.ts';
@@ -24,6 +25,9 @@ const withinMs = 60_000;
 
 const workflowTaskTimeout = '5s';
 
+/** A lock marks its checkpoint by a local activity. */
+const marking = { activities: markActivities, enableNonLocalActivities: false };
+
 /** The lock of a group, which notes the workflow's time when it is granted. */
 async function idleLock(bundle: { readonly code: string }) {
   installRuntime(quiet);
@@ -34,7 +38,13 @@ async function idleLock(bundle: { readonly code: string }) {
   const gate = new PollGate(target.address);
   const connection = await NativeConnection.connect({ address: await gate.listen() });
   const taskQueue = randomUUID();
-  const worker = await createWorker({ connection, namespace, taskQueue, workflowBundle: bundle });
+  const worker = await createWorker({
+    connection,
+    namespace,
+    taskQueue,
+    workflowBundle: bundle,
+    ...marking,
+  });
   const running = worker.run();
   const replica = { cluster: taskQueue, member: 'n1' };
   const workflowId = replicaWorkflowId(replica);
@@ -133,6 +143,7 @@ test.skipIf(missing('temporal'))(
       namespace: target.namespace,
       taskQueue,
       workflowBundle: await workflowBundle(),
+      ...marking,
     };
     const handle = await client.workflow.start('groupLease', {
       workflowId: taskQueue,
