@@ -15,7 +15,7 @@ import { askAgainMs } from './stop-rules.ts';
 export function noteRelease({ machine }: ReplicaState, version = ''): void {
   const { sinceMs = Date.now() } = machine.outdated ?? {};
   if (version === '' || isOlder(version, previousRelease))
-    machine.outdated = { release: version, sinceMs, readMs: Date.now() };
+    machine.outdated = { sinceMs, readMs: Date.now() };
   else delete machine.outdated;
 }
 

@@ -162,7 +162,7 @@ export class MachineState {
   /** The agent's computer; absent until one has answered. */
   computer?: string;
   /** The agent is or may be older than the previous release (earlier-agent.ts). */
-  outdated?: { readonly release: string; readonly sinceMs: number; readonly readMs: number };
+  outdated?: { readonly sinceMs: number; readonly readMs: number };
   /** Another computer has answered for the machine (second-agent.ts). */
   doubt?: {
     /** The wait to show. Null until the first roll call has ended. */
