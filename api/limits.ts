@@ -6,6 +6,8 @@ export const limits = {
   /** The size of a body. An inventory of 10,000 members is about 2 MB and has its own limit. */
   bodyBytes: 256 * kibibyte,
   inventoryBytes: 16 * 1024 * kibibyte,
+  /** The heap of the thread that reads a large body. */
+  readerMebibytes: 512,
   /** The size of a body that lists its clusters, up to 10,000. */
   selectionBytes: 1024 * kibibyte,
   /** The nesting depth of objects and arrays. Valid requests have at most eight levels. */

@@ -21,11 +21,11 @@ import { presentSources, sameInstance } from './current-sources.ts';
 
 export type AskMachines = (hosts: string[]) => Promise<Asked<readonly HostedReplica[]>[]>;
 
-/** @throws `inventory.changed`, `request.exists` */
+/** @throws `inventory.changed`, `request.exists`, `inventory.loss` */
 export async function putInventory(
   store: ControlStore,
   ask: AskMachines,
-  given: InventoryReplacement,
+  given: InventoryReplacement & Required<Pick<InventoryReplacement, 'losses'>>,
 ) {
   const takesAny = given.expected === null || given.expected.includes('*');
   for (;;) {

@@ -26,22 +26,25 @@ export const scheduleTimesSchema = z.union([
 const [byCron, byInterval, once] = scheduleTimesSchema.options;
 
 function orTime(stored: z.ZodNumber): z.ZodType<number, number | string> {
-  const time = z.string().regex(timePattern, 'must be a number, or a time such as 12h or 28d');
+  const must = 'must be a number, or a time such as 12h or 28d';
   return z
-    .union([stored, time])
+    .union([stored, z.string().regex(timePattern, must)], must)
     .transform((given) => (typeof given === 'string' ? secondsOf(given) : given))
     .pipe(stored);
 }
 
 /** The same for a request, which may write seconds as in a policy. */
-export const requestTimesSchema = z.union([
-  byCron,
-  z.strictObject({
-    everySeconds: orTime(byInterval.shape.everySeconds),
-    offsetSeconds: orTime(byInterval.shape.offsetSeconds.unwrap()).default(0),
-  }),
-  once,
-]);
+export const requestTimesSchema = z.union(
+  [
+    byCron,
+    z.strictObject({
+      everySeconds: orTime(byInterval.shape.everySeconds),
+      offsetSeconds: orTime(byInterval.shape.offsetSeconds.unwrap()).default(0),
+    }),
+    once,
+  ],
+  'must have one of "cron", "everySeconds" and "at", such as { cron: ["0 3 * * sun"] }',
+);
 
 export const fleetScheduleSchema = z.strictObject({
   schedule: nameSchema,

@@ -20,6 +20,8 @@ export interface Tokens {
 declare module 'fastify' {
   interface FastifyContextConfig {
     readonly role?: RouteRole;
+    /** The role that suffices with `dryRun=true`. */
+    readonly dryRunRole?: RouteRole;
   }
   interface FastifyRequest {
     principal: Principal | null;
@@ -56,7 +58,7 @@ export class Authentication {
 
   /** @throws `auth.refused`, `auth.proxy-user`, `auth.role`, `auth.origin` */
   readonly authorize = async (request: FastifyRequest, _reply: FastifyReply): Promise<void> => {
-    const { role: required } = request.routeOptions.config;
+    const required = requiredRole(request);
     if (required === 'public') return;
     const { principal } = request;
     if (principal === null) throw this.#refusal(request);
@@ -97,6 +99,11 @@ export class Authentication {
 }
 
 export { allows };
+
+export function requiredRole({ routeOptions, query }: FastifyRequest): RouteRole | undefined {
+  const { role, dryRunRole = role } = routeOptions.config;
+  return (query as { readonly dryRun?: unknown } | null)?.dryRun === 'true' ? dryRunRole : role;
+}
 
 /** The identity that workflows and the audit log record. */
 export function identityOf({ id, name, by }: Principal): string {

@@ -14,7 +14,7 @@ import { allows, grantText, type Grant, type Role } from '../../core/roles.ts';
 import { subjectText } from '../../core/view/interruption.ts';
 import type { ApiContext } from '../context.ts';
 import { storedClusters, type Placement } from '../requests/replica-placement.ts';
-import { identityOf, principalOf } from './authentication.ts';
+import { identityOf, principalOf, requiredRole } from './authentication.ts';
 import { changeKindOf, clusterChangeOf, type ClusterChange } from './cluster-change.ts';
 import { FootprintReader, type ReaderContext } from './footprint-reader.ts';
 import { freezeVerdict, isFreezeRoute } from './freeze-verdict.ts';
@@ -211,9 +211,9 @@ function unlimited(grants: readonly Grant[], required: Role): Grant | undefined 
 }
 
 /** The role of a route that does more than read; otherwise null. */
-function roleOf({ is404, routeOptions }: FastifyRequest): Role | null {
-  const { role = 'admin' } = routeOptions.config;
-  return is404 || role === 'public' || role === 'view' ? null : role;
+function roleOf(request: FastifyRequest): Role | null {
+  const role = requiredRole(request) ?? 'admin';
+  return request.is404 || role === 'public' || role === 'view' ? null : role;
 }
 
 function callOf(request: FastifyRequest): { action: string; actual: string } {

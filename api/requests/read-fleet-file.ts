@@ -4,6 +4,7 @@ import { z } from 'zod';
 import type { ApplyProblem, FleetFile } from '../../client/apply/apply-plan.ts';
 import { declaredBy, type CheckedInventory } from '../../control/inventory/inventory-file.ts';
 import { fleetFileSchema, listedFleetFileSchema } from '../../schemas/fleet-file.ts';
+import { maxProblems, valueAt } from '../../schemas/parsing/generated-values.ts';
 import { checkYaml, type FileProblem } from '../../schemas/parsing/yaml-file.ts';
 import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import { checkReturned } from './read-inventory.ts';
@@ -12,36 +13,36 @@ export type FleetReading =
   | { readonly ok: true; readonly file: FleetFile }
   | { readonly ok: false; readonly problems: readonly FileProblem[] };
 
-const hasList = z.object({ inventory: z.object({ clusters: z.array(z.unknown()) }) });
+type Given = z.infer<typeof fleetFileSchema> | z.infer<typeof listedFleetFileSchema>;
+
+/** A union would report the problems of both forms. */
+function schemaOf(content: unknown): z.ZodType<Given> {
+  const isList = Array.isArray(valueAt(content, ['inventory', 'clusters']));
+  return isList ? listedFleetFileSchema : fleetFileSchema;
+}
 
 export function readFleetFile(text: string): FleetReading {
-  const mapped = checkYaml(text, fleetFileSchema);
-  // A union would report the problems of both forms.
-  const isList = !mapped.ok && checkYaml(text, hasList).ok;
-  const checked = isList ? checkYaml(text, listedFleetFileSchema) : mapped;
+  const checked = checkYaml(text, schemaOf);
   if (!checked.ok) return checked;
   const { value, file } = checked;
   const below = (path: FileProblem['path']): FileProblem['path'] => ['inventory', ...path];
   let found: CheckedInventory | null = null;
-  if (isList) found = checkReturned(JSON.stringify(value.inventory), false);
-  else if (mapped.ok && mapped.value.inventory !== undefined)
-    found = declaredBy(controlPlaneFamilies, mapped.value.inventory, {
+  const { inventory, schedules = null, freezes = null } = value;
+  if (inventory !== undefined && !('machines' in inventory))
+    found = checkReturned(JSON.stringify(inventory), false);
+  else if (inventory !== undefined)
+    found = declaredBy(controlPlaneFamilies, inventory, {
       keysAt: (path) => file.keysAt(below(path)),
       problem: (path, message) => ({ ...file.problem(below(path), message), path }),
     });
   if (found?.ok === false)
     return {
       ok: false,
-      problems: found.problems.map((one) => file.problem(below(one.path), one.message)),
+      problems: found.problems
+        .slice(0, maxProblems)
+        .map((one) => file.problem(below(one.path), one.message)),
     };
-  return {
-    ok: true,
-    file: {
-      inventory: found?.inventory ?? null,
-      schedules: value.schedules === undefined ? null : (value.schedules ?? {}),
-      freezes: value.freezes === undefined ? null : (value.freezes ?? {}),
-    },
-  };
+  return { ok: true, file: { inventory: found?.inventory ?? null, schedules, freezes } };
 }
 
 /** Adds their lines to the problems of a text that {@link readFleetFile} has accepted. */

@@ -1,10 +1,16 @@
 /** Validates the inventory in a request and fills in its defaults. A large one takes seconds. */
-import { checkInventory, type CheckedInventory } from '../../control/inventory/inventory-file.ts';
+import {
+  checkInventory,
+  declaredBy,
+  type CheckedInventory,
+} from '../../control/inventory/inventory-file.ts';
 import { inventoryDigest } from '../../control/inventory/inventory-table.ts';
 import { writtenInventory } from '../../control/inventory/written-inventory.ts';
 import { messageOf } from '../../core/errors.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { declaredInventorySchema, storedInventorySchema } from '../../schemas/http/inventory.ts';
+import { inventorySchema } from '../../schemas/inventory.ts';
+import { exactly } from '../../schemas/parsing/generated-values.ts';
 import { checkYaml } from '../../schemas/parsing/yaml-file.ts';
 import type { FieldProblem } from '../../schemas/http/problem.ts';
 import { controlPlaneFamilies } from '../../storage/families/registry.ts';
@@ -37,7 +43,7 @@ export function readInventory(bytes: Uint8Array): InventoryReading {
   const checked =
     isWrapped || Array.isArray(body?.clusters)
       ? checkReturned(text, isWrapped)
-      : checkInventory(controlPlaneFamilies, text);
+      : checkWritten(text);
   if (checked.ok) {
     const content = canonicalJson(checked.inventory);
     return { ok: true, given: { content, digest: inventoryDigest(content) } };
@@ -50,6 +56,11 @@ export function readInventory(bytes: Uint8Array): InventoryReading {
   return { ok: false, errors };
 }
 
+function checkWritten(text: string): CheckedInventory {
+  const read = checkYaml(text, exactly(inventorySchema));
+  return read.ok ? declaredBy(controlPlaneFamilies, read.value, read.file) : read;
+}
+
 const declared = declaredInventorySchema.strict();
 const wrapped = storedInventorySchema
 
@@ -59,7 +70,7 @@ const wrapped = storedInventorySchema
 
 /** Checks what GET returns, or its `inventory`, by the rules of a file. Its order is kept. */
 export function checkReturned(text: string, isWrapped: boolean): CheckedInventory {
-  const read = isWrapped ? checkYaml(text, wrapped) : checkYaml(text, declared);
+  const read = isWrapped ? checkYaml(text, exactly(wrapped)) : checkYaml(text, exactly(declared));
   if (!read.ok) return read;
   const checked = checkInventory(
     controlPlaneFamilies,

@@ -24,12 +24,13 @@ export function addApply(app: ApiApp, context: ApiContext): void {
   app.post(
     '/v1/apply',
     {
-      config: { role: 'admin' },
+      config: { role: 'admin', dryRunRole: 'view' },
       bodyLimit: limits.inventoryBytes,
       schema: {
         tags: ['inventory'],
         summary: 'Make the inventory, the schedules and the freezes match a file',
-        description: 'With dryRun=true, the response only lists the changes.',
+        description:
+          'With dryRun=true, the response only lists the changes, and the role view suffices.',
         operationId: 'apply',
         querystring: applyQuerySchema,
         body: applySchema,
@@ -49,6 +50,7 @@ export function addApply(app: ApiApp, context: ApiContext): void {
               editor: editorOf(context, by),
               ask: (hosts) => context.clients(by).machines.replicas(hosts),
               prune: request.query.prune === 'true',
+              allowEmpty: request.query.allowEmpty === 'true',
             },
             reading.file,
           );

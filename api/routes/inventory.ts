@@ -19,13 +19,13 @@ import {
   declaredInventorySchema,
   inventoryDifferenceSchema,
   putInventoryOperationSchema,
+  putInventoryQuerySchema,
   revisionDifferenceFilterSchema,
   revisionFilterSchema,
   revisionPageSchema,
   revisionParamsSchema,
   storedInventorySchema,
 } from '../../schemas/http/inventory.ts';
-import { dryRunSchema } from '../../schemas/http/paging.ts';
 import { inventorySchema } from '../../schemas/inventory.ts';
 import { controlPlaneFamilies } from '../../storage/families/registry.ts';
 import { answer, editorOf, type ApiApp, type ApiContext } from '../context.ts';
@@ -62,7 +62,7 @@ function addPut(app: ApiApp, context: ApiContext): void {
           'With dryRun=true, the response only lists the differences. If If-Match is not the ETag of the ' +
           'current inventory, the request fails with 412.',
         operationId: 'putInventory',
-        querystring: dryRunSchema,
+        querystring: putInventoryQuerySchema,
         headers: conditionalHeaders,
         body: z.union([inventorySchema, storedInventorySchema, declaredInventorySchema]),
         response: { 202: putInventoryOperationSchema, 412: problemAnswer(412) },
@@ -75,6 +75,8 @@ function addPut(app: ApiApp, context: ApiContext): void {
     },
     async (request, reply) => {
       const dryRun = request.query.dryRun === 'true';
+      const { remove = '', unfreeze = '' } = request.query;
+      const losses = { remove: remove.split(','), unfreeze: unfreeze.split(',') };
       const { content, digest } = givenInventory(request.body);
       const expected = tagsIn(request.headers['if-match']);
       const excluded = excludedTagsIn(request.headers['if-none-match']);
@@ -88,7 +90,7 @@ function addPut(app: ApiApp, context: ApiContext): void {
             const { done, content: stored } = await putInventory(
               store,
               (hosts) => context.clients(by).machines.replicas(hosts),
-              { content, digest, by, expected, excluded, dryRun },
+              { content, digest, by, expected, excluded, dryRun, losses },
             );
             // A large inventory takes seconds to parse.
             if ((await store.schedules.following()).length === 0) return done;

@@ -6,8 +6,10 @@ import pc from 'picocolors';
 import { readControlConfig } from '../../control/control-config-file.ts';
 import { readChecked, type DeclaredInventory } from '../../control/inventory/inventory-file.ts';
 import { exitCodes } from '../../core/error-registry.ts';
+import { hasCode } from '../../core/errors.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { unfrozenText } from '../../core/view/freeze-view.ts';
+import { lossOptions, unnamedLosses, type Losses } from '../../core/view/inventory-losses.ts';
 import { keptSourceText } from '../../core/view/kept-source.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { byApi, type ConnectionOptions } from '../connection/connection.ts';
@@ -16,7 +18,7 @@ import type { ControlStoreOptions } from '../options/control-store-options.ts';
 import { followedText } from '../text/followed-text.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 
-interface PutOptions extends ConnectionOptions, ControlStoreOptions {
+interface PutOptions extends ConnectionOptions, ControlStoreOptions, Partial<Losses> {
   readonly dryRun?: boolean;
   readonly output: OutputFormat;
 }
@@ -25,12 +27,14 @@ export async function put(file: string, options: PutOptions): Promise<void> {
   const { dryRun = false } = options;
   const { given, inventory } = await readChecked(families, file);
   const answer =
-    (await byApi(options)?.putInventory(given, { dryRun })) ?? (await putHere(inventory, options));
+    (await byApi(options)?.putInventory(given, { dryRun, ...lossesOf(options) })) ??
+    (await putHere(inventory, options));
   const { revision, difference, schedules = [], unfrozen = [], kept = [] } = answer;
   print(options.output, { t: 'inventory-put', file, ...answer }, () => {
     const changes = (['added', 'removed', 'changed', 'reordered'] as const).flatMap((how) =>
       difference[how]?.length ? [`${how.padEnd(8)} ${difference[how].join(', ')}`] : [],
     );
+    const needed = lossOptions(unnamedLosses(answer, lossesOf(options)));
     return [
       revision === null
         ? 'nothing was changed; it would be'
@@ -39,9 +43,15 @@ export async function put(file: string, options: PutOptions): Promise<void> {
       ...unfrozen.map((one) => `${pc.yellow('unfrozen')} ${unfrozenText(one)}`),
       ...kept.map((one) => `${pc.yellow('kept')}     ${keptSourceText(one)}`),
       ...schedules.map(followedText),
+      ...(needed === '' ? [] : [`storing it needs ${needed}`]),
     ].join('\n');
   });
   if (schedules.some(({ problem }) => problem !== null)) process.exitCode = exitCodes.needsOperator;
+}
+
+function lossesOf({ remove = [], unfreeze = [] }: PutOptions): Losses {
+  const split = (names: readonly string[]): string[] => names.flatMap((one) => one.split(','));
+  return { remove: split(remove), unfreeze: split(unfreeze) };
 }
 
 /**
@@ -62,8 +72,22 @@ async function putHere(inventory: DeclaredInventory, options: PutOptions) {
       const audit = async (more: { outcome?: string }): Promise<unknown> =>
         dryRun || store.audit.append({ id: randomUUID(), reason: '', ...line, ...more });
       await audit({});
-      const replacement = { content, digest, by, expected: null, dryRun };
-      const result = await putInventory(store, (hosts) => askMachines(options, hosts), replacement);
+      const replacement = {
+        content,
+        digest,
+        by,
+        expected: null,
+        dryRun,
+        losses: lossesOf(options),
+      };
+      const result = await putInventory(
+        store,
+        (hosts) => askMachines(options, hosts),
+        replacement,
+      ).catch(async (error: unknown) => {
+        if (hasCode(error, 'inventory.loss')) await audit({ outcome: 'failed: inventory.loss' });
+        throw error;
+      });
       await audit({ outcome: 'done' });
       return result;
     };

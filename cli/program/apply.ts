@@ -11,9 +11,10 @@ const run = onDemand(() => import('../commands/apply.ts'));
 export function addCommands(program: Command): void {
   addApiOption(program.command('apply'))
     .description('make the inventory, the schedules and the freezes match a file, through the API')
-    .argument('<file>', 'file in YAML or JSON')
+    .argument('<file>', 'file in YAML or JSON, or - for standard input')
     .option('--dry-run', 'only show the differences, and what the changed schedules would do')
     .option('--prune', 'also delete what an earlier apply has declared, and this file does not')
+    .option('--allow-empty', 'prune even if the file declares no schedule, or no cluster')
     .addOption(outputOption())
     .addHelpText(
       'after',

@@ -63,6 +63,8 @@ export function addCommands(program: Command): void {
     .description('replace the stored inventory, and update the schedules that follow it')
     .argument('<file>', 'inventory file in YAML or JSON')
     .option('--dry-run', 'only show what would differ')
+    .option('--remove <clusters...>', 'the clusters that the file no longer has, or * for any')
+    .option('--unfreeze <clusters...>', 'the clusters that may leave a freeze, or * for any')
     .addOption(outputOption())
     .addHelpText('after', '\nExample:\n  quorumshift inventory put inventory.yaml --dry-run')
     .action(run(({ put }) => put));

@@ -41,11 +41,12 @@ export async function planApply(
     inventory,
     freezesOf,
   });
-  // Whatever holds work back comes first, so a failure halfway lets nothing start that must not.
+  // Freezes come first and go last, so a failure halfway lets nothing start that must not. Nor does
+  // it leave a renamed schedule without a successor.
   return {
     ...planning,
     inventory,
-    steps: [...creations, ...deletions, ...steps, ...puts, ...lifts],
+    steps: [...creations, ...steps, ...puts, ...deletions, ...lifts],
   };
 }
 

@@ -15,7 +15,7 @@ import { keptSourceText } from '../../core/view/kept-source.ts';
 import type { AppliedChange } from '../../schemas/http/apply.ts';
 import { controlPlaneFamilies as families } from '../../storage/families/registry.ts';
 import { keptSources } from '../put-inventory.ts';
-import { prunes, type ApplyStep, type Planning } from './apply-plan.ts';
+import { checkEmptied, prunes, type ApplyStep, type Planning } from './apply-plan.ts';
 
 /** @returns the inventory after the apply, in which undeclared clusters follow those of the file */
 export async function planInventory(
@@ -38,6 +38,8 @@ export async function planInventory(
   const inventory = { version: 1, clusters: [...own, ...others] } as const;
   const changes = changesOf(before, inventory, (name) => names.has(name) && !earlier.has(name));
   if (changes.length === 0) return { inventory, steps: [] };
+  if (own.length === 0)
+    checkEmptied(planning, ['inventory', 'clusters'], inventoryChanges(before, inventory).removed);
   checkPlaces(planning, others, own);
   await checkFreezes(planning, before, inventory);
   const content = canonicalJson(inventory);
@@ -142,7 +144,7 @@ async function checkFreezes(
     else
       problems.push({
         path: ['inventory', 'clusters', ...clusters.slice(0, 1)],
-        message: `it would take ${listText(clusters)} out of a freeze that no apply has declared: ${freezeText(freeze)}. Apply it after that freeze, or use "quorumshift inventory put <file>"`,
+        message: `it would take ${listText(clusters)} out of a freeze that no apply has declared: ${freezeText(freeze)}. Apply it after that freeze, or use "quorumshift inventory put <file>" with --unfreeze`,
       });
   }
 }

@@ -2,6 +2,7 @@
 import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
 import type { AuditFact } from '../../control/audit/audit-chain.ts';
 import { QuorumshiftError } from '../../core/errors.ts';
+import { listText } from '../../core/situation/sentences.ts';
 import type { FileFreeze, FileSchedule } from '../../schemas/fleet-file.ts';
 import type { AppliedChange } from '../../schemas/http/apply.ts';
 import type { AskMachines } from '../put-inventory.ts';
@@ -30,6 +31,8 @@ export interface Planning {
   readonly editor: Editor;
   readonly ask: AskMachines;
   readonly prune: boolean;
+  /** Pruning may leave the file's inventory without a cluster, or the file without a schedule. */
+  readonly allowEmpty: boolean;
   readonly notes: string[];
   readonly problems: ApplyProblem[];
 }
@@ -45,4 +48,15 @@ export function noteRefusal({ problems }: Planning, path: readonly string[], err
 export function prunes({ prune, notes }: Planning, what: string): boolean {
   if (!prune) notes.push(`${what} is no longer declared, and stays until an apply with --prune`);
   return prune;
+}
+
+/** Refuses to prune what a part without entries no longer declares, as a template may have failed. */
+export function checkEmptied(
+  { allowEmpty, problems }: Planning,
+  path: readonly string[],
+  pruned: readonly string[],
+): void {
+  if (allowEmpty || pruned.length === 0) return;
+  const message = `it is empty, so --prune would delete ${listText(pruned)}. If you mean that, add --allow-empty`;
+  problems.push({ path, message });
 }

@@ -8,15 +8,18 @@ import {
 import { hasCode, QuorumshiftError } from '../../core/errors.ts';
 import { scheduleId } from '../../core/ids.ts';
 import type { WithFreezes } from '../../core/migration/freezes.ts';
-import { isZoneName } from '../../core/time/time-zone.ts';
 import { settingsText } from '../../core/view/schedule-view.ts';
 import type { FileSchedule } from '../../schemas/fleet-file.ts';
 import type { FleetSchedule } from '../../schemas/fleet-schedule.ts';
+import { maxProblems } from '../../schemas/parsing/generated-values.ts';
 import { copySchedule } from '../../worker/control/keep-schedules.ts';
 import { createSchedule, previewSchedule, updateSchedule } from '../schedules/edit-schedule.ts';
+import { emptyMark } from '../schedules/follow-inventory.ts';
 import { basisOf, declare, rolloutsFor, trustedBasis, type Editor } from '../schedules/pinning.ts';
 import { ScheduleClient } from '../temporal/schedule-client.ts';
+import { zoneProblem } from '../temporal/schedule-spec.ts';
 import {
+  checkEmptied,
   noteRefusal,
   prunes,
   type ApplyStep,
@@ -36,26 +39,50 @@ export async function planSchedules(
   outlook: Outlook,
 ): Promise<{ deletions: ApplyStep[]; puts: ApplyStep[] }> {
   const { editor } = planning;
-  const [deletions, puts]: [ApplyStep[], ApplyStep[]] = [[], []];
-  if (declared === null) return { deletions, puts };
+  const puts: ApplyStep[] = [];
+  if (declared === null) return { deletions: [], puts };
   for (const [name, given] of Object.entries(declared)) {
+    if (planning.problems.length >= maxProblems) break;
     try {
       puts.push(...(await planSchedule(planning, name, given, outlook)));
     } catch (error) {
       noteRefusal(planning, ['schedules', name, ...keyOf(error, given)], error);
     }
   }
+  const pruned: string[] = [];
   for (const name of await editor.store.schedules.applied()) {
-    if (Object.hasOwn(declared, name) || (await definitionOf(editor, name)) === null) continue;
-    if (prunes(planning, `schedule ${name}`)) deletions.push(deletionOf(editor, name));
+    const old = Object.hasOwn(declared, name) ? null : await definitionOf(editor, name);
+    if (old === null) continue;
+    await checkSuccessors(planning, old, { declared, puts });
+    if (prunes(planning, `schedule ${name}`)) pruned.push(name);
   }
-  return { deletions, puts };
+  if (Object.keys(declared).length === 0) checkEmptied(planning, ['schedules'], pruned);
+  return { deletions: pruned.map((name) => deletionOf(editor, name)), puts };
+}
+
+/** A new name must not end a pause. A successor is new, and has the fleet or one of the clusters. */
+async function checkSuccessors(
+  { editor, problems }: Planning,
+  { schedule, fleet, snapshot, paused, note }: FleetSchedule,
+  { declared, puts }: { declared: NonNullable<FleetFile['schedules']>; puts: readonly ApplyStep[] },
+): Promise<void> {
+  if (!paused || note.endsWith(emptyMark)) return;
+  const held = new Set((await pinnedClusters(editor.store, snapshot)).map((one) => one.cluster));
+  for (const { action, name, plan } of puts.flatMap(({ changes }) => changes)) {
+    if (action !== 'create' || plan?.paused !== false) continue;
+    if (declared[name]?.fleet !== fleet && !plan.pinnedClusters.some((one) => held.has(one)))
+      continue;
+    problems.push({
+      path: ['schedules', name],
+      message: `it would run in place of schedule ${schedule}, which is paused${note && ` (${note})`}. Add "paused: true", or first run "quorumshift schedule resume ${schedule}"`,
+    });
+  }
 }
 
 /** The setting that a refusal is about. */
-function keyOf(error: unknown, { timeZone }: FileSchedule): string[] {
+function keyOf(error: unknown, given: FileSchedule): string[] {
   if (!(error instanceof QuorumshiftError)) return [];
-  if (error.code === 'usage.invalid') return [isZoneName(timeZone) ? 'when' : 'timeZone'];
+  if (error.code === 'usage.invalid') return [zoneProblem(given) === null ? 'when' : 'timeZone'];
   if (error.code !== 'rollout.invalid') return [];
   const { subject, reason } = error.details;
   return [`${subject} ${reason}`.includes('the inventory') ? 'selection' : 'policy'];
@@ -103,12 +130,13 @@ async function planSchedule(
     if (revision === null) {
       const { policy: _policy, selection: _selection, ...settings } = given;
       const rollouts = rolloutsFor(editor, { inventory, policy, selection });
-      const source = { rollouts, selection, isFromFile: false };
+      const source = { rollouts, selection, isFromFile: false, isApplied: true } as const;
       await createSchedule(editor, { paused: false, note: '', ...settings }, source);
-    } else if (isChanged) {
-      await updateSchedule(editor, given, { expected: [revision], isWhole: true });
+    } else {
+      const terms = { expected: [revision], isWhole: true, stored: inventory };
+      if (isChanged) await updateSchedule(editor, given, terms);
+      await markApplied(editor, schedule);
     }
-    await markApplied(editor, schedule);
     await keepCopy(editor, schedule);
   };
   const action = revision === null ? 'create' : isChanged ? 'update' : 'adopt';

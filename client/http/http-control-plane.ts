@@ -8,6 +8,7 @@ import type { AuditLine } from '../../control/audit/audit-chain.ts';
 import type { AuditFilter } from '../../control/audit/audit-table.ts';
 import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
 import type { Selection } from '../../control/rollouts/rollout-input.ts';
+import type { Losses } from '../../core/view/inventory-losses.ts';
 import { assert, fail } from '../../core/errors.ts';
 import { withFreezes, type WithFreezes } from '../../core/migration/freezes.ts';
 import type { Applied } from '../../schemas/http/apply.ts';
@@ -32,6 +33,8 @@ interface ApplyOptions extends OperationOptions {
   readonly dryRun?: boolean;
   /** Also deletes what an earlier apply has declared, and this one does not. */
   readonly prune?: boolean;
+  /** Prunes even if the file declares no schedule, or no cluster. */
+  readonly allowEmpty?: boolean;
   /** The file's name, for messages and the audit log. */
   readonly file?: string;
 }
@@ -83,16 +86,20 @@ export class HttpControlPlane {
 
   /**
    * Makes the inventory, the schedules and the freezes match a fleet's file, which is given as its
-   * text or as an object. Requires a token of role `admin`.
+   * text or as an object. Requires a token of role `admin`, or `view` for a dry run.
    * @throws `apply.invalid`, with nothing changed; `apply.failed`; `apply.busy`
    */
   async apply(
     declared: string | object,
-    { dryRun = false, prune = false, file, ...options }: ApplyOptions = {},
+    { dryRun = false, prune = false, allowEmpty = false, file, ...options }: ApplyOptions = {},
   ): Promise<Applied> {
     const content = typeof declared === 'string' ? declared : JSON.stringify(declared, null, 2);
     const body = { content, ...(file !== undefined && { file }) };
-    const query = { dryRun: `${dryRun}`, prune: `${prune}` } as const;
+    const query = {
+      dryRun: `${dryRun}`,
+      prune: `${prune}`,
+      ...(allowEmpty && { allowEmpty: 'true' as const }),
+    } as const;
     return this.#api.change(
       ({ POST }, header, signal) => POST('/v1/apply', { params: { header, query }, body, signal }),
       options,
@@ -115,17 +122,24 @@ export class HttpControlPlane {
 
   /**
    * Makes this the current inventory. Requires a token of role `admin`.
-   * @throws `inventory.changed` when `ifMatch` is given and another inventory is current
+   * @throws `inventory.changed` when `ifMatch` is given and another inventory is current;
+   *   `inventory.loss` for a cluster that `remove` or `unfreeze` would have to name
    */
   async putInventory(
     inventory: Inventory,
     {
       dryRun,
       ifMatch,
+      remove = [],
+      unfreeze = [],
       ...options
-    }: OperationOptions & { readonly dryRun: boolean; readonly ifMatch?: string },
+    }: OperationOptions & Partial<Losses> & { readonly dryRun: boolean; readonly ifMatch?: string },
   ): Promise<PutInventory> {
-    const query = { dryRun: dryRun ? 'true' : 'false' } as const;
+    const query = {
+      dryRun: `${dryRun}` as const,
+      ...(remove.length > 0 && { remove: remove.join() }),
+      ...(unfreeze.length > 0 && { unfreeze: unfreeze.join() }),
+    };
     const condition = ifMatch !== undefined && { 'if-match': ifMatch };
     return this.#api.change(
       ({ PUT }, header, signal) =>

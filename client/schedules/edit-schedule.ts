@@ -37,13 +37,20 @@ import { schedulePlan } from './plan-schedule.ts';
 export async function createSchedule(
   editor: Editor,
   given: ScheduleGiven,
-  { rollouts, ...source }: ScheduleSource & { readonly rollouts: readonly ClusterRollout[] },
+  {
+    rollouts,
+    ...source
+  }: ScheduleSource & {
+    readonly rollouts: readonly ClusterRollout[];
+    readonly isApplied?: true;
+  },
 ): Promise<void> {
   const schedules = new ScheduleClient(editor);
   // Wrong times are refused before anything is stored.
   specOf(given);
   const { pinnedId, ...pinned } = await pin(editor, given.fleet, rollouts);
   const whole = { ...given, ...pinned };
+  if (source.isApplied) await claim(editor, whole, source);
   try {
     await schedules.create(whole, { pinnedId });
   } catch (error) {
@@ -51,6 +58,18 @@ export async function createSchedule(
     if ((await schedules.describe(given.schedule)).snapshot !== whole.snapshot) throw error;
   }
   await declare(editor, whole, source);
+}
+
+/** Records an apply's ownership first, so that a later one can prune what a killed one created. */
+async function claim(...[editor, whole, source]: Parameters<typeof declare>): Promise<void> {
+  const { schedule } = whole;
+  try {
+    await new ScheduleClient(editor).definition(schedule);
+  } catch (error) {
+    if (hasCode(error, 'schedule.not-found')) return declare(editor, whole, source);
+    throw error;
+  }
+  throw fail('schedule.exists', { schedule });
 }
 
 interface Terms {

@@ -2,6 +2,7 @@
 import { randomUUID } from 'node:crypto';
 
 import type { DeclaredInventory } from '../../control/inventory/inventory-file.ts';
+import type { StoredInventory } from '../../control/inventory/inventory-table.ts';
 import {
   clusterChanges,
   pinnedClusters,
@@ -45,12 +46,19 @@ export function planFollowing(
  * is, and has a `problem` in the result.
  */
 export function followInventory(editor: Editor): Promise<FollowedSchedule[]> {
+  let stored: StoredInventory | null = null;
+  // Reading thousands of clusters again for each schedule would take longer than all the rest.
+  const current = async (): Promise<DeclaredInventory | null> => {
+    const [newest] = await editor.store.inventories.history({ limit: 1 });
+    if (newest?.digest !== stored?.digest) stored = await editor.store.inventories.current();
+    return stored?.inventory ?? null;
+  };
   return forFollowers(editor, async (name) => {
     let done: FollowedSchedule | undefined;
     // Another command may change the inventory or the schedule meanwhile.
     for (let attempt = 0; attempt < attempts; attempt += 1) {
-      const stored = await editor.store.inventories.current();
-      const step = stored && (await stepOf(editor, name, stored.inventory));
+      const inventory = await current();
+      const step = inventory && (await stepOf(editor, name, inventory));
       if (step === null) return done;
       try {
         await step.run();

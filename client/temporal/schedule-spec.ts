@@ -10,7 +10,7 @@ import { defaultPayloadConverter } from '@temporalio/common';
 import { fail } from '../../core/errors.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { parseCron } from '../../core/time/cron.ts';
-import { isZoneName } from '../../core/time/time-zone.ts';
+import { betterSpelling, isZoneName } from '../../core/time/time-zone.ts';
 import type { FleetSchedule } from '../../schemas/fleet-schedule.ts';
 import type { ScheduledFleetRequest } from '../../workflows/messages.ts';
 import { memoOf, settingsOf } from './schedule-settings.ts';
@@ -32,16 +32,23 @@ export function refusedTimes(schedule: string, why: string, cause?: unknown): Er
   return fail('usage.invalid', { reason }, { cause });
 }
 
-function requireZone({ schedule, timeZone }: Pick<FleetSchedule, 'schedule' | 'timeZone'>): void {
-  if (isZoneName(timeZone)) return;
-  throw refusedTimes(
-    schedule,
-    `"${timeZone}" is not a time zone: use an IANA name such as Europe/Berlin`,
-  );
+type Times = Pick<FleetSchedule, 'schedule' | 'when' | 'timeZone'>;
+
+/** Null if Temporal accepts the zone. It gets one only with cron expressions. */
+export function zoneProblem({ when, timeZone }: Omit<Times, 'schedule'>): string | null {
+  if (!isZoneName(timeZone))
+    return `"${timeZone}" is not a time zone: use an IANA name such as Europe/Berlin`;
+  const better = 'cron' in when ? betterSpelling(timeZone) : null;
+  return better && `capitals matter in the time zone "${timeZone}": write ${better}`;
+}
+
+function requireZone(given: Times): void {
+  const problem = zoneProblem(given);
+  if (problem !== null) throw refusedTimes(given.schedule, problem);
 }
 
 /** Converts a schedule's times to Temporal's form. @throws `usage.invalid` */
-export function specOf(given: Pick<FleetSchedule, 'schedule' | 'when' | 'timeZone'>): ScheduleSpec {
+export function specOf(given: Times): ScheduleSpec {
   const { schedule, when, timeZone } = given;
   requireZone(given);
   if ('cron' in when) {

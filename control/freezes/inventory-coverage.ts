@@ -65,7 +65,10 @@ export interface Unfrozen {
   readonly clusters: readonly string[];
 }
 
-/** A removed cluster counts too, because a run in progress keeps it, but without its labels. */
+/**
+ * A removed cluster counts too, unless everything is frozen. A run in progress keeps it without its
+ * labels, and it may come back under another name.
+ */
 export function unfrozenBy(
   change: Record<'before' | 'after', readonly DeclaredCluster[]>,
   freezes: readonly Freeze[],
@@ -73,8 +76,10 @@ export function unfrozenBy(
   const names = change.before.map(({ cluster }) => cluster);
   const before = new Coverage(change.before).positionsIn(names);
   const after = new Coverage(change.after).positionsIn(names);
+  const left = new Set(change.after.map(({ cluster }) => cluster));
   return freezes.flatMap((freeze) => {
-    const kept = new Set(after(freeze));
+    const isRemoved = freeze.cluster !== null && !left.has(freeze.cluster);
+    const kept = new Set(isRemoved ? [] : after(freeze));
     const clusters = before(freeze).flatMap((at) => (kept.has(at) ? [] : (names[at] ?? [])));
     return clusters.length === 0 ? [] : { freeze, clusters };
   });

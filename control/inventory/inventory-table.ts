@@ -1,7 +1,10 @@
 /** The current inventory and its earlier revisions, each with its author and time. */
 
 import { assert, fail } from '../../core/errors.ts';
+import { freezeText } from '../../core/migration/freezes.ts';
+import { listText } from '../../core/situation/sentences.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
+import { lossOptions, unnamedLosses, type Losses } from '../../core/view/inventory-losses.ts';
 import { Blake3Hasher } from '../../storage/bulk/native-packages.ts';
 import { FreezeTable } from '../freezes/freeze-table.ts';
 import { unfrozenBy, type Unfrozen } from '../freezes/inventory-coverage.ts';
@@ -41,6 +44,8 @@ export interface InventoryReplacement {
   readonly excluded?: readonly string[];
   /** If true, only returns the changes. */
   readonly dryRun: boolean;
+  /** If given, any other loss of a cluster is refused, except in a dry run. */
+  readonly losses?: Losses;
   /** An apply gives the clusters that it or an earlier one has declared. */
   readonly applied?: readonly string[];
 }
@@ -70,7 +75,7 @@ export class InventoryTable {
   /**
    * Replaces the inventory, and returns the changes. Ignores `expected` if this inventory is
    * already current, because the caller's first attempt may have stored it.
-   * @throws `inventory.changed` or `request.exists`, with nothing changed
+   * @throws `inventory.changed`, `request.exists` or `inventory.loss`, with nothing changed
    */
   replace(replacement: InventoryReplacement): {
     /** The stored revision. Null for a dry run. */
@@ -92,6 +97,7 @@ export class InventoryTable {
       const difference = inventoryChanges(before?.inventory ?? null, after);
       const change = { before: before?.inventory.clusters ?? [], after: after.clusters };
       const unfrozen = unfrozenBy(change, new FreezeTable(this.#tables).open());
+      if (!dryRun && replacement.losses) requireNamed({ difference, unfrozen }, replacement.losses);
       const revision = dryRun ? null : this.#insert(replacement);
       if (!dryRun) this.#noteApplied(after, replacement.applied ?? this.applied());
       return { revision, difference, ...(unfrozen.length > 0 && { unfrozen }) };
@@ -204,6 +210,21 @@ export class InventoryTable {
     );
     return rows.map(revisionOf);
   }
+}
+
+function requireNamed(
+  change: { readonly difference: InventoryChanges; readonly unfrozen: readonly Unfrozen[] },
+  named: Losses,
+): void {
+  const unnamed = unnamedLosses(change, named);
+  const { remove, unfreeze } = unnamed;
+  const left = change.unfrozen.find(({ clusters }) => clusters.includes(unfreeze[0] ?? ''));
+  const effects = [
+    ...(remove.length > 0 ? [`remove ${listText(remove)}`] : []),
+    ...(left ? [`unfreeze ${listText(unfreeze)}, although ${freezeText(left.freeze)}`] : []),
+  ];
+  if (effects.length > 0)
+    throw fail('inventory.loss', { effect: effects.join(', and '), options: lossOptions(unnamed) });
 }
 
 /** The digest of an inventory's canonical JSON, which identifies a revision. */

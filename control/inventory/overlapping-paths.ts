@@ -27,9 +27,12 @@ export class MachinePlaces {
   readonly #families: FamilyRegistry;
   /** By machine, then path. */
   readonly #machines = new Map<string, Map<string, Taken>>();
+  readonly #base: MachinePlaces | null;
 
-  constructor(families: FamilyRegistry) {
+  /** @param base has claims that count here too, and is not changed */
+  constructor(families: FamilyRegistry, base: MachinePlaces | null = null) {
     this.#families = families;
+    this.#base = base;
   }
 
   /**
@@ -40,17 +43,20 @@ export class MachinePlaces {
   take({ host, uris, owner }: PlacedInstance): TakenPlace | null {
     const known = this.#machines.get(host) ?? new Map<string, Taken>();
     this.#machines.set(host, known);
+    const inherited = this.#base && this.#base.#machines.get(host);
+    const takenAt = (path: string): Taken | undefined => known.get(path) ?? inherited?.get(path);
     const places = this.#keysOf(uris).map((path) => ({ path, outer: ancestors(path) }));
     for (const { path, outer } of places) {
       // First the same path or one that contains a claimed location, then a location that contains
       // this one.
-      const around = outer.map((one) => known.get(one)).filter((one) => one?.isPlace === true);
-      const other = [known.get(path), ...around].find((one) => one && one.owner !== owner);
+      const around = outer.map(takenAt).filter((one) => one?.isPlace === true);
+      const other = [takenAt(path), ...around].find((one) => one && one.owner !== owner);
       if (other !== undefined) return { owner: other.owner, place: path };
     }
     for (const { path, outer } of places) {
       known.set(path, { owner, isPlace: true });
-      for (const one of outer) if (!known.has(one)) known.set(one, { owner, isPlace: false });
+      for (const one of outer)
+        if (takenAt(one) === undefined) known.set(one, { owner, isPlace: false });
     }
     return null;
   }

@@ -4,6 +4,7 @@ import { canonicalJson } from '../../core/text/canonical-json.ts';
 import type { RolloutMember } from '../../schemas/cluster-rollout.ts';
 import { reorderedNames } from '../inventory/inventory-changes.ts';
 import type { DeclaredCluster, DeclaredInventory } from '../inventory/inventory-file.ts';
+import { indexOf } from '../inventory/inventory-index.ts';
 import type { ControlStore } from '../store/control-store.ts';
 import { selectClusters, type Selection } from './rollout-input.ts';
 
@@ -19,7 +20,7 @@ export function stillSelected(
   inventory: DeclaredInventory,
   selection: Selection,
 ): readonly DeclaredCluster[] {
-  const known = new Set(inventory.clusters.map(({ cluster }) => cluster));
+  const known = indexOf(inventory).byName;
   const clusters = selection.clusters?.filter((name) => known.has(name));
   try {
     return selectClusters(inventory, { ...selection, ...(clusters && { clusters }) }).clusters;

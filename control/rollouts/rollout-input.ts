@@ -14,7 +14,7 @@ import type { RolloutPolicy } from '../../schemas/rollout-policy.ts';
 import type { InstanceUris } from '../../storage/contracts.ts';
 import type { FamilyRegistry } from '../../storage/family-registry.ts';
 import type { DeclaredCluster, DeclaredInventory } from '../inventory/inventory-file.ts';
-import { MachinePlaces } from '../inventory/overlapping-paths.ts';
+import { indexOf } from '../inventory/inventory-index.ts';
 import { expandTemplate, unknownPlaceholder, type TemplateNames } from './target-template.ts';
 import { directoryOf, sharedPaths } from '../../storage/binding/fences/in-place.ts';
 
@@ -45,9 +45,11 @@ export function selectClusters(
   inventory: DeclaredInventory,
   { clusters: names, labels = {} }: Selection,
 ): DeclaredInventory {
-  const byName = new Map(inventory.clusters.map((cluster) => [cluster.cluster, cluster]));
-  const named = names === undefined ? inventory.clusters : [...new Set(names)].map(find);
-  const clusters = named.filter((cluster) => hasLabels(cluster.labels, labels));
+  const index = indexOf(inventory);
+  const clusters =
+    names === undefined
+      ? index.withLabels(labels)
+      : [...new Set(names)].map(find).filter((cluster) => hasLabels(cluster.labels, labels));
   if (clusters.length === 0) {
     const reason = `none of its ${inventory.clusters.length} clusters is selected`;
     throw fail('rollout.invalid', { subject: 'the inventory', reason });
@@ -55,7 +57,7 @@ export function selectClusters(
   return { ...inventory, clusters };
 
   function find(name: string): DeclaredCluster {
-    const cluster = byName.get(name);
+    const cluster = index.byName.get(name);
     if (cluster !== undefined) return cluster;
     throw fail('rollout.invalid', {
       subject: `cluster "${name}"`,
@@ -84,12 +86,7 @@ export function clusterRollouts(
   const { inventory, policy, name } = given;
   const { clusters } = selectClusters(inventory, given.selection ?? {});
   checkOrder(policy, clusters);
-  const places = new MachinePlaces(families);
-  for (const { cluster, members } of inventory.clusters) {
-    for (const { member, host, source: uris } of members) {
-      places.take({ host, uris, owner: `the source of ${cluster}/${member}` });
-    }
-  }
+  const places = indexOf(inventory).places(families);
   return clusters.map((cluster) => {
     const members = membersOf(families, cluster, given);
     for (const { member, host, source, target: uris } of members) {

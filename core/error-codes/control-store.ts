@@ -93,6 +93,12 @@ export const controlStoreErrors = {
     remedy:
       'A run has a report once it has ended, so see its status until then. Name a schedule’s run by its fleet, and a member of a rollout by its cluster. The store keeps the last 60 reports of each name.',
   },
+  'inventory.loss': {
+    ...refused,
+    message: 'Cannot replace the inventory without {options}: it would {effect}',
+    remedy:
+      'Nothing was changed. If your file is outdated, start from "quorumshift inventory get". If you mean it, add those options. The API takes them as the parameters "remove" and "unfreeze".',
+  },
   'apply.invalid': {
     ...invalid,
     message: 'Cannot apply {file}: {problems}',

@@ -1,5 +1,5 @@
 /** Reads the start and the end of a freeze, as people write them. Pure. */
-import { fail } from '../errors.ts';
+import { fail, hasCode } from '../errors.ts';
 import { momentText, type Freeze } from './freezes.ts';
 import { dayMs, hourMs, isZoneName, minuteMs, zoneOf } from '../time/time-zone.ts';
 
@@ -39,6 +39,18 @@ export function hasPassed({ until, timeZone = 'UTC' }: WrittenPeriod, nowMs: num
   return (
     until !== undefined && isZoneName(timeZone) && momentOf(until, { timeZone, days: 1 }) <= nowMs
   );
+}
+
+/** A time as people write it, in ISO 8601. Any other text, also a date alone, stays as it is. */
+export function isoTimeOf(text: string, timeZone: string): string {
+  if (pattern.exec(text)?.[2] === undefined) return text;
+  try {
+    const ms = momentOf(text, { timeZone: isZoneName(timeZone) ? timeZone : 'UTC', days: 0 });
+    return new Date(ms).toISOString().replace('.000Z', 'Z');
+  } catch (error) {
+    if (hasCode(error, 'freeze.invalid')) return text;
+    throw error;
+  }
 }
 
 /** @param given.days are added to a date without a time */

@@ -26,6 +26,11 @@ class TimeZone {
     });
   }
 
+  /** In the usual capitals. For a link, such as Asia/Kolkata, it may be another name. */
+  get name(): string {
+    return this.#format.resolvedOptions().timeZone;
+  }
+
   /** How far local time is ahead of UTC then, in milliseconds. */
   offsetAt(ms: number): number {
     const parts: Record<string, number> = {};
@@ -90,4 +95,17 @@ const foreignNames =
 /** Whether new input may name this zone. A stored name only has to be {@link isKnownZone}. */
 export function isZoneName(name: string): boolean {
   return !foreignNames.test(name) && isKnownZone(name);
+}
+
+/** A word that begins in lower case, or a place in capitals. */
+const wrongCapitals = /(?:^|[/_])(?!of_|es_)[a-z]|[A-Z]{4}.*\/|\/.*[A-Z]{4}/;
+
+/**
+ * `Intl` ignores capitals, but the Temporal server does not.
+ * @returns a name to write instead of this known zone's; null if its capitals are right
+ */
+export function betterSpelling(given: string): string | null {
+  const { name } = zoneOf(given);
+  const isLink = name.toLowerCase() !== given.toLowerCase();
+  return (isLink ? wrongCapitals.test(given) : name !== given) ? name : null;
 }

@@ -10,6 +10,10 @@ export const applyQuerySchema = dryRunSchema.extend({
     .enum(['true', 'false'])
     .default('false')
     .describe('also delete what an earlier apply has declared, and this file does not'),
+  allowEmpty: z
+    .enum(['true', 'false'])
+    .default('false')
+    .describe('prune even if the file declares no schedule, or no cluster'),
 });
 
 export const applySchema = z

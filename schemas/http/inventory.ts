@@ -4,8 +4,8 @@ import { z } from 'zod';
 import { instanceUrisSchema } from '../migration.ts';
 import { freezeSchema } from './freeze.ts';
 import { operationOf } from './operation.ts';
-import { cursorSchema, limitSchema, pageOf } from './paging.ts';
-import { selectionSchema } from './rollout.ts';
+import { cursorSchema, dryRunSchema, limitSchema, pageOf } from './paging.ts';
+import { requestSelectionSchema } from './rollout.ts';
 
 const revision = z.number().int().min(1);
 
@@ -82,6 +82,14 @@ const keptSourceSchema = z
 
 export type KeptSource = z.infer<typeof keptSourceSchema>;
 
+const clusterNames = (what: string) =>
+  z.string().describe(`the clusters that may ${what}, separated by commas, or *`).exactOptional();
+
+export const putInventoryQuerySchema = dryRunSchema.extend({
+  remove: clusterNames('be removed'),
+  unfreeze: clusterNames('leave a freeze'),
+});
+
 export const putInventoryOperationSchema = operationOf(
   'PutInventoryOperation',
   z.object({
@@ -133,7 +141,9 @@ export const compareInventoryOperationSchema = operationOf(
   }),
 );
 
-export const updateInventorySchema = z.strictObject({ selection: selectionSchema.prefault({}) });
+export const updateInventorySchema = z.strictObject({
+  selection: requestSelectionSchema.prefault({}),
+});
 
 const memberFields = { replica: z.string(), host: z.string() };
 

@@ -59,13 +59,25 @@ export const selectionSchema = z.strictObject({
   labels: z.record(nameSchema, z.string().max(256)).exactOptional(),
 });
 
+/** A template whose labels come out empty must not select everything. */
+export const requestSelectionSchema = selectionSchema.extend({
+  labels: selectionSchema.shape.labels
+    .unwrap()
+    .refine(
+      (labels) => Object.keys(labels).length > 0,
+      'must not be empty: name a label, or remove "labels" to select every cluster',
+    )
+    .meta({ minProperties: 1 })
+    .exactOptional(),
+});
+
 export const startFleetSchema = z
   .strictObject({
     fleet: nameSchema,
     /** The rollout's id. By default, derived from the operation id. */
     rolloutId: rolloutId.exactOptional(),
     policy: requestPolicySchema,
-    selection: selectionSchema.prefault({}),
+    selection: requestSelectionSchema.prefault({}),
     reason: reasonSchema.exactOptional(),
   })
   .meta({ id: 'StartFleet' });

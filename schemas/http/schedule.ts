@@ -8,7 +8,7 @@ import { rolloutPolicySchema } from '../rollout-policy.ts';
 import { freezeFields } from './freeze.ts';
 import { operationOf, reasonSchema } from './operation.ts';
 import { reportTotalsSchema } from './report.ts';
-import { fleetPlanSchema, selectionSchema } from './rollout.ts';
+import { fleetPlanSchema, requestSelectionSchema, selectionSchema } from './rollout.ts';
 
 export const scheduleParamsSchema = z.strictObject({ schedule: nameSchema });
 
@@ -19,7 +19,7 @@ export const createScheduleSchema = z
     when: requestTimesSchema,
     policy: requestPolicySchema,
     /** Selects from the current inventory, and with `followInventory` from each later one. */
-    selection: selectionSchema.prefault({}),
+    selection: requestSelectionSchema.prefault({}),
     reason: reasonSchema.exactOptional(),
   })
   .meta({ id: 'CreateSchedule' });
@@ -115,7 +115,7 @@ export const updateScheduleSchema = z
     followInventory: settings.followInventory,
     policy: requestPolicySchema.exactOptional(),
     allow: rolloutPolicySchema.shape.allow,
-    selection: selectionSchema.exactOptional(),
+    selection: requestSelectionSchema.exactOptional(),
     reason: settings.reason,
   })
   .meta({ id: 'UpdateSchedule' });

@@ -34,6 +34,18 @@ export async function readTextFile(path: string): Promise<TextFile> {
   return decodeText(await readFile(path));
 }
 
+/** @throws Error as {@link readText} does */
+export async function readStandardInput(): Promise<string> {
+  const chunks: Buffer[] = [];
+  let size = 0;
+  for await (const chunk of process.stdin as AsyncIterable<Buffer>) {
+    size += chunk.length;
+    if (size > maxFileBytes) throw new Error(tooLarge);
+    chunks.push(chunk);
+  }
+  return decodeText(Buffer.concat(chunks)).text;
+}
+
 /** The lines of a file of any size, without its byte-order mark. @throws as {@link readText} */
 export async function* textLines(path: string): AsyncGenerator<string> {
   const file = await open(path, 'r');

@@ -2,19 +2,38 @@
  * Converts a YAML document to plain values. Aliases share the value that they name. The size of the
  * document with all aliases expanded is counted and limited, because a few lines of aliases can
  * expand beyond any memory. (The package's own conversion walks the whole document for each alias,
- * which takes minutes for a file with tens of thousands.)
+ * which takes minutes for a file with tens of thousands. Its merge keys are part of that conversion.)
  */
-import { isAlias, isMap, isScalar, isSeq, type Pair } from 'yaml';
+import { isAlias, isMap, isScalar, isSeq, type Pair, type YAMLMap } from 'yaml';
+
+import { isObject } from './generated-values.ts';
 
 /** Values and characters, with all aliases written out. A fleet of 10,000 members has 3 million. */
 const maxExpanded = 16 * 1024 * 1024;
 
+/** The values that all aliases together stand for. A schema checks each of them again. */
+const maxAliased = 250_000;
+
+const tooExpanded =
+  'its aliases expand to too much data: select clusters by label, or split the file';
+
 /** No schema is deeper than this. The limit is needed because the walk and the schema recurse. */
 const maxDepth = 100;
+
+export const tooDeep = `it is nested more than ${maxDepth} levels deep`;
+
+/** The order of each converted map's keys, which a JavaScript object does not keep for numbers. */
+const keyOrders = new WeakMap<object, readonly string[]>();
+
+export function keysOf(map: object): readonly string[] {
+  return keyOrders.get(map) ?? Object.keys(map);
+}
 
 interface Content {
   readonly value: unknown;
   readonly size: number;
+  /** The number of its values, itself included. */
+  readonly count: number;
 }
 
 /** What is wrong, and at which offset of the text. */
@@ -41,7 +60,7 @@ export function contentOf(root: unknown): {
   const conversion = new Conversion();
   try {
     const { value } = conversion.of(root, 0);
-    return { value, problems: conversion.repeatedKeys };
+    return { value, problems: conversion.repeatedKeys.toSorted((a, b) => a.offset - b.offset) };
   } catch (error) {
     if (!(error instanceof ContentFault)) throw error;
     return { value: null, problems: [...conversion.repeatedKeys, error] };
@@ -49,19 +68,16 @@ export function contentOf(root: unknown): {
 }
 
 class Conversion {
-  /** In the order of the text. */
   readonly repeatedKeys: ContentProblem[] = [];
   /** Only complete anchors, so that an alias to its own container finds nothing. */
   readonly #anchors = new Map<string, Content>();
+  #aliased = 0;
 
   of(node: unknown, depth: number): Content {
-    if (depth > maxDepth)
-      throw new ContentFault(`it is nested more than ${maxDepth} levels deep`, startOf(node));
+    if (depth > maxDepth) throw new ContentFault(tooDeep, startOf(node));
     if (isAlias(node)) return this.#alias(node.source, startOf(node));
     const content = this.#plain(node, depth);
-    if (content.size > maxExpanded) {
-      throw new ContentFault('its aliases expand to too much data: split the file', startOf(node));
-    }
+    if (content.size > maxExpanded) throw new ContentFault(tooExpanded, startOf(node));
     if ((isMap(node) || isSeq(node) || isScalar(node)) && node.anchor !== undefined) {
       this.#anchors.set(node.anchor, content);
     }
@@ -70,45 +86,70 @@ class Conversion {
 
   #plain(node: unknown, depth: number): Content {
     if (isScalar(node)) {
-      const { value } = node;
-      return { value, size: typeof value === 'string' ? value.length + 1 : 1 };
+      // YAML 1.1, which a directive selects, reads a time as a date.
+      const value = node.value instanceof Date ? node.source : node.value;
+      return { value, size: typeof value === 'string' ? value.length + 1 : 1, count: 1 };
     }
     if (isSeq(node)) {
       const items = node.items.map((item) => this.of(item, depth + 1));
-      return { value: items.map(({ value }) => value), size: sum(items) };
+      return { value: items.map(({ value }) => value), ...sum(items) };
     }
-    if (!isMap(node)) return { value: null, size: 1 };
+    return isMap(node) ? this.#map(node, depth) : { value: null, size: 1, count: 1 };
+  }
+
+  #map({ items }: YAMLMap, depth: number): Content {
     const known = new Set<string>();
-    const pairs = node.items.map(({ key, value }) => {
+    const entries = new Map<string, unknown>();
+    const contents = items.map(({ key, value }): Content => {
       const name = keyText(key);
+      const content = this.of(value, depth + 1);
+      if (name === '<<' && isScalar(key) && key.type === 'PLAIN') {
+        for (const [merged, one] of mergedEntries(content.value, startOf(key)))
+          if (!entries.has(merged)) entries.set(merged, one);
+        return content;
+      }
       if (known.has(name)) {
         const message = `the key "${name}" is given twice`;
         this.repeatedKeys.push({ message, offset: startOf(key) });
       }
       known.add(name);
-      return { name, content: this.of(value, depth + 1) };
+      entries.set(name, content.value);
+      return { ...content, size: content.size + name.length };
     });
-    const names = pairs.reduce((total, { name }) => total + name.length, 0);
-    return {
-      // Defines `__proto__` too, as a key like any other.
-      value: Object.fromEntries(pairs.map(({ name, content }) => [name, content.value])),
-      size: names + sum(pairs.map(({ content }) => content)),
-    };
+    // Defines `__proto__` too, as a key like any other.
+    const value = Object.fromEntries(entries);
+    keyOrders.set(value, [...entries.keys()]);
+    return { value, ...sum(contents) };
   }
 
   #alias(name: string, offset: number): Content {
     const content = this.#anchors.get(name);
-    if (content !== undefined) return content;
-    throw new ContentFault(`the alias "*${name}" refers to no complete anchor before it`, offset);
+    if (content === undefined)
+      throw new ContentFault(`the alias "*${name}" refers to no complete anchor before it`, offset);
+    this.#aliased += content.count;
+    if (this.#aliased > maxAliased) throw new ContentFault(tooExpanded, offset);
+    return content;
   }
+}
+
+/** The entries of a merge key's maps. The first of each name counts (yaml.org/type/merge). */
+function mergedEntries(value: unknown, offset: number): (readonly [string, unknown])[] {
+  return (Array.isArray(value) ? (value as unknown[]) : [value]).flatMap((map) => {
+    if (!isObject(map) || Array.isArray(map))
+      throw new ContentFault('"<<" must have a map, or a list of maps', offset);
+    return keysOf(map).map((name) => [name, map[name]] as const);
+  });
 }
 
 export function keyText(key: Pair['key']): string {
   return isScalar(key) ? String(key.value) : String(key);
 }
 
-function sum(contents: readonly Content[]): number {
-  return contents.reduce((total, { size }) => total + size, 1);
+function sum(contents: readonly Content[]): Omit<Content, 'value'> {
+  return {
+    size: contents.reduce((total, { size }) => total + size, 1),
+    count: contents.reduce((total, { count }) => total + count, 1),
+  };
 }
 
 /** The offset at which a node's text begins. */

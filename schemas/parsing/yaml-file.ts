@@ -1,28 +1,33 @@
 /**
  * Declarative files: YAML (JSON is YAML too), checked by a zod schema, each problem with its
- * position. Keys must be unique strings; anchors and aliases may be used, within bounds
+ * position. Keys must be unique strings; anchors, aliases and merge keys may be used, within bounds
  * (yaml-content.ts).
  */
 import {
   isMap,
   isNode,
+  isScalar,
   isSeq,
   LineCounter,
-  parseDocument,
-  type Document,
+  parseAllDocuments,
   type Pair,
+  type YAMLError,
   type YAMLMap,
 } from 'yaml';
 import type { z } from 'zod';
 
-import { inPlainWords } from './plain-issue.ts';
+import { isObject, maxProblems, readGenerated, valueAt } from './generated-values.ts';
 import { repeatedKey } from './repeated-key.ts';
 import { maxFileBytes, tooLarge } from './text-file.ts';
-import { contentOf, keyText, startOf, type ContentProblem } from './yaml-content.ts';
+import {
+  contentOf,
+  keysOf,
+  keyText,
+  startOf,
+  tooDeep,
+  type ContentProblem,
+} from './yaml-content.ts';
 import { falseSpace, markdownFence, withPlainSpaces } from './yaml-paste.ts';
-
-/** Nobody fixes more problems than this at once. */
-const maxProblems = 20;
 
 /** No schema has a map below so many levels. */
 const deepestMap = 16;
@@ -42,26 +47,28 @@ export type Checked<Value> =
 
 interface Parsed {
   readonly text: string;
-  readonly document: Document;
+  /** The contents of its document. Null if it has none. */
+  readonly root: unknown;
+  readonly syntax: readonly ContentProblem[];
   readonly lines: LineCounter;
 }
 
 /** A parsed file, for checks beyond its schema. */
 export class YamlFile {
   readonly #parse: () => Parsed;
-  readonly #json: unknown;
+  readonly #content: unknown;
   #parsed: Parsed | null = null;
   /** An index of each map that was looked up, because the package scans all pairs for each key. */
   readonly #pairs = new WeakMap<YAMLMap, ReadonlyMap<string, Pair>>();
 
-  /** If `json` gives the content, positions are computed only on demand. */
-  constructor(parse: () => Parsed, json: unknown = null) {
+  /** Positions are computed only on demand. */
+  constructor(parse: () => Parsed, content: unknown) {
     this.#parse = parse;
-    this.#json = json;
+    this.#content = content;
   }
 
-  get #document(): Document {
-    return (this.#parsed ??= this.#parse()).document;
+  get #root(): unknown {
+    return (this.#parsed ??= this.#parse()).root;
   }
 
   get #lines(): LineCounter {
@@ -73,10 +80,9 @@ export class YamlFile {
   }
 
   /** Names in the order in which the file has them, which no JavaScript object keeps. */
-  keysAt(path: readonly (string | number)[]): string[] {
-    if (this.#json !== null) return keysIn(this.#json, path);
-    const node = this.#nodeAt(path);
-    return isMap(node) ? [...this.#pairsOf(node).keys()] : [];
+  keysAt(path: readonly (string | number)[]): readonly string[] {
+    const map = valueAt(this.#content, path);
+    return isObject(map) ? keysOf(map) : [];
   }
 
   /**
@@ -88,7 +94,7 @@ export class YamlFile {
   }
 
   #nodeAt(path: readonly (string | number)[]): unknown {
-    let node: unknown = this.#document.contents;
+    let node: unknown = this.#root;
     for (const name of path) {
       if (isMap(node)) node = this.#pairsOf(node).get(String(name))?.value;
       else node = isSeq(node) ? node.items[Number(name)] : undefined;
@@ -111,18 +117,8 @@ export class YamlFile {
       const node = this.pairAt(part)?.key ?? this.#nodeAt(part);
       if (isNode(node)) return placeAt(this.#lines, startOf(node));
     }
-    return placeAt(this.#lines, startOf(this.#document.contents));
+    return placeAt(this.#lines, startOf(this.#root));
   }
-}
-
-function keysIn(json: unknown, path: readonly (string | number)[]): string[] {
-  let at: unknown = json;
-  for (const name of path) at = isObject(at) && Object.hasOwn(at, name) ? at[name] : null;
-  return isObject(at) ? Object.keys(at) : [];
-}
-
-function isObject(value: unknown): value is Readonly<Record<string | number, unknown>> {
-  return typeof value === 'object' && value !== null;
 }
 
 /** Formats the problem as one line. */
@@ -136,14 +132,16 @@ export function problemsText(problems: readonly FileProblem[]): string {
   return problems.slice(0, maxProblems).map(problemText).join('\n  ');
 }
 
+/** A schema, or a function that chooses one by the content. */
+type SchemaOf<Value> = z.ZodType<Value> | ((content: unknown) => z.ZodType<Value>);
+
 /** Parses and checks; never throws for invalid content. */
-export function checkYaml<Value>(text: string, schema: z.ZodType<Value>): Checked<Value> {
+export function checkYaml<Value>(text: string, schema: SchemaOf<Value>): Checked<Value> {
   if (text.length > maxFileBytes) return refused([{ ...start, path: [], message: tooLarge }]);
   const json = plainJson(text);
   if (json !== null && droppedKey(json) === null) {
-    const parsed = schema.safeParse(withoutEditorSchema(json), inPlainWords);
-    const file = new YamlFile(() => parseYaml(text), json);
-    if (parsed.success) return { ok: true, value: parsed.data, file };
+    const checked = checkContent(new YamlFile(() => parseYaml(text), json), json, schema);
+    if (checked.ok || falseSpace(text) === null) return checked;
   }
   const found = parseYaml(text);
   const checked = checkParsed(found, schema);
@@ -156,7 +154,10 @@ export function checkYaml<Value>(text: string, schema: z.ZodType<Value>): Checke
 /** A false space is reported only if replacing it changes or removes the file's problems. */
 function harmfulSpace(
   text: string,
-  { schema, problems }: { readonly schema: z.ZodType; readonly problems: readonly FileProblem[] },
+  {
+    schema,
+    problems,
+  }: { readonly schema: SchemaOf<unknown>; readonly problems: readonly FileProblem[] },
 ): ContentProblem | null {
   const space = falseSpace(text);
   if (space === null) return null;
@@ -189,8 +190,18 @@ function plainJson(text: string): unknown {
 
 function parseYaml(text: string): Parsed {
   const lines = new LineCounter();
+  try {
+    return { text, lines, ...documentOf(text, lines) };
+  } catch (error) {
+    // The package's parser recurses for each level that ends.
+    if (!(error instanceof RangeError)) throw error;
+    return { text, lines, root: null, syntax: [{ offset: 0, message: tooDeep }] };
+  }
+}
+
+function documentOf(text: string, lines: LineCounter): Pick<Parsed, 'root' | 'syntax'> {
   // A carriage return alone ends a line too (YAML 1.2, 5.4), but not for the package.
-  const document = parseDocument(text.replaceAll(/\r(?!\n)/g, '\n'), {
+  const documents = parseAllDocuments(text.replaceAll(/\r(?!\n)/g, '\n'), {
     lineCounter: lines,
     prettyErrors: false,
     stringKeys: true,
@@ -198,18 +209,37 @@ function parseYaml(text: string): Parsed {
     uniqueKeys: false,
     version: '1.2',
   });
-  return { text, document, lines };
+  const errors = documents.flatMap((one) => [...one.errors, ...one.warnings]);
+  const syntax = errors.slice(0, maxProblems).map(syntaxProblem);
+  // Helm leaves an empty document for each template that renders nothing.
+  const [root = null, second] = documents
+    .map(({ contents }) => contents)
+    .filter((one) => one !== null && !(isScalar(one) && one.value === null));
+  if (second !== undefined && syntax.length === 0) {
+    const message = 'a second document begins here: join the documents, and remove the "---"';
+    syntax.push({ offset: startOf(second), message });
+  }
+  const deep = syntax.find(({ message }) => message === tooDeep);
+  return { root, syntax: deep === undefined ? syntax : [deep] };
 }
 
-function checkParsed<Value>(found: Parsed, schema: z.ZodType<Value>): Checked<Value> {
-  const { document, lines } = found;
-  const file = new YamlFile(() => found);
+/** These messages of the package speak of its options, or of its stack. */
+const ownMessages: Partial<Record<YAMLError['code'], string>> = {
+  NON_STRING_KEY: 'a key must be text: if this is a template’s "{{ … }}", render the file first',
+  RESOURCE_EXHAUSTION: tooDeep,
+};
+
+function syntaxProblem({ code, pos, message }: YAMLError): ContentProblem {
+  return { offset: pos[0], message: ownMessages[code] ?? message };
+}
+
+function checkParsed<Value>(found: Parsed, schema: SchemaOf<Value>): Checked<Value> {
+  const { root, syntax, lines } = found;
   const at = (offset: number, message: string) => ({
     ...placeAt(lines, offset),
     path: [],
     message,
   });
-  const syntax = [...document.errors, ...document.warnings];
   // Between braces YAML reads such a comment as a key, or as part of a key.
   if (syntax.length > 0 || found.text.trimStart().startsWith('{')) {
     const comment = falseComment.exec(found.text);
@@ -219,20 +249,30 @@ function checkParsed<Value>(found: Parsed, schema: z.ZodType<Value>): Checked<Va
     }
   }
   if (syntax.length > 0) {
-    return refused(syntax.map(({ pos, message }) => at(pos[0], message)));
+    return refused(syntax.map(({ offset, message }) => at(offset, message)));
   }
-  if (document.contents === null)
-    return refused([at(0, 'it contains only comments or white space')]);
-  const { value, problems } = contentOf(document.contents);
+  if (root === null) return refused([at(0, 'it contains only comments or white space')]);
+  const { value, problems } = contentOf(root);
   if (problems.length > 0) {
     return refused(problems.map(({ offset, message }) => at(offset, message)));
   }
+  const file = new YamlFile(() => found, value);
   const dropped = droppedKey(value);
   if (dropped !== null)
     return refused([file.problem(dropped, 'this name cannot be used: choose another')]);
-  const parsed = schema.safeParse(withoutEditorSchema(value), inPlainWords);
-  if (parsed.success) return { ok: true, value: parsed.data, file };
-  return refused(problemsOf(file, parsed.error.issues));
+  return checkContent(file, value, schema);
+}
+
+function checkContent<Value>(
+  file: YamlFile,
+  content: unknown,
+  schemaOf: SchemaOf<Value>,
+): Checked<Value> {
+  const schema = typeof schemaOf === 'function' ? schemaOf(content) : schemaOf;
+  const read = readGenerated(schema, withoutEditorSchema(content));
+  if (read.ok) return { ...read, file };
+  const shown = read.problems.slice(0, maxProblems);
+  return refused(shown.map(({ path, message }) => file.problem(path, message)));
 }
 
 /** The path of a key named `__proto__`, which zod would silently drop from a map. */
@@ -264,40 +304,4 @@ function refused(problems: readonly FileProblem[]) {
 function placeAt(lines: LineCounter, offset: number) {
   const { line, col } = lines.linePos(offset);
   return { line: Math.max(line, 1), column: Math.max(col, 1) };
-}
-
-function problemsOf(file: YamlFile, issues: readonly z.core.$ZodIssue[]): FileProblem[] {
-  return issues
-    .flatMap((issue) => flatten(issue))
-    .map(({ path, message }) => file.problem(path, message));
-}
-
-interface Flat {
-  readonly path: readonly (string | number)[];
-  readonly message: string;
-}
-
-/** For a union, reports the problems of the alternative that matched best. */
-function flatten(issue: z.core.$ZodIssue, above: readonly (string | number)[] = []): Flat[] {
-  const path = [
-    ...above,
-    ...issue.path.map((part) => (typeof part === 'number' ? part : String(part))),
-  ];
-  if (issue.code === 'unrecognized_keys') {
-    return issue.keys.map((key) => ({
-      path: [...path, key],
-      message: `"${key}" is not a known key`,
-    }));
-  }
-  if (issue.code === 'invalid_key') {
-    return issue.issues.map(({ message }) => ({ path, message }));
-  }
-  if (issue.code !== 'invalid_union' || issue.errors.length === 0)
-    return [{ path, message: issue.message }];
-  const ways = issue.errors.map((errors) => errors.flatMap((error) => flatten(error, path)));
-  const deepest = ways.filter((flats) => flats.every((flat) => flat.path.length > path.length));
-  const [meant] = deepest;
-  if (deepest.length === 1 && meant !== undefined) return meant;
-  const messages = new Set(ways.flat().map(({ message }) => message));
-  return [{ path, message: [...messages].join('; or: ') }];
 }

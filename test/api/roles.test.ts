@@ -120,6 +120,17 @@ describe.skipIf(missing('temporal'))('roles', () => {
     ]);
   });
 
+  test('a dry run of an apply needs only the role view, and the apply itself admin', async () => {
+    const body = { content: 'freezes: { all: { reason: a test } }' };
+    const statuses = ['?dryRun=true', '', '?dryRun=false', '?dryRun=true&dryRun=false'].map(
+      async (query) =>
+        (await api.change('POST', `/v1/apply${query}`, { body, token: await api.token('view') }))
+          .status,
+    );
+    expect(await Promise.all(statuses)).toEqual([202, 403, 403, 403]);
+    expect((await api.get('/v1/freezes')).body['items']).toEqual([]);
+  });
+
   test('every route says its role, and docs/reference/api.md says the same', async () => {
     const documented = [...(await documentedRoles())].map((row) => row.join(' '));
     const routes = server.routes

@@ -14,6 +14,7 @@ import { inventoryDigest } from '../../control/inventory/inventory-table.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
 import { exclusively } from '../../control/store/exclusive-work.ts';
 import { canonicalJson } from '../../core/text/canonical-json.ts';
+import type { Losses } from '../../core/view/inventory-losses.ts';
 import { problemsText } from '../../schemas/parsing/yaml-file.ts';
 import { connectClient } from '../../worker/temporal/temporal-connection.ts';
 import { missing } from '../setup/toolchain.ts';
@@ -37,6 +38,7 @@ const inventoryOf = (...clusters: object[]) => ({
 interface Terms {
   readonly client?: Client;
   readonly prune?: boolean;
+  readonly allowEmpty?: boolean;
   readonly dryRun?: boolean;
   readonly ask?: AskMachines;
   readonly isAlone?: () => Promise<boolean>;
@@ -49,12 +51,12 @@ async function apply(
   terms: Terms = {},
 ): Promise<string[]> {
   const { prune = false, dryRun = false, ask = unasked, isAlone = async () => true } = terms;
-  const { client = unconnected } = terms;
+  const { client = unconnected, allowEmpty = false } = terms;
   const text = typeof file === 'string' ? file : stringify(file, { aliasDuplicateObjects: false });
   const reading = readFleetFile(text);
   if (!reading.ok) throw new Error(problemsText(reading.problems));
   const plan = await planApply(
-    { editor: { client, store, identity: 'ci' }, ask, prune },
+    { editor: { client, store, identity: 'ci' }, ask, prune, allowEmpty },
     reading.file,
   );
   if (plan.problems.length > 0) throw new Error(problemsText(placedProblems(text, plan.problems)));
@@ -67,7 +69,12 @@ async function apply(
   return [...lines, ...notes];
 }
 
-async function put(store: ControlStore, inventory: object, ask = unasked) {
+async function put(
+  store: ControlStore,
+  inventory: object,
+  ask = unasked,
+  named: Partial<Losses> = {},
+) {
   const content = canonicalJson(parseInventory(families, JSON.stringify(inventory), 'f'));
   const given = {
     content,
@@ -75,6 +82,7 @@ async function put(store: ControlStore, inventory: object, ask = unasked) {
     by: 'ann',
     expected: null,
     dryRun: false,
+    losses: { remove: [], unfreeze: [], ...named },
   };
   return (await putInventory(store, ask, given)).done;
 }
@@ -174,7 +182,7 @@ describe('an apply [OPS-26]', () => {
       expect(await apply(store, one, { prune: true })).toEqual(['delete cluster a']);
       expect(await namesOf(store)).toEqual(['b', 'enrolled']);
       // A cluster that was removed and added again by hand is no longer the file's.
-      await put(store, inventoryOf(cluster('enrolled')));
+      await put(store, inventoryOf(cluster('enrolled')), unasked, { remove: ['b'] });
       await put(store, inventoryOf(cluster('enrolled'), cluster('b')));
       expect(await apply(store, { inventory: inventoryOf() }, { prune: true })).toEqual([]);
     }));
@@ -188,6 +196,31 @@ describe('an apply [OPS-26]', () => {
         'create cluster b',
         'delete cluster a',
       ]);
+    }));
+
+  test('refuses a heading without a value, and prunes every cluster only on request', () =>
+    withStore(async (store) => {
+      await apply(store, { inventory: inventoryOf(cluster('a')), freezes: { sale } });
+      await expect(apply(store, 'schedules:\nfreezes:\n', { prune: true })).rejects.toThrow(
+        /^line 1, .*schedules: has no value.*\n.*line 2, .*freezes: has no value/,
+      );
+      const empty = { inventory: inventoryOf(), freezes: {} };
+      await expect(apply(store, empty, { prune: true, dryRun: true })).rejects.toThrow(
+        'inventory.clusters: it is empty, so --prune would delete a.',
+      );
+      expect(await apply(store, empty, { prune: true, allowEmpty: true })).toContain(
+        'delete cluster a',
+      );
+    }));
+
+  test('refuses to rename a cluster that a person has frozen by its name', () =>
+    withStore(async (store) => {
+      await apply(store, { inventory: inventoryOf(cluster('a')) });
+      await freezesOf(store).create({ cluster: 'a', reason: 'an incident' });
+      const renamed = { inventory: inventoryOf(cluster('b', 'prod', 'local:///data/a')) };
+      await expect(apply(store, renamed, { prune: true, dryRun: true })).rejects.toThrow(
+        /take a out of a freeze .*an incident/,
+      );
     }));
 
   test('neither lifts, replaces nor narrows a freeze that a person has created', () =>
@@ -212,7 +245,7 @@ describe('an apply [OPS-26]', () => {
         expect.stringContaining('a sale'),
       );
       await freezesOf(store).create({ name: 'incident', ...incident });
-      expect(await apply(store, 'freezes:', { prune: true })).toEqual(['delete freeze sale']);
+      expect(await apply(store, 'freezes: {}', { prune: true })).toEqual(['delete freeze sale']);
       expect(await reasonsOf(store)).toEqual(['an incident']);
     }));
 
@@ -248,6 +281,20 @@ describe('an apply [OPS-26]', () => {
       expect(await reasonsOf(store)).toEqual(['second']);
     }));
 });
+
+test('a put of an old file is refused until it names each loss [OPS-26]', () =>
+  withStore(async (store) => {
+    await put(store, inventoryOf(cluster('a'), cluster('b'), cluster('c', 'test')));
+    await freezesOf(store).create({ labels: { env: 'prod' }, reason: 'an incident' });
+    const old = (named: Partial<Losses>) =>
+      put(store, inventoryOf(cluster('a', 'x')), unasked, named);
+    await expect(old({})).rejects.toThrow(/without --remove b,c --unfreeze a,b: .*an incident/);
+    await expect(old({ remove: ['*'], unfreeze: ['b'] })).rejects.toThrow('without --unfreeze a:');
+    await expect(old({ remove: ['b'], unfreeze: ['*'] })).rejects.toThrow('without --remove c:');
+    expect(await namesOf(store)).toEqual(['a', 'b', 'c']);
+    await old({ remove: ['b', 'c'], unfreeze: ['a', 'b'] });
+    expect(await namesOf(store)).toEqual(['a']);
+  }));
 
 describe('a freeze with a name [OPS-21]', () => {
   test('is found by a repeated request, also at the same moment, until it is lifted', () =>
@@ -372,7 +419,7 @@ describe.skipIf(missing('temporal'))('an apply of schedules [OPS-26]', () => {
     withStore(async (store) => {
       const schedules = new ScheduleClient({ client });
       const applied = (given: object, prune = false) =>
-        apply(store, { inventory, schedules: given }, { client, prune });
+        apply(store, { inventory, schedules: given }, { client, prune, allowEmpty: true });
       expect(await applied({ weekly })).toEqual(['create cluster a', 'create schedule weekly']);
       expect(await applied({ weekly })).toEqual([]);
       expect(await applied({ weekly: { ...weekly, paused: true } })).toEqual([
@@ -395,6 +442,37 @@ describe.skipIf(missing('temporal'))('an apply of schedules [OPS-26]', () => {
       });
     }));
 
+  test('renames a schedule by creating before it deletes, and never ends a pause that way', () =>
+    withStore(async (store) => {
+      const applied = (schedules: object) =>
+        apply(store, { inventory, schedules }, { client, prune: true });
+      await applied({ first: weekly });
+      await expect(applied({})).rejects.toThrow('--prune would delete first');
+      expect(await applied({ second: weekly })).toEqual([
+        'create schedule second',
+        'delete schedule first',
+      ]);
+      await new ScheduleClient({ client }).pause('second', 'an incident');
+      await expect(applied({ third: { ...weekly, fleet: 'other' } })).rejects.toThrow(
+        'schedules.third: it would run in place of schedule second, which is paused (an incident)',
+      );
+      expect(await applied({ third: { ...weekly, paused: true } })).toHaveLength(2);
+    }));
+
+  test('prunes a schedule whose apply lost Temporal just after the creation', () =>
+    withStore(async (store) => {
+      const lost = { start: () => Promise.reject(new Error('the connection is lost')) };
+      const failing = new Client({
+        connection: client.connection,
+        interceptors: { workflow: [lost] },
+      });
+      const file = { inventory, schedules: { orphan: weekly } };
+      await expect(apply(store, file, { client: failing })).rejects.toThrow('is lost');
+      expect(
+        await apply(store, { schedules: {} }, { client, prune: true, allowEmpty: true }),
+      ).toEqual(['delete schedule orphan']);
+    }));
+
   test('names a pinned schedule that misses a new cluster, and ignores one whose time has passed', () =>
     withStore(async (store) => {
       const schedules = { pinned: weekly, following: { ...weekly, followInventory: true } };
@@ -415,6 +493,9 @@ describe.skipIf(missing('temporal'))('an apply of schedules [OPS-26]', () => {
   test.each([
     ['when', { when: { cron: ['never'] } }],
     ['timeZone', { timeZone: 'BST' }],
+    ['timeZone', { timeZone: 'europe/berlin' }],
+    ['timeZone', { timeZone: 'asia/kolkata' }],
+    ['selection.labels', { selection: { labels: {} } }],
     ['selection', { selection: { clusters: ['c'] } }],
     ['policy', { policy: { target: 'sqlite:///data/{nothing}' } }],
   ])('names the key %s as the cause of a refusal', (key, wrong) =>

@@ -146,6 +146,7 @@ test('a new inventory names the clusters that it takes out of a freeze', () =>
       const { unfrozen = [] } = await declare(store, after, dryRun);
       expect(unfrozen.map((one) => [one.freeze.id, one.clusters.toSorted()])).toEqual([
         ['f', ['beside', 'removed', 'renamed']],
+        ['named', ['removed']],
       ]);
     }
     expect(await declare(store, after)).not.toHaveProperty('unfrozen');

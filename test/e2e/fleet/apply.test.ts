@@ -153,7 +153,7 @@ describe.skipIf(missing('temporal'))('a fleet in a file', { timeout: timeLimits.
     expect(await apply({ adopted: byHand }, '--dry-run')).toMatch(
       /^16 .*selection.clusters: \["b"\] → \(none\).*adds a.*weekly is no longer/s,
     );
-    expect(await apply({}, '--prune')).toMatch(
+    expect(await apply({}, '--prune', '--allow-empty')).toMatch(
       /^0 delete +schedule adopted\ndelete +schedule weekly/,
     );
     const left = await plane.schedules.list({ limit: 10 });

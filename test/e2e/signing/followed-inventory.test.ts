@@ -56,7 +56,7 @@ describe.skipIf(missing('temporal'))('a signed schedule', { timeout: timeLimits.
       ]),
     ),
   });
-  const store = (...names: string[]) => change('PUT', 'inventory', only(...names));
+  const store = (...names: string[]) => change('PUT', 'inventory?remove=*', only(...names));
   const fixed = {
     fleet: 'g',
     when: { cron: ['0 3 1 1 *'] },
@@ -113,7 +113,7 @@ describe.skipIf(missing('temporal'))('a signed schedule', { timeout: timeLimits.
     );
     await writeFile(fleet.path('later.json'), JSON.stringify(only('b', 'c')));
     await writeFile(fleet.path('keyless.json'), JSON.stringify({ controlDir: fleet.controlDir }));
-    const keyless = await runCli(['inventory', 'put', fleet.path('later.json')], {
+    const keyless = await runCli(['inventory', 'put', fleet.path('later.json'), '--remove', 'a'], {
       env: { ...fleet.env, QUORUMSHIFT_CONTROL_CONFIG: fleet.path('keyless.json') },
     });
     expect([keyless.code, keyless.stdout.toString()]).toEqual([

@@ -117,7 +117,7 @@ async function writePart(fleet: FleetEnvironment, names: readonly string[]): Pro
 function declaring(names: readonly string[], settings: Record<string, unknown> = {}) {
   return async (fleet: FleetEnvironment): Promise<void> => {
     await writePart(fleet, names);
-    await fleet.cli('inventory', 'put', fleet.path('part.json'));
+    await fleet.cli('inventory', 'put', fleet.path('part.json'), '--remove', '*');
     await fleet.files(settings);
   };
 }
@@ -281,7 +281,7 @@ const schedule: Case[] = [
   },
   {
     prepare: (fleet) => writePart(fleet, ['s1']),
-    line: 'inventory put {root}/part.json',
+    line: 'inventory put {root}/part.json --remove s2',
     holds: ofPinned((one) => one.cluster === 's1'),
   },
   { line: 'schedule trigger s', holds: ofFleet('nightly', ended('finalized')) },
