@@ -10,6 +10,11 @@ export interface DatabaseFile {
    * that the program needs to open it and to write to it.
    */
   readonly isCopy?: boolean;
+  /**
+   * From `newEarlyRead`. `measure` fills it, and `rewrite` checks it against the stopped file.
+   * `compare` then reads only what those two reads have not both found (EQ-3).
+   */
+  readonly earlyRead?: object | undefined;
 }
 
 /** Is told how many bytes were just read, and resolves when more may follow. */
@@ -63,6 +68,8 @@ export interface ExternalDatabase {
    * Measures the live and the refilled bytes. If present, it is used instead of {@link liveBytes}.
    */
   measure?(file: DatabaseFile): Promise<DatabaseSpace>;
+  /** Returns an empty memory for what {@link measure} reads. Only its own methods can use it. */
+  newEarlyRead?(): object;
   /** What {@link measure} would find, from a sample. It serves only a plan. */
   estimate?(file: DatabaseFile): Promise<DatabaseSpace>;
   /** A quick estimate of the bytes that a rewrite reads, which serves only to show progress. */

@@ -11,6 +11,7 @@ import { innerPaths } from '../../storage/binding/fences/in-place.ts';
 import type { DatabaseSpace, ExternalDatabase } from '../../storage/external-database.ts';
 import { cloudDisk, diskMs } from '../../storage/os/disk-reads.ts';
 import type { AgentContext } from '../agent-context.ts';
+import { keepEarlyRead, takeEarlyRead } from '../steps/early-reads.ts';
 import { withCpuMs } from './cpu-time.ts';
 import { fileBytes } from './state-size.ts';
 
@@ -53,12 +54,19 @@ export async function vaultDbSize(
   const [last, atMs] = [lastReads.get(path), context.now().getTime()];
   const isRecent = !isPlan && last?.key === key && Math.abs(atMs - last.atMs) < reusedForMs;
   if (isRecent && (await maySkipRead(context, request))) return last.size;
+  if (!isPlan) takeEarlyRead(path);
+  const earlyRead = isPlan ? undefined : database.newEarlyRead?.();
   const [space, cpuMs] = await withCpuMs(
     async () =>
-      database.measure?.(file) ?? { liveBytes: await database.liveBytes(file), refilledBytes: 0 },
+      database.measure?.({ ...file, earlyRead }) ?? {
+        liveBytes: await database.liveBytes(file),
+        refilledBytes: 0,
+      },
   );
   const size = { ...space, cpuMs };
-  if (!isPlan) lastReads.set(path, { key, atMs, size });
+  if (isPlan) return size;
+  lastReads.set(path, { key, atMs, size });
+  keepEarlyRead(path, earlyRead);
   return size;
 }
 

@@ -35,6 +35,7 @@ import {
   vaultDbDoubt,
   versionOf,
 } from './checks/vault-db-checks.ts';
+import { keepEarlyRead, takeEarlyRead } from './early-reads.ts';
 import { isPartlyRetired } from './finalize.ts';
 
 export function vaultDbOf({ vaultDb, id }: Migration): VaultDbNames | null {
@@ -88,7 +89,7 @@ async function logBytes({ context: { files, families }, guard }: Step): Promise<
 
 async function copyVaultDb(
   step: Step,
-  { parked, staged }: VaultDbNames,
+  { path, parked, staged }: VaultDbNames,
   totals: BulkTotals,
 ): Promise<void> {
   const { files } = step.context;
@@ -100,9 +101,11 @@ async function copyVaultDb(
   try {
     const { migration } = step.guard;
     const hasRoom = await scratchRoom(step.context, { input: migration.input, path: parked });
+    const old = { files, path: parked, earlyRead: takeEarlyRead(path) };
     await paced(step, totals, (pace) =>
-      databaseOf(step.context, migration).rewrite({ files, path: parked }, pace, target, hasRoom),
+      databaseOf(step.context, migration).rewrite(old, pace, target, hasRoom),
     );
+    keepEarlyRead(path, old.earlyRead);
   } catch (error) {
     // It may have filled the disk, on which the rollback needs a little room.
     await step.guard.effect(() => remove(files, staged));
@@ -145,7 +148,7 @@ function partsOf(step: Step, { first, second }: Readonly<Record<'first' | 'secon
   };
 }
 
-/** Reads both files back. Null if there is nothing to prove. @throws `data.corrupt` */
+/** Compares the files (EQ-3). Null if there is nothing to prove. @throws `data.corrupt` */
 export async function proveVaultDb(step: Step): Promise<ProvenVaultDb | null> {
   const names = vaultDbToCopy(step.guard.migration);
   if (names === null) return null;
@@ -156,7 +159,7 @@ export async function proveVaultDb(step: Step): Promise<ProvenVaultDb | null> {
     newVaultDb: await versionOf(files, staged),
     vaultDbTransaction: String(await transactionOf(step, parked)),
   };
-  const digest = await compareFiles(step, names);
+  const digest = await compareFiles(step, names, takeEarlyRead(path));
   if (digest !== null)
     return { proof: { path, ...digest }, facts: { ...facts, vaultDbDigest: digest.digest } };
   throw fail('data.corrupt', { file: staged, offset: 0, reason: `it differs from ${parked}` });
@@ -166,13 +169,14 @@ export async function proveVaultDb(step: Step): Promise<ProvenVaultDb | null> {
 async function compareFiles(
   step: Step,
   { parked, staged }: VaultDbNames,
+  earlyRead?: object,
 ): Promise<DatabaseDigest | null> {
   const { files } = step.context;
-  const bytesTotal = 2 * ((await files.stat(staged))?.bytes ?? 0);
+  const bytesTotal = (earlyRead ? 1 : 2) * ((await files.stat(staged))?.bytes ?? 0);
   const database = databaseOf(step.context, step.guard.migration);
   const [copy, old] = [
     { files, path: staged, isCopy: true },
-    { files, path: parked },
+    { files, path: parked, earlyRead },
   ];
   return paced(step, { bytesTotal }, async (pace) => {
     if (database.compare !== undefined) return database.compare(copy, old, pace);

@@ -16,6 +16,8 @@ import { compareContents } from './contents.ts';
 import { digestInThread } from './digest-thread.ts';
 import { FileOrderWalk } from './file-order-walk.ts';
 import { liveBytes, measureBolt } from './live-bytes.ts';
+import { PageList, pageListOf } from './page-list.ts';
+import { maxSkippedPages } from './page-reader.ts';
 import { digestSide, sideOf, type Side } from './proof-side.ts';
 import { planReads } from './read-plan.ts';
 import { rewriteBolt } from './rewrite-file.ts';
@@ -25,7 +27,9 @@ import { SummaryWalk } from './summary-walk.ts';
 
 export const boltDatabase: ExternalDatabase = {
   liveBytes: ({ files, path }) => withBoltFile(files, path, liveBytes),
-  measure: ({ files, path }) => withBoltFile(files, path, measureBolt),
+  measure: (given) =>
+    withBoltFile(given.files, given.path, (file) => measureBolt(file, pageListOf(given))),
+  newEarlyRead: () => new PageList(),
   estimate: ({ files, path }) => withBoltFile(files, path, sampledSpace),
   sampledBytes: ({ files, path }) => withBoltFile(files, path, sampledBytes),
   requireWhole: ({ files, path }) =>
@@ -38,13 +42,26 @@ export const boltDatabase: ExternalDatabase = {
   compare: async (one, other, pace) => {
     const withBoth = <Result>(read: (a: Side, b: Side, pace: Pace) => Promise<Result>) =>
       forProof(one, (a) => forProof(other, (b) => read(a, b, pace)));
-    const proven = await withBoth(compareInFileOrder);
+    const list = pageListOf(other);
+    const proven = await withBoth(async (a, b) => {
+      if (await list?.isConfirmedFor(other))
+        return compareSummaries(
+          a,
+          new SummaryWalk(b.file, pace, { gap: maxSkippedPages, list }),
+          pace,
+        );
+      const plan = b.isCopy ? null : await planReads(b.file);
+      if (plan?.provesInFileOrder !== true) return null;
+      return compareSummaries(a, new SummaryWalk(b.file, pace, plan), pace);
+    });
     // Both are opened again, because an audit cannot continue after it has thrown.
-    return proven === 'by-key' ? withBoth(compareByKey) : proven;
+    return proven ?? withBoth(compareByKey);
   },
   rewriteWork: ({ files, path }) => withBoltFile(files, path, planReads),
-  rewrite: ({ files, path }, pace, target, hasRoom) =>
-    withBoltFile(files, path, async (file) => {
+  rewrite: (given, pace, target, hasRoom) =>
+    withBoltFile(given.files, given.path, async (file) => {
+      const { files } = given;
+      await pageListOf(given)?.confirm(given, file);
       const isDone = hasRoom && (await rewriteSorted(file, { files, pace, target, hasRoom }));
       if (isDone !== true) await rewriteBolt(new BucketWalk(file, pace), target);
     }),
@@ -57,21 +74,18 @@ function forProof<Result>(
   return withBoltFile(files, path, async (file) => read(await sideOf(file, isCopy)));
 }
 
-/** A walk by key then names any damage. */
-async function compareInFileOrder(
+/** Null unless they are proven equal. A walk by key then decides, and names any damage. */
+async function compareSummaries(
   a: Side,
-  b: Side,
+  other: SummaryWalk,
   pace: Pace,
-): Promise<DatabaseDigest | null | 'by-key'> {
-  const plan = b.isCopy ? null : await planReads(b.file);
-  if (plan?.provesInFileOrder !== true) return 'by-key';
+): Promise<DatabaseDigest | null> {
   try {
-    const walk = new SummaryWalk(b.file, pace, plan);
-    const digest = await compareContents(new BucketWalk(a.file, pace), walk);
+    const digest = await compareContents(new BucketWalk(a.file, pace), other);
     if (digest !== null) a.requireAccounted();
     return digest;
   } catch (error) {
-    if (hasCode(error, 'data.corrupt')) return 'by-key';
+    if (hasCode(error, 'data.corrupt')) return null;
     throw error;
   }
 }

@@ -2,6 +2,7 @@
 import type { DatabaseDigest, Pace } from '../../../external-database.ts';
 import type { BoltFile, Bucket, Walk } from './bolt-file.ts';
 import { digestContents } from './contents.ts';
+import type { Extent } from './free-pages.ts';
 import { KeyOrder } from './key-order.ts';
 import { hasOverlappingItems, type TreePage } from './pages.ts';
 
@@ -58,7 +59,7 @@ export class BucketWalk {
     }
   }
 
-  protected reach({ page: first, pages }: TreePage): void {
+  protected reach({ page: first, pages }: Extent): void {
     for (let page = first; page < first + pages; page += 1) {
       const [at, bit] = [Math.floor(page / 8), 1 << (page % 8)];
       const bits = this.#reached[at] ?? 0;

@@ -3,7 +3,7 @@
  * item is `<k or b><key length>,<value length>:<key><value>`. A bucket has its sequence as its
  * value, and is followed by its own items and a full stop. The digest is the stream's SHA-256.
  */
-import { createHash } from 'node:crypto';
+import { createHash, hash as hashOf, type Hash } from 'node:crypto';
 
 import { ownMemory } from '../../../bulk/buffer-pool.ts';
 import type { DatabaseDigest } from '../../../external-database.ts';
@@ -19,24 +19,26 @@ import {
   type TreePage,
 } from './pages.ts';
 
-/** Stands for a leaf's part of the stream. */
-export interface Summary {
-  readonly size: number;
-  /** The beginning of that part's {@link summaryHash}. */
-  readonly hash: Buffer;
+/** Stands for the parts of the stream that consecutive leaves hold. */
+export interface Summaries {
+  /** The length of each part, which is never 0. */
+  readonly sizes: Uint32Array;
+  /** The first {@link hashBytes} of each part's {@link summaryHash}. */
+  readonly hashes: Buffer;
 }
 
 export const summaryHash = 'sha256';
+export const hashBytes = 16;
 
 /** A BucketWalk. */
 interface Walk {
   readonly file: BoltFile;
   leaves(bucket: Bucket): AsyncIterable<readonly TreePage[]>;
   /** Only a SummaryWalk has it. */
-  summaries?(bucket: Bucket): AsyncIterable<Summary | TreePage> | null;
+  summaries?(bucket: Bucket): AsyncIterable<Summaries | TreePage> | null;
 }
 
-type Piece = Buffer | Summary;
+type Piece = Buffer | Summaries;
 
 /** `k`, two lengths of up to ten digits, a comma and a colon. */
 const maxLabelBytes = 23;
@@ -154,7 +156,7 @@ class Contents {
     yield* summaries == null ? this.#ofBucket(bucket) : this.#ofSummaries(summaries);
   }
 
-  async *#ofSummaries(parts: AsyncIterable<Summary | TreePage>): AsyncGenerator<Piece, void> {
+  async *#ofSummaries(parts: AsyncIterable<Summaries | TreePage>): AsyncGenerator<Piece, void> {
     for await (const part of parts) {
       if ('page' in part) yield* this.#ofLeaves([part]);
       else yield* this.#used > 0 ? [this.#take(), part] : [part];
@@ -212,29 +214,53 @@ export async function digestContents(
 /** Compares a piece with the bytes of the other file, which come in parts. */
 class Expected {
   readonly #piece: Piece;
-  readonly #hash = createHash(summaryHash);
-  left: number;
+  /** The next byte, or the next summary. */
+  #next = 0;
+  /** Of a summary whose bytes come in several parts. */
+  #begun: { readonly hash: Hash; left: number } | null = null;
 
   constructor(piece: Piece) {
     this.#piece = piece;
-    this.left = Buffer.isBuffer(piece) ? piece.length : piece.size;
   }
 
-  /** False once the piece is known to differ. @param part at most {@link left} bytes */
-  take(part: Buffer): boolean {
+  get isMet(): boolean {
+    return this.#next === (Buffer.isBuffer(this.#piece) ? this.#piece : this.#piece.sizes).length;
+  }
+
+  /** Compares bytes from `start` on, and returns where they end, or null if they differ. */
+  take(bytes: Buffer, start: number): number | null {
     const piece = this.#piece;
-    this.left -= part.length;
-    if (Buffer.isBuffer(piece)) {
-      const end = piece.length - this.left;
-      return part.compare(piece, end - part.length, end) === 0;
+    if (!Buffer.isBuffer(piece)) return this.#takeSummarized(piece, bytes, start);
+    const from = this.#next;
+    this.#next = Math.min(piece.length, from + bytes.length - start);
+    const end = start + this.#next - from;
+    return bytes.compare(piece, from, this.#next, start, end) === 0 ? end : null;
+  }
+
+  #takeSummarized({ sizes, hashes }: Summaries, bytes: Buffer, start: number): number | null {
+    let at = start;
+    for (; at < bytes.length && this.#next < sizes.length; this.#next += 1) {
+      const left = this.#begun?.left ?? (sizes[this.#next] as number);
+      const part = bytes.subarray(at, at + left);
+      at += part.length;
+      if (part.length < left) {
+        const hash = (this.#begun?.hash ?? createHash(summaryHash)).update(part);
+        this.#begun = { hash, left: left - part.length };
+        break;
+      }
+      const digest =
+        this.#begun?.hash.update(part).digest('binary') ?? hashOf(summaryHash, part, 'binary');
+      this.#begun = null;
+      for (let i = 0; i < hashBytes; i += 1)
+        if (hashes[this.#next * hashBytes + i] !== digest.charCodeAt(i)) return null;
     }
-    this.#hash.update(part);
-    return this.left > 0 || piece.hash.compare(this.#hash.digest(), 0, piece.hash.length) === 0;
+    return at;
   }
 }
 
 /**
- * Reads both files in full, and hashes only one. Returns their digest, or null if they differ.
+ * Compares all contents of both files, and hashes only one. Returns their digest, or null if they
+ * differ.
  * @param other may be a SummaryWalk
  */
 export async function compareContents(one: Walk, other: Walk): Promise<DatabaseDigest | null> {
@@ -243,16 +269,16 @@ export async function compareContents(one: Walk, other: Walk): Promise<DatabaseD
   let isEqual = true;
   const compare = async (piece: Buffer): Promise<void> => {
     for (let at = 0; isEqual && at < piece.length;) {
-      const next = expected.left === 0 ? (await others.next()).value : undefined;
+      const next = expected.isMet ? (await others.next()).value : undefined;
       if (next !== undefined) expected = new Expected(next);
-      const part = piece.subarray(at, at + expected.left);
-      isEqual = part.length > 0 && expected.take(part);
-      at += part.length;
+      const end = expected.take(piece, at) ?? at;
+      isEqual = end > at;
+      at = end;
     }
   };
   try {
     const digest = await digestContents(one, compare);
-    return isEqual && expected.left === 0 && (await others.next()).done === true ? digest : null;
+    return isEqual && expected.isMet && (await others.next()).done === true ? digest : null;
   } finally {
     await others.return();
   }

@@ -7,6 +7,8 @@ import { leavesPerPass } from './read-plan.ts';
 /** More than libuv has threads for. */
 const branchesAtOnce = 16;
 
+export type NodeReader = Pick<PageReader, 'node' | 'damaged'>;
+
 interface Descent {
   /** Takes each branch before its children. Leaves have height 0. */
   readonly seen: (branch: TreePage, height: number) => void;
@@ -15,7 +17,7 @@ interface Descent {
 
 /** The parents of the leaves, in the order of their keys. */
 export function lowestBranches(
-  reader: PageReader,
+  reader: NodeReader,
   { root, height }: { readonly root: number; readonly height: number },
   descent: Descent,
 ): AsyncGenerator<TreePage> {
@@ -23,7 +25,7 @@ export function lowestBranches(
 }
 
 async function* descend(
-  reader: PageReader,
+  reader: NodeReader,
   { pages, height }: { readonly pages: readonly number[]; readonly height: number },
   descent: Descent,
 ): AsyncGenerator<TreePage> {

@@ -10,6 +10,7 @@ import type { DatabaseSpace } from '../../../external-database.ts';
 import { BoltFile, type Bucket } from './bolt-file.ts';
 import { maxBucketDepth } from './bucket-walk.ts';
 import { frozenView } from './frozen-file.ts';
+import type { PageList } from './page-list.ts';
 import { compactLeaves, itemsOf, treeBytes } from './page-writer.ts';
 import { childOf, itemsIn, keyOf, readPageId, type Item, type TreePage } from './pages.ts';
 
@@ -27,9 +28,9 @@ export async function liveBytes(file: BoltFile): Promise<number> {
   return (await measureBolt(file)).liveBytes;
 }
 
-/** @throws `data.corrupt` */
-export async function measureBolt(file: BoltFile): Promise<DatabaseSpace> {
-  return spaceOf(await measurePages(file));
+/** @param list gets each page that is read @throws `data.corrupt` */
+export async function measureBolt(file: BoltFile, list?: PageList): Promise<DatabaseSpace> {
+  return spaceOf(await measurePages(file, list));
 }
 
 /** From the bytes after a rewrite, and those of today's leaves. */
@@ -45,7 +46,10 @@ export async function occupiedBytes(file: BoltFile): Promise<number> {
 }
 
 /** The bytes after a rewrite, and those of today's leaves. */
-async function measurePages(file: BoltFile): Promise<{ packed: number; inUse: number }> {
+async function measurePages(
+  file: BoltFile,
+  list?: PageList,
+): Promise<{ packed: number; inUse: number }> {
   const { pageSize } = file.meta;
   let [packed, inUse, pagesLeft] = [fixedPages * pageSize, 0, file.pages.pages];
   const add = async (names: readonly string[]): Promise<void> => {
@@ -54,7 +58,7 @@ async function measurePages(file: BoltFile): Promise<{ packed: number; inUse: nu
     }
     // Its root may be nearly empty.
     packed += pageSize;
-    for await (const { items, pages } of groupsOf(file, names)) {
+    for await (const { items, pages } of groupsOf(file, names, list)) {
       packed += treeBytes(itemsOf(items), { ...compactLeaves, pageSize });
       inUse += pages * pageSize;
       for (const { key } of items.filter(hasOwnPages)) await add([...names, key]);
@@ -70,11 +74,16 @@ export function hasOwnPages({ isBucket, value }: Item): boolean {
 }
 
 /** Each item of a bucket once. @param names of the buckets that lead to it */
-async function* groupsOf({ handle, pages: { path } }: BoltFile, names: readonly string[]) {
+async function* groupsOf(
+  { handle, pages: { path } }: BoltFile,
+  names: readonly string[],
+  list?: PageList,
+) {
   let last = '';
   for (let failures = 0; ;) {
     try {
       const file = await BoltFile.of(await frozenView(handle, path), path);
+      list?.record(file);
       for await (const leaves of checkedLeaves(file, await bucketAt(file, names), last)) {
         const items = leaves.flatMap(itemsIn).filter(({ key }) => key > last);
         const end = items.at(-1);

@@ -1,49 +1,49 @@
 /**
- * A walk for a proof, which reads the leaves of large buckets in the order of the file, and
- * remembers only the length and the hash of each leaf's part of the contents (contents.ts).
+ * A walk for a proof, which gives only the length and the hash of each leaf's part of the contents
+ * (leaf-summary.ts). It takes those of large buckets from a list of pages (page-list.ts), and reads
+ * the other leaves in the order of the file.
  *
  * That suffices to compare the file with one that is read by key. If their contents are equal, the
  * keys of both ascend. A search then finds every key, because each key of a branch must be the
- * first key of its child. bbolt writes them so. This walk throws `data.corrupt` for any other tree,
+ * first key of its child. bbolt writes them so. Any other tree differs or throws `data.corrupt`,
  * even if a walk by key would accept it.
  */
-import { hash } from 'node:crypto';
-
-import { ownMemory } from '../../../bulk/buffer-pool.ts';
 import type { Pace } from '../../../external-database.ts';
 import type { BoltFile, Bucket } from './bolt-file.ts';
 import { BucketWalk } from './bucket-walk.ts';
-import { roomForKeys, summaryHash, writeKeys, type Summary } from './contents.ts';
-import { inFileOrder, lowestBranches } from './file-order.ts';
+import { hashBytes, type Summaries } from './contents.ts';
+import { inFileOrder, lowestBranches, type NodeReader } from './file-order.ts';
+import { addHash, keyView, LeafSummarizer } from './leaf-summary.ts';
+import type { PageList } from './page-list.ts';
 import { childOf, hasOverlappingItems, keyOf, type TreePage } from './pages.ts';
 import { leavesPerPass, minSortedHeight } from './read-plan.ts';
 
-/** The part of a hash that is kept. */
-const hashBytes = 16;
-/** A leaf that needs more has few items, so a second read of it costs little for each byte. */
-const partBytes = 1024 * 1024;
+interface Reading {
+  readonly gap: number;
+  /** It must be confirmed for this file. */
+  readonly list?: PageList | undefined;
+}
 
 export class SummaryWalk extends BucketWalk {
-  readonly #gap: number;
-  /** By place. Until a leaf is read, it has the hash of its key in its parent. */
-  readonly #hashes = ownMemory(leavesPerPass * hashBytes);
+  readonly #how: Reading;
+  /** By place. Until a leaf is added, it has the hash of its key in its parent. */
+  readonly #hashes = Buffer.alloc(leavesPerPass * hashBytes);
   /** The hashes serve one bucket at a time. */
   #isBusy = false;
-  /** For one leaf's part. */
-  readonly #part = ownMemory(partBytes);
+  readonly #summarizer = new LeafSummarizer();
 
-  constructor(file: BoltFile, pace: Pace, { gap }: { readonly gap: number }) {
+  constructor(file: BoltFile, pace: Pace, how: Reading) {
     super(file, pace);
-    this.#gap = gap;
+    this.#how = how;
   }
 
   /** A large leaf, or one with a bucket, comes whole. Null if the bucket is to be read by key. */
-  summaries(bucket: Bucket): AsyncIterable<Summary | TreePage> | null {
+  summaries(bucket: Bucket): AsyncIterable<Summaries | TreePage> | null {
     if (this.#isBusy || 'leaf' in bucket || bucket.height < minSortedHeight) return null;
     return this.#ofTree(bucket);
   }
 
-  async *#ofTree(tree: { root: number; height: number }): AsyncGenerator<Summary | TreePage> {
+  async *#ofTree(tree: { root: number; height: number }): AsyncGenerator<Summaries | TreePage> {
     this.#isBusy = true;
     const firstKeys = new Map<number, string>();
     const seen = (branch: TreePage, height: number): void => {
@@ -54,14 +54,19 @@ export class SummaryWalk extends BucketWalk {
       if (height === 1) return;
       for (let i = 0; i < branch.count; i += 1) firstKeys.set(childOf(branch, i), keyOf(branch, i));
     };
+    const reader: NodeReader = {
+      node: async (page) => this.#how.list?.branch(page) ?? this.file.pages.node(page),
+      damaged: (page, reason) => this.file.pages.damaged(page, reason),
+    };
     let pages: number[] = [];
-    for await (const branch of lowestBranches(this.file.pages, tree, { seen, pace: this.pace })) {
+    for await (const branch of lowestBranches(reader, tree, { seen, pace: this.pace })) {
       if (pages.length + branch.count > leavesPerPass) {
         yield* this.#pass(pages);
         pages = [];
       }
+      this.#hashes.fill(0, pages.length * hashBytes, (pages.length + branch.count) * hashBytes);
       for (let i = 0; i < branch.count; i += 1) {
-        this.#hashAt(pages.length).set(keyHash(branch, i));
+        addHash(keyView(branch, i), this.#hashes, pages.length * hashBytes);
         pages.push(childOf(branch, i));
       }
     }
@@ -69,43 +74,52 @@ export class SummaryWalk extends BucketWalk {
     this.#isBusy = false;
   }
 
-  async *#pass(pages: readonly number[]): AsyncGenerator<Summary | TreePage> {
-    const reader = this.file.pages;
+  async *#pass(pages: readonly number[]): AsyncGenerator<Summaries | TreePage> {
+    const sizes = await this.#summarizeAll(pages);
+    for (let from = 0; from < pages.length;) {
+      const whole = sizes.indexOf(0, from);
+      const to = whole < 0 ? pages.length : whole;
+      const hashes = this.#hashes.subarray(from * hashBytes, to * hashBytes);
+      if (to > from) yield { sizes: sizes.subarray(from, to), hashes };
+      if (whole >= 0) yield await this.file.pages.node(pages[whole] as number);
+      from = to + 1;
+    }
+  }
+
+  /** By place, the length of each leaf's part, or 0 if it comes whole. */
+  async #summarizeAll(pages: readonly number[]): Promise<Uint32Array> {
     const sizes = new Uint32Array(pages.length);
-    for await (const { leaves, places } of inFileOrder(reader, pages, { gap: this.#gap })) {
+    const unlisted: number[] = [];
+    for (let place = 0; place < pages.length; place += 1) {
+      const leaf = this.#how.list?.addLeaf(pages[place] as number, this.#hashes, place * hashBytes);
+      if (leaf == null) unlisted.push(place);
+      else this.reach(leaf);
+      sizes[place] = leaf?.size ?? 0;
+    }
+    const wanted = unlisted.map((place) => pages[place] as number);
+    for await (const { leaves, places } of inFileOrder(this.file.pages, wanted, this.#how)) {
       for (const [i, leaf] of leaves.entries()) {
-        const place = places[i] as number;
-        sizes[place] = this.#summarize(leaf, this.#hashAt(place));
+        const place = unlisted[places[i] as number] as number;
+        sizes[place] = this.#summarize(leaf, place * hashBytes);
       }
       await this.pace(leaves.reduce((sum, { used }) => sum + used, 0));
     }
-    for (const [place, bytes] of sizes.entries())
-      yield bytes > 0
-        ? { size: bytes, hash: this.#hashAt(place) }
-        : await reader.node(pages[place] as number);
+    return sizes;
   }
 
-  /** Replaces the hash, and returns the length of the leaf's part, or 0 if it comes whole. */
-  #summarize(leaf: TreePage, kept: Buffer): number {
+  #summarize(leaf: TreePage, at: number): number {
     this.reach(leaf);
-    if (leaf.count === 0 || !kept.equals(keyHash(leaf, 0))) throw this.#misplaced(leaf);
+    if (leaf.count === 0) throw this.#misplaced(leaf);
     if (hasOverlappingItems(leaf))
       throw this.file.pages.damaged(leaf.page, 'the items of a leaf overlap');
-    const size = roomForKeys(leaf) > partBytes ? null : writeKeys(leaf, this.#part, 0);
-    if (size === null) return 0;
-    hash(summaryHash, this.#part.subarray(0, size), 'buffer').copy(kept);
-    return size;
-  }
-
-  #hashAt(place: number): Buffer {
-    return this.#hashes.subarray(place * hashBytes, (place + 1) * hashBytes);
+    const size = this.#summarizer.add(leaf, this.#hashes, at);
+    if (size > 0) return size;
+    addHash(keyView(leaf, 0), this.#hashes, at);
+    if (this.#hashes.subarray(at, at + hashBytes).some(Boolean)) throw this.#misplaced(leaf);
+    return 0;
   }
 
   #misplaced({ page }: TreePage): Error {
     return this.file.pages.damaged(page, `page ${page} does not begin with its parent's key`);
   }
-}
-
-function keyHash(node: TreePage, i: number): Buffer {
-  return hash(summaryHash, keyOf(node, i), 'buffer').subarray(0, hashBytes);
 }
