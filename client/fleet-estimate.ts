@@ -1,6 +1,8 @@
 /**
  * Estimates what a fleet's rollout would do, from inventory, policy and the reports of some agents.
  */
+import pLimit from 'p-limit';
+
 import { messageOf } from '../core/errors.ts';
 import { isLeftAlone } from '../core/migration/compaction.ts';
 import { rolloutEstimateMs, stopEstimateMs } from '../core/migration/downtime-estimate.ts';
@@ -20,18 +22,23 @@ interface Measured {
   readonly warnings: readonly string[];
 }
 
-/** Queries the agents of the first `measure` clusters. Each agent reads its whole log once. */
-export async function planFleet(given: {
+/** Gets the clusters that have not answered yet, whenever they change. */
+export type PlanProgress = (pending: readonly string[], total: number) => void;
+
+interface FleetToPlan {
   readonly fleet: string;
   readonly rollouts: readonly ClusterRollout[];
   readonly measure: number;
-  readonly clusters: Clusters;
-}): Promise<FleetEstimate> {
-  const { fleet, rollouts, measure, clusters } = given;
-  const measured = new Map<string, Measured>();
-  for (const rollout of rollouts.slice(0, measure)) {
-    measured.set(rollout.cluster, await measureCluster(clusters, rollout));
-  }
+  readonly clusters: Pick<Clusters, 'plan'>;
+  readonly onProgress?: PlanProgress | undefined;
+}
+
+const clustersAtOnce = 10;
+
+/** Queries the agents of the first `measure` clusters. Each agent reads its whole log once. */
+export async function planFleet(given: FleetToPlan): Promise<FleetEstimate> {
+  const { fleet, rollouts } = given;
+  const measured = await measureFirst(given);
   const known = [...measured.values()].flatMap(({ bytes }) => (bytes === null ? [] : [bytes]));
   const meanBytes = known.reduce((sum, bytes) => sum + bytes, 0) / Math.max(1, known.length);
   const bytesOf = ({ cluster }: ClusterRollout) => measured.get(cluster)?.bytes ?? meanBytes;
@@ -78,7 +85,31 @@ export async function planFleet(given: {
   }
 }
 
-async function measureCluster(clusters: Clusters, rollout: ClusterRollout): Promise<Measured> {
+/** Clusters that share a machine take turns, because each check reads its disk and times that. */
+async function measureFirst(given: FleetToPlan): Promise<Map<string, Measured>> {
+  const { clusters, onProgress } = given;
+  const first = given.rollouts.slice(0, given.measure);
+  const pending = new Set(first.map(({ cluster }) => cluster));
+  const [limit, turns] = [pLimit(clustersAtOnce), new Map<string, Promise<unknown>>()];
+  onProgress?.([...pending], first.length);
+  const all = first.map(async (rollout) => {
+    const hosts = rollout.members.map(({ host }) => host);
+    const measuring = Promise.all(hosts.flatMap((host) => turns.get(host) ?? [])).then(() =>
+      limit(() => measureCluster(clusters, rollout)),
+    );
+    for (const host of hosts) turns.set(host, measuring);
+    const found = await measuring;
+    pending.delete(rollout.cluster);
+    onProgress?.([...pending], first.length);
+    return [rollout.cluster, found] as const;
+  });
+  return new Map(await Promise.all(all));
+}
+
+async function measureCluster(
+  clusters: FleetToPlan['clusters'],
+  rollout: ClusterRollout,
+): Promise<Measured> {
   try {
     const { members, refusals, warnings = [] } = await clusters.plan(rollout);
     const sizes = members.map(({ size }) => size?.bytes ?? null);

@@ -16,6 +16,7 @@ import type { DiscoveryOptions } from '../options/discovery.ts';
 import { withRollouts, type RolloutInputOptions } from '../options/rollout-input.ts';
 import { fleetPlanText, fleetText, type FleetTree } from '../text/fleet-text.ts';
 import { print, type OutputFormat } from '../text/output.ts';
+import { withPlanProgress } from '../text/plan-progress.ts';
 import { planEndText } from '../text/plan-text.ts';
 import { printRuns } from '../text/run-list.ts';
 import { goals } from '../watch/after-request.ts';
@@ -60,10 +61,10 @@ export async function plan(fleet: string, options: InputOptions & { readonly mea
   const { measure } = options;
   const answer = await withFleetRollouts(fleet, options, async (plane, rollouts) => {
     const frozen = await plane.checkFleet(fleet, rollouts);
-    return {
-      ...(await planFleet({ fleet, rollouts, measure, clusters: plane.clusters })),
-      ...frozen,
-    };
+    const estimate = await withPlanProgress((onProgress) =>
+      planFleet({ fleet, rollouts, measure, clusters: plane.clusters, onProgress }),
+    );
+    return { ...estimate, ...frozen };
   });
   if (answer === null) return;
   const refused = answer.clusters.some(({ refusals }) => refusals.length > 0);

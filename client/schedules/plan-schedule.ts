@@ -11,7 +11,7 @@ import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { FleetSchedule } from '../../schemas/fleet-schedule.ts';
 import type { NextRun } from '../../schemas/http/estimate.ts';
 import type { SchedulePlan } from '../../schemas/http/schedule.ts';
-import { planFleet } from '../fleet-estimate.ts';
+import { planFleet, type PlanProgress } from '../fleet-estimate.ts';
 import { storeReader } from '../resume/store-reader.ts';
 import { ClusterClient } from '../temporal/cluster-client.ts';
 import { ScheduleClient } from '../temporal/schedule-client.ts';
@@ -65,6 +65,7 @@ export async function planNextRun(
   editor: Editor,
   schedule: string,
   measure: number,
+  onProgress?: PlanProgress,
 ): Promise<NextRun> {
   const { store } = editor;
   const options = { ...editor, runs: storeReader(store) };
@@ -82,6 +83,6 @@ export async function planNextRun(
     ...one,
   }));
   const clusters = new ClusterClient(options);
-  const estimate = await planFleet({ fleet, rollouts, measure, clusters });
+  const estimate = await planFleet({ fleet, rollouts, measure, clusters, onProgress });
   return { schedule, next: next[0] ?? null, timeZone, notes, ...estimate, ...withFreezes(freezes) };
 }
