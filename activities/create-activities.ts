@@ -32,8 +32,8 @@ import { listJournal, readLatency } from './queries/observe-replica.ts';
 import { listProofs, readProofPart } from './queries/proof-files.ts';
 import { listReplicas, readMachine } from './queries/read-machine.ts';
 import { watchSpace } from './space/watch-space.ts';
+import { stepAndFollower } from './step-runner/following-step.ts';
 import { interruptibly } from './step-runner/running-steps.ts';
-import { loggedStep } from './step-runner/step-runner.ts';
 import { asActivity } from './temporal-attempt.ts';
 
 export function stepActivity(
@@ -43,7 +43,7 @@ export function stepActivity(
   return asActivity(
     marking(context, (request, given) =>
       interruptibly(request.replica, given, (attempt) =>
-        loggedStep(context, { phase, request, attempt }),
+        stepAndFollower(context, { phase, request, attempt }),
       ),
     ),
   );

@@ -19,6 +19,8 @@ export interface PhaseDefinition {
   readonly isCancellable?: true;
   /** The step may read a whole copy before it gives up the other one (CUT-7, CUT-11, CUT-17). */
   readonly readsFirst?: true;
+  /** The step is usually quick, and needs no decision, so it shares the previous one's activity. */
+  readonly follows?: true;
 }
 
 const beforeSwap = { rollback: 'discard' } as const;
@@ -30,6 +32,7 @@ export const phases = {
     says: 'fence the source and reserve the target',
     kind: 'change',
     node: 'down',
+    follows: true,
     ...beforeSwap,
   },
   'stop-again': { says: 'stop the replica again', kind: 'hook', node: 'down', ...beforeSwap },
@@ -37,6 +40,7 @@ export const phases = {
     says: 'look for processes that hold the source',
     kind: 'change',
     node: 'down',
+    follows: true,
     ...beforeSwap,
   },
   mirror: {
@@ -58,6 +62,7 @@ export const phases = {
     saysBack: 'roll back: publish the new source under its parked name',
     kind: 'change',
     node: 'down',
+    follows: true,
     ...beforeSwap,
   },
   validate: {
@@ -72,6 +77,7 @@ export const phases = {
     saysBack: 'roll back: digest the target again',
     kind: 'bulk',
     node: 'down',
+    follows: true,
     ...beforeSwap,
   },
   swap: {
@@ -94,6 +100,7 @@ export const phases = {
     saysBack: 'roll back: move the new source to its path',
     kind: 'change',
     node: 'down',
+    follows: true,
     readsFirst: true,
     ...afterSwap,
   },

@@ -235,6 +235,8 @@ export interface StepRequest extends Addressee, Signed, WithSiteTerms {
   readonly onlyIfAbsent?: true;
   /** The workflow has waited for nothing since `validate` answered (CUT-7). */
   readonly followsValidation?: true;
+  /** The next step may run too, under the next number, if the table of phases says it `follows`. */
+  readonly mayContinue?: true;
   /** An operator has resumed a failed probe, so a node that has died is started again. */
   readonly startsAgain?: true;
   /**
@@ -286,6 +288,8 @@ export interface SoakAnswer extends Pick<SpaceAnswer, 'space' | 'writes'>, Marke
 export interface StepAnswer extends Marked {
   readonly result: StepResult;
   readonly view: BindingView;
+  /** The next step, if it has run too (`mayContinue`). The view is then from after it. */
+  readonly follower?: { readonly result: StepResult; readonly tookMs: number };
 }
 
 export interface DecisionRequest extends StepRequest {

@@ -109,7 +109,18 @@ export function afterEnd(state: ReplicaState, outcome: MigrationOutcome): void {
   state.reason = 'an operator adopted the storage on its machine; the journal says who and why';
 }
 
-export function afterStep(
+export function afterStep(state: ReplicaState, answer: StepAnswer, nowMs: number): void {
+  const { follower } = answer;
+  if (follower === undefined) return afterResult(state, answer, nowMs);
+  // The machine's clock has measured the step, and may have been set meanwhile.
+  const sinceMs = state.steps.timeline.at(-1)?.startedMs ?? nowMs;
+  const beganMs = Math.max(sinceMs, nowMs - follower.tookMs);
+  afterResult(state, answer, beganMs);
+  noteBeginning(state, follower.result.did, beganMs);
+  afterResult(state, { ...answer, result: follower.result }, nowMs);
+}
+
+function afterResult(
   state: ReplicaState,
   { result, view, lastSeen }: StepAnswer,
   nowMs: number,

@@ -21,6 +21,7 @@ export function nextStepRequest(state: ReplicaState): StepRequest {
     migrationId: input.migrationId,
     lease: view?.lease ?? 0,
     step: machine.step,
+    mayContinue: true,
     ...(approval && { approved: { digest: approval.digest, generation: approval.generation } }),
     ...(approval && approval.untilMs < never && { notAfterMs: approval.untilMs }),
   };

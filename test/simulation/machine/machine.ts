@@ -19,11 +19,14 @@ import { diskNames, Disks, families } from './disks.ts';
 import { allowingMemory } from './memory-instance.ts';
 import { ProcessFiles, type Watch } from './process-files.ts';
 import { RaftNode } from './raft-node.ts';
+import { singleStep } from './single-step.ts';
 
 /** Where faults enter, and checks look on. */
 export interface MachineObserver {
   /** Before an attempt of an activity; it may be lost or killed here. */
   beforeTask(task: ActivityTask): Promise<void>;
+  /** Whether a fault is planned before a step that would otherwise share an activity. */
+  needsSingleSteps(): boolean;
   afterTask(task: ActivityTask, ending: { result: unknown } | { error: unknown }): void;
   /** Around each change that the agent makes on a disk. */
   readonly watch: Watch;
@@ -178,7 +181,8 @@ export class Machine {
     agent.tasks.add(task);
     try {
       await this.#observer().beforeTask(task);
-      const result = await task.run(activity);
+      const isSingle = this.#observer().needsSingleSteps();
+      const result = await task.run(isSingle ? singleStep(activity) : activity);
       if (agent.files.isAlive) this.#observer().afterTask(task, { result });
       return result;
     } catch (error) {

@@ -5,6 +5,7 @@
 import { dirname } from 'node:path';
 
 import type { HookRun } from '../../../activities/hooks/hook-runner.ts';
+import { isPhase, phases } from '../../../core/phases.ts';
 import type { Disk, DiskName, Tree } from '../machine/disks.ts';
 import type { Machine } from '../machine/machine.ts';
 import { pathsOf } from '../machine/raft-node.ts';
@@ -54,6 +55,10 @@ export class Faults {
 
   get isCalm(): boolean {
     return this.#passing === 0;
+  }
+
+  get awaitsFollower(): boolean {
+    return this.#waiting.some(({ fault: { at } }) => isPhase(at) && 'follows' in phases[at]);
   }
 
   async beforeTask(task: ActivityTask): Promise<void> {

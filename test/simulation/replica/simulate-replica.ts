@@ -133,6 +133,10 @@ class ReplicaSimulation implements MachineObserver {
     return this.#faults.beforeTask(task);
   }
 
+  needsSingleSteps(): boolean {
+    return this.#faults.awaitsFollower;
+  }
+
   afterTask({ name }: ActivityTask, ending: { result: unknown } | { error: unknown }): void {
     const world = this.#world;
     if ('error' in ending) {
@@ -147,13 +151,19 @@ class ReplicaSimulation implements MachineObserver {
       const isBug = error instanceof InvariantError || error instanceof TypeError;
       if (isBug) world.violate('the agent has a bug', error.stack ?? '');
     } else if (isPhase(name)) {
-      const { result } = ending.result as StepAnswer;
-      world.reached.add(`phase ${name}`);
-      this.#noteOnce(result.outcome === 'done' ? name : `${name}: ${result.outcome}`);
-      if (name === 'copy') this.#model.copied();
-      if (name === 'publish') this.#model.published();
-      void checkResult(world, this.#machine, result);
+      const { result, follower } = ending.result as StepAnswer;
+      this.#afterStep(result);
+      if (follower !== undefined) this.#afterStep(follower.result);
     } else if (name === 'checkSoak') world.reached.add('phase soak');
+  }
+
+  #afterStep(result: StepAnswer['result']): void {
+    const { did, outcome } = result;
+    this.#world.reached.add(`phase ${did}`);
+    this.#noteOnce(outcome === 'done' ? did : `${did}: ${outcome}`);
+    if (did === 'copy') this.#model.copied();
+    if (did === 'publish') this.#model.published();
+    void checkResult(this.#world, this.#machine, result);
   }
 
   readonly watch: MachineObserver['watch'] = async (change, make) => {

@@ -23,6 +23,7 @@ import { CrashFileLayer } from '../../../storage/testing/crash-file-layer.ts';
 import { RescueWatch } from '../../../worker/recovery/rescue-watch.ts';
 import { shells } from '../boundaries/hooks.ts';
 import { allowingMemory } from '../machine/memory-instance.ts';
+import { singleStep } from '../machine/single-step.ts';
 import type { ActivityTask } from '../temporal/activity-queues.ts';
 import type { Server } from '../temporal/server.ts';
 import type { World } from '../world.ts';
@@ -57,6 +58,8 @@ export class Agents {
   readonly brokenUntilMs = new Map<string, number>();
   /** How long the next hook takes; null for a random, short time. */
   hookMs: number | null = null;
+  /** If false, each step has an activity of its own. */
+  sharesActivities = true;
   /** Decides whether this keep-alive is lost on its way to the agent. */
   losesKeepAlive: (node: RaftNode, request: KeepAliveRequest) => boolean = () => false;
   readonly #server: Server;
@@ -207,7 +210,7 @@ export class Agents {
       if (this.#isBroken(`disk ${node.name}`)) {
         throw ApplicationFailure.nonRetryable('the disk fails', 'io.failed');
       }
-      answer = await runTask(activities, task);
+      answer = await runTask(activities, task, this.sharesActivities);
       return answer;
     } finally {
       this.#observer.afterTask(node, task, answer);
@@ -246,10 +249,14 @@ export class Agents {
   }
 }
 
-export function runTask(activities: Activities, task: ActivityTask): Promise<unknown> {
+export function runTask(
+  activities: Activities,
+  task: ActivityTask,
+  isShared = true,
+): Promise<unknown> {
   const activity = activities[task.name];
   if (activity === undefined) throw new Error(`there is no activity ${task.name}`);
-  return task.run(activity);
+  return task.run(isShared ? activity : singleStep(activity));
 }
 
 /** The `memory` family keeps its instances for the whole process, so the last run's are removed. */

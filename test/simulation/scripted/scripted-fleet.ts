@@ -53,6 +53,8 @@ export class ScriptedFleet implements AgentObserver {
     this.#groups = new Map(this.rollouts.map((one) => [one.cluster, groupOf(this.world, one)]));
     for (const group of this.#groups.values()) while (group.leader?.member !== 'n3') group.elect();
     this.agents = new Agents(this.server, this.#groups, this);
+    // Scripts act between any two steps.
+    this.agents.sharesActivities = false;
     this.control = new ControlPlane(this.server, this.rollouts);
     this.control.onAudit = (entry) => this.#audit.push(entry);
   }
