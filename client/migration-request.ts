@@ -6,6 +6,7 @@ import { z } from 'zod';
 
 import { contractVersion, type ReplicaName } from '../core/ids.ts';
 import type { Safeguards } from '../core/migration/safeguards.ts';
+import { migrationGatesSchema, type MigrationGates } from '../schemas/gates.ts';
 import {
   chosenSafeguardsSchema,
   migrationInputSchema,
@@ -42,6 +43,8 @@ export interface MigrationRequest {
    * two voters is not stopped. A migration that is continued keeps those that it began with.
    */
   readonly safeguards?: Partial<Safeguards>;
+  /** The gates of the control plane that it must pass. A continued migration keeps its own. */
+  readonly gates?: MigrationGates;
   /**
    * How to migrate. If null, the mode is live if the machine's storage host serves the replica, and
    * otherwise stopped.
@@ -61,7 +64,7 @@ export interface MigrationRequest {
  * @throws `usage.invalid` naming the field, `uri.*`
  */
 export function migrationInput(
-  { safeguards: _safeguards, ...request }: MigrationRequest,
+  { safeguards: _safeguards, gates: _gates, ...request }: MigrationRequest,
   identity: string,
 ): MigrationInput {
   const { requestedBy = identity, standalone = null } = request;
@@ -87,6 +90,14 @@ export function migrationInput(
     inPlainWords,
   );
   if (parsed.success) return parsed.data;
+  throw unfit('migration', parsed.error);
+}
+
+/** @throws `usage.invalid` naming the field */
+export function chosenGates({ gates }: MigrationRequest): MigrationGates | undefined {
+  const schema = z.object({ gates: migrationGatesSchema.optional() });
+  const parsed = schema.safeParse(asSent({ gates }), inPlainWords);
+  if (parsed.success) return parsed.data.gates;
   throw unfit('migration', parsed.error);
 }
 

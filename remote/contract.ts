@@ -44,6 +44,8 @@ export const jobSchema = z.object({
   /** The directory, in the operator's state directory, with the keys and Temporal's database. */
   runId: z.string().regex(/^[0-9a-f]{12}$/),
   isRollingBack: z.boolean(),
+  /** It began with `--gate`, whose command each later run must be given again. */
+  hasGate: z.boolean().exactOptional(),
   /** The members of `--skip`. */
   skipped: z.array(nameSchema).exactOptional(),
   /** The members that had completed their soak, or needed none, when the last command ended. */

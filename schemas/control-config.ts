@@ -6,52 +6,7 @@ import { z } from 'zod';
 
 import { roles } from '../core/roles.ts';
 import { nameSchema } from './names.ts';
-
-const timeoutSeconds = z
-  .number()
-  .int()
-  .min(1)
-  .max(60)
-  .default(10)
-  .describe('A notification that is not acknowledged in this time is sent again later.');
-
-const headerName = z
-  .string()
-  .regex(/^[A-Za-z0-9-]{1,64}$/, 'must be the name of a header')
-  .toLowerCase();
-
-const notifySchema = z.union([
-  z.strictObject({
-    exec: z
-      .array(z.string().min(1))
-      .min(1)
-      .describe(
-        'Program and arguments, without a shell. It receives the notification as JSON on standard input, and acknowledges it with exit code 0.',
-      ),
-    timeoutSeconds,
-    showOutput: z
-      .boolean()
-      .exactOptional()
-      .describe('The log quotes the end of standard error, which must then hold no secret.'),
-  }),
-  z.strictObject({
-    webhook: z
-      .url({ protocol: /^https?$/ })
-      .describe(
-        'Receives the notification as JSON by POST, and acknowledges it with any 2xx status. Redirects are not followed.',
-      ),
-    headers: z
-      .record(headerName, z.string().regex(/^[\x20-\x7e]*$/, 'must be one line of ASCII'))
-      .optional()
-      .describe('Headers of each request, such as authorization.'),
-    secretFile: z
-      .string()
-      .startsWith('/')
-      .optional()
-      .describe('A file with the secret by which each request is signed (Standard Webhooks).'),
-    timeoutSeconds,
-  }),
-]);
+import { gateSchema, headerName, notifySchema } from './receivers.ts';
 
 /** An address with a port, such as `127.0.0.1:8240` or `[::1]:8240`. */
 const placeSchema = z
@@ -206,6 +161,10 @@ export const controlConfigSchema = z.strictObject({
     .nullable()
     .default(null)
     .describe('Who is notified when a rollout or migration waits, fails or ends. null: nobody.'),
+  gates: z
+    .record(nameSchema, gateSchema)
+    .exactOptional()
+    .describe('The queries, webhooks and commands that a policy may name as gates.'),
   keyDir: z
     .string()
     .startsWith('/')
@@ -218,4 +177,3 @@ export type ControlConfig = z.infer<typeof controlConfigSchema>;
 export type PostgresConfig = z.infer<typeof postgresSchema>;
 export type ProxyConfig = z.infer<typeof proxySchema>;
 export type ApiConfig = z.infer<typeof apiConfigSchema>;
-export type NotifyConfig = z.infer<typeof notifySchema>;

@@ -1,6 +1,7 @@
 /** How carefully clusters are migrated: the policy of a cluster's or a fleet's rollout. */
 import { z } from 'zod';
 
+import { rolloutGatesSchema } from './gates.ts';
 import { instanceUrisSchema, migrationPolicySchema, overridesSchema } from './migration.ts';
 import { nameSchema } from './names.ts';
 
@@ -105,6 +106,8 @@ export const rolloutPolicySchema = z
     approval: z.enum(['none', 'per-cluster', 'per-wave']).default('none'),
     /** Who finalizes once all have soaked: an operator, or the rollout. */
     finalize: z.enum(['manual', 'per-cluster', 'per-wave']).default('manual'),
+    /** The gates of the control plane's configuration that each cluster must pass. */
+    gates: rolloutGatesSchema.exactOptional(),
     /** What happens after a member fails, in addition to the cluster stopping. */
     onFailure: z.enum(['hold', 'rollback-replica', 'rollback-cluster']).default('hold'),
     /** A member that is more than this many committed entries behind is lagging. */

@@ -5,6 +5,7 @@ export { migrateFleet } from './fleet/workflow.ts';
 export { migrateReplica } from './replica/workflow.ts';
 export { planCluster } from './cluster/plan-cluster.ts';
 export { planReplica } from './replica/plan-replica.ts';
+export { checkGates } from './shared/gate-calls.ts';
 export { checkPinned } from './questions/check-pinned.ts';
 export { keepHold, pauseOnMachines } from './questions/keep-hold.ts';
 export {

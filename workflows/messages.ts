@@ -16,6 +16,7 @@ import type { ResumeForm } from '../core/situation/commands.ts';
 import type { Resumed } from '../core/situation/situation.ts';
 import type { InboxMessage } from '../schemas/checkpoint/checkpoint.ts';
 import type { ClusterRollout, RolloutMember } from '../schemas/cluster-rollout.ts';
+import type { MigrationGates } from '../schemas/gates.ts';
 import type { MigrationStatus } from '../schemas/http/migration.ts';
 import type { ReportTotals } from '../schemas/http/report.ts';
 import type {
@@ -147,6 +148,7 @@ export interface GroupRoster {
 export interface MigrateReplicaRequest extends Signed, Marked, WithSiteTerms, Resuming {
   readonly input: MigrationInput;
   readonly inputDigest: string;
+  readonly gates?: MigrationGates;
   /** Who has started this run from the machine's record. The input names the first requester. */
   readonly resumedBy?: string;
   /** The pause that stands in the audit log. */

@@ -7,9 +7,11 @@ import type { KeptVersion } from '../../control/runs/kept-run-table.ts';
 import type { OpenRollouts } from '../../control/runs/open-rollouts.ts';
 import type { PlacedReplica, Recalled, RecallRequest } from '../../control/runs/recall-run.ts';
 import type { ScheduleObstacle } from '../../control/runs/schedule-obstacle.ts';
+import type { GateAnswer, GateNames, GateRequest, GateSubject } from '../../core/gates/gates.ts';
 import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { ReportTotals } from '../../schemas/http/report.ts';
 import type { MaintenanceWindow } from '../../schemas/rollout-policy.ts';
+import type { Finding } from './migration.ts';
 
 export type { ClusterResult, FleetCluster, FleetPage };
 export type { KeepAnswer, KeepRequest, OpenRollouts, PlacedReplica, Recalled, RecallRequest };
@@ -77,6 +79,18 @@ export interface ScheduleAnswer {
   readonly freeRolloutId?: string;
   /** For a `run` with its `snapshot`: why it must not begin. */
   readonly obstacle?: ScheduleObstacle;
+}
+
+export interface GateCheck {
+  readonly names: GateNames | undefined;
+  /** Null to check only that the gates are defined. */
+  readonly subject: Omit<GateSubject, 'moment'> | null;
+}
+
+/** They run beside the store's activities, where the control plane's configuration is known. */
+export interface GateActivities {
+  askGate(request: GateRequest): Promise<GateAnswer>;
+  checkGates(request: GateCheck): Promise<Finding[]>;
 }
 
 /** Activities on the store's task queue, which run on the machine that has the control store. */

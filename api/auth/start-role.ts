@@ -32,7 +32,7 @@ const ordinary: Rule<Scalar | readonly Scalar[]> = () => null;
 /** Takes effect only once an approver, who sees the policy, has approved. */
 const afterApproval: Rule<Scalar> = () => null;
 
-/** Names storage, clusters or times, and has no setting within it. */
+/** Names storage, clusters, gates or times, and has no setting within it. */
 const address: Rule<unknown> = () => null;
 
 function privileged<Value>(
@@ -80,6 +80,7 @@ const migration = fields<StartMigration>({
   // The node stops before the approval, whatever the state of its group.
   standalone: privileged('overrides', (standalone) => standalone !== null),
   reason: ordinary,
+  gates: address,
   safeguards: fields<NonNullable<StartMigration['safeguards']>>({
     rescue: ordinary,
     undoFailedStart: afterApproval,
@@ -117,6 +118,7 @@ function rolloutPolicy(awaited: readonly RolloutPolicy['approval'][]): Rule<Roll
     soakSeconds: afterApproval,
     approval: privileged('approves', (approval) => !awaited.includes(approval)),
     finalize: afterApproval,
+    gates: address,
     onFailure: ordinary,
     maxLagEntries: privileged('overrides', (entries) => entries > defaultMaxLagEntries),
     stopLeader: overridesIfSet,

@@ -212,7 +212,7 @@ function addStarts(app: ApiApp, context: ApiContext): void {
 
   /** A complete body is checked at once, so that its key stays unused if it is invalid. */
   function withInput(
-    given: StartMigration,
+    { gates: _gates, ...given }: StartMigration,
     as: Asker,
     deed: (input: MigrationInput) => Deed,
   ): Change['does'] {
@@ -226,8 +226,8 @@ function addStarts(app: ApiApp, context: ApiContext): void {
   }
 }
 
-function requestOf({ safeguards }: StartMigration, input: MigrationInput): MigrationRequest {
-  return { ...input, ...(safeguards && { safeguards }) };
+function requestOf({ safeguards, gates }: StartMigration, input: MigrationInput): MigrationRequest {
+  return { ...input, ...(safeguards && { safeguards }), ...(gates && { gates }) };
 }
 
 function addResumeFromRecord(app: ApiApp, context: ApiContext): void {

@@ -1,4 +1,5 @@
 /** `quorumshift demo`: a fleet rollout to approve, faults to try, and a check of every write. */
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { createInterface } from 'node:readline';
 import { setTimeout as delay } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
@@ -11,7 +12,7 @@ import { countText } from '../../core/text/amount-text.ts';
 import { printedWord } from '../../core/text/shell-word.ts';
 import type { FleetView } from '../../core/view/fleet-view.ts';
 import { isFreePort } from '../../worker/dev/temporal-server.ts';
-import { clusters, fleet, machines, type DemoLayout } from '../demo/demo-layout.ts';
+import { clusters, fleet, gate, machines, type DemoLayout } from '../demo/demo-layout.ts';
 import { daemonText, DemoSystem, type CheckedReplica, type Daemon } from '../demo/demo-system.ts';
 import { interruptedCode } from '../stop-signals.ts';
 import { forOutput } from '../watch/fit-lines.ts';
@@ -34,6 +35,7 @@ const commandsText = `Type a command here, and press Enter:
   agent [m1|m2|m3]   kill -9 an agent; by default, one that is migrating a replica
   host [m1|m2|m3]    kill -9 a storage host
   control            kill -9 the control worker
+  gate               make the gate "${gate}" fail, or pass again
   quit               read back every acknowledged write, and remove everything (or Ctrl-C)`;
 
 export async function demo(options: { readonly apiPort?: number }): Promise<void> {
@@ -129,6 +131,7 @@ class Visit {
     const [command, named = this.#busyMachine()] = line.trim().split(/\s+/);
     const machine = machines.find((one) => one === named);
     if (command === 'quit') this.#end.abort();
+    else if (command === 'gate') say(toggleGate(system.layout));
     else if (command === 'control') void this.#strike(system, { command });
     else if (command !== 'agent' && command !== 'host') say(commandsText);
     else if (machine !== undefined) void this.#strike(system, { command, machine });
@@ -164,6 +167,17 @@ class Visit {
       await delay(pollMs);
     }
   }
+}
+
+function toggleGate({ errorFile }: DemoLayout): string {
+  if (existsSync(errorFile)) {
+    rmSync(errorFile);
+    return pc.green(`The gate "${gate}" passes again.`);
+  }
+  writeFileSync(errorFile, '');
+  return pc.yellow(
+    `The gate "${gate}" fails. No member is cut over, and each cluster that soaks rolls back after three answers.`,
+  );
 }
 
 function stateText({ headline, waves, unanswered }: FleetView): string {

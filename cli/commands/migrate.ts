@@ -64,6 +64,7 @@ function requireUsable(options: MigrateOptions): void {
   const { program, inventory, policy, agentConfig, yes, dryRun, rollback } = options;
   if (program !== undefined && (inventory ?? policy ?? agentConfig) !== undefined)
     throw usage('name either a program, or --inventory and --policy');
+  if (options.gate?.trim() === '') throw usage('--gate needs a command');
   requireSiteOptions(options);
   requireNodeArchives(options.nodeArchive);
   if (!(yes ?? dryRun ?? options.status ?? rollback ?? process.stdin.isTTY))

@@ -42,6 +42,9 @@ export interface StartOptions extends ConnectionOptions, SideOptions, WatchOptio
   readonly rescue?: boolean;
   readonly undoFailedStart?: boolean;
   readonly smallGroup?: boolean;
+  readonly gateBefore?: string[];
+  readonly gateSoak?: string[];
+  readonly gateFinalize?: string[];
   readonly allow?: Override[];
   readonly throttle?: number | false;
   readonly standalone?: boolean;
@@ -79,7 +82,7 @@ function warnOfMissingAgent(replica: string, missing: string): void {
 export async function migrationInput(
   replicaArgument: string,
   options: StartOptions,
-): Promise<MigrationInput & Pick<MigrationRequest, 'safeguards'>> {
+): Promise<MigrationInput & Pick<MigrationRequest, 'safeguards' | 'gates'>> {
   const replica = parseReplica(replicaArgument);
   const request: MigrationRequest = {
     ...(options.id !== undefined && { migrationId: options.id }),
@@ -108,7 +111,15 @@ export async function migrationInput(
     ...(options.undoFailedStart === false && { undoFailedStart: false }),
     ...(options.smallGroup === true && { smallGroup: true }),
   };
-  const input = completeMigration(request, identity());
+  const gates = {
+    ...(options.gateBefore && { beforeMember: options.gateBefore }),
+    ...(options.gateSoak && { soak: options.gateSoak }),
+    ...(options.gateFinalize && { beforeFinalize: options.gateFinalize }),
+  };
+  const input = {
+    ...completeMigration(request, identity()),
+    ...(Object.keys(gates).length > 0 && { gates }),
+  };
   return Object.keys(safeguards).length === 0 ? input : { ...input, safeguards };
 }
 

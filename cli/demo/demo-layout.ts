@@ -19,6 +19,7 @@ const environments = {
 
 export const clusters: readonly string[] = Object.keys(environments);
 export const fleet = 'prod';
+export const gate = 'no-errors';
 
 /** Each machine has one member of every cluster: `n1` is on `m1`. */
 export function memberOn(machine: string): string {
@@ -30,6 +31,11 @@ export class DemoLayout {
 
   constructor(root: string) {
     this.root = root;
+  }
+
+  /** The gate fails while this file exists. */
+  get errorFile(): string {
+    return join(this.root, 'errors');
   }
 
   socket(machine: Machine): string {
@@ -92,8 +98,9 @@ export class DemoLayout {
       approval: 'per-wave',
       concurrency: { perMachine: 2 },
       soakSeconds: 15,
+      gates: { beforeMember: [gate], soak: [gate], beforeFinalize: [gate] },
       // Slow enough to watch a copy, and to kill a process during it.
-      replica: { bytesPerSecond: 2 * 1024 * 1024 },
+      replica: { bytesPerSecond: 2 * 1024 * 1024, probeEverySeconds: 10 },
     };
     const selection = { labels: { env: 'prod' } };
     return startFleetSchema.parse({ fleet, rolloutId: 'to-sqlite', policy, selection });

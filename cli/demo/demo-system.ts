@@ -18,7 +18,7 @@ import { findTemporalBinary } from '../../worker/dev/temporal-server-source.ts';
 import { startTemporalServer, type TemporalServer } from '../../worker/dev/temporal-server.ts';
 import { serveApi } from '../commands/api.ts';
 import { processToken } from '../commands/token.ts';
-import { clusters, DemoLayout, machines, memberOn, type Machine } from './demo-layout.ts';
+import { clusters, DemoLayout, gate, machines, memberOn, type Machine } from './demo-layout.ts';
 import { checkLogs, type CheckedReplica } from './demo-log.ts';
 import { DemoProcess } from './demo-process.ts';
 import type { Acknowledged, NodesOrder, NodesReady } from './nodes-child.ts';
@@ -86,6 +86,7 @@ export class DemoSystem {
       keyDir,
       api: { listen },
       fleetCheckSeconds: 20,
+      gates: { [gate]: { exec: ['test', '!', '-e', this.layout.errorFile] } },
     };
     await this.#configure({ command: 'control' }, control);
     const { url, store } = await serveApi(

@@ -23,6 +23,7 @@ export interface MigrateOptions extends PerMachine, Secrets {
   readonly to?: LogStore;
   readonly compact?: boolean;
   readonly soak?: number;
+  readonly gate?: string;
   readonly cluster?: string;
   readonly inventory?: string;
   readonly policy?: string;

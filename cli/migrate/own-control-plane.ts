@@ -14,6 +14,7 @@ import {
 } from '../../control/signing/key-directory.ts';
 import { publicKeyOf } from '../../control/signing/signatures.ts';
 import { assert, fail } from '../../core/errors.ts';
+import { longestGateSeconds } from '../../core/gates/gates.ts';
 import { controlTaskQueue } from '../../core/ids.ts';
 import type { Log } from '../../core/log.ts';
 import { oneLine } from '../../core/text/one-line.ts';
@@ -35,6 +36,7 @@ import {
 import { serveApi } from '../commands/api.ts';
 import { processToken } from '../commands/token.ts';
 import { identity } from '../connection/identity.ts';
+import { jobGate } from './job-rollout.ts';
 import { usage, type MigrateOptions } from './options.ts';
 import { ask } from './text/prompts.ts';
 
@@ -76,13 +78,22 @@ Do you trust every account and program on this machine?`;
 }
 
 /** No step runs before `admitAgents`. Call {@link requireTemporal} first. */
-export async function startControlPlane(machines: Machines, directory: string) {
+export async function startControlPlane(machines: Machines, directory: string, gate?: string) {
   await mkdir(directory, { recursive: true, mode: 0o700 });
   await enroll(machines, directory);
   const control = controlConfigSchema.parse({
     controlDir: join(directory, 'control'),
     keyDir: directory,
     api: { listen: '127.0.0.1:0' },
+    ...(gate !== undefined && {
+      gates: {
+        [jobGate]: {
+          exec: ['sh', '-c', gate],
+          timeoutSeconds: longestGateSeconds,
+          showOutput: true,
+        },
+      },
+    }),
   });
   const logFile = openSync(join(directory, 'log'), 'a');
   const dev = await startDev({

@@ -77,7 +77,7 @@ export async function runJob(command: Command, found: Job | Draft): Promise<void
   try {
     const told = isContinued && tellRecords({ ...command, job }, options.finalize === true);
     plane = await awaiting(command, 'the control plane to start', () =>
-      startControlPlane(machines, directory),
+      startControlPlane(machines, directory, options.gate),
     );
     const records = await told;
     const running = { ...command, job, plane, client: new ClusterClient(plane.clientOptions) };
@@ -118,6 +118,7 @@ async function proposedJob({ options, machines, display }: Command, draft: Draft
     operator: identity(),
     runId: newRunId(),
     isRollingBack: false,
+    ...(options.gate !== undefined && { hasGate: true }),
     site: addOverrides({ site: strictTerms }, options.allow),
   };
 }
@@ -138,6 +139,7 @@ async function continuedJob({ options, machines, display }: Command, found: Job)
   );
   // A machine may have been disconnected when the rollback was noted.
   const wasRollingBack = jobs.some((it) => it?.isRollingBack);
+  if (options.rollback !== true && !wasRollingBack) requireSameGate(found, options);
   // Only a decision about single servers needs the records of all.
   const records =
     options.finalize === true || options.skip !== undefined
@@ -164,6 +166,14 @@ async function continuedJob({ options, machines, display }: Command, found: Job)
   if (!isKnown && hasRun(options, found.runId)) await retireRun(runDirectory(options, found.runId));
   // The machines get a skip only once the rollout can follow it.
   return { ...job, skipped };
+}
+
+/** The machines keep no command, because one of them could then run any other on this machine. */
+function requireSameGate({ hasGate = false }: Job, { gate }: MigrateOptions): void {
+  if (hasGate && gate === undefined)
+    throw usage('the migration began with a gate: give --gate again, or "--gate true" to pass it');
+  if (!hasGate && gate !== undefined)
+    throw usage('the migration began without a gate, and cannot get one: remove --gate');
 }
 
 /** Shows the plan, and gives the machines their job if it is confirmed. */

@@ -82,6 +82,7 @@ export const commandSections: readonly (readonly [string, readonly ListedCommand
     'Troubleshoot:',
     [
       ['doctor', 'check server, workers and agents', () => import('./doctor.ts')],
+      ['gate', 'ask a gate about a cluster, as a run would', () => import('./gate.ts')],
       ['journal', "show a replica's history from its machine", () => import('./journal.ts')],
       ['audit', 'show who did what through the control plane', () => import('./audit.ts')],
       ['orphans', 'list the interrupted runs, or resume them all', () => import('./orphans.ts')],

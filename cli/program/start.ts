@@ -18,6 +18,7 @@ import {
   addWatchOptions,
   allowOption,
 } from './shared-options.ts';
+import { repeated } from './site-options.ts';
 
 const run = onDemand(() => import('../commands/start.ts'));
 
@@ -81,6 +82,10 @@ export function addStartOptions(command: Command): Command {
       parseCount,
       migrationDefaults.probeFailures,
     )
+    .optionsGroup('Gates of the control plane, each repeatable:')
+    .option('--gate-before <name>', 'must pass before the stop or the live cutover', repeated)
+    .option('--gate-soak <name>', 'is asked at each probe interval of the soak', repeated)
+    .option('--gate-finalize <name>', 'must pass before finalize', repeated)
     .optionsGroup('For a live migration:')
     .option(
       '--validate-every <seconds>',

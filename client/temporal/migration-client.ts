@@ -24,6 +24,7 @@ import type {
 import { resumeRunning } from '../resume/resume-run.ts';
 import { idIn, migrationSubject, type CallOptions, type MigrationRun } from '../run-names.ts';
 import { watchRuns, type WatchOptions } from '../watch-runs.ts';
+import { gateFindings } from './check-gates.ts';
 import { missingAgent } from './connected-machines.ts';
 import { Holds } from './holds.ts';
 import { Interruptions, type ResumeOptions } from './interruptions.ts';
@@ -104,7 +105,7 @@ export class MigrationClient implements Migrations {
    * @throws `usage.invalid`, `agent.unreachable`, `agent.duplicate`, `control.unreachable`
    */
   async plan(request: MigrationRequest): Promise<PlanAnswer> {
-    const { input, chosen } = await this.#starter.parse(request);
+    const { input, chosen, gates: names } = await this.#starter.parse(request);
     const site = withSafeguards(strictTerms, strictTerms, chosen);
     const { replica, host } = input;
     const subject = { workflowId: replicaText(replica), text: replicaText(replica) };
@@ -113,7 +114,10 @@ export class MigrationClient implements Migrations {
       const plan = { workflow: 'planReplica', input, subject, host, signer: this.#calls.signer };
       const answer = await runPlan<typeof planReplica>(this.#client, { ...plan, site });
       const frozen = await this.#interruptions.freezes.read({ clusters: [replica.cluster] });
-      return { ...answer, ...frozen };
+      const members = [{ member: replica.member, host }];
+      const about = { fleet: null, cluster: replica.cluster, members };
+      const gates = await gateFindings(this.#client, { names, subject: about });
+      return { ...answer, findings: [...answer.findings, ...gates], ...frozen };
     } catch (cause) {
       const reason = hasCode(cause, 'agent.unreachable') ? await this.missingAgent(host) : null;
       throw reason === null ? cause : fail('agent.unreachable', { host, reason }, { cause });

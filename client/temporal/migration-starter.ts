@@ -11,6 +11,7 @@ import {
   type WithSafeguards,
 } from '../../core/migration/safeguards.ts';
 import type { Signed } from '../../core/signed-orders.ts';
+import type { MigrationGates } from '../../schemas/gates.ts';
 import { inputDigest } from '../../schemas/input-digest.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type { MigrateReplicaResult, Resuming } from '../../workflows/messages.ts';
@@ -21,6 +22,7 @@ import type { StartedMigration } from '../migrations.ts';
 import { requireNotAbandoned } from '../resume/abandoned-run.ts';
 import { inputIn, type InterruptedRun } from '../resume/find-interrupted.ts';
 import { migrationSubject } from '../run-names.ts';
+import { requireGates } from './check-gates.ts';
 import { lastSeenBy } from './last-seen.ts';
 import { MachineClient } from './machine-client.ts';
 import { isLeftByRollout, ownInput, recordedInput } from './orphaned-migrations.ts';
@@ -68,7 +70,7 @@ export class MigrationStarter {
     options: StartOptions,
     { resume, earlier }: Continuing = {},
   ): Promise<StartedMigration> {
-    const { input, chosen } = await this.parse(request);
+    const { input, chosen, gates } = await this.parse(request);
     const workflowId = replicaWorkflowId(input.replica);
     const digest = inputDigest(input);
     const { migrationId, replica } = input;
@@ -82,6 +84,7 @@ export class MigrationStarter {
       isSame: (run) => this.#isSame(run, input, options),
       start: async () => {
         await this.requireOneAgent('start', input);
+        await requireGates(this.#client, gates);
         const notifies = !(await isStoreless(this.#client));
         const described = await this.#calls.describe(workflowId);
         const last = described?.memo?.['migrationId'] === migrationId ? described : null;
@@ -122,6 +125,7 @@ export class MigrationStarter {
               inputDigest: digest,
               searchAttributes,
               notifies,
+              ...(gates && { gates }),
               ...seen,
               site,
               ...(options.isFromRecord === true && { resumedBy: this.#calls.identity }),
@@ -153,7 +157,12 @@ export class MigrationStarter {
       const { state, ...first } = argument as Signed & { readonly state?: Signed };
       const [input, { signed }] = [inputIn(argument), state ?? first];
       assert(input !== undefined, 'its machine was read from this input');
-      return this.start(input, {}, { ...resume, earlier: signed ? { signed } : {} });
+      const { gates } = argument as Pick<MigrationRequest, 'gates'>;
+      return this.start(
+        { ...input, ...(gates && { gates }) },
+        {},
+        { ...resume, earlier: signed ? { signed } : {} },
+      );
     }
     const known =
       record && !isLeftByRollout(record) ? ownInput(host, { ...record, replica }) : null;
@@ -167,10 +176,15 @@ export class MigrationStarter {
    */
   async parse(
     request: MigrationRequest,
-  ): Promise<{ input: MigrationInput; chosen: Partial<Safeguards> }> {
-    const { chosenSafeguards, migrationInput } = await import('../migration-request.ts');
+  ): Promise<{
+    input: MigrationInput;
+    chosen: Partial<Safeguards>;
+    gates: MigrationGates | undefined;
+  }> {
+    const { chosenGates, chosenSafeguards, migrationInput } =
+      await import('../migration-request.ts');
     const input = migrationInput(request, this.#calls.identity);
-    return { input, chosen: chosenSafeguards(request) };
+    return { input, chosen: chosenSafeguards(request), gates: chosenGates(request) };
   }
 
   requireOneAgent(verb: string, { replica, host }: MigrationInput): Promise<void> {

@@ -7,7 +7,7 @@ import { hostname } from 'node:os';
 import { messageOf } from '../../core/errors.ts';
 import type { Log } from '../../core/log.ts';
 import { oneLine } from '../../core/text/one-line.ts';
-import type { NotifyConfig } from '../../schemas/control-config.ts';
+import type { NotifyConfig } from '../../schemas/receivers.ts';
 import { runOperatorCommand } from '../../storage/os/private-output.ts';
 import { CommandTimedOut } from '../../storage/os/run-command.ts';
 import type { ControlStore } from '../store/control-store.ts';
@@ -111,7 +111,7 @@ function chatText(text: string): string {
 /** The credentials for Temporal, PostgreSQL and the API. Other variables may be the hook's own. */
 const ownSecrets = /^(TEMPORAL_(?!ADDRESS$|NAMESPACE$)|PG(PASS|SSL)|QUORUMSHIFT_.*(TOKEN|KEY))/;
 
-function withoutOwnSecrets(): Record<string, string> {
+export function withoutOwnSecrets(): Record<string, string> {
   const kept = Object.entries(process.env).filter(([name]) => !ownSecrets.test(name));
   return Object.fromEntries(kept.map(([name, value = '']) => [name, value]));
 }

@@ -1,5 +1,5 @@
 /**
- * Posts a notification to a webhook. The signature is that of Standard Webhooks
+ * Posts a notification or a gate's question. The signature is that of Standard Webhooks
  * (https://www.standardwebhooks.com), for which receivers have libraries. No error names the URL, a
  * header or the secret.
  */
@@ -8,45 +8,56 @@ import { readFile } from 'node:fs/promises';
 import { unescape } from 'node:querystring';
 
 import { messageOf } from '../../core/errors.ts';
-import type { NotifyConfig } from '../../schemas/control-config.ts';
+import type { NotifyConfig } from '../../schemas/receivers.ts';
 
 type Webhook = Extract<NotifyConfig, { readonly webhook: string }>;
 
-export async function postWebhook(
-  webhook: Webhook,
-  { id, body }: { readonly id: string; readonly body: string },
-): Promise<void> {
-  const url = new URL(webhook.webhook);
-  const headers = new Headers({ 'content-type': 'application/json' });
+interface Message {
+  readonly id: string;
+  readonly body: string;
+}
+
+export async function postWebhook(webhook: Webhook, message: Message): Promise<void> {
+  const status = await postSigned(webhook, message);
+  if (status < 200 || status >= 300) throw new Error(`the webhook responded with status ${status}`);
+}
+
+/** @returns the status of the response */
+export async function postSigned(webhook: Webhook, { id, body }: Message): Promise<number> {
+  const signed = await signature(webhook.secretFile, { id: encodeURIComponent(id), body });
+  const headers = { 'content-type': 'application/json', ...webhook.headers, ...signed };
+  const response = await post(new URL(webhook.webhook), { ...webhook, headers, body }).catch(
+    (cause: unknown) => {
+      const reason = messageOf(cause instanceof Error ? (cause.cause ?? cause) : cause);
+      throw new Error(`the webhook did not respond (${reason})`, { cause });
+    },
+  );
+  await response.body?.cancel();
+  return response.status;
+}
+
+/** Follows no redirect. The time limit also covers the response's body. */
+export function post(
+  url: URL,
+  request: Pick<Webhook, 'headers' | 'timeoutSeconds'> & {
+    readonly body: string | URLSearchParams;
+  },
+): Promise<Response> {
+  const headers = new Headers(request.headers);
   // fetch refuses a URL with credentials.
-  if (url.username !== '' || url.password !== '') {
+  if ((url.username !== '' || url.password !== '') && !headers.has('authorization')) {
     const credentials = Buffer.from(unescape(`${url.username}:${url.password}`));
     headers.set('authorization', `Basic ${credentials.toString('base64')}`);
-    url.username = url.password = '';
   }
-  const signed = await signature(webhook.secretFile, { id: encodeURIComponent(id), body });
-  for (const [name, value] of Object.entries({ ...webhook.headers, ...signed })) {
-    headers.set(name, value);
-  }
-  const signal = AbortSignal.timeout(webhook.timeoutSeconds * 1000);
-  const response = await fetch(url, {
-    method: 'POST',
-    headers,
-    body,
-    redirect: 'error',
-    signal,
-  }).catch((error: unknown) => {
-    const reason = messageOf(error instanceof Error ? (error.cause ?? error) : error);
-    throw new Error(`the webhook did not respond (${reason})`);
-  });
-  await response.body?.cancel();
-  if (!response.ok) throw new Error(`the webhook responded with status ${response.status}`);
+  url.username = url.password = '';
+  const signal = AbortSignal.timeout(request.timeoutSeconds * 1000);
+  return fetch(url, { method: 'POST', headers, body: request.body, redirect: 'error', signal });
 }
 
 /** The file is read each time, so that the secret can be replaced while the process runs. */
 async function signature(
   secretFile: string | undefined,
-  { id, body }: { readonly id: string; readonly body: string },
+  { id, body }: Message,
 ): Promise<Record<string, string>> {
   if (secretFile === undefined) return {};
   const secret = (await readFile(secretFile, 'utf8')).trim();

@@ -69,6 +69,11 @@ export const holdRules = {
     delays: [...newWork, 'auto-finalize'],
     why: 'it cannot tell whether the cluster is frozen',
   },
+  gate: {
+    title: 'Gate',
+    delays: [...newWork, 'auto-finalize', 'finalize'],
+    why: 'a gate has not passed',
+  },
   'closed-window': {
     title: 'Closed window',
     // `atWindowEnd` says whether a stopped node goes back to its source, or stays down.

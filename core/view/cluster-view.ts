@@ -5,6 +5,7 @@ import { alarmName, alarmsIn } from '../migration/host-alarms.ts';
 import { isNodeDown, type Phase } from '../phases.ts';
 import { giveUpCommand } from '../raft/departure.ts';
 import { instanceAt, instanceText, type Places } from '../text/instance-text.ts';
+import { withGatedEnd } from './gate-view.ts';
 import { headlineOf, type Headline } from './headlines.ts';
 import type { ProgressView } from './progress-view.ts';
 import { replicaView, type ReplicaReport } from './replica-view.ts';
@@ -130,7 +131,10 @@ function ownView(report: ClusterReport): ClusterView {
     bytesPerSecond,
     members,
     moved: countAt(status, 'soaking', 'finalized'),
-    soakEndsMs: stage === 'soaking' && soakEnds.length > 0 ? Math.max(...soakEnds) : null,
+    soakEndsMs:
+      stage === 'soaking' && soakEnds.length > 0
+        ? withGatedEnd(Math.max(...soakEnds), status)
+        : null,
     ...(isOpen(report) &&
       withStuck(withSituation(whileOpen(status, report), report), namedMembers(report))),
   };

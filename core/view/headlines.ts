@@ -38,6 +38,7 @@ const headlines: Readonly<Record<string, readonly [Tone, string]>> = {
   'waiting-lease': ['waits', 'Waiting for its group'],
   'waiting-soak': ['soaking', 'Soaking'],
   'waiting-health': ['waits', 'Waiting for a healthy group'],
+  'waiting-gate': ['waits', 'Waiting for a gate'],
   'waiting-window': ['waits', 'Waiting for its window'],
   'waiting-slot': ['waits', 'Waiting for a slot'],
   'waiting-member': ['moving', 'In progress'],

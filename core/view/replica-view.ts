@@ -1,4 +1,5 @@
 /** The view of one replica's migration (run-view.ts). */
+import type { GateNames } from '../gates/gates.ts';
 import { replicaText, replicaWorkflowId, type ReplicaName } from '../ids.ts';
 import { fullDiskAdvice } from '../migration/live-remedies.ts';
 import { pausedLocally } from '../migration/machine-notes.ts';
@@ -6,6 +7,7 @@ import { isNodeDown, type Direction, type MigrationMode, type Phase } from '../p
 import { resumeCommand } from '../situation/commands.ts';
 import { withoutRolloutText } from '../situation/sentences.ts';
 import { instanceText, type Places } from '../text/instance-text.ts';
+import { gateSettings, withGatedEnd } from './gate-view.ts';
 import { headlineOf } from './headlines.ts';
 import { progressView, type ProgressView, type ReportedProgress } from './progress-view.ts';
 import { replicaSteps, type StepView, type TimedStep } from './replica-steps.ts';
@@ -60,6 +62,7 @@ interface ReplicaStatus extends ReportedStatus {
   readonly findings?: Parameters<typeof fullDiskAdvice>[0];
   readonly timeline?: readonly TimedStep[];
   readonly unwatchedMs?: number;
+  readonly gateNames?: GateNames;
 }
 
 export interface ReplicaReport extends ReportedRun<ReplicaStatus> {
@@ -111,13 +114,14 @@ function stepsOf(report: ReplicaReport, status: ReplicaStatus): StepView[] {
   return replicaSteps({ position, timeline, isOpen: isOpen(report), isFinalized });
 }
 
-function policyOf({ input: { policy, mode }, coordinator }: ReplicaStatus): Setting[] {
+function policyOf({ input: { policy, mode }, coordinator, gateNames }: ReplicaStatus): Setting[] {
   const decided = (own: string) => (coordinator == null ? own : 'by its rollout');
   return [
     ...(policy.compact === true ? [{ name: 'compact', value: 'in place' }] : []),
     { name: 'approval', value: decided(mode === 'binary' ? 'by its start' : policy.approval) },
     soakSetting(policy.soakSeconds),
     { name: 'finalize', value: decided(policy.finalize) },
+    ...gateSettings(gateNames),
     ...(policy.deleteSource ? [{ name: 'source', value: deletedAtFinalize }] : []),
   ];
 }
@@ -154,7 +158,7 @@ function whileOpen(report: ReplicaReport, status: ReplicaStatus) {
     ...(isDown ? shownDown(shown) : shown),
     actions: needsResume ? [...new Set([...actions, 'resume'])] : actions,
     next: choiceCommand([report], 'replica') ?? nextCommand(replica, status, { waiting, actions }),
-    soakEndsMs: stage === 'soaking' ? soakEndsMs(status) : null,
+    soakEndsMs: stage === 'soaking' ? withGatedEnd(soakEndsMs(status), status) : null,
   };
 }
 

@@ -1,7 +1,9 @@
 /** What the views of clusters and fleets say about a rollout's policy. */
+import type { GateNames } from '../gates/gates.ts';
 import { thresholdText } from '../migration/compaction.ts';
 import { durationText } from '../text/amount-text.ts';
 import { instanceText, type Places } from '../text/instance-text.ts';
+import { gateSettings } from './gate-view.ts';
 import { deletedAtFinalize, soakSetting, type RunView, type Setting } from './run-view.ts';
 
 export interface ReportedPolicy {
@@ -12,6 +14,7 @@ export interface ReportedPolicy {
   readonly approval: string;
   readonly soakSeconds: number;
   readonly finalize: string;
+  readonly gates?: GateNames;
   readonly onFailure: string;
   readonly deadlineSeconds: number | null;
   readonly rescue?: boolean;
@@ -43,6 +46,7 @@ export function rolloutSettings(policy: ReportedPolicy): Setting[] {
     { name: 'approval', value: policy.approval },
     soakSetting(policy.soakSeconds),
     { name: 'finalize', value: policy.finalize },
+    ...gateSettings(policy.gates),
     { name: 'on failure', value: policy.onFailure },
     ...delaySetting('skip if blocked', policy.skipBlockedAfterSeconds),
     ...delaySetting('skip if replaced', policy.skipReplacedAfterSeconds),

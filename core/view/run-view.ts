@@ -5,6 +5,7 @@
  * A view is a pure function of a report. It holds moments and no "time left", so it changes only
  * when the run does. If a report lacks an optional field, the view says less rather than guessing.
  */
+import type { WithGates } from '../gates/gates.ts';
 import { clusterWorkflowId, replicaText, replicaWorkflowId, type ReplicaName } from '../ids.ts';
 import { effectText, totalEffectText, type WithEffect } from '../migration/compaction.ts';
 import { freezeText, type WithFreezes } from '../migration/freezes.ts';
@@ -64,7 +65,7 @@ export interface Attention extends Wait {
   readonly next: string;
 }
 
-export interface ReportedStatus extends WithEffect {
+export interface ReportedStatus extends WithEffect, WithGates {
   readonly waiting: Wait | null;
   readonly paused: boolean;
   /** The pause of an earlier workflow. */
@@ -79,7 +80,7 @@ export interface Setting {
   readonly value: string;
 }
 
-export interface RunView extends WithEffect {
+export interface RunView extends WithEffect, WithGates {
   readonly headline: Headline;
   /** How the run has ended. Null while it runs, and if it failed or was terminated. */
   readonly outcome: string | null;
@@ -142,6 +143,7 @@ export function bareView(
       notes: kept.map((hold) => `queued: ${standingText(hold, situation?.subject)}`),
     }),
     ...(status?.effect && { effect: status.effect }),
+    ...(status?.gates && { gates: status.gates }),
     ...interrupted,
     actions: [...(interrupted?.actions ?? []), ...possible],
   };
@@ -207,7 +209,7 @@ export function openHeadline(stage: string, waiting: Wait | null): Headline {
     return { ...headlineOf('waiting-health'), text: 'Preflight checks failed' };
   if (waiting.code === 'replica.disk-full')
     return { ...headlineOf(`waiting-${waiting.kind}`), text: 'Disk full', tone: 'failed' };
-  const isUrgent = [...troubles, 'paused', 'frozen'].includes(waiting.kind);
+  const isUrgent = [...troubles, 'paused', 'frozen', 'gate'].includes(waiting.kind);
   const isStageFirst = ['rolling-back', 'finalizing'].includes(stage) || waiting.kind === 'member';
   return headlineOf(isStageFirst && !isUrgent ? stage : `waiting-${waiting.kind}`);
 }

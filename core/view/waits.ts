@@ -29,6 +29,7 @@ export const waitRules = {
   'host-unreachable': { person: 'if-it-lasts', deadline: 'skips-untouched' },
   upgrade: { person: 'if-it-lasts', deadline: 'ends' },
   health: { person: 'if-it-lasts', deadline: 'skips-untouched' },
+  gate: { person: 'if-it-lasts', deadline: 'skips-untouched' },
   lease: { person: 'if-it-lasts', deadline: 'ends' },
   slot: { person: 'without-fleet', deadline: 'ends', answer: 'resume' },
   window: { person: 'never', deadline: 'ends' },

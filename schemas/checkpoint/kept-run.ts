@@ -9,6 +9,7 @@ import { lossNames } from '../../core/migration/losses.ts';
 import { standingNames } from '../../core/migration/overrides.ts';
 import { isPhase, type Phase } from '../../core/phases.ts';
 import { clusterRolloutSchema } from '../cluster-rollout.ts';
+import { gateProgressSchema, migrationGatesSchema } from '../gates.ts';
 import { waitingSchema } from '../http/migration.ts';
 import { memberSizeSchema } from '../http/rollout.ts';
 import { effectSchema } from '../http/summary.ts';
@@ -112,6 +113,7 @@ export const keptClusterSchema = z.object({
     .exactOptional(),
   /** Of a run before 0.17.0, the member that was elected again after each of its step-downs. */
   heldLeader: z.string().exactOptional(),
+  gateProgress: gateProgressSchema.exactOptional(),
   /** How many migrations were begun again after a rescue. */
   rescueRetries: z.number().exactOptional(),
   /** The rollbacks of single members that are unfinished, or that no resume has undone. */
@@ -216,6 +218,9 @@ export const keptMigrationSchema = z.object({
   hasLifted: z.literal(true).exactOptional(),
   /** Absent unless it was throttled. */
   bytesPerSecond: z.number().nullable().exactOptional(),
+  /** The gates of a single migration. Its input lacks them, because that is in the record. */
+  gateNames: migrationGatesSchema.exactOptional(),
+  gateProgress: gateProgressSchema.exactOptional(),
   progress: progressSchema,
 });
 

@@ -4,6 +4,7 @@ import { z } from 'zod';
 import { checkStatuses } from '../../core/migration/warnings.ts';
 import { phaseNames } from '../../core/phases.ts';
 import { unansweredKinds } from '../../core/view/run-view.ts';
+import { gateFields, migrationGatesSchema } from '../gates.ts';
 import {
   instanceUrisSchema,
   chosenSafeguardsSchema,
@@ -50,6 +51,7 @@ export const startMigrationSchema = z
     target: instanceSchema,
     policy: requestMigrationPolicySchema,
     safeguards: chosenSafeguardsSchema.exactOptional(),
+    gates: migrationGatesSchema.exactOptional(),
     /**
      * How to migrate. If null, live if a storage host serves the replica, else stopped. For
      * `binary`, target is source.
@@ -205,6 +207,7 @@ export const waitingKinds = [
   'cancelled',
   'frozen',
   'upgrade',
+  'gate',
 ] as const;
 
 export const waitingFields = {
@@ -250,6 +253,8 @@ export const migrationStatusSchema = z
     /** A decision that has been accepted, and that the machine's record does not show yet. */
     requested: z.enum(['rollback', 'finalize']).nullable().exactOptional(),
     effect: effectSchema.exactOptional(),
+    gateNames: migrationGatesSchema.exactOptional(),
+    ...gateFields,
     /** The time without probes, by which its soak is longer than the policy's. */
     unwatchedMs: z.number().exactOptional(),
     /** When this workflow ran its steps. */

@@ -5,6 +5,7 @@ import { phaseNames } from '../../core/phases.ts';
 import { tones } from '../../core/view/headlines.ts';
 import { interruptionCauses } from '../../core/view/interruption.ts';
 import { stepStates } from '../../core/view/replica-steps.ts';
+import { gateFields } from '../gates.ts';
 import { migrationModeSchema } from '../migration.ts';
 import { holdSchema } from '../situation.ts';
 
@@ -96,6 +97,7 @@ export const effectSchema = z
   .meta({ id: 'Effect', description: 'of several members: the sums, and the longest downtime' });
 
 const runFields = {
+  ...gateFields,
   effect: effectSchema.exactOptional(),
   headline,
   outcome: text,

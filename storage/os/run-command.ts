@@ -17,6 +17,8 @@ export interface Command {
   /** By default, that of this process. */
   readonly env?: Readonly<Record<string, string>>;
   readonly input?: string;
+  /** Kills the command. */
+  readonly signal?: AbortSignal | undefined;
   /**
    * Reads the standard output to its end, and kills a command that prints more. Without it, that
    * output is discarded, and the command's children are killed when it exits.
@@ -84,10 +86,12 @@ export async function runCommand(command: Command): Promise<string> {
   // A command need not read its input.
   child.stdin?.on('error', () => {}).end(input);
   const event = isRead ? 'close' : 'exit';
-  const interrupted = await endOrInterrupt(child, { event, timeoutMs, signal: overflow.signal });
+  const signal = AbortSignal.any([overflow.signal, command.signal ?? []].flat());
+  const interrupted = await endOrInterrupt(child, { event, timeoutMs, signal });
   if (interrupted !== null || !isRead) killGroup(child);
   if (interrupted !== null) {
     for (const stream of child.stdio) stream?.destroy();
+    command.signal?.throwIfAborted();
     throw interrupted === 'aborted'
       ? new Error(`${program} printed more than ${maxOutputBytes} bytes`)
       : new CommandTimedOut(`${program} ran longer than ${timeoutMs / 1000} s and was killed`);

@@ -7,7 +7,8 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 
 import { NoticeSender } from '../../control/notifications/notification-sender.ts';
 import type { ControlStore } from '../../control/store/control-store.ts';
-import { controlConfigSchema, type NotifyConfig } from '../../schemas/control-config.ts';
+import { controlConfigSchema } from '../../schemas/control-config.ts';
+import type { NotifyConfig } from '../../schemas/receivers.ts';
 import { eventually } from '../e2e/support/migration-environment.ts';
 import { withStore } from './open-store.ts';
 

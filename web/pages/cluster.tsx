@@ -11,6 +11,7 @@ import type { ActionContext } from '../actions/definitions.ts';
 import { runContext } from '../actions/run-context.ts';
 import type { Schemas } from '../api.ts';
 import { useLive } from '../live.ts';
+import { Gates } from '../parts/gates.tsx';
 import { Goal, Uri } from '../parts/goal.tsx';
 import { Mark } from '../parts/mark.tsx';
 import { Panel } from '../parts/panel.tsx';
@@ -90,6 +91,7 @@ function Status({ cluster, status }: Answered) {
   return (
     <>
       <Waiting waiting={waiting} />
+      <Gates gates={summary.gates} />
       <div class="columns">
         <Panel title="Members, in migration order" note={progress?.text}>
           {progress !== null && <Bar parts={progress.parts} />}

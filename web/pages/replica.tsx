@@ -7,6 +7,7 @@ import { runContext } from '../actions/run-context.ts';
 import type { Schemas } from '../api.ts';
 import { useLive } from '../live.ts';
 import { Findings } from '../parts/findings.tsx';
+import { Gates } from '../parts/gates.tsx';
 import { Goal, Uri } from '../parts/goal.tsx';
 import { Panel } from '../parts/panel.tsx';
 import { RunHead } from '../parts/run-head.tsx';
@@ -61,6 +62,7 @@ function Status({
   return (
     <>
       <ReplicaWaiting migration={migration} />
+      <Gates gates={summary.gates} />
       {alarmsIn(findings).map(({ measured, remedy }) => (
         <p class="callout tone-failed" role="alert" key={measured}>
           The storage host reports: {measured} ({remedy})

@@ -5,7 +5,9 @@
  */
 import type { NativeConnection } from '@temporalio/worker';
 
+import { createGateActivities } from '../../activities/control/gate-activities.ts';
 import { createStoreActivities } from '../../activities/control/store-activities.ts';
+import { GateKeeper } from '../../control/gates/gate-keeper.ts';
 import { NoticeSender } from '../../control/notifications/notification-sender.ts';
 import { openControlStore } from '../../control/store/control-store.ts';
 import { storeTaskQueue } from '../../core/ids.ts';
@@ -59,7 +61,10 @@ export async function createStoreWorker(options: {
       connection,
       namespace,
       taskQueue: options.taskQueue ?? storeTaskQueue,
-      activities: createStoreActivities({ store, client, notifies: notify !== null }),
+      activities: {
+        ...createStoreActivities({ store, client, notifies: notify !== null }),
+        ...createGateActivities(store, new GateKeeper(config)),
+      },
       activityTaskPollerBehavior: pollers,
       maxConcurrentActivityTaskExecutions: concurrentActivities,
       shutdownGraceTime: shutdownGraceMs,

@@ -3,12 +3,13 @@ import type { ProofName, Recalled } from '../../activities/contract.ts';
 import type { RolloutMember } from '../../schemas/cluster-rollout.ts';
 import type { RolloutOutcome } from '../messages.ts';
 import { waitFor, type ActionOf } from '../shared/actions.ts';
+import type { GateQuestion } from '../shared/gate-rules.ts';
 import type { Member, Rollback } from './members.ts';
 import type { Reason } from './parts/stages.ts';
 
 export interface ClusterActions {
-  /** Waits for a request, a report or the given time. */
-  wait: { readonly waiting: Reason; readonly untilMs?: number };
+  /** Waits for a request, a report, the given time, or the answers to `ask`. */
+  wait: { readonly waiting: Reason; readonly untilMs?: number; readonly ask?: GateQuestion };
   'wait-for-agents': { readonly waiting: Reason; readonly hosts: readonly string[] };
   'read-rollout': object;
   'await-store': object;

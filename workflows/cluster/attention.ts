@@ -21,7 +21,7 @@ export interface Need extends Omit<Attention, 'sinceMs'> {
 }
 
 /** A fleet notifies of its clusters' failures, pauses and ends, but not of these waits. */
-export const ownWaits: readonly string[] = ['approval', 'health', 'host-unreachable'];
+export const ownWaits: readonly string[] = ['approval', 'health', 'gate', 'host-unreachable'];
 
 /** The kinds of wait that only say that members move or soak. */
 const memberWaits: readonly string[] = ['member', 'soak', 'finalize'];

@@ -17,6 +17,7 @@ import { clusterOrderSignal } from '../messages.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { untilStored } from '../shared/audit-log.ts';
 import { inFlightOf, restoreInFlight } from '../shared/checkpoint.ts';
+import { keptGates, restoreGates } from '../shared/gate-rules.ts';
 import { holdsOf } from '../shared/holds.ts';
 import { readRecord } from '../shared/read-record.ts';
 import { restoreSigned, takeSigned } from '../shared/signed-orders.ts';
@@ -84,6 +85,7 @@ export function checkpointOf(state: ClusterState): ClusterCheckpoint {
   const holds = holdsOf(controls, fleet.coordinator);
   return {
     ...keptOf(state),
+    ...keptGates(state),
     ...(holds.length > 0 && { holds }),
     pauses: controls.pauses,
     rollbackPauses: rollbackPausesOf(state),
@@ -117,7 +119,7 @@ export function storedCluster(
   if (conflict !== undefined) return { id, run: null };
   const kept = keptOf(state);
   const rollbacks = kept.rollbacks.map((one) => without(one, ['pauses']));
-  return { id, run: { ...kept, rollbacks, input: presentInput(state) } };
+  return { id, run: { ...kept, ...keptGates(state, true), rollbacks, input: presentInput(state) } };
 }
 
 function presentInput(state: ClusterState): ClusterRollout {
@@ -323,6 +325,7 @@ function restore(
   throttleTo(state, kept.bytesPerSecond, kept.isThrottledAlone);
   restorePauseCount(state, pauses);
   if (holds[0] !== undefined) restorePause(state, holds[0], holds);
+  restoreGates(state, kept.gateProgress);
   restoreRetries(state, kept.rescueRetries ?? 0);
   if (kept.mayBeUnhealthy === true) allowUnhealthy(state);
   const present = { members: state.members.map(({ spec }) => spec) };

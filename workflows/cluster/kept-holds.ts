@@ -27,7 +27,8 @@ export function holdQuestion(state: ClusterState, log: ClusterLog): HoldQuestion
 
 /** What the action is to the table of holds; null if it puts no member at risk. */
 export function heldActionOf(state: ClusterState, action: ClusterAction): HeldAction | null {
-  if (action.do === 'begin') return 'begin';
+  // A gate may have effects, which a hold must delay too.
+  if (action.do === 'begin' || 'ask' in action) return 'begin';
   // Even the cutover of a stopped member needs the store, for its audit line.
   if (action.do === 'permit') return action.proof === null ? 'begin' : 'cut-over-live';
   if (action.do === 'end-soak') return 'auto-finalize';

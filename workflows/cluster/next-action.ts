@@ -21,11 +21,12 @@
  * toStop                a member failed or rolled back   handle-failure, wait    failed
  * toMove                a member moves or is pending     begin, permit           moving
  * untilUnsealed         a soaking server may be sealed   check-group             soaking
+ * untilFinalizePassed   a gate holds back a finalize     wait                    finalizing
  * afterRefusedFinalize  a member would refuse it         finalize-again, wait    soaking
  * toSoak                otherwise                        end-soak, wait          soaking
  *
  * These are the main actions and the usual stages; `stageOf` (state.ts) derives the stage. Before a
- * member is put at risk, group-risk.ts adds `check-group` and `transfer`.
+ * member is put at risk, group-risk.ts adds `check-group` and `transfer`, and gates.ts its waits.
  *
  * The rules ask held.ts whether a pause, a freeze or a closed window delays their action. The
  * failure policy applies under any of them, and so do rollbacks at a deadline or a window's end.
@@ -40,6 +41,7 @@ import { lastEnd, waitFor } from '../shared/actions.ts';
 import { memberWait, paused, sendAgainMs, withoutSlot, type ClusterAction } from './action.ts';
 import { giveUpMs, toGiveUp } from './blocked.ts';
 import { afterRefusedFinalize } from './finalize-check.ts';
+import { behindGates, gatesEndMs, untilFinalizePassed, whileSoakStands } from './gates.ts';
 import { atRisk, checkAgainMs, freshCheck, unlessFoundDown } from './group-risk.ts';
 import {
   finalizeOf,
@@ -164,7 +166,9 @@ function toMigrate(state: ClusterState, nowMs: number): ClusterAction {
     toMove(state, nowMs) ??
     untilUnsealed(state, nowMs) ??
     whileFrozen(state, finalizeOf(state), nowMs) ??
+    untilFinalizePassed(state, nowMs) ??
     afterRefusedFinalize(state, nowMs) ??
+    whileSoakStands(state, nowMs) ??
     toSoak(state, nowMs)
   );
 }
@@ -263,6 +267,8 @@ function toFinalize(state: ClusterState, nowMs: number): ClusterAction | null {
   const action = finalizeOf(state);
   if (final.length === 0 || (whilePaused(state, action) ?? whileFrozen(state, action, nowMs)))
     return null;
+  // The later rules must still handle failures and stopped members.
+  if (untilFinalizePassed(state, nowMs) !== null) return null;
   const untilMs = Math.min(...final.map((one) => (one.ordered.final?.sentMs ?? 0) + silenceMs));
   // The checks may take long, and a stopped member would wait for them (AVAIL-5).
   const isOneDown =
@@ -340,7 +346,8 @@ function toMove(state: ClusterState, nowMs: number): ClusterAction | null {
   if (checked === null || next?.stage !== 'pending') return { do: 'check-group' };
   if (isApprovedAtStop(state, next) && state.controls.approvedBy === null)
     return untilApproved(state);
-  return atRisk(state, next, { nowMs }) ?? { do: 'begin', member: next.spec.member };
+  const risk = atRisk(state, next, { nowMs }) ?? { do: 'begin', member: next.spec.member };
+  return behindGates(state, next, risk, nowMs);
 }
 
 /**
@@ -416,8 +423,9 @@ function toCutOver(state: ClusterState, member: Member, nowMs: number): ClusterA
   const isWayBack = awaitsCutoverDown(member);
   return (
     whileClosed(state, permission, nowMs) ??
-    (isWayBack ? null : atRisk(state, member, { nowMs })) ??
-    permit
+    (isWayBack
+      ? permit
+      : behindGates(state, member, atRisk(state, member, { nowMs }) ?? permit, nowMs))
   );
 }
 
@@ -457,10 +465,12 @@ function toSoak(state: ClusterState, nowMs: number): ClusterAction {
   const standing = untilResumed(state, soaking);
   if (standing !== null) return standing;
   const left = soaking.filter(({ report }) => report?.waiting?.kind !== 'finalize');
-  if (left.length > 0) {
-    const reason = `${left.map(({ spec }) => spec.member).join(', ')} soak${lowSpaceText(state)}`;
+  const endsMs = gatesEndMs(state, nowMs);
+  if (left.length > 0 || endsMs !== null) {
+    const names = (left.length > 0 ? left : soaking).map(({ spec }) => spec.member).join(', ');
+    const reason = `${names} soak${lowSpaceText(state)}`;
     const remedy = 'wait, finalize or roll back';
-    const end = lastEnd(left.map(({ report }) => report?.waiting));
+    const end = lastEnd([...left.map(({ report }) => report?.waiting), { endsMs: endsMs ?? 0 }]);
     return waitFor({ kind: 'soak', reason, remedy, ...end });
   }
   const unwell = soaking.filter(({ report }) => report?.soakProblem != null);

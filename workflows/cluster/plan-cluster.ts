@@ -12,6 +12,7 @@ import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { MemberSize } from '../messages.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { areOfHostAway, failureOf } from '../shared/failures.ts';
+import { checkGates } from '../shared/gate-calls.ts';
 import { checkGroup, type GroupCheck } from './check-group.ts';
 
 export interface MemberPlan {
@@ -58,9 +59,10 @@ export async function planCluster(
 ): Promise<SurveyedPlan> {
   const isSigned = typeof scope.orderKey === 'string';
   const group = await checkGroup(rollout, { isSigned });
-  const members = await Promise.all(
+  const plans = await Promise.all(
     rollout.members.map(({ member }) => planMember(rollout, member, { scope })),
   );
+  const members = await withGates(rollout, plans);
   const left = members.filter((plan) => !isLeftAlone(plan));
   const pending = left.map(({ member }) => member);
   const order = orderOf(group, { pending, first: rollout.policy.order });
@@ -77,6 +79,22 @@ export async function planCluster(
   const { refusals, warning } = stopVerdict(group, { ...candidate, isRollback: false });
   if (warning !== null) warnings.push({ member: first, reason: warning });
   return { order, refusals, members, warnings, ...surveyed };
+}
+
+/** The findings about gates are given once, with the first member that would be migrated. */
+async function withGates(
+  { cluster, members: specs, policy }: ClusterRollout,
+  plans: readonly MemberPlan[],
+): Promise<readonly MemberPlan[]> {
+  const members = specs.map(({ member, host }) => ({ member, host }));
+  const found = await checkGates({
+    names: policy.gates,
+    subject: { fleet: null, cluster, members },
+  });
+  const first = plans.find((plan) => !isLeftAlone(plan)) ?? plans[0];
+  return plans.map((plan) =>
+    plan === first ? { ...plan, findings: [...plan.findings, ...found] } : plan,
+  );
 }
 
 function surveyOf(group: GroupCheck): Pick<SurveyedPlan, 'survey'> {

@@ -1,10 +1,12 @@
 /**
  * Before anything changes, contacts every member, reads its state and runs every check (ROLL-2).
  */
+import type { Finding } from '../../activities/contract.ts';
 import { isMovedAlready } from '../../core/migration/already-migrated.ts';
 import { memberAttemptOf } from '../../core/migration/member-input.ts';
 import { addOverrides } from '../../core/migration/overrides.ts';
 import { resumeOrphansCommand } from '../../core/view/waits.ts';
+import { checkGates } from '../shared/gate-calls.ts';
 import { signedOf } from '../shared/signed-orders.ts';
 import { isUntouched } from './blocked.ts';
 import type { GroupCheck } from './check-group.ts';
@@ -40,7 +42,10 @@ export async function preflight(
   const plans = await Promise.all(
     membersAt(state, 'pending').map((member) => planOf(state, member)),
   );
-  const problems = plans.flatMap((plan) => plan.problems);
+  const gates = await checkGates({ names: rolloutOf(state).policy.gates, subject: null });
+  // A store worker that is down is no reason to fail, because each gate then waits for it.
+  const undefinedGates = gates.filter(({ ok, id }) => !ok && id === 'gate').map(problemText);
+  const problems = [...undefinedGates, ...plans.flatMap((plan) => plan.problems)];
   if (problems.length === 0) {
     forgetObstacle(state);
     return endPreflight(state, { is: 'passed' });
@@ -49,7 +54,10 @@ export async function preflight(
   const hasBegun = state.members.some(({ stage }) => stage !== 'pending');
   const what = hasBegun ? 'no other member starts' : 'nothing has started';
   const reason = `${what}: ${problems.join('; ')}`;
-  if (plans.every((plan) => plan.isAway || plan.problems.length === 0)) {
+  if (
+    undefinedGates.length === 0 &&
+    plans.every((plan) => plan.isAway || plan.problems.length === 0)
+  ) {
     const remedy = 'start the agents, or the storage hosts, of these machines';
     return checkLater(state, { kind: 'host-unreachable', reason, remedy });
   }
@@ -129,6 +137,10 @@ function checkLater(state: ClusterState, waiting: Reason): void {
   });
 }
 
+function problemText({ check, measured, remedy }: Finding): string {
+  return `${check}: ${measured} (${remedy})`;
+}
+
 async function planOf(state: ClusterState, member: Member) {
   const { spec, step, attempt } = member;
   const scope = { ...signedOf(state), site: addOverrides(state.controls) };
@@ -141,7 +153,7 @@ async function planOf(state: ClusterState, member: Member) {
     return { problems: [], isAway: false };
   }
   const failed = findings.filter(({ ok }) => !ok);
-  const found = failed.map(({ check, measured, remedy }) => `${check}: ${measured} (${remedy})`);
+  const found = failed.map(problemText);
   const all = problem === null ? found : [problem, ...found];
   return { problems: all.map((text) => `${spec.member}: ${text}`), isAway };
 }

@@ -22,7 +22,10 @@ import { whileLeaderIsDue } from './step-downs.ts';
 export function show(state: ClusterState, action: ClusterAction, nowMs: number): void {
   // Other actions leave the last wait on display, so that it does not vanish during each check.
   if (!('waiting' in action)) {
-    if (state.waiting?.kind === 'frozen' && standingFreezes(state, nowMs).length === 0) {
+    const { kind } = state.waiting ?? {};
+    const isPast =
+      kind === 'gate' && ['transfer', 'begin', 'permit', 'finalize'].includes(action.do);
+    if (isPast || (kind === 'frozen' && standingFreezes(state, nowMs).length === 0)) {
       forgetObstacle(state);
       showWait(state, null);
     }

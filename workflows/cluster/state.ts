@@ -19,6 +19,7 @@ import type {
 } from '../messages.ts';
 import type { LogState } from '../shared/audit-log.ts';
 import type { Unsigned } from '../shared/children.ts';
+import { Gates } from '../shared/gate-rules.ts';
 import { Freezes } from '../shared/hold-check.ts';
 import type { Notified } from '../shared/notices.ts';
 import type { Told } from '../shared/problems.ts';
@@ -106,6 +107,7 @@ export class ClusterState {
   readonly storing: Readonly<Storing> = { stage: 'reading', version: 0 };
   readonly log: Readonly<LogState<PendingRequest<ClusterRequests>>> = { lines: [], problem: null };
   readonly freezes: Readonly<Freezes> = new Freezes();
+  readonly gates: Readonly<Gates> = new Gates();
   /** What has been notified. */
   readonly notices: { readonly events: Readonly<Notified>; readonly problem: Readonly<Told> } = {
     events: {},

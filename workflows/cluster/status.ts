@@ -2,6 +2,7 @@
 import { totalEffect, type WithEffect } from '../../core/migration/compaction.ts';
 import type { ClusterStanding, ClusterStatus, RolloutWaiting } from '../messages.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
+import { shownGates } from '../shared/gate-rules.ts';
 import { shownAccounts } from './accounts.ts';
 import { attentionOf } from './attention.ts';
 import { departedOf, departureAdvice } from './departure-advice.ts';
@@ -36,6 +37,7 @@ export function clusterStatus(state: ClusterState, nowMs: number): ClusterStatus
     outcome: outcomeOf(state),
     ...clusterEffect(state),
     ...refusalOf(state),
+    ...shownGates(state),
     ...attentionOf(state),
     ...(departedOf(state).length > 0 && { departed: departedOf(state) }),
   };

@@ -22,6 +22,8 @@ import {
 } from '../messages.ts';
 import { carryOut } from '../shared/actions.ts';
 import { keepMarked } from '../shared/checkpoint.ts';
+import { GateRounds } from '../shared/gate-rounds.ts';
+import { shownGates } from '../shared/gate-rules.ts';
 import { HoldCheck } from '../shared/hold-check.ts';
 import { Outbox } from '../shared/outbox.ts';
 import { refuse } from '../shared/requests.ts';
@@ -32,6 +34,7 @@ import { begin, firstState } from './beginning.ts';
 import { checkpointOf, foundOf, readStored, type Found } from './checkpoint.ts';
 import { watchDepartures } from './departures.ts';
 import { endedMember } from './ended-members.ts';
+import { finalizeQuestion, soakQuestion } from './gates.ts';
 import { heldActionOf, holdQuestion } from './kept-holds.ts';
 import { askAtOnce } from './member/contact.ts';
 import { isGone } from './member/removal.ts';
@@ -42,6 +45,7 @@ import { alarmMs, nextAction } from './next-action.ts';
 import { becomeEnded, becomeRecording, rollbackOf } from './parts/stages.ts';
 import { reportToFleet } from './reports.ts';
 import type { ClusterLog } from './requests.ts';
+import { rollBack } from './rollbacks.ts';
 import { notifyAbout, show, showCluster } from './shown.ts';
 import { rolloutOf, showWait, unreadRollout, type ClusterState } from './state.ts';
 import { clusterStanding } from './status.ts';
@@ -72,6 +76,8 @@ async function migrate(
   const isReported = reportToFleet(state, outbox);
   const isShown = showCluster(state);
   const isNotified = notifyAbout(state);
+  const gates = new GateRounds(state);
+  watchGates(state, gates, log);
   void readStored(state);
   void readMembership(state);
   void watchDepartures(state, log);
@@ -94,7 +100,10 @@ async function migrate(
       return continueAsNew<typeof migrateCluster>(checkpointOf(state), foundOf(state));
     } else if (holdCheck.delays(heldActionOf(state, action)))
       await untilNews(state, alarmMs(state, Date.now()));
-    else await carryOut(clusterActions, run, action);
+    else {
+      gates.askFor(action);
+      await carryOut(clusterActions, run, action);
+    }
   }
 
   // The workflow ends only once its outcome is recorded, even after days, and refuses requests
@@ -116,7 +125,14 @@ async function migrate(
   const { rolloutId: id } = state.rollout ?? unreadRollout(state);
   log.add({
     ...clusterLine(state, { action: 'end', reason: `${id}: ${outcome}${why}`, key: runId }),
-    ending: { id, outcome, reason, endedMs: Date.now(), members: state.members.map(endedMember) },
+    ending: {
+      id,
+      outcome,
+      reason,
+      endedMs: Date.now(),
+      members: state.members.map(endedMember),
+      ...shownGates(state),
+    },
   });
   await condition(() => log.isWritten && isStored());
   becomeEnded(state, outcome);
@@ -124,6 +140,17 @@ async function migrate(
   await condition(allHandlersFinished);
   const members = state.members.map(({ spec, stage }) => [spec.member, stage] as const);
   return { outcome, reason, members: Object.fromEntries(members), ...state.log.ended };
+}
+
+function watchGates(state: ClusterState, gates: GateRounds, log: ClusterLog): void {
+  void gates.keepAsking(() => finalizeQuestion(state, Date.now()));
+  void gates.keepAsking(
+    () => soakQuestion(state),
+    (reason) => {
+      log.add(clusterLine(state, { action: 'stop', reason, key: `${Date.now()}` }));
+      rollBack(state, null, { by: 'quorumshift', reason });
+    },
+  );
 }
 
 function whyEnded(state: ClusterState): string | null {

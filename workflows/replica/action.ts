@@ -2,6 +2,7 @@
 import type { StepPhase } from '../../core/phases.ts';
 import type { MigrationOutcome } from '../messages.ts';
 import type { ActionOf } from '../shared/actions.ts';
+import type { GateQuestion } from '../shared/gate-rules.ts';
 import type { Acceptance } from './parts/decided.ts';
 import type { Problem } from './parts/trouble.ts';
 
@@ -43,7 +44,8 @@ export interface ReplicaActions {
   /** Writes the loss that an operator has accepted into the record. */
   accept: { readonly acceptance: Acceptance };
   step: { readonly phase: StepPhase };
-  probe: object;
+  /** A slow probe is always due, so it also carries the question for the finalize's gates. */
+  probe: { readonly ask?: GateQuestion };
   /** Measures a disk that is nearly full, and trims the source if that is allowed. */
   'watch-space': object;
 }

@@ -12,6 +12,7 @@ import { canonicalJson } from '../../core/text/canonical-json.ts';
 import { markers } from '../../core/text/frozen-texts.ts';
 import type { Operation } from '../messages.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
+import { shownGates } from '../shared/gate-rules.ts';
 import { sha256Text } from '../shared/sha256-text.ts';
 import { effectOf } from './effect.ts';
 import type { ReplicaAction } from './next-action.ts';
@@ -99,7 +100,7 @@ export class MigrationLog {
       action: 'end',
       reason: `${id}: ${fate.outcome}${fate.reason === null ? '' : `: ${fate.reason}`}`,
       key: workflowInfo().firstExecutionRunId,
-      ending: { id, ...fate, endedMs: Date.now(), members },
+      ending: { id, ...fate, endedMs: Date.now(), members, ...shownGates(state) },
     });
   }
 

@@ -11,6 +11,7 @@ import { without } from '../../core/without.ts';
 import type { MigrationCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import type { KeptMigration, KeptProgress } from '../../schemas/checkpoint/kept-run.ts';
 import { inFlightOf, restoreInFlight } from '../shared/checkpoint.ts';
+import { keptGates, restoreGates } from '../shared/gate-rules.ts';
 import { holdsOf } from '../shared/holds.ts';
 import { restoreSigned, takeSigned } from '../shared/signed-orders.ts';
 import { needsStore, noteRead, noteRestored } from '../shared/stored-run.ts';
@@ -33,6 +34,7 @@ export function checkpointOf(state: ReplicaState): MigrationCheckpoint {
   const { isDefault, isRescued, holdsForWindow } = rescue;
   return {
     ...keptOf(state),
+    ...keptGates(state),
     ...inFlightOf(state),
     needsStore: hasStore && needsStore(state),
     abandon: state.decided.abandon,
@@ -60,6 +62,7 @@ function keptOf(state: ReplicaState): KeptMigration {
     ...(isKnown.pause && { holds: holdsOf(controls, state.rollout.coordinator) }),
     ...(hasLifted && { hasLifted }),
     ...((isThrottled || bytesPerSecond !== input.policy.bytesPerSecond) && { bytesPerSecond }),
+    ...(state.gateNames && { gateNames: state.gateNames }),
     progress: { ...progressOf(state), ...state.earlier, ...requestsOf(state) },
   };
 }
@@ -117,8 +120,15 @@ export function storedMigration(
   };
   const hasSafeguards = kept.site.safeguards !== undefined && record !== undefined;
   const isEmpty = Object.keys(progress).length + kept.site.allow.length === 0 && !hasSafeguards;
-  if (isEmpty && kept.bytesPerSecond === undefined && !hasRow) return undefined;
-  return { id, run: { ...kept, progress: { ...(record && { record }), ...progress } } };
+  if (isEmpty && kept.bytesPerSecond === undefined && !kept.gateNames && !hasRow) return undefined;
+  return {
+    id,
+    run: {
+      ...kept,
+      ...keptGates(state, true),
+      progress: { ...(record && { record }), ...progress },
+    },
+  };
 }
 
 /** What a workflow has found out. The next one takes it along, unless the run is handed over. */
@@ -197,6 +207,8 @@ function restore(state: ReplicaState, kept: KeptMigration): void {
   allowOverrides(state, kept.site.allow);
   restoreSigned(state, kept.signed);
   restoreOwnPauses(state, kept);
+  if (kept.gateNames) state.gateNames ??= kept.gateNames;
+  restoreGates(state, kept.gateProgress);
   if (kept.bytesPerSecond !== undefined) throttleTo(state, kept.bytesPerSecond, true);
   const { record, soak, failure, ...requests } = kept.progress;
   // No workflow has taken the replica since, so the requests still fit its record.

@@ -85,17 +85,25 @@ export function whileFrozenBefore(
   nowMs: number,
 ): ReplicaAction | null {
   const frozen = whileFrozen(state, action, nowMs);
-  if (frozen === null) return null;
+  return frozen && withoutRisk(state, frozen, nowMs);
+}
+
+/** Waits without the group's lock, and notices if the node is down. */
+export function withoutRisk(
+  state: ReplicaState,
+  wait: ReturnType<typeof waitFor<Problem>>,
+  nowMs: number,
+): ReplicaAction {
   const { machine, node, locks } = state;
   // An interrupted `stop` step may end the node at any time, so the node is looked at meanwhile.
   const mayStop = isOwned(machine) && phaseOf(state) === 'stop' && machine.isUntouched !== true;
   const { atMs = 0, isAbsent = false } = node.verdict ?? {};
-  const waitedMs = atMs - waitingSince(state.waiting, frozen.waiting, nowMs);
+  const waitedMs = atMs - waitingSince(state.waiting, wait.waiting, nowMs);
   const lookMs = mayStop ? atMs + pollAfterMs(waitedMs) : Infinity;
   if (mayStop && (isAbsent || nowMs >= lookMs)) return { do: 'check-stop', isRollback: false };
   // Another member may need the group's lock for its rollback.
   if (locks.held.length > 0) return { do: 'release-locks' };
-  return { ...frozen, untilMs: Math.min(frozen.untilMs, lookMs) };
+  return { ...wait, untilMs: Math.min(wait.untilMs, lookMs) };
 }
 
 /** Null once the store has been asked recently, or if no freeze concerns the action. */

@@ -39,6 +39,7 @@ import { durationText } from '../../core/text/amount-text.ts';
 import { lastEnd, waitFor, waitingSince } from '../shared/actions.ts';
 import type { ReplicaAction } from './action.ts';
 import { unlessOutdated } from './earlier-agent.ts';
+import { untilFinalizePassed, untilGatesPass, untilSoakPassed, whileGated } from './gates.ts';
 import {
   heldActionOf,
   untilFreezesRead,
@@ -153,7 +154,9 @@ function toOwn(
   }
   if (state.decided.rollback !== null) return { do: 'end', outcome: 'rolled-back' };
   if (!machine.isChecked) return { do: 'preflight' };
-  const frozen = whileFrozenBefore(state, 'begin', nowMs);
+  const stops = machine.mode !== 'live';
+  const frozen =
+    whileFrozenBefore(state, 'begin', nowMs) ?? (stops ? whileGated(state, 'begin', nowMs) : null);
   if (frozen !== null) return frozen;
   const locking =
     machine.mode === 'live'
@@ -240,9 +243,11 @@ function toMove(state: ReplicaState, view: BindingView, nowMs: number): ReplicaA
   if (!isStepPhase(phase)) throw new Error(`no step is called ${phase}`);
   return (
     whileFrozenBefore(state, action, nowMs) ||
+    (phase === 'stop' && whileGated(state, action, nowMs)) ||
     (phase === 'stop' && untilAllowed(state, view.mode ?? 'stopped', nowMs)) ||
     (phase === 'swap' && untilApproved(state, nowMs)) ||
     (isInTransition(phase) && untilSafe(state, phase, nowMs)) ||
+    ((phase === 'stop' || phase === 'swap') && untilGatesPass(state, action, nowMs)) ||
     untilFreezesRead(state, action, nowMs) || { do: 'step', phase }
   );
 }
@@ -318,44 +323,56 @@ function toSoak(state: ReplicaState, nowMs: number): ReplicaAction {
   }
   const sealed = skipsHealthCheck(state) ? null : untilUnsealed(state, nowMs);
   const finalize = sealed ?? { do: 'step', phase: 'finalize' };
-  if (state.decided.complete !== null) return finalize;
+  const gated = untilFinalizePassed(state, nowMs);
+  const isRequested = state.decided.complete !== null;
+  if (isRequested && gated === null) return finalize;
   if (nowMs >= sealCheckMs(state)) return { do: 'read-node' };
   const startedMs = soak.startedMs ?? nowMs;
   const isLive = state.view?.mode === 'live';
-  const validateMs = isLive
-    ? dueMs(soak.validatedMs ?? startedMs, policy.validateEverySeconds)
-    : Infinity;
+  const validateMs =
+    isLive && !isRequested
+      ? dueMs(soak.validatedMs ?? startedMs, policy.validateEverySeconds)
+      : Infinity;
   if (nowMs >= validateMs) return { do: 'step', phase: 'soak-validate' };
   const probeMs = dueMs(soak.probedMs ?? startedMs, policy.probeEverySeconds);
+  const gates = untilSoakPassed(state, nowMs);
   const endsMs = soakEndsMs(state, nowMs);
   // A probe that takes as long as its interval is always due, so one passed probe after the soak's
   // end is enough to finalize.
   const mayAutoFinalize =
     policy.finalize === 'auto' && soak.failures === 0 && state.node.seal === undefined;
   const isDue = mayAutoFinalize && nowMs >= endsMs && !whileFrozen(state, 'auto-finalize', nowMs);
-  const isProbed = isDue && (soak.probedMs ?? 0) >= endsMs;
-  if (nowMs >= probeMs && !isProbed) return { do: 'probe' };
+  const isProbed = isDue && (gates ?? gated) === null && (soak.probedMs ?? 0) >= endsMs;
+  const ask = isRequested || (isDue && gates === null) ? gated?.ask : undefined;
+  if (nowMs >= probeMs && !isProbed) return { do: 'probe', ...(ask && { ask }) };
   const untilMs = Math.min(
     validateMs,
     probeMs,
     sealCheckMs(state),
     nowMs < endsMs ? endsMs : Infinity,
   );
+  const untilPassed = gated && { ...gated, untilMs: Math.min(gated.untilMs, untilMs) };
+  if (isRequested && untilPassed) return untilPassed;
+  if (gates?.blocked) return waitFor(gates.blocked, untilMs);
   const problem = soakProblemOf(state) ?? soak.setting?.measured ?? null;
   const alarms = (state.alarms ?? []).map((alarm) => `; alarm: ${alarmName(alarm)}`).join('');
   const but = problem === null ? '' : `; but: ${problem}`;
   const { subject, unseen, first } = soakWords(sightingOf(state));
-  if (nowMs < endsMs) {
+  if (nowMs < endsMs || gates !== null) {
     const longer = soak.unwatchedMs === undefined ? '' : ', not counting the time without probes';
     const anew = soak.isCountedAnew ? ', counted anew because its earlier time was not stored' : '';
     const reason = `${subject} for ${durationText(policy.soakSeconds * 1000)}${anew}${longer}${unseen}${alarms}${but}`;
     const remedy = `${first}wait, finalize or roll back`;
-    return waitFor({ kind: 'soak', reason, remedy, ...lastEnd([{ endsMs }]) }, untilMs);
+    return waitFor(
+      { kind: 'soak', reason, remedy, ...lastEnd([{ endsMs }, gates ?? { endsMs }]) },
+      untilMs,
+    );
   }
   if (mayAutoFinalize)
     return (
       whileFrozen(state, 'auto-finalize', nowMs, untilMs) ??
       sealed ??
+      untilPassed ??
       untilFreezesRead(state, 'auto-finalize', nowMs) ??
       finalize
     );

@@ -26,6 +26,7 @@ import type { StopVerdict } from '../../core/raft/stop-verdict.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
 import type { InboxMessage } from '../../schemas/checkpoint/checkpoint.ts';
 import type { KeptProgress } from '../../schemas/checkpoint/kept-run.ts';
+import type { MigrationGates } from '../../schemas/gates.ts';
 import type { MigrationInput } from '../../schemas/migration.ts';
 import type {
   Decision,
@@ -36,6 +37,7 @@ import type {
   Waiting,
 } from '../messages.ts';
 import type { LogState } from '../shared/audit-log.ts';
+import { Gates } from '../shared/gate-rules.ts';
 import { Freezes } from '../shared/hold-check.ts';
 import type { Notified } from '../shared/notices.ts';
 import type { Told } from '../shared/problems.ts';
@@ -98,6 +100,8 @@ export class ReplicaState {
   earlier?: KeptProgress;
   readonly kept: KeptPauses;
   readonly freezes = new Freezes();
+  gateNames?: MigrationGates;
+  readonly gates = new Gates();
   /** The pending audit lines, and whether the store answers. */
   readonly log: LogState<never> = { lines: [], problem: null };
   /** What has been notified. */
@@ -122,6 +126,7 @@ export class ReplicaState {
     this.startedMs = nowMs;
     this.machine.agentId = input.agentId;
     this.lastSeen = request.lastSeen;
+    if (request.gates !== undefined) this.gateNames = request.gates;
     if (roster !== undefined) this.node.roster = roster;
     const { rescue } = safeguardsOf(request.site ?? {});
     const { rescues: isDefault = rescue, holdsForWindow = false } = request;

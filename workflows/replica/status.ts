@@ -7,6 +7,7 @@ import { rollbackPlan } from '../../core/phases.ts';
 import type { Account } from '../../core/situation/answers.ts';
 import type { StepResult } from '../../schemas/binding-record.ts';
 import type { MigrationStatus, Waiting } from '../messages.ts';
+import { shownGates } from '../shared/gate-rules.ts';
 import { replicaAccount } from './account.ts';
 import { effectOf } from './effect.ts';
 import { alarmFindings } from './host-alarms.ts';
@@ -67,6 +68,8 @@ export function replicaStatus(state: ReplicaState): MigrationStatus {
     reason: state.reason ?? rollbackReasonOf(state),
     requested: requestedOf(state),
     ...effectOf(state),
+    ...(state.gateNames && { gateNames: state.gateNames }),
+    ...shownGates(state),
     timeline: [...state.steps.timeline],
     ...(state.soak.unwatchedMs !== undefined && { unwatchedMs: state.soak.unwatchedMs }),
   };

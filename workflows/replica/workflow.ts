@@ -18,6 +18,7 @@ import type { MigrationCheckpoint } from '../../schemas/checkpoint/checkpoint.ts
 import type { MigrateReplicaRequest, MigrateReplicaResult } from '../messages.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { failureOf } from '../shared/failures.ts';
+import { GateRounds } from '../shared/gate-rounds.ts';
 import { HoldCheck } from '../shared/hold-check.ts';
 import { Outbox } from '../shared/outbox.ts';
 import { attempt } from './actions.ts';
@@ -25,6 +26,7 @@ import type { MigrationLog } from './audit-lines.ts';
 import { begin } from './beginning.ts';
 import { checkpointOf, foundOf, type Found } from './checkpoint.ts';
 import { keepControlled } from './control.ts';
+import { soakQuestion } from './gates.ts';
 import { keepLocks, releaseLocks } from './group-locks.ts';
 import { holdQuestion } from './held.ts';
 import { keepAlarmsRead } from './host-alarms.ts';
@@ -32,6 +34,7 @@ import { keepAlive, mayBeRescued, tellOfAbandon } from './keep-alive.ts';
 import type { KeptHolds } from './kept-holds.ts';
 import { nextAction } from './next-action.ts';
 import { notifyAbout } from './notices.ts';
+import { decideFirst } from './parts/decided.ts';
 import { reportToRollout } from './reports.ts';
 import { endReverted } from './reversion.ts';
 import { reasonOf, show, showReplica } from './shown.ts';
@@ -63,6 +66,11 @@ async function migrate(
   void keepAlive(state);
   void keepLocks(run);
   void keepAlarmsRead(state);
+  const gates = new GateRounds(state);
+  void gates.keepAsking(
+    () => soakQuestion(state, Date.now()),
+    (reason) => decideFirst(state, 'rollback', { by: 'quorumshift', reason }),
+  );
   const untilRead = kept.follow();
   if (untilRead !== null) await untilRead;
 
@@ -71,6 +79,7 @@ async function migrate(
     countSoak(state, Date.now());
     const action = watchingSpace(state, nextAction(state, Date.now()), Date.now());
     show(state, action, Date.now());
+    gates.askFor(action);
     const auditOutcome = log.decided(action);
     if (action.do === 'end')
       Object.assign(state, { outcome: action.outcome, reason: action.reason });

@@ -23,6 +23,7 @@ export function waitLines(report: ClusterReportSeen, isFinalizing = false): stri
     return own?.kind === 'host-unreachable' ? `the agent of ${member} does not answer` : [];
   });
   if (stage === 'preflight' && waiting === null) return ['the servers are being checked'];
+  if (waiting?.kind === 'gate') return [...ofMembers, `${waiting.reason}; it is asked again`];
   const isSoaked = waiting?.kind === 'soak' || waiting?.kind === 'finalize';
   if (stage === 'finalizing' || (isFinalizing && isSoaked)) return [...ofMembers, finalizingText];
   if (isHeldForRoom(report)) return [...ofMembers, 'no other server starts while a disk is low'];

@@ -4,11 +4,13 @@ import type { Client } from '@temporalio/client';
 import { defaultPayloadConverter, WorkflowNotFoundError, type Payload } from '@temporalio/common';
 
 import type { AuditEntry, ClusterResult, Notice } from '../../../activities/contract.ts';
+import { createGateActivities } from '../../../activities/control/gate-activities.ts';
 import { createSignalActivities } from '../../../activities/control/send-signals.ts';
 import { createStoreActivities } from '../../../activities/control/store-activities.ts';
 import type { AuditPageRequest } from '../../../control/audit/audit-table.ts';
 import type { KeptVersion, RunName } from '../../../control/runs/kept-run-table.ts';
 import type { ControlStore } from '../../../control/store/control-store.ts';
+import { unknownAnswer, type GateAnswer, type GateRequest } from '../../../core/gates/gates.ts';
 import type { FinalReport } from '../../../schemas/http/report.ts';
 import { storeTaskQueue } from '../../../core/ids.ts';
 import type { Freeze } from '../../../core/migration/freezes.ts';
@@ -47,6 +49,8 @@ export class ControlPlane {
   readonly freezes = new Map<string, Freeze>();
   /** The newest report of each subject. */
   readonly reports = new Map<string, FinalReport>();
+  /** In place of the team's systems. A gate that is absent here is not defined. */
+  readonly gates = new Map<string, (asked: GateRequest) => GateAnswer | Promise<GateAnswer>>();
   readonly store: ControlStore;
   onAudit: (entry: AuditEntry) => void = () => {};
   readonly #server: Server;
@@ -59,7 +63,11 @@ export class ControlPlane {
     const client = this.#client();
     this.store = storeOf(rollouts, this);
     const context = { store: this.store, client, notifies: true };
-    const store: Activities = { ...createStoreActivities(context) };
+    const gates = createGateActivities(this.store, {
+      kindOf: (name) => (this.gates.has(name) ? 'query' : null),
+      ask: async (asked) => this.gates.get(asked.gate)?.(asked) ?? unknownAnswer('not defined'),
+    });
+    const store: Activities = { ...createStoreActivities(context), ...gates };
     const signals: Activities = { ...createSignalActivities(client) };
     const { pollers } = server.activities;
     pollers.set(storeTaskQueue, (task) => {

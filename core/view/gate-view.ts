@@ -1,0 +1,45 @@
+/** The texts about gates that the commands and the page share. Pure. */
+import {
+  gateMoments,
+  type GateAnswer,
+  type GateMoment,
+  type GateNames,
+  type GateRecord,
+  type WithGates,
+} from '../gates/gates.ts';
+
+export const momentTexts: Readonly<Record<GateMoment, string>> = {
+  beforeCluster: 'before the cluster',
+  beforeMember: 'before a member',
+  soak: 'in the soak',
+  beforeFinalize: 'before finalize',
+};
+
+/** Such as `fail, value 0.2: above the maximum of 0.01`. */
+export function answerText({ answer, value, reason }: GateAnswer): string {
+  const measured = value === null ? '' : `, value ${Number(value.toPrecision(6))}`;
+  return `${answer}${measured}${reason === '' ? '' : `: ${reason}`}`;
+}
+
+/** Such as `12 passed, 3 failed, 0 unknown`. */
+export function countsText({ passes, fails, unknowns }: GateRecord): string {
+  return `${passes} passed, ${fails} failed, ${unknowns} unknown`;
+}
+
+/** Gates may make a soak longer than its probes do. Null while a gate keeps it standing still. */
+export function withGatedEnd(
+  endsMs: number | null,
+  { gates, waiting }: WithGates & { readonly waiting: { kind: string; endsMs?: number } | null },
+): number | null {
+  if (gates === undefined || endsMs === null) return endsMs;
+  return waiting?.kind === 'gate' ? null : Math.max(endsMs, waiting?.endsMs ?? 0);
+}
+
+export function gateSettings(names: GateNames = {}): { name: string; value: string }[] {
+  return gateMoments.flatMap((moment) =>
+    (names[moment] ?? []).map((gate) => ({
+      name: 'gate',
+      value: `${gate} ${momentTexts[moment]}`,
+    })),
+  );
+}

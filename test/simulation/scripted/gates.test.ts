@@ -1,0 +1,301 @@
+/** What a run does with the answers of its gates [ROLL-10]. */
+import { describe, expect, test } from 'vitest';
+
+import type { GateAnswer, GateRequest, WithGates } from '../../../core/gates/gates.ts';
+import type { MigrationGates } from '../../../schemas/gates.ts';
+import type { MigrationInput } from '../../../schemas/migration.ts';
+import { minuteMs, openFleet } from './open-fleet.ts';
+import type { Setting } from './scripted-fleet.ts';
+
+const { handOver } = await import('../temporal/hand-over.ts');
+const { inputDigest } = await import('../../../schemas/input-digest.ts');
+
+const [cluster, member] = ['cluster/c1', 'replica/c1/n1'];
+const hourMs = 60 * minuteMs;
+const soaking: Setting = { soakSeconds: 1_800, gates: { soak: ['a'] } };
+
+/** The gates `a` and `b` are defined, and pass at first. */
+async function open(setting: Setting = {}) {
+  const replica = { probeEverySeconds: 60 };
+  const fleet = await openFleet({ finalize: 'per-cluster', replica, ...setting });
+  const says: Record<string, GateAnswer['answer']> = { a: 'pass', b: 'pass' };
+  const asked: GateRequest[] = [];
+  for (const gate of ['a', 'b'])
+    fleet.control.gates.set(gate, (request) => {
+      asked.push(request);
+      return { answer: says[gate] ?? 'unknown', value: 7, reason: 'as scripted' };
+    });
+  const migrate = (gates: MigrationGates, policy: Partial<MigrationInput['policy']> = {}) => {
+    const input = fleet.inputOf('c1/n1', { finalize: 'auto', ...replica, ...policy });
+    const usual = { inputDigest: inputDigest(input), notifies: true, site: fleet.terms };
+    const args = [{ input, ...usual, ...(Object.keys(gates).length > 0 && { gates }) }];
+    void fleet.server.start({ type: 'migrateReplica', workflowId: member, args });
+  };
+  const minutesToEnd = async (run: string): Promise<number> => {
+    const sinceMs = fleet.world.nowMs;
+    expect(await fleet.ends(run)).toBe('finalized');
+    return Math.round((fleet.world.nowMs - sinceMs) / minuteMs);
+  };
+  const shown = (run: string) => (fleet.status(run) as WithGates).gates;
+  return { fleet, says, asked, migrate, minutesToEnd, shown };
+}
+
+describe('the gates before a cluster, a member and finalize [ROLL-10]', () => {
+  test('are asked in their order, once for each occasion, and learn what it is about', async () => {
+    const gates = { beforeCluster: ['a', 'b'], beforeMember: ['a'], beforeFinalize: ['b'] };
+    const { fleet, asked } = await open({ gates });
+    expect(await fleet.ends(fleet.rollOut('fleet'))).toBe('finalized');
+    expect(
+      asked.map(
+        (one) => `${one.moment} ${one.gate} ${one.members.map((it) => it.member).join('')}`,
+      ),
+    ).toEqual([
+      'beforeCluster a n1n2n3',
+      'beforeCluster b n1n2n3',
+      'beforeMember a n1',
+      'beforeMember a n2',
+      'beforeMember a n3',
+      'beforeFinalize b n1n2n3',
+    ]);
+    expect(asked[0]).toMatchObject({ fleet: 'prod', cluster: 'c1' });
+    expect(new Set(asked.map(({ id }) => id)).size).toBe(6);
+    expect(fleet.notified).toEqual(['fleet/prod ended']);
+  });
+
+  test.for(['fail', 'unknown'] as const)(
+    'stop nothing while one says %s, and notify once',
+    async (answer) => {
+      const { fleet, says, asked, shown } = await open({ gates: { beforeCluster: ['a', 'b'] } });
+      says['b'] = answer;
+      fleet.rollOut('fleet');
+      await fleet.pass(hourMs);
+      expect(await fleet.waits(cluster, 'gate')).toMatch(
+        /^the gate "b" .* before the cluster: as scripted$/,
+      );
+      expect([fleet.steps, fleet.notified]).toEqual([[], ['cluster/c1 waiting']]);
+      expect(shown(cluster)?.at(-1)).toMatchObject({ gate: 'b', answer, value: 7 });
+      const ids = asked.filter(({ gate }) => gate === 'b').map(({ id }) => id);
+      expect([asked.length - ids.length, ids.length < 90]).toEqual([1, true]);
+      // Only a question without an answer is a retry.
+      expect(new Set(ids).size).toBe(answer === 'fail' ? ids.length : 1);
+      says['b'] = 'pass';
+      expect(await fleet.ends(cluster)).toBe('finalized');
+    },
+  );
+
+  test('let a stopped member start again, and stop no other', async () => {
+    const { fleet, says } = await open({ gates: { beforeMember: ['a'] } });
+    fleet.rollOut('cluster');
+    await fleet.after('c1/n1 stop');
+    says['a'] = 'fail';
+    // The copy outlasts the pass.
+    fleet.break('agent m1');
+    await fleet.pass(1.5 * minuteMs);
+    fleet.repair();
+    expect(await fleet.waits(cluster, 'gate')).toContain('before n2');
+    expect([fleet.did('stop'), fleet.did('start')]).toEqual([['c1/n1'], ['c1/n1']]);
+    await fleet.request(cluster, 'rollback');
+    expect(await fleet.ends(cluster)).toBe('rolled-back');
+  });
+
+  test('are asked again if the stop comes long after their pass, and then keep no lock', async () => {
+    const { fleet, says, asked } = await open({ gates: { beforeMember: ['a'] } });
+    fleet.rollOut('cluster');
+    await fleet.until(() => fleet.audited(cluster).includes('begin'));
+    says['a'] = 'fail';
+    fleet.beforeTask = (_node, { name }) => {
+      if (name === 'preflight' && asked.length === 1)
+        fleet.server.workerDownUntilMs = fleet.world.nowMs + 2 * minuteMs;
+    };
+    await fleet.pass(hourMs);
+    expect([fleet.steps, fleet.server.isRunning('group/c1')]).toEqual([[], false]);
+    says['a'] = 'pass';
+    expect(await fleet.ends(cluster)).toBe('finalized');
+  });
+
+  test('transfer no leadership', async () => {
+    const { fleet, says } = await open({ gates: { beforeMember: ['a'] } });
+    fleet.rollOut('cluster');
+    await fleet.after('c1/n2 stop');
+    says['a'] = 'unknown';
+    await fleet.waits(cluster, 'gate');
+    expect(fleet.group('c1').leader?.member).toBe('n3');
+  });
+
+  test.for([{ skipBlockedAfterSeconds: 600 }, { deadlineSeconds: 600 }])(
+    'let %o skip an untouched cluster',
+    async (setting) => {
+      const { fleet, says } = await open({ gates: { beforeMember: ['a'] }, ...setting });
+      says['a'] = 'fail';
+      expect([await fleet.ends(fleet.rollOut('cluster')), fleet.steps]).toEqual(['partly', []]);
+    },
+  );
+
+  test('are not asked during a freeze', async () => {
+    const { Freezing } = await import('../rollout/freezing.ts');
+    const { fleet, asked } = await open({ gates: { beforeCluster: ['a'] } });
+    new Freezing(fleet.world, fleet.control).create();
+    await fleet.waits(fleet.rollOut('cluster'), 'frozen');
+    expect(asked).toEqual([]);
+  });
+
+  test('hold back a requested finalize, which can still be rolled back', async () => {
+    const { fleet, says } = await open({ gates: { beforeFinalize: ['a'] }, finalize: 'manual' });
+    says['a'] = 'fail';
+    await fleet.waits(fleet.rollOut('cluster'), 'finalize');
+    await fleet.request(cluster, 'complete');
+    expect(await fleet.waits(cluster, 'gate')).toContain('before finalize');
+    await fleet.request(cluster, 'rollback');
+    expect([await fleet.ends(cluster), fleet.did('finalize')]).toEqual(['rolled-back', []]);
+  });
+
+  test('that are not defined fail the preflight and the plan', async () => {
+    const { fleet } = await open({ gates: { beforeFinalize: ['typo'] } });
+    const problem = 'the control plane’s configuration lacks it';
+    expect(JSON.stringify(await fleet.ask('planCluster', fleet.rollouts[0]))).toContain(problem);
+    expect(await fleet.waits(fleet.rollOut('cluster'), 'failed')).toContain(
+      `gate typo: ${problem}`,
+    );
+    expect(fleet.steps).toEqual([]);
+  });
+});
+
+describe.each(['rollout', 'single migration'])('a gate in the soak of a %s [ROLL-10]', (kind) => {
+  const run = kind === 'rollout' ? cluster : member;
+
+  async function soak() {
+    const opened = await open(soaking);
+    if (run === cluster) opened.fleet.rollOut('cluster');
+    else opened.migrate({ soak: ['a'] }, { soakSeconds: 1_800 });
+    await opened.fleet.waits(run, 'soak');
+    await opened.fleet.pass(10.5 * minuteMs);
+    return opened;
+  }
+
+  test('is asked once for each interval, and adds no time while it passes', async () => {
+    const { asked, minutesToEnd } = await soak();
+    expect(await minutesToEnd(run)).toBeLessThanOrEqual(20);
+    expect(asked.length).toBeLessThanOrEqual(35);
+  });
+
+  test('rolls back after three fails in a row, but not after two', async () => {
+    const { fleet, says, shown } = await soak();
+    for (const [answer, minutes] of [
+      ['fail', 2],
+      ['pass', 1],
+      ['fail', 2],
+    ] as const) {
+      says['a'] = answer;
+      await fleet.pass(minutes * minuteMs);
+    }
+    expect(shown(run)).toMatchObject([{ answer: 'fail', fails: 4, failsInRow: 2 }]);
+    expect(await fleet.ends(run)).toBe('rolled-back');
+    expect(fleet.control.reports.get(run)).toMatchObject({
+      reason: expect.stringContaining('the gate "a" failed 3 times in the soak'),
+      gates: [{ gate: 'a', fails: 5 }],
+    });
+  });
+
+  test('without an answer rolls nothing back, and its time does not count', async () => {
+    const { fleet, says, minutesToEnd } = await soak();
+    says['a'] = 'unknown';
+    await fleet.pass(2 * hourMs);
+    expect(await fleet.waits(run, 'gate')).toContain('has no answer in the soak');
+    expect([fleet.did('finalize'), fleet.did('rollback-stop')]).toEqual([[], []]);
+    says['a'] = 'pass';
+    expect(await minutesToEnd(run)).toBeOneOf([20, 21]);
+  });
+
+  test('counts no time while the store worker is down', async () => {
+    const { fleet, minutesToEnd } = await soak();
+    fleet.control.storeDownUntilMs = fleet.world.nowMs + hourMs;
+    await fleet.pass(hourMs);
+    expect(await minutesToEnd(run)).toBeOneOf([20, 21, 22]);
+  });
+
+  test.for(['continue-as-new', 'handover', 'resume'])(
+    'keeps its answers and its time through a %s',
+    async (how) => {
+      const { fleet, says, shown, migrate, minutesToEnd } = await soak();
+      says['a'] = 'unknown';
+      await fleet.pass(hourMs);
+      if (how === 'continue-as-new') fleet.server.suggestContinueAsNew(run);
+      else if (how === 'handover') await fleet.during(handOver(fleet.server, () => {}));
+      else {
+        fleet.server.terminate(run);
+        // The record has no gates, so the new workflow takes them from the store.
+        if (run === member) migrate({}, { soakSeconds: 1_800 });
+        else await fleet.resume(run);
+      }
+      await fleet.pass(5 * minuteMs);
+      expect(shown(run)?.[0]?.passes).toBeGreaterThanOrEqual(11);
+      says['a'] = 'pass';
+      expect(await minutesToEnd(run)).toBeOneOf([20, 21, 22]);
+    },
+  );
+});
+
+describe('a gate of a fleet’s soak [ROLL-10]', () => {
+  test('that fails counts its cluster as failed, so that no other begins', async () => {
+    const { fleet, says } = await open({ ...soaking, clusters: 2 });
+    await fleet.waits(fleet.rollOut('fleet'), 'soak');
+    says['a'] = 'fail';
+    expect(await fleet.ends(cluster)).toBe('rolled-back');
+    await fleet.waits('fleet/prod', 'budget');
+    expect([fleet.notified, fleet.server.runOf('cluster/c2')]).toEqual([
+      ['fleet/prod failed'],
+      undefined,
+    ]);
+  });
+
+  test('holds back a finalize of the policy that was waiting for its own gate', async () => {
+    const { fleet, says } = await open({ gates: { soak: ['a'], beforeFinalize: ['b'] } });
+    says['b'] = 'fail';
+    await fleet.waits(fleet.rollOut('cluster'), 'gate');
+    says['a'] = 'unknown';
+    await fleet.pass(2 * minuteMs);
+    says['b'] = 'pass';
+    await fleet.pass(hourMs);
+    expect(fleet.did('finalize')).toEqual([]);
+    says['a'] = 'fail';
+    expect(await fleet.ends(cluster)).toBe('rolled-back');
+  });
+
+  test('has no effect on a requested finalize', async () => {
+    const { fleet, says } = await open(soaking);
+    says['a'] = 'unknown';
+    await fleet.waits(fleet.rollOut('cluster'), 'gate');
+    await fleet.request(cluster, 'complete');
+    expect(await fleet.ends(cluster)).toBe('finalized');
+  });
+
+  test('writes to the store only when its answer changes, or a twentieth has passed', async () => {
+    const { fleet } = await open({ ...soaking, soakSeconds: 7 * 86_400 });
+    await fleet.waits(fleet.rollOut('cluster'), 'soak');
+    await fleet.pass(5 * minuteMs);
+    const stored = () =>
+      [...fleet.control.keptRuns.values()].find((one) => one.subject === cluster);
+    const before = stored();
+    await fleet.pass(hourMs);
+    expect(stored()).toBe(before);
+  });
+});
+
+describe('a single migration [ROLL-10]', () => {
+  test('waits for its gates without the group’s lock, before its stop and its finalize', async () => {
+    const { fleet, says, migrate } = await open();
+    Object.assign(says, { a: 'fail', b: 'unknown' });
+    migrate({ beforeMember: ['a'], beforeFinalize: ['b'] });
+    await fleet.pass(hourMs);
+    expect(await fleet.waits(member, 'gate')).toContain('before n1');
+    expect([fleet.steps, fleet.server.isRunning('group/c1')]).toEqual([[], false]);
+    says['a'] = 'pass';
+    await fleet.pass(hourMs);
+    await fleet.request(member, 'complete');
+    await fleet.pass(hourMs);
+    expect(await fleet.waits(member, 'gate')).toContain('before finalize');
+    expect(fleet.did('finalize')).toEqual([]);
+    says['b'] = 'pass';
+    expect(await fleet.ends(member)).toBe('finalized');
+  });
+});
