@@ -100,7 +100,7 @@ export class DemoLayout {
       soakSeconds: 15,
       gates: { beforeMember: [gate], soak: [gate], beforeFinalize: [gate] },
       // Slow enough to watch a copy, and to kill a process during it.
-      replica: { bytesPerSecond: 2 * 1024 * 1024, probeEverySeconds: 10 },
+      replica: { bytesPerSecond: 2 * 1024 * 1024, probeEverySeconds: 15 },
     };
     const selection = { labels: { env: 'prod' } };
     return startFleetSchema.parse({ fleet, rolloutId: 'to-sqlite', policy, selection });

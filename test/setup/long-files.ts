@@ -288,6 +288,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
   'e2e/hashicorp/compaction.test.ts':
     'e2e/machines/migrate compacts real servers, and storage/families/hashicorp/ the files of Nomad',
   'e2e/hashicorp/consul.test.ts': 'e2e/hashicorp/signed-fleet compacts Consul too',
+  'e2e/hashicorp/gates.test.ts': 'control/gates and simulation/scripted/gates have its decisions',
   'e2e/hashicorp/lost-seal.test.ts':
     'activities/preflight/seal has the check, and simulation/scripted/unattended the repeated start',
   'e2e/hashicorp/outages.test.ts': 'simulation/availability has sealed servers too',

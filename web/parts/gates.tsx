@@ -12,15 +12,15 @@ const tones = { pass: 'done', fail: 'failed', unknown: 'held' } as const;
 export function Gates({
   gates = [],
 }: {
-  readonly gates?: readonly (GateRecord & { readonly cluster?: string })[] | undefined;
+  readonly gates?: readonly GateRecord[] | undefined;
 }): VNode | null {
   if (gates.length === 0) return null;
   return (
     <Panel title="Gates">
       <dl class="facts">
         {gates.map((one) => (
-          <div key={`${one.cluster} ${one.moment} ${one.gate}`}>
-            <dt>{[one.cluster, one.gate].filter(Boolean).join(': ')}</dt>
+          <div key={`${one.moment} ${one.gate}`}>
+            <dt>{one.gate}</dt>
             <dd>
               <Shape tone={tones[one.answer]} /> {answerText(one)}
               <div class="soft">

@@ -154,6 +154,12 @@ export class ServerEnvironment extends ProductEnvironment {
     await this.#runAgent(member);
   }
 
+  /** Kills the control worker with SIGKILL. The new one reads its configuration again. */
+  async restartControl(): Promise<void> {
+    await this.kill('control');
+    await this.launch('control', ['control', '--config', this.path('control.json')]);
+  }
+
   async untilMoreWrites(): Promise<void> {
     const before = await this.servers.acknowledged();
     await eventually('more writes', async () => (await this.servers.acknowledged()) >= before + 5);

@@ -11,7 +11,8 @@ const { handOver } = await import('../temporal/hand-over.ts');
 const { inputDigest } = await import('../../../schemas/input-digest.ts');
 
 const [cluster, member] = ['cluster/c1', 'replica/c1/n1'];
-const hourMs = 60 * minuteMs;
+/** Longer than a pass is valid, and than a wait lasts before it is notified. */
+const longMs = 10 * minuteMs;
 const soaking: Setting = { soakSeconds: 1_800, gates: { soak: ['a'] } };
 
 /** The gates `a` and `b` are defined, and pass at first. */
@@ -68,14 +69,14 @@ describe('the gates before a cluster, a member and finalize [ROLL-10]', () => {
       const { fleet, says, asked, shown } = await open({ gates: { beforeCluster: ['a', 'b'] } });
       says['b'] = answer;
       fleet.rollOut('fleet');
-      await fleet.pass(hourMs);
+      await fleet.pass(longMs);
       expect(await fleet.waits(cluster, 'gate')).toMatch(
         /^the gate "b" .* before the cluster: as scripted$/,
       );
       expect([fleet.steps, fleet.notified]).toEqual([[], ['cluster/c1 waiting']]);
       expect(shown(cluster)?.at(-1)).toMatchObject({ gate: 'b', answer, value: 7 });
       const ids = asked.filter(({ gate }) => gate === 'b').map(({ id }) => id);
-      expect([asked.length - ids.length, ids.length < 90]).toEqual([1, true]);
+      expect([asked.length - ids.length, ids.length < 30]).toEqual([1, true]);
       // Only a question without an answer is a retry.
       expect(new Set(ids).size).toBe(answer === 'fail' ? ids.length : 1);
       says['b'] = 'pass';
@@ -107,7 +108,7 @@ describe('the gates before a cluster, a member and finalize [ROLL-10]', () => {
       if (name === 'preflight' && asked.length === 1)
         fleet.server.workerDownUntilMs = fleet.world.nowMs + 2 * minuteMs;
     };
-    await fleet.pass(hourMs);
+    await fleet.pass(longMs);
     expect([fleet.steps, fleet.server.isRunning('group/c1')]).toEqual([[], false]);
     says['a'] = 'pass';
     expect(await fleet.ends(cluster)).toBe('finalized');
@@ -199,7 +200,7 @@ describe.each(['rollout', 'single migration'])('a gate in the soak of a %s [ROLL
   test('without an answer rolls nothing back, and its time does not count', async () => {
     const { fleet, says, minutesToEnd } = await soak();
     says['a'] = 'unknown';
-    await fleet.pass(2 * hourMs);
+    await fleet.pass(3 * longMs);
     expect(await fleet.waits(run, 'gate')).toContain('has no answer in the soak');
     expect([fleet.did('finalize'), fleet.did('rollback-stop')]).toEqual([[], []]);
     says['a'] = 'pass';
@@ -208,8 +209,8 @@ describe.each(['rollout', 'single migration'])('a gate in the soak of a %s [ROLL
 
   test('counts no time while the store worker is down', async () => {
     const { fleet, minutesToEnd } = await soak();
-    fleet.control.storeDownUntilMs = fleet.world.nowMs + hourMs;
-    await fleet.pass(hourMs);
+    fleet.control.storeDownUntilMs = fleet.world.nowMs + longMs;
+    await fleet.pass(longMs);
     expect(await minutesToEnd(run)).toBeOneOf([20, 21, 22]);
   });
 
@@ -218,7 +219,7 @@ describe.each(['rollout', 'single migration'])('a gate in the soak of a %s [ROLL
     async (how) => {
       const { fleet, says, shown, migrate, minutesToEnd } = await soak();
       says['a'] = 'unknown';
-      await fleet.pass(hourMs);
+      await fleet.pass(longMs);
       if (how === 'continue-as-new') fleet.server.suggestContinueAsNew(run);
       else if (how === 'handover') await fleet.during(handOver(fleet.server, () => {}));
       else {
@@ -255,7 +256,7 @@ describe('a gate of a fleet’s soak [ROLL-10]', () => {
     says['a'] = 'unknown';
     await fleet.pass(2 * minuteMs);
     says['b'] = 'pass';
-    await fleet.pass(hourMs);
+    await fleet.pass(longMs);
     expect(fleet.did('finalize')).toEqual([]);
     says['a'] = 'fail';
     expect(await fleet.ends(cluster)).toBe('rolled-back');
@@ -276,7 +277,7 @@ describe('a gate of a fleet’s soak [ROLL-10]', () => {
     const stored = () =>
       [...fleet.control.keptRuns.values()].find((one) => one.subject === cluster);
     const before = stored();
-    await fleet.pass(hourMs);
+    await fleet.pass(longMs);
     expect(stored()).toBe(before);
   });
 });
@@ -286,13 +287,13 @@ describe('a single migration [ROLL-10]', () => {
     const { fleet, says, migrate } = await open();
     Object.assign(says, { a: 'fail', b: 'unknown' });
     migrate({ beforeMember: ['a'], beforeFinalize: ['b'] });
-    await fleet.pass(hourMs);
+    await fleet.pass(longMs);
     expect(await fleet.waits(member, 'gate')).toContain('before n1');
     expect([fleet.steps, fleet.server.isRunning('group/c1')]).toEqual([[], false]);
     says['a'] = 'pass';
-    await fleet.pass(hourMs);
+    await fleet.pass(longMs);
     await fleet.request(member, 'complete');
-    await fleet.pass(hourMs);
+    await fleet.pass(longMs);
     expect(await fleet.waits(member, 'gate')).toContain('before finalize');
     expect(fleet.did('finalize')).toEqual([]);
     says['b'] = 'pass';
