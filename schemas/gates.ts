@@ -37,6 +37,11 @@ export const gateRecordSchema = z.object({
 });
 
 export const gateFields = {
+  passedGates: z
+    .array(z.object({ gate: z.string(), by: z.string(), reason: z.string() }))
+    .readonly()
+    .describe('the gates that a person has let the run pass')
+    .exactOptional(),
   gates: z
     .array(gateRecordSchema)
     .readonly()

@@ -6,6 +6,7 @@
 import { defineQuery, defineSignal } from '@temporalio/workflow';
 
 import type { Marked, ProofName } from '../activities/contract.ts';
+import type { GatePass } from '../core/gates/gates.ts';
 import type { ReplicaName } from '../core/ids.ts';
 import type { WithEffect } from '../core/migration/compaction.ts';
 import type { Hold, KeptHold } from '../core/migration/holds.ts';
@@ -411,6 +412,7 @@ export type ClusterOrder = OfFleet &
         readonly requestedMs?: number;
         readonly keepsMemberPauses?: true;
       }
+    | { readonly order: 'passGate'; readonly pass: GatePass }
     /** Gives the cluster the slot that it waits for. */
     | { readonly order: 'next-step' }
     /** Ends the cluster's rollout, unless it has touched a member. */

@@ -1,7 +1,7 @@
 /** Lays out the parts of a view (core/view/) that replicas, clusters and fleets have in common. */
 import pc from 'picocolors';
 
-import { answerText, momentTexts } from '../../core/view/gate-view.ts';
+import { answerText, momentTexts, passText } from '../../core/view/gate-view.ts';
 import type { Headline, Tone } from '../../core/view/headlines.ts';
 import { resultText, type RunView, type Wait } from '../../core/view/run-view.ts';
 import { bytesText, durationText, oneLine } from './output.ts';
@@ -79,11 +79,12 @@ export function soakLines(soakEndsMs: number | null): string[] {
   return leftMs > 0 ? [`soak     ${durationText(leftMs)} left`] : [];
 }
 
-function gateLines({ gates = [] }: RunView): string[] {
-  return gates.map((one) => {
+function gateLines({ gates = [], passedGates = [] }: RunView): string[] {
+  const answers = gates.map((one) => {
     const age = durationText(Math.max(0, Date.now() - one.atMs));
     return `gate     ${one.gate} ${momentTexts[one.moment]}, ${age} ago: ${oneLine(answerText(one))}`;
   });
+  return [...answers, ...passedGates.map((one) => `gate     ${oneLine(passText(one))}`)];
 }
 
 /** The outcome or, while it runs, what an operator can do. */

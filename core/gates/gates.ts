@@ -46,7 +46,15 @@ export interface GateRecord extends GateAnswer {
   readonly failsInRow: number;
 }
 
+export interface GatePass {
+  readonly gate: string;
+  readonly by: string;
+  readonly reason: string;
+}
+
 export interface WithGates {
+  /** The gates that a person has let the run pass. */
+  readonly passedGates?: readonly GatePass[];
   /** Absent until a gate has answered. */
   readonly gates?: readonly GateRecord[];
 }

@@ -4,6 +4,7 @@ import {
   type GateAnswer,
   type GateMoment,
   type GateNames,
+  type GatePass,
   type GateRecord,
   type WithGates,
 } from '../gates/gates.ts';
@@ -33,6 +34,10 @@ export function withGatedEnd(
 ): number | null {
   if (gates === undefined || endsMs === null) return endsMs;
   return waiting?.kind === 'gate' ? null : Math.max(endsMs, waiting?.endsMs ?? 0);
+}
+
+export function passText({ gate, by, reason }: GatePass): string {
+  return `${by} has let the run pass the gate "${gate}": ${reason}`;
 }
 
 export function gateSettings(names: GateNames = {}): { name: string; value: string }[] {

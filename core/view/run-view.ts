@@ -144,6 +144,7 @@ export function bareView(
     }),
     ...(status?.effect && { effect: status.effect }),
     ...(status?.gates && { gates: status.gates }),
+    ...(status?.passedGates && { passedGates: status.passedGates }),
     ...interrupted,
     actions: [...(interrupted?.actions ?? []), ...possible],
   };

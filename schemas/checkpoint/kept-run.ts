@@ -9,7 +9,7 @@ import { lossNames } from '../../core/migration/losses.ts';
 import { standingNames } from '../../core/migration/overrides.ts';
 import { isPhase, type Phase } from '../../core/phases.ts';
 import { clusterRolloutSchema } from '../cluster-rollout.ts';
-import { gateProgressSchema, migrationGatesSchema } from '../gates.ts';
+import { gateFields, gateProgressSchema, migrationGatesSchema } from '../gates.ts';
 import { waitingSchema } from '../http/migration.ts';
 import { memberSizeSchema } from '../http/rollout.ts';
 import { effectSchema } from '../http/summary.ts';
@@ -23,6 +23,7 @@ const termFields = {
   checkpoint: z.literal(1),
   /** The pauses and stops. A resume takes them from the audit log instead. */
   holds: z.array(holdSchema).readonly().exactOptional(),
+  passedGates: gateFields.passedGates,
   /** The signed orders that the run carried. */
   signed: z.record(z.string(), z.string()).exactOptional(),
   site: z.object({

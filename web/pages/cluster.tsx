@@ -91,7 +91,7 @@ function Status({ cluster, status }: Answered) {
   return (
     <>
       <Waiting waiting={waiting} />
-      <Gates gates={summary.gates} />
+      <Gates {...summary} />
       <div class="columns">
         <Panel title="Members, in migration order" note={progress?.text}>
           {progress !== null && <Bar parts={progress.parts} />}

@@ -62,7 +62,7 @@ function Status({
   return (
     <>
       <ReplicaWaiting migration={migration} />
-      <Gates gates={summary.gates} />
+      <Gates {...summary} />
       {alarmsIn(findings).map(({ measured, remedy }) => (
         <p class="callout tone-failed" role="alert" key={measured}>
           The storage host reports: {measured} ({remedy})

@@ -1,20 +1,16 @@
 /** The last answer of each gate of a run. */
 import type { VNode } from 'preact';
 
-import type { GateRecord } from '../../core/gates/gates.ts';
-import { answerText, countsText, momentTexts } from '../../core/view/gate-view.ts';
+import type { WithGates } from '../../core/gates/gates.ts';
+import { answerText, countsText, momentTexts, passText } from '../../core/view/gate-view.ts';
 import { now, roughText } from '../clock.ts';
 import { Shape } from './mark.tsx';
 import { Panel } from './panel.tsx';
 
 const tones = { pass: 'done', fail: 'failed', unknown: 'held' } as const;
 
-export function Gates({
-  gates = [],
-}: {
-  readonly gates?: readonly GateRecord[] | undefined;
-}): VNode | null {
-  if (gates.length === 0) return null;
+export function Gates({ gates = [], passedGates = [] }: WithGates): VNode | null {
+  if (gates.length + passedGates.length === 0) return null;
   return (
     <Panel title="Gates">
       <dl class="facts">
@@ -30,6 +26,9 @@ export function Gates({
           </div>
         ))}
       </dl>
+      {passedGates.map((one) => (
+        <p key={one.gate}>{passText(one)}</p>
+      ))}
     </Panel>
   );
 }

@@ -76,7 +76,12 @@ export function requestLine(
 ): AuditEntry {
   const { by, operationId: key } = request.given;
   const isOfFleet = request.name === 'resume' && request.given.liftsOnlyOwn === true;
-  const action = request.name === 'continuePart' ? 'continue-part' : request.name;
+  const action =
+    request.name === 'continuePart'
+      ? 'continue-part'
+      : request.name === 'passGate'
+        ? 'pass-gate'
+        : request.name;
   const line = clusterLine(state, {
     by,
     action: isOfFleet ? 'lift-fleet-pause' : action,
@@ -89,6 +94,7 @@ export function requestLine(
 function reasonOf(state: ClusterState, request: Parameters<typeof requestLine>[1]): string {
   if (request.name === 'throttle') return `${request.given.bytesPerSecond ?? 'no limit'}`;
   if (request.name === 'allow') return request.given.allow.join(', ');
+  if (request.name === 'passGate') return `${request.given.gate}: ${request.given.reason}`;
   if (request.name === 'continuePart') return request.given.part;
   if (request.name === 'skip') {
     const { member, departed } = request.given;

@@ -17,6 +17,7 @@ import { clusterOrderSignal } from '../messages.ts';
 import { agentCalls } from '../shared/agent-calls.ts';
 import { untilStored } from '../shared/audit-log.ts';
 import { inFlightOf, restoreInFlight } from '../shared/checkpoint.ts';
+import { addPasses, passesOf } from '../shared/gate-passes.ts';
 import { keptGates, restoreGates } from '../shared/gate-rules.ts';
 import { holdsOf } from '../shared/holds.ts';
 import { readRecord } from '../shared/read-record.ts';
@@ -141,6 +142,7 @@ function keptOf(state: ClusterState): Omit<KeptCluster, 'input'> {
     kind: 'cluster',
     ...(signed && { signed }),
     site: standingTerms(state.controls),
+    ...passesOf(state),
     bytesPerSecond: state.controls.bytesPerSecond,
     rollback: rollsBackAll(state) ? rollbackOf(state) : null,
     snapshot: request.rollout.kind === 'snapshot' ? request.rollout.snapshot : null,
@@ -321,6 +323,7 @@ function restore(
 ): void {
   const { input, approvedBy, holds = [], pauses = 0, rollbackPauses = beforeAnyPause } = kept;
   restoreTerms(state, kept.site);
+  addPasses(state, kept.passedGates);
   restoreSigned(state, kept.signed);
   throttleTo(state, kept.bytesPerSecond, kept.isThrottledAlone);
   restorePauseCount(state, pauses);

@@ -4,6 +4,7 @@ import { clusterWorkflowId } from '../../core/ids.ts';
 import { holdsBack } from '../../core/migration/hold-table.ts';
 import { isPhase } from '../../core/phases.ts';
 import { waitFor } from '../shared/actions.ts';
+import { isPassed } from '../shared/gate-passes.ts';
 import {
   gatedSoakEndsMs,
   untilPassed,
@@ -29,7 +30,7 @@ function questionOf(
   const { cluster, rolloutId, policy } = rolloutOf(state);
   return {
     moment,
-    names: policy.gates?.[moment] ?? [],
+    names: (policy.gates?.[moment] ?? []).filter((gate) => !isPassed(state, gate)),
     fleet: state.fleet.coordinator?.replace(/^fleet\//, '') ?? null,
     cluster,
     members: members.map(({ spec: { member, host } }) => ({ member, host })),

@@ -2,6 +2,7 @@
 import { authored, isInherited } from '../../core/migration/holds.ts';
 import { isStanding } from '../../core/migration/overrides.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
+import { addPasses, requireGate } from '../shared/gate-passes.ts';
 import { isSelective, requireNamed } from '../shared/holds.ts';
 import { refuse, type PendingRequest, type RequestTable } from '../shared/requests.ts';
 import { clusterAccounts } from './accounts.ts';
@@ -127,6 +128,11 @@ export const clusterRequests: RequestTable<ClusterState, ClusterRequests> = {
       if (allow.includes('trim-source'))
         sendToAll(state, () => true, { order: 'allow', allow: ['trim-source'], by });
     },
+  },
+  passGate: {
+    check: (state, { gate }) =>
+      requireGate(`cluster ${clusterNameOf(state)}`, state.rollout?.policy.gates, gate),
+    apply: (state, given) => addPasses(state, [given]),
   },
   throttle: {
     apply: (state, { by, bytesPerSecond }) => {

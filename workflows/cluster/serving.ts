@@ -12,6 +12,7 @@ import {
   unfollowedSignal,
   type ClusterOrder,
 } from '../messages.ts';
+import { isPassed } from '../shared/gate-passes.ts';
 import { onKeptHold } from '../shared/hold-check.ts';
 import {
   onSignal,
@@ -202,6 +203,9 @@ function obey(state: ClusterState, log: ClusterLog, order: ClusterOrder): void {
   if (order.order === 'next-step') {
     log.add(requestLine(state, { name: 'next-step', given: order }));
     takeSlot(state);
+  } else if (order.order === 'passGate') {
+    const given = { ...order.pass, operationId: `fleet/${order.pass.gate}` };
+    if (!isPassed(state, given.gate)) accept(state, log, { name: 'passGate', given });
   } else if (order.order === 'give-up') {
     noteSkippedInFleet(state);
     if (deletedOf(state).length > 0) requestDrop(state, order.by);

@@ -2,6 +2,7 @@
  * The state of a cluster rollout. It is plain JSON, and checkpoint.ts says which of it outlives
  * the workflow. Any file may read it, but each part is changed only by the file of its type.
  */
+import type { GatePass } from '../../core/gates/gates.ts';
 import { isSpared } from '../../core/migration/compaction.ts';
 import { holdsBack, type HeldAction } from '../../core/migration/hold-table.ts';
 import { addOverrides, type SiteTerms } from '../../core/migration/overrides.ts';
@@ -19,6 +20,7 @@ import type {
 } from '../messages.ts';
 import type { LogState } from '../shared/audit-log.ts';
 import type { Unsigned } from '../shared/children.ts';
+import type { PassRequest } from '../shared/gate-passes.ts';
 import { Gates } from '../shared/gate-rules.ts';
 import { Freezes } from '../shared/hold-check.ts';
 import type { Notified } from '../shared/notices.ts';
@@ -57,6 +59,8 @@ export interface ClusterRequests {
   continuePart: { readonly part: string };
   approve: object;
   allow: Allowance;
+  /** Lets the run pass this gate from now on. */
+  passGate: PassRequest;
   throttle: { readonly bytesPerSecond: number | null };
   /** Leaves the member where it is. It must not be in progress, or must have left its group. */
   skip: { readonly member: string; readonly departed?: boolean };
@@ -108,6 +112,7 @@ export class ClusterState {
   readonly log: Readonly<LogState<PendingRequest<ClusterRequests>>> = { lines: [], problem: null };
   readonly freezes: Readonly<Freezes> = new Freezes();
   readonly gates: Readonly<Gates> = new Gates();
+  passedGates: readonly GatePass[] = [];
   /** What has been notified. */
   readonly notices: { readonly events: Readonly<Notified>; readonly problem: Readonly<Told> } = {
     events: {},

@@ -11,6 +11,7 @@ import type { FleetCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import type { KeptFleet } from '../../schemas/checkpoint/kept-run.ts';
 import { untilStored } from '../shared/audit-log.ts';
 import { inFlightOf, restoreInFlight } from '../shared/checkpoint.ts';
+import { addPasses, passesOf } from '../shared/gate-passes.ts';
 import { holdsOf } from '../shared/holds.ts';
 import { restoreSigned, takeSigned } from '../shared/signed-orders.ts';
 import { storeCalls } from '../shared/store-calls.ts';
@@ -75,6 +76,7 @@ export function storedFleet(state: FleetState): { id: string; run: KeptFleet } {
     kind: 'fleet',
     ...(signed && { signed }),
     site: standingTerms(state.controls),
+    ...passesOf(state),
     bytesPerSecond,
     isLimitRemoved,
     rollback,
@@ -171,6 +173,7 @@ export async function readStored(
 function restore(state: FleetState, kept: KeptFleet): void {
   const { begunWaves, approvedWaves = 0, resume, downtimeMs } = kept;
   restoreTerms(state, kept.site);
+  addPasses(state, kept.passedGates);
   restoreSigned(state, kept.signed);
   throttleTo(state, kept.bytesPerSecond, kept.isLimitRemoved);
   restoreHolds(state, kept.holds ?? []);

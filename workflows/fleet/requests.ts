@@ -11,6 +11,7 @@ import {
   signedOrdersSignal,
 } from '../messages.ts';
 import type { AuditLog } from '../shared/audit-log.ts';
+import { addPasses, requireGate } from '../shared/gate-passes.ts';
 import { onKeptHold } from '../shared/hold-check.ts';
 import { requireNamed } from '../shared/holds.ts';
 import {
@@ -54,6 +55,7 @@ import {
   isResumed,
   leaveOut,
   sendOrder,
+  sendPasses,
   waveNumber,
   wavesOf,
   waveToApprove,
@@ -125,6 +127,15 @@ export const fleetRequests: RequestTable<FleetState, FleetRequests> = {
     },
     apply: (state, { allow }) => {
       allowOverrides(state, allow);
+    },
+  },
+  passGate: {
+    check: (state, { gate }) =>
+      requireGate(`fleet ${state.request.fleet}`, state.request.policy.gates, gate),
+    apply: (state, given) => {
+      addPasses(state, [given]);
+      const open = clustersAt(state, 'under-way', 'between-steps', 'soaking', 'soaked', 'failed');
+      for (const member of open.filter(({ absent }) => !absent)) sendPasses(state, member);
     },
   },
   throttle: {
@@ -288,7 +299,7 @@ export function accept(
   const { name, given } = request;
   const line = fleetLine(state, {
     by: given.by,
-    action: name === 'continuePart' ? 'continue-part' : name,
+    action: name === 'continuePart' ? 'continue-part' : name === 'passGate' ? 'pass-gate' : name,
     reason: reasonOf(request),
     key: name === 'pause' || name === 'stop' ? holdLineKey(given) : given.operationId,
   });
@@ -344,6 +355,7 @@ export function cancelFleet(state: FleetState, log?: FleetLog): void {
 function reasonOf({ name, given }: PendingRequest<FleetRequests>): string {
   if (name === 'throttle') return `${given.bytesPerSecond ?? 'no limit'}`;
   if (name === 'allow') return given.allow.join(', ');
+  if (name === 'passGate') return `${given.gate}: ${given.reason}`;
   if (name === 'skip') return given.cluster;
   if (name === 'continuePart') return given.part;
   if (name === 'resume') return given.clusters?.join(', ') ?? '';

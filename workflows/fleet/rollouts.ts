@@ -26,6 +26,7 @@ import {
   deadlineMsOf,
   isWaveApproved,
   sendOrder,
+  sendPasses,
   wavesOf,
   type FleetState,
 } from './state.ts';
@@ -233,6 +234,7 @@ export class ClusterRollouts extends Children<Order, FleetState> {
       if (!member.isUnapproved) sendOrder(state, member, { order: 'approve' });
     }
     if (sent.paused !== paused) sendOrder(state, member, { order: paused ? 'pause' : 'resume' });
+    sendPasses(state, member);
     const isRemoved = state.controls.isLimitRemoved;
     if (sent.bytesPerSecond !== bytesPerSecond || isRemoved) {
       sendOrder(state, member, { order: 'throttle', bytesPerSecond });

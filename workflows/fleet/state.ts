@@ -4,6 +4,7 @@
  */
 import type { Notice } from '../../activities/contract.ts';
 import type { ClusterResult } from '../../control/rollouts/rollout-table.ts';
+import type { GatePass } from '../../core/gates/gates.ts';
 import { isBudgetSpent, planWaves, type PlannedWave } from '../../core/migration/fleet-plan.ts';
 import type { SignedOrders } from '../../core/signed-orders.ts';
 import type { InboxMessage } from '../../schemas/checkpoint/checkpoint.ts';
@@ -17,6 +18,7 @@ import type {
   RolloutWaiting,
 } from '../messages.ts';
 import type { LogState } from '../shared/audit-log.ts';
+import type { PassRequest } from '../shared/gate-passes.ts';
 import { Freezes } from '../shared/hold-check.ts';
 import type { PendingRequest } from '../shared/requests.ts';
 import type { Storing } from '../shared/stored-run.ts';
@@ -49,6 +51,8 @@ export interface FleetRequests {
     readonly waveName?: string;
   };
   allow: Allowance;
+  /** Lets the run pass this gate from now on. */
+  passGate: PassRequest;
   throttle: { readonly bytesPerSecond: number | null };
   /** Emergency stop: within seconds, nothing starts and everything in progress pauses. */
   stop: { readonly reason: string };
@@ -85,6 +89,7 @@ export class FleetState {
   window: WindowState | null = null;
   waiting: RolloutWaiting | null = null;
   outcome: RolloutOutcome | null = null;
+  passedGates: readonly GatePass[] = [];
   news = 0;
 
   // Changed in parts/.
@@ -260,6 +265,11 @@ export function sendOrder(state: FleetState, member: FleetCluster, order: Order)
     ...(liftsPauses && resumedMs === undefined && { keepsMemberPauses: true as const }),
   };
   state.orders = [...state.orders, { to, order: named }];
+}
+
+/** A cluster ignores a pass that it has already. */
+export function sendPasses(state: FleetState, member: FleetCluster): void {
+  for (const pass of state.passedGates) sendOrder(state, member, { order: 'passGate', pass });
 }
 
 function wasPausedSince({ accounts = [] }: FleetCluster, sinceMs = Infinity): boolean {

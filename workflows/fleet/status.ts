@@ -8,6 +8,7 @@ import type { Tally } from '../../core/view/wave-view.ts';
 import type { ClusterReport, FleetStatus, RolloutWaiting, WaveStatus } from '../messages.ts';
 import { lastEnd } from '../shared/actions.ts';
 import { storeWaiting } from '../shared/audit-log.ts';
+import { passesOf } from '../shared/gate-passes.ts';
 import { windowWaiting } from '../shared/windows.ts';
 import { fleetAccounts, holdAdvice } from './accounts.ts';
 import { attentionOf } from './attention.ts';
@@ -64,6 +65,7 @@ export function fleetStatus(state: FleetState, nowMs: number): FleetStatus {
       })),
     ...(state.tally.skippedClusters.length > 0 && { skippedClusters: state.tally.skippedClusters }),
     waiting: waitingOf(state, nowMs),
+    ...passesOf(state),
     actions: actionsOf(state),
   };
 }

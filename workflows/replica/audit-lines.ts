@@ -33,6 +33,7 @@ interface Line extends Pick<AuditEntry, 'ending'> {
 interface Asked extends Operation {
   readonly reason?: string;
   readonly loss?: string;
+  readonly gate?: string;
   readonly allow?: readonly string[];
   readonly digest?: string;
   readonly bytesPerSecond?: number | null;
@@ -62,9 +63,9 @@ export class MigrationLog {
     const said =
       name === 'throttle'
         ? [bytesPerSecond ?? 'no limit']
-        : [loss, given.allow?.join(', '), given.reason];
+        : [loss, given.gate, given.allow?.join(', '), given.reason];
     const reason = said.filter((part) => part !== undefined).join(': ');
-    const action = name === 'approveCutover' ? 'approve' : name;
+    const action = { approveCutover: 'approve', passGate: 'pass-gate' }[name] ?? name;
     this.#add({ by, action, reason, digests: digest === undefined ? [] : [digest], key });
   }
 

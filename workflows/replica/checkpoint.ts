@@ -11,6 +11,7 @@ import { without } from '../../core/without.ts';
 import type { MigrationCheckpoint } from '../../schemas/checkpoint/checkpoint.ts';
 import type { KeptMigration, KeptProgress } from '../../schemas/checkpoint/kept-run.ts';
 import { inFlightOf, restoreInFlight } from '../shared/checkpoint.ts';
+import { addPasses, passesOf } from '../shared/gate-passes.ts';
 import { keptGates, restoreGates } from '../shared/gate-rules.ts';
 import { holdsOf } from '../shared/holds.ts';
 import { restoreSigned, takeSigned } from '../shared/signed-orders.ts';
@@ -59,6 +60,7 @@ function keptOf(state: ReplicaState): KeptMigration {
     inputDigest,
     ...(signed && { signed }),
     site: standingTerms(controls),
+    ...passesOf(state),
     ...(isKnown.pause && { holds: holdsOf(controls, state.rollout.coordinator) }),
     ...(hasLifted && { hasLifted }),
     ...((isThrottled || bytesPerSecond !== input.policy.bytesPerSecond) && { bytesPerSecond }),
@@ -205,6 +207,7 @@ export function takeStored(state: ReplicaState, { kept, past, version }: Recalle
  */
 function restore(state: ReplicaState, kept: KeptMigration): void {
   allowOverrides(state, kept.site.allow);
+  addPasses(state, kept.passedGates);
   restoreSigned(state, kept.signed);
   restoreOwnPauses(state, kept);
   if (kept.gateNames) state.gateNames ??= kept.gateNames;

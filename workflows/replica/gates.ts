@@ -2,6 +2,7 @@
 import { replicaText, replicaWorkflowId } from '../../core/ids.ts';
 import { holdsBack, type HeldAction } from '../../core/migration/hold-table.ts';
 import type { MigrationGates } from '../../schemas/gates.ts';
+import { isPassed } from '../shared/gate-passes.ts';
 import {
   gatedSoakEndsMs,
   roundOf,
@@ -17,7 +18,7 @@ function questionOf(state: ReplicaState, moment: keyof MigrationGates): GateQues
   const { replica, host, migrationId, policy } = state.input;
   return {
     moment,
-    names: state.gateNames?.[moment] ?? [],
+    names: (state.gateNames?.[moment] ?? []).filter((gate) => !isPassed(state, gate)),
     fleet: null,
     cluster: replica.cluster,
     members: [{ member: replica.member, host }],

@@ -19,6 +19,7 @@ import {
   type MemberOrder,
   type Operation,
 } from '../messages.ts';
+import { addPasses, requireGate, type PassRequest } from '../shared/gate-passes.ts';
 import { holdsOf, requireNamed } from '../shared/holds.ts';
 import { onSignal, repeatUpdates, serveSignals, type SignalHandler } from '../shared/inbox.ts';
 import {
@@ -69,6 +70,8 @@ export interface ReplicaRequests {
   pause: object;
   resume: Lifting;
   allow: Allowance;
+  /** Lets the run pass this gate from now on. */
+  passGate: PassRequest;
   throttle: { readonly bytesPerSecond: number | null };
   approveCutover: ProofName;
   rollback: Because;
@@ -111,6 +114,11 @@ export const replicaRequests: RequestTable<ReplicaState, ReplicaRequests> = {
       if (allow.includes('unhealthy-node') && isSoaking(state)) state.soak.mayBeUnhealthy = true;
       allowOverrides(state, allow);
     },
+  },
+  passGate: {
+    check: (state, { gate }) =>
+      requireGate(replicaText(state.input.replica), state.gateNames, gate),
+    apply: (state, given) => addPasses(state, [given]),
   },
   throttle: {
     apply: (state, { bytesPerSecond }) => throttleTo(state, bytesPerSecond),

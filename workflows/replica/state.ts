@@ -9,6 +9,7 @@ import type {
   Marked,
   ProofName,
 } from '../../activities/contract.ts';
+import type { GatePass } from '../../core/gates/gates.ts';
 import type { Loss } from '../../core/migration/losses.ts';
 import { safeguardsOf } from '../../core/migration/safeguards.ts';
 import { lastSighting } from '../../core/migration/sighting.ts';
@@ -102,6 +103,7 @@ export class ReplicaState {
   readonly freezes = new Freezes();
   gateNames?: MigrationGates;
   readonly gates = new Gates();
+  passedGates: readonly GatePass[] = [];
   /** The pending audit lines, and whether the store answers. */
   readonly log: LogState<never> = { lines: [], problem: null };
   /** What has been notified. */

@@ -6,6 +6,7 @@ import type { GateMoment, GateRecord, GateSubject, WithGates } from '../../core/
 import { migrationDefaults } from '../../core/migration/migration-defaults.ts';
 import { momentTexts } from '../../core/view/gate-view.ts';
 import type { GateProgress, GateRound } from '../../schemas/gates.ts';
+import { passesOf, type Passing } from './gate-passes.ts';
 
 export class Gates {
   progress: GateProgress = { answers: [], rounds: [], soakedMs: 0 };
@@ -185,8 +186,9 @@ function essenceOf(progress: GateProgress | undefined, soakSeconds: number): str
   ]);
 }
 
-export function shownGates({ gates: { progress } }: Whole): WithGates {
-  return progress.answers.length === 0 ? {} : { gates: progress.answers };
+export function shownGates(state: Whole & Passing): WithGates {
+  const { answers } = state.gates.progress;
+  return { ...(answers.length > 0 && { gates: answers }), ...passesOf(state) };
 }
 
 /** The field of a checkpoint. @param isForStore the copy that changes less often */

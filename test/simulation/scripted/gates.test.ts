@@ -282,6 +282,43 @@ describe('a gate of a fleet’s soak [ROLL-10]', () => {
   });
 });
 
+describe('a person’s pass of a gate [ROLL-10]', () => {
+  const gates = { beforeMember: ['a', 'b'], soak: ['a'], beforeFinalize: ['a'] };
+
+  test('counts for that gate at every moment, is audited, and outlasts the workflow', async () => {
+    const { fleet, says } = await open({ gates });
+    Object.assign(says, { a: 'fail', b: 'fail' });
+    await fleet.waits(fleet.rollOut('cluster'), 'gate');
+    await expect(fleet.request(cluster, 'passGate', { gate: 'c' })).rejects.toThrow('it has a, b');
+    await fleet.request(cluster, 'passGate', { gate: 'a' });
+    fleet.server.terminate(cluster);
+    await fleet.resume(cluster);
+    expect(await fleet.waits(cluster, 'gate')).toContain('the gate "b" fails');
+    says['b'] = 'pass';
+    expect(await fleet.ends(cluster)).toBe('finalized');
+    expect(fleet.audited(cluster)).toContain('pass-gate');
+  });
+
+  test('in a fleet reaches the clusters that wait, and those that begin later', async () => {
+    const { fleet, says } = await open({ gates, clusters: 2 });
+    says['a'] = 'unknown';
+    const run = fleet.rollOut('fleet');
+    await fleet.waits(cluster, 'gate');
+    await fleet.request(run, 'passGate', { gate: 'a', by: 'ann' });
+    expect(await fleet.ends(run)).toBe('finalized');
+    expect(fleet.control.reports.get('cluster/c2')).toMatchObject({ passedGates: [{ by: 'ann' }] });
+  });
+
+  test('lets the soak of a single migration end', async () => {
+    const { fleet, says, migrate } = await open();
+    says['a'] = 'unknown';
+    migrate({ soak: ['a'] });
+    await fleet.waits(member, 'gate');
+    await fleet.request(member, 'passGate', { gate: 'a' });
+    expect(await fleet.ends(member)).toBe('finalized');
+  });
+});
+
 describe('a single migration [ROLL-10]', () => {
   test('waits for its gates without the group’s lock, before its stop and its finalize', async () => {
     const { fleet, says, migrate } = await open();
