@@ -36,7 +36,8 @@ export function createGateActivities(
     const kind = keeper.kindOf(gate);
     if (kind === null) {
       const remedy = `define it under "gates" there and restart the control workers, or correct its name`;
-      return findingOf(gate, 'failed', 'the control plane’s configuration lacks it', remedy);
+      const measured = 'the control plane’s configuration lacks it';
+      return { ...findingOf(gate, 'failed', measured, remedy), id: 'undefined-gate' };
     }
     if (kind !== 'query' || request === null)
       return findingOf(gate, 'unchecked', `a ${kind} is asked only by the run`, '');

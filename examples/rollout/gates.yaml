@@ -9,5 +9,5 @@ gates:
       - sh
       - -ac
       - . "/etc/quorumshift/$QUORUMSHIFT_CLUSTER.env" &&
-        vault operator raft snapshot save "/var/backups/$QUORUMSHIFT_CLUSTER.snap"
+        vault operator raft snapshot save "/var/backups/vault/$QUORUMSHIFT_CLUSTER.snap"
     timeoutSeconds: 300

@@ -44,7 +44,7 @@ export async function preflight(
   );
   const gates = await checkGates({ names: rolloutOf(state).policy.gates, subject: null });
   // A store worker that is down is no reason to fail, because each gate then waits for it.
-  const undefinedGates = gates.filter(({ ok, id }) => !ok && id === 'gate').map(problemText);
+  const undefinedGates = gates.filter(({ id }) => id === 'undefined-gate').map(problemText);
   const problems = [...undefinedGates, ...plans.flatMap((plan) => plan.problems)];
   if (problems.length === 0) {
     forgetObstacle(state);

@@ -82,7 +82,7 @@ async function defineGates(at: ServerEnvironment, url: string): Promise<void> {
         text
           .replaceAll(/http:\/\/\S+:9090/g, url)
           .replaceAll('[5m]', '[10s]')
-          .replaceAll(/\/etc\/quorumshift|\/var\/backups/g, at.path('')),
+          .replaceAll(/\/etc\/quorumshift|\/var\/backups\/vault/g, at.path('')),
       ) as { gates: object }
     ).gates;
   const examples = [
