@@ -21,15 +21,23 @@ const [maxNodes, maxBranchBytes] = [2 ** 20, 16 * 2 ** 20];
 /** How the copy has found a page. A page that has differed once stays so. */
 const Found = { never: 0, same: 1, different: 2 } as const;
 
+/** The columns are by slot. The slot 0 stands for a page that is not listed. */
+function tableFor(pages: number) {
+  const rows = Math.min(maxNodes, pages);
+  return {
+    /** By page. */
+    slots: new Uint32Array(pages),
+    checksums: new Uint32Array(rows),
+    sizes: new Uint32Array(rows),
+    pages: new Uint16Array(rows),
+    hashes: Buffer.alloc(rows * hashBytes),
+    found: new Uint8Array(rows),
+  };
+}
+
 export class PageList {
-  /** By page. The slot 0 stands for a page that is not listed. */
-  #slots = new Uint32Array(0);
+  #table = tableFor(0);
   #count = 0;
-  readonly #checksums = new Uint32Array(maxNodes);
-  readonly #sizes = new Uint32Array(maxNodes);
-  readonly #pages = new Uint16Array(maxNodes);
-  readonly #hashes = Buffer.alloc(maxNodes * hashBytes);
-  readonly #found = new Uint8Array(maxNodes);
   readonly #branches = new Map<number, TreePage>();
   #branchBytes = 0;
   readonly #summarizer = new LeafSummarizer();
@@ -38,25 +46,25 @@ export class PageList {
 
   /** Lists the nodes that are read from `file`. Only the first content of a page is kept. */
   record({ pages }: BoltFile): void {
-    if (this.#slots.length === 0) this.#slots = new Uint32Array(pages.pages);
+    if (this.#count === 0) this.#table = tableFor(pages.pages);
     pages.onNode = (node) => {
       const slot = this.#count + 1;
-      if (slot === maxNodes || this.#slots[node.page] !== 0) return;
+      if (slot >= this.#table.found.length || this.#table.slots[node.page] !== 0) return;
       if (!(node.isLeaf ? this.#keepLeaf(node, slot) : this.#keepBranch(node, slot))) return;
-      this.#checksums[slot] = checksumOf(node);
-      this.#slots[node.page] = this.#count = slot;
+      this.#table.checksums[slot] = checksumOf(node);
+      this.#table.slots[node.page] = this.#count = slot;
     };
   }
 
   /** Compares the nodes that are read from `file` with the list, and forgets an earlier copy. */
   async confirm(given: DatabaseFile, { pages }: BoltFile): Promise<void> {
     const version = await versionOf(given);
-    const found = this.#found.fill(Found.never, 0, this.#count + 1);
+    const found = this.#table.found.fill(Found.never);
     this.#version = version;
     pages.onNode = (node) => {
-      const slot = this.#slots[node.page] ?? 0;
+      const slot = this.#table.slots[node.page] ?? 0;
       if (slot === 0 || found[slot] === Found.different) return;
-      found[slot] = checksumOf(node) === this.#checksums[slot] ? Found.same : Found.different;
+      found[slot] = checksumOf(node) === this.#table.checksums[slot] ? Found.same : Found.different;
     };
   }
 
@@ -76,23 +84,23 @@ export class PageList {
    */
   addLeaf(page: number, target: Buffer, at: number): (Extent & { readonly size: number }) | null {
     const slot = this.#confirmedSlot(page);
-    const size = this.#sizes[slot] ?? 0;
+    const size = this.#table.sizes[slot] ?? 0;
     if (size === 0) return null;
     for (let i = 0; i < hashBytes; i += 1)
-      target[at + i] = (target[at + i] ?? 0) ^ (this.#hashes[slot * hashBytes + i] ?? 0);
-    return { page, pages: this.#pages[slot] ?? 0, size };
+      target[at + i] = (target[at + i] ?? 0) ^ (this.#table.hashes[slot * hashBytes + i] ?? 0);
+    return { page, pages: this.#table.pages[slot] ?? 0, size };
   }
 
   #confirmedSlot(page: number): number {
-    const slot = this.#slots[page] ?? 0;
-    return this.#found[slot] === Found.same ? slot : 0;
+    const slot = this.#table.slots[page] ?? 0;
+    return this.#table.found[slot] === Found.same ? slot : 0;
   }
 
   #keepLeaf(leaf: TreePage, slot: number): boolean {
     if (leaf.count === 0 || leaf.pages > 0xffff || hasOverlappingItems(leaf)) return false;
-    this.#sizes[slot] = this.#summarizer.add(leaf, this.#hashes, slot * hashBytes);
-    this.#pages[slot] = leaf.pages;
-    return this.#sizes[slot] !== 0;
+    this.#table.sizes[slot] = this.#summarizer.add(leaf, this.#table.hashes, slot * hashBytes);
+    this.#table.pages[slot] = leaf.pages;
+    return this.#table.sizes[slot] !== 0;
   }
 
   #keepBranch(branch: TreePage, slot: number): boolean {

@@ -27,7 +27,8 @@ interface Reading {
 export class SummaryWalk extends BucketWalk {
   readonly #how: Reading;
   /** By place. Until a leaf is added, it has the hash of its key in its parent. */
-  readonly #hashes = Buffer.alloc(leavesPerPass * hashBytes);
+  readonly #hashes: Buffer;
+  readonly #perPass: number;
   /** The hashes serve one bucket at a time. */
   #isBusy = false;
   readonly #summarizer = new LeafSummarizer();
@@ -35,6 +36,9 @@ export class SummaryWalk extends BucketWalk {
   constructor(file: BoltFile, pace: Pace, how: Reading) {
     super(file, pace);
     this.#how = how;
+    // Even a damaged branch fits.
+    this.#perPass = Math.min(leavesPerPass, file.pages.pages + 0xffff);
+    this.#hashes = Buffer.alloc(this.#perPass * hashBytes);
   }
 
   /** A large leaf, or one with a bucket, comes whole. Null if the bucket is to be read by key. */
@@ -60,7 +64,7 @@ export class SummaryWalk extends BucketWalk {
     };
     let pages: number[] = [];
     for await (const branch of lowestBranches(reader, tree, { seen, pace: this.pace })) {
-      if (pages.length + branch.count > leavesPerPass) {
+      if (pages.length + branch.count > this.#perPass) {
         yield* this.#pass(pages);
         pages = [];
       }
