@@ -11,6 +11,7 @@ import { defaultFamilies } from '../storage/families/registry.ts';
 import { nodeFileLayer } from '../storage/files/node-file-layer.ts';
 import { assert } from '../core/errors.ts';
 import type { StagingInstance } from '../storage/contracts.ts';
+import { writeItems } from '../test/storage/families/hashicorp/vault-db-file.ts';
 import { writeBraftDirectory } from './braft-directory.ts';
 import { quorumshift } from './cases.ts';
 import { bash } from './measure.ts';
@@ -36,6 +37,15 @@ export async function writeMostlyFree(directory: string): Promise<void> {
 export async function writeWithVaultDb(directory: string): Promise<void> {
   await writeSource('boltdb', directory, 10_000 * entryBytes);
   await oracle(`fill-buckets "${dirname(directory)}/vault.db" 450000 20000 1`);
+}
+
+export async function writeWithLargeValue(directory: string): Promise<void> {
+  await writeSource('boltdb', directory, 16 * entryBytes);
+  const items = Array.from({ length: 20_000 }, (_, i) => ({
+    key: String(100_000 + i),
+    value: Buffer.alloc(i === 10_000 ? 40e6 : 500, i),
+  }));
+  await writeItems(nodeFileLayer, `${dirname(directory)}/vault.db`, items);
 }
 
 /** Leases and tokens: bbolt writes values of 500 bytes on average, at random keys. */

@@ -39,6 +39,7 @@ import {
   writeMostlyFree,
   writeSmallValues,
   writeSource,
+  writeWithLargeValue,
   writeWithSnapshot,
   writeWithVaultDb,
 } from './downtime-sources.ts';
@@ -80,6 +81,7 @@ const moves: readonly Move[] = [
   ['boltdb', 'wal'],
   ['wal', 'boltdb'],
   ['boltdb', 'boltdb'],
+  ['boltdb', 'boltdb', 'a vault.db with one value of 40 MB', writeWithLargeValue],
   ['local', 'rocksdb'],
   ['local', 'sqlite'],
   ['local', 'local'],

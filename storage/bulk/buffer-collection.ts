@@ -18,15 +18,20 @@ const collectEveryBytes = 4 * 1024 * 1024;
  */
 const collectEveryMs = 2_000;
 
+/** A larger buffer is in use for long enough to become old, and a few fill the limit. */
+const hugeBytes = 16 * 1024 * 1024;
+
 type Collect = (options?: { readonly type: 'minor' }) => void;
 
 let collect: Collect | null = null;
 let spentBytes = 0;
 let hasWorked = false;
+let mayPause = false;
 
 /** Reports that `bytes` of buffers have passed through this thread. */
 export function buffersSpent(bytes: number): void {
   hasWorked = true;
+  if (mayPause && bytes > hugeBytes) return collectEverything();
   spentBytes += bytes;
   if (spentBytes < collectEveryBytes) return;
   spentBytes = 0;
@@ -45,6 +50,7 @@ export function collectEverything(): void {
 
 /** From now on, collects the whole heap regularly while buffers pass through this thread. */
 export function collectDuringBulkWork(): void {
+  mayPause = true;
   setInterval(() => {
     if (hasWorked) collectEverything();
     hasWorked = false;

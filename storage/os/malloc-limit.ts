@@ -16,5 +16,5 @@ export function shareNativeHeaps(): void {
   if (limited) return;
   limited = true;
   const mallopt = libcFunction('int mallopt(int parameter, int value)');
-  mallopt(M_ARENA_MAX, maxArenas);
+  if (mallopt.exists()) mallopt(M_ARENA_MAX, maxArenas);
 }

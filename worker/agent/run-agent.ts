@@ -6,6 +6,7 @@ import type { Log } from '../../core/log.ts';
 import { markers } from '../../core/text/frozen-texts.ts';
 import type { AgentConfig } from '../../schemas/agent-config.ts';
 import { collectDuringBulkWork } from '../../storage/bulk/buffer-collection.ts';
+import { shareNativeHeaps } from '../../storage/os/malloc-limit.ts';
 import { serveHealth, type Listen } from '../health-server.ts';
 import { watchForSilence } from '../recovery/rescue-watch.ts';
 import type { TemporalTarget } from '../temporal/temporal-connection.ts';
@@ -39,6 +40,8 @@ export interface AgentRun {
  * @param onReady is called when the agent is ready, with a function that stops it
  */
 export async function runAgent(run: AgentRun, onReady: (stop: () => void) => void): Promise<void> {
+  // Before Temporal's threads start, because each keeps the heap that it has first used.
+  shareNativeHeaps();
   const { config, target, log } = run;
   const { host, stateDir } = config;
   // Report unusable keys now, not at the first order.

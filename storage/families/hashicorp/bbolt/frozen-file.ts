@@ -95,7 +95,11 @@ class FrozenFile implements FileHandle {
   ): Promise<number> {
     if (!this.#isFrozen) {
       const got = readSync(this.#descriptor, buffer, offset, length, position);
-      this.#kept.push({ position, bytes: Buffer.from(buffer.subarray(offset, offset + got)) });
+      const bytes = buffer.subarray(offset, offset + got);
+      const isKept = this.#kept.some(
+        (one) => one.position === position && Buffer.compare(one.bytes, bytes) === 0,
+      );
+      if (!isKept) this.#kept.push({ position, bytes: Buffer.from(bytes) });
       return got;
     }
     const got = await this.#file.read(buffer, offset, length, position);
