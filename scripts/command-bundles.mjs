@@ -79,6 +79,26 @@ function otherCommands(outDir, commands) {
   };
 }
 
+/**
+ * Temporal's SDK builds every protobuf type when it is loaded. A client uses neither those of
+ * Temporal Cloud's management nor those of a worker's core, and JSON parses faster than code.
+ */
+function clientTypes() {
+  return {
+    name: 'client-types',
+    enforce: 'pre',
+    transform: (code, id) => {
+      if (!id.endsWith('/@temporalio/proto/protos/json-module.js')) return null;
+      const [from, to] = [code.indexOf('.addJSON(') + '.addJSON('.length, code.lastIndexOf(');')];
+      const types = JSON.parse(code.slice(from, to));
+      delete types.coresdk;
+      delete types.temporal.nested.api.nested.cloud;
+      const parsed = `JSON.parse(${JSON.stringify(JSON.stringify(types))})`;
+      return code.slice(0, from) + parsed + code.slice(to);
+    },
+  };
+}
+
 export async function writeCommandBundles() {
   const { dependencies, optionalDependencies } = JSON.parse(
     readFileSync(join(root, 'package.json'), 'utf8'),
@@ -92,7 +112,7 @@ export async function writeCommandBundles() {
       root: dist,
       configFile: false,
       logLevel: 'warn',
-      plugins: [ownPlaces(outDir, programs), commands && otherCommands(outDir, commands)],
+      plugins: [ownPlaces(outDir, programs), commands && otherCommands(outDir, commands), clientTypes()],
       ssr: { noExternal: true, external },
       build: {
         license: { fileName: 'licenses.md' },

@@ -9,7 +9,7 @@ import type { ClusterRollout } from '../../schemas/cluster-rollout.ts';
 import type { Accepted } from '../../workflows/messages.ts';
 import { withControlPlane, type ConnectionOptions } from '../connection/connection.ts';
 import { confirmName } from '../options/confirm-name.ts';
-import { withRollouts, type RolloutInputOptions } from '../options/rollout-input.ts';
+import type { RolloutInputOptions } from '../options/rollout-input.ts';
 import { clusterPlanText, clusterText, isRefused } from '../text/cluster-text.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 import { planEndText } from '../text/plan-text.ts';
@@ -37,12 +37,13 @@ function withClusters<T>(
   return withControlPlane(options, ({ clusters }) => work(clusters));
 }
 
-function withRollout<T>(
+async function withRollout<T>(
   cluster: string,
   options: InputOptions,
   work: (clusters: Clusters, rollout: ClusterRollout) => Promise<T>,
   isStart = false,
 ): Promise<T> {
+  const { withRollouts } = await import('../options/rollout-input.ts');
   return withRollouts(
     { ...options, isStart },
     { clusters: [cluster] },

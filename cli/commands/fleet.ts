@@ -13,7 +13,7 @@ import { withControlPlane, type ConnectionOptions } from '../connection/connecti
 import { selectionOf, type SelectionOptions } from '../options/cluster-selection.ts';
 import { confirmName } from '../options/confirm-name.ts';
 import type { DiscoveryOptions } from '../options/discovery.ts';
-import { withRollouts, type RolloutInputOptions } from '../options/rollout-input.ts';
+import type { RolloutInputOptions } from '../options/rollout-input.ts';
 import { fleetPlanText, fleetText, type FleetTree } from '../text/fleet-text.ts';
 import { print, type OutputFormat } from '../text/output.ts';
 import { withPlanProgress } from '../text/plan-progress.ts';
@@ -48,6 +48,7 @@ async function withFleetRollouts<T>(
   if (discover === undefined) {
     if (relocate === true || skipIncomplete === true)
       throw fail('usage.invalid', { reason: '--relocate and --skip-incomplete need --discover' });
+    const { withRollouts } = await import('../options/rollout-input.ts');
     return withRollouts(options, selectionOf(options), work);
   }
   const { discoveredRollouts } = await import('../options/discovery.ts');
