@@ -112,7 +112,11 @@ export async function writeCommandBundles() {
       root: dist,
       configFile: false,
       logLevel: 'warn',
-      plugins: [ownPlaces(outDir, programs), commands && otherCommands(outDir, commands), clientTypes()],
+      plugins: [
+        ownPlaces(outDir, programs),
+        commands && otherCommands(outDir, commands),
+        clientTypes(),
+      ],
       ssr: { noExternal: true, external },
       build: {
         license: { fileName: 'licenses.md' },

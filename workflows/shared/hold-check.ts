@@ -3,7 +3,7 @@
  * the pauses and stops that were kept for it (OPS-20). While the store does not answer, the run's
  * `log.problem` says so, and the hold is `unknown`.
  */
-import { condition, workflowInfo } from '@temporalio/workflow';
+import { condition, defineSignal, setHandler, workflowInfo } from '@temporalio/workflow';
 
 import type { RecallRequest } from '../../control/runs/recall-run.ts';
 import {
@@ -15,6 +15,7 @@ import {
 } from '../../core/migration/freezes.ts';
 import { holdsBack, type HeldAction } from '../../core/migration/hold-table.ts';
 import type { KeptHold } from '../../core/migration/holds.ts';
+import { freezeLifted } from '../../core/temporal/freeze-lifted.ts';
 import { keptHoldSignal } from '../messages.ts';
 import { untilStored, type LogState } from './audit-log.ts';
 import { onSignal, type SignalHandler } from './inbox.ts';
@@ -121,11 +122,15 @@ export class HoldCheck {
 
   async #pollForLift(): Promise<never> {
     const { isFrozen, longestPollMs: longestMs } = this.#question;
+    let isWoken = false;
+    setHandler(defineSignal(freezeLifted), () => void (isWoken = true));
     for (;;) {
       await condition(isFrozen);
-      const sinceMs = Date.now();
-      while (!(await condition(() => !isFrozen(), pollAfterMs(Date.now() - sinceMs, longestMs))))
-        await this.ask();
+      for (const sinceMs = Date.now(); ; await this.ask()) {
+        await condition(() => isWoken || !isFrozen(), pollAfterMs(Date.now() - sinceMs, longestMs));
+        isWoken = false;
+        if (!isFrozen()) break;
+      }
     }
   }
 }

@@ -36,6 +36,21 @@ describe('a frozen cluster', () => {
     expect(await fleet.ends(cluster)).toBe('finalized');
   });
 
+  test('continues at the signal of a store worker, but only if the freeze is lifted', async () => {
+    const { fleet, freezing } = await open();
+    const id = freezing.create({ cluster: 'c1' });
+    fleet.rollOut('cluster');
+    await fleet.pass(hourMs);
+    const isFrozenAfterSignal = async (): Promise<boolean> => {
+      await fleet.during(fleet.server.signal(cluster, { name: 'freezeLifted', given: undefined }));
+      await fleet.pass(2_000);
+      return fleet.status(cluster)?.waiting?.kind === 'frozen';
+    };
+    expect(await isFrozenAfterSignal()).toBe(true);
+    freezing.lift(id);
+    expect(await isFrozenAfterSignal()).toBe(false);
+  });
+
   test('starts its stopped member again, and stops no other until the freeze ends', async () => {
     const { fleet, freezing } = await open();
     fleet.rollOut('cluster');

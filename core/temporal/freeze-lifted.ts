@@ -1,0 +1,2 @@
+/** The signal by which a store worker makes a frozen run ask for its freezes again. */
+export const freezeLifted = 'freezeLifted';
