@@ -309,6 +309,7 @@ export const onlyAll: Readonly<Record<string, string>> = {
     'Waits out a cut connection and a reboot. e2e/machines/migrate has a rescue too',
   'e2e/machines/migrate-full-disk.test.ts':
     'Fills the disks of five clusters. activities/steps/full-disk and workflows/low-space have the rules',
+  'e2e/machines/migrate-gate.test.ts': 'simulation/scripted/gates has its decisions',
   'e2e/machines/migrate-guide.test.ts':
     'e2e/machines/migrate runs these commands with a shorter soak',
   'e2e/machines/migrate-nomad.test.ts': 'Needs machines of its own. remote/first-run has the rules',

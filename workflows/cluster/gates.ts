@@ -1,5 +1,5 @@
 /** The rules of next-action.ts for a rollout's gates (ROLL-10). Pure. */
-import type { GateMoment } from '../../core/gates/gates.ts';
+import type { GateMoment, GateNames } from '../../core/gates/gates.ts';
 import { clusterWorkflowId } from '../../core/ids.ts';
 import { holdsBack } from '../../core/migration/hold-table.ts';
 import { isPhase } from '../../core/phases.ts';
@@ -20,6 +20,16 @@ import { areFound, isOver } from './parts/stages.ts';
 import { goBack } from './rollback-rules.ts';
 import { goingBack, membersAt, rolloutOf, type ClusterState } from './state.ts';
 
+/** The gates of the policy, without those that a person has let the rollout pass. */
+export function unpassedGates(state: ClusterState): GateNames {
+  return Object.fromEntries(
+    Object.entries(rolloutOf(state).policy.gates ?? {}).map(([moment, names]) => [
+      moment,
+      names.filter((gate) => !isPassed(state, gate)),
+    ]),
+  );
+}
+
 /** @param subjects the members whose migrations the answers count for */
 function questionOf(
   state: ClusterState,
@@ -30,7 +40,7 @@ function questionOf(
   const { cluster, rolloutId, policy } = rolloutOf(state);
   return {
     moment,
-    names: (policy.gates?.[moment] ?? []).filter((gate) => !isPassed(state, gate)),
+    names: unpassedGates(state)[moment] ?? [],
     fleet: state.fleet.coordinator?.replace(/^fleet\//, '') ?? null,
     cluster,
     members: members.map(({ spec: { member, host } }) => ({ member, host })),

@@ -11,6 +11,7 @@ import { signedOf } from '../shared/signed-orders.ts';
 import { isUntouched } from './blocked.ts';
 import type { GroupCheck } from './check-group.ts';
 import { checkNext } from './check-members.ts';
+import { unpassedGates } from './gates.ts';
 import { checkAgainMs } from './group-risk.ts';
 import { noteSize } from './member/checked.ts';
 import { becomeUnneeded } from './member/progress.ts';
@@ -42,7 +43,7 @@ export async function preflight(
   const plans = await Promise.all(
     membersAt(state, 'pending').map((member) => planOf(state, member)),
   );
-  const gates = await checkGates({ names: rolloutOf(state).policy.gates, subject: null });
+  const gates = await checkGates({ names: unpassedGates(state), subject: null });
   // A store worker that is down is no reason to fail, because each gate then waits for it.
   const undefinedGates = gates.filter(({ id }) => id === 'undefined-gate').map(problemText);
   const problems = [...undefinedGates, ...plans.flatMap((plan) => plan.problems)];

@@ -158,6 +158,9 @@ describe('the gates before a cluster, a member and finalize [ROLL-10]', () => {
       `gate typo: ${problem}`,
     );
     expect(fleet.steps).toEqual([]);
+    await fleet.request(cluster, 'passGate', { gate: 'typo' });
+    await fleet.request(cluster, 'resume');
+    expect(await fleet.ends(cluster)).toBe('finalized');
   });
 });
 
