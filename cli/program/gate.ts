@@ -2,6 +2,7 @@
 import { Option, type Command } from 'commander';
 
 import { gateMoments } from '../../core/gates/gates.ts';
+import { configPath } from '../../core/installed-paths.ts';
 import { outputOption } from '../text/output.ts';
 import { onDemand } from './on-demand.ts';
 
@@ -12,7 +13,7 @@ It calls the gate's webhook or runs its command, with their effects. The exit co
 3 for a fail, and 7 for an unknown answer.
 
 Example:
-  quorumshift gate error-rate kv --control-config control.yaml`;
+  quorumshift gate error-rate kv`;
 
 export function addCommands(program: Command): void {
   program
@@ -23,7 +24,7 @@ export function addCommands(program: Command): void {
     .addOption(
       new Option('--control-config <file>', 'configuration file of the control plane')
         .env('QUORUMSHIFT_CONTROL_CONFIG')
-        .makeOptionMandatory(),
+        .default(configPath('control')),
     )
     .addOption(
       new Option(

@@ -39,13 +39,14 @@ export function addCommands(program: Command): void {
       repeated,
     )
     .option('--soak <time>', 'how long to watch the migrated servers; by default 1h', parseSeconds)
+    .option('-y, --yes', 'confirm the plan or --finalize, and exit after the soak')
+    .option('--dry-run', 'show the plan, and remove the agents again')
+    .addOption(allowOption(overrideNames))
+    .optionsGroup('To add a check of your own:')
     .option(
       '--gate <command>',
       'shell command on this machine that must succeed before each server and before finalize',
     )
-    .option('-y, --yes', 'confirm the plan or --finalize, and exit after the soak')
-    .option('--dry-run', 'show the plan, and remove the agents again')
-    .addOption(allowOption(overrideNames))
     .optionsGroup('For an open migration:')
     .addOption(
       new Option(

@@ -1,4 +1,4 @@
-/** Gates: the questions that a run asks the team's own systems, and their answers (ROLL-10). Pure. */
+/** The questions that a run asks the team's own systems, and their answers (ROLL-10). Pure. */
 
 export const gateMoments = ['beforeCluster', 'beforeMember', 'soak', 'beforeFinalize'] as const;
 export const gateVerdicts = ['pass', 'fail', 'unknown'] as const;

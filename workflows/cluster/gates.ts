@@ -46,7 +46,7 @@ function questionOf(
     members: members.map(({ spec: { member, host } }) => ({ member, host })),
     run: `${clusterWorkflowId(cluster)}/${rolloutId}`,
     occasion: subjects.map(({ spec, step, attempt }) => `${spec.member}/${step}/${attempt}`).join(),
-    passCommand: `quorumshift cluster pass-gate ${cluster}`,
+    passCommand: (gate) => `quorumshift cluster pass-gate ${cluster} ${gate} --reason <why>`,
     policy: { ...policy.replica, soakSeconds: policy.soakSeconds },
   };
 }

@@ -24,7 +24,7 @@ function questionOf(state: ReplicaState, moment: keyof MigrationGates): GateQues
     members: [{ member: replica.member, host }],
     run: `${replicaWorkflowId(replica)}/${migrationId}`,
     occasion: moment === 'beforeMember' ? '' : `${state.view?.generation}`,
-    passCommand: `quorumshift pass-gate ${replicaText(replica)}`,
+    passCommand: (gate) => `quorumshift pass-gate ${replicaText(replica)} ${gate} --reason <why>`,
     policy,
   };
 }

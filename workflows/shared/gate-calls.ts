@@ -1,4 +1,4 @@
-/** Calls of the gates' activities. Neither fails, and neither waits for the store worker for long. */
+/** Calls the gates' activities. No call fails, or waits long for the store worker. */
 import { proxyActivities } from '@temporalio/workflow';
 
 import type { Finding, GateActivities, GateCheck } from '../../activities/contract.ts';

@@ -23,8 +23,8 @@ export interface GateQuestion extends GateSubject {
   readonly run: string;
   /** Identifies the migrations that the question is about. */
   readonly occasion: string;
-  /** The command that passes a gate, without the gate's name. */
-  readonly passCommand: string;
+  /** The command with which a person passes a gate. */
+  readonly passCommand: (gate: string) => string;
   readonly policy: {
     readonly soakSeconds: number;
     readonly probeEverySeconds: number | null;
@@ -111,7 +111,7 @@ export function untilPassed(state: Whole, question: GateQuestion, nowMs: number)
   const says = record.answer === 'fail' ? 'fails' : 'has no answer';
   const stands = moment === 'soak' ? ', so the time does not count' : '';
   const reason = `the gate "${record.gate}" ${says} ${when}${stands}: ${record.reason}`;
-  const remedy = `fix the cause, because the gate is asked again; or run "${passCommand} ${record.gate} --reason <why>"`;
+  const remedy = `fix the cause, because the gate is asked again; or run "${passCommand(record.gate)}"`;
   return { do: 'wait', waiting: { kind: 'gate', reason, remedy }, isBlocked: true, ...next };
 }
 

@@ -1,7 +1,7 @@
 /** A real Prometheus and the gates of the manual decide about a Vault cluster under writes. */
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
-import { appendFile, readFile, stat, writeFile } from 'node:fs/promises';
+import { appendFile, readFile, rm, stat, writeFile } from 'node:fs/promises';
 import { createServer } from 'node:http';
 
 import { expect, onTestFinished, test } from 'vitest';
@@ -96,7 +96,7 @@ async function defineGates(at: ServerEnvironment, url: string): Promise<void> {
   const { dir } = at.servers;
   const variables = {
     ADDR: `https://127.0.0.1:${Number(await readFile(`${dir}/port`, 'utf8')) + 1}`,
-    TOKEN: (await readFile(`${dir}/token`, 'utf8')).trim(),
+    TOKEN: (await readFile(`${dir}/admin-token`, 'utf8')).trim(),
     CACERT: `${dir}/tls/ca.pem`,
     CLIENT_CERT: `${dir}/tls/cert.pem`,
     CLIENT_KEY: `${dir}/tls/key.pem`,
@@ -145,6 +145,9 @@ test.skipIf(missing('temporal') || missing('openssl') || missing('vault') || mis
     await monitoring.start();
     await eventually('the alert fires', async () => (await ask('no-alerts', 'vault')) === 3);
     expect(await ask('odd', 'vault', '--fleet', `"'}) or (\\\n[`)).toBe(0);
+
+    expect(await ask('snapshot', 'vault')).toBe(0);
+    await rm(at.path('vault.snap'));
 
     await at.command('start');
     await at.until(
