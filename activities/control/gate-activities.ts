@@ -16,7 +16,7 @@ const mostOfAll = 20;
 
 export function createGateActivities(
   store: ControlStore,
-  keeper: Pick<GateKeeper, 'ask' | 'kindOf'>,
+  keeper: Pick<GateKeeper, 'ask' | 'kindOf' | 'needsFleet'>,
 ): GateActivities {
   const labelsOf = labelReader(store);
   const running = new Set<GateRequest>();
@@ -41,6 +41,9 @@ export function createGateActivities(
     }
     if (kind !== 'query' || request === null)
       return findingOf(gate, 'unchecked', `a ${kind} is asked only by the run`, '');
+    // A cluster's plan does not know which fleet will run it.
+    if (request.fleet === null && keeper.needsFleet(gate))
+      return findingOf(gate, 'unchecked', 'a query with {{fleet}} is asked only by the run', '');
     const answer = await ask(request, signal);
     const remedy = `a run would wait; try it with "quorumshift gate ${gate} ${request.cluster}"`;
     if (answer.answer === 'pass') return findingOf(gate, 'passed', answerText(answer), '');

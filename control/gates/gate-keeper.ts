@@ -41,6 +41,11 @@ export class GateKeeper {
     return 'query' in gate ? 'query' : 'webhook' in gate ? 'webhook' : 'command';
   }
 
+  needsFleet(name: string): boolean {
+    const gate = this.#gates.get(name);
+    return gate !== undefined && 'query' in gate && placeholdersOf(gate.query).includes('fleet');
+  }
+
   /** @param signal kills a command */
   async ask(question: GateQuestion, signal?: AbortSignal): Promise<GateAnswer> {
     const gate = this.#gates.get(question.gate);

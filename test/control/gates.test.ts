@@ -1,16 +1,20 @@
 /** How the answers of servers and commands become pass, fail or unknown [ROLL-10]. */
 import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createServer, type IncomingMessage } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 
+import { MockActivityEnvironment } from '@temporalio/testing';
 import { describe, expect, onTestFinished, test } from 'vitest';
 
+import type { Finding } from '../../activities/contract.ts';
+import { createGateActivities } from '../../activities/control/gate-activities.ts';
 import { GateKeeper, type GateQuestion } from '../../control/gates/gate-keeper.ts';
+import { openControlStore } from '../../control/store/control-store.ts';
 import { fillQuery } from '../../core/gates/query-template.ts';
 import { controlConfigSchema } from '../../schemas/control-config.ts';
 
@@ -128,6 +132,33 @@ describe('a query [ROLL-10]', () => {
   ] as const)('%o is refused in the configuration', ([gate, message]) => {
     expect(() => keeperOf({ prometheus: 'http://127.0.0.1', ...gate })).toThrow(message);
   });
+});
+
+test('a check asks the queries, and runs no command [ROLL-10]', async () => {
+  const { url } = await serve(() => [200, vector('1')]);
+  const controlDir = directory();
+  const query = (text: string, max: number) => ({ prometheus: url, query: text, max });
+  const gates = {
+    good: query('x', 1),
+    bad: query('x', 0),
+    unlabelled: query('x{a="{{labels.a}}"}', 1),
+    ofFleet: query('x{a="{{fleet}}"}', 1),
+    command: { exec: ['touch', join(controlDir, 'ran')] },
+  };
+  const store = await openControlStore({ controlDir });
+  const keeper = new GateKeeper(controlConfigSchema.parse({ controlDir, gates }));
+  const { checkGates } = createGateActivities(store, keeper);
+  const check = {
+    names: { soak: [...Object.keys(gates), 'typo'] },
+    subject: { ...question, fleet: null },
+  };
+  const findings = await new MockActivityEnvironment()
+    .run(checkGates, check)
+    .finally(() => store.close());
+  expect((findings as Finding[]).map(({ status }) => status).join(' ')).toBe(
+    'passed warning failed unchecked unchecked failed',
+  );
+  expect(existsSync(join(controlDir, 'ran'))).toBe(false);
 });
 
 describe('a webhook [ROLL-10]', () => {

@@ -64,6 +64,7 @@ export class ControlPlane {
     this.store = storeOf(rollouts, this);
     const context = { store: this.store, client, notifies: true };
     const gates = createGateActivities(this.store, {
+      needsFleet: () => false,
       kindOf: (name) => (this.gates.has(name) ? 'query' : null),
       ask: async (asked) => this.gates.get(asked.gate)?.(asked) ?? unknownAnswer('not defined'),
     });

@@ -12,8 +12,8 @@ const { inputDigest } = await import('../../../schemas/input-digest.ts');
 
 const [cluster, member] = ['cluster/c1', 'replica/c1/n1'];
 /** Longer than a pass is valid, and than a wait lasts before it is notified. */
-const longMs = 10 * minuteMs;
-const soaking: Setting = { soakSeconds: 1_800, gates: { soak: ['a'] } };
+const longMs = 7 * minuteMs;
+const soaking: Setting = { soakSeconds: 600, gates: { soak: ['a'] } };
 
 /** The gates `a` and `b` are defined, and pass at first. */
 async function open(setting: Setting = {}) {
@@ -170,16 +170,16 @@ describe.each(['rollout', 'single migration'])('a gate in the soak of a %s [ROLL
   async function soak() {
     const opened = await open(soaking);
     if (run === cluster) opened.fleet.rollOut('cluster');
-    else opened.migrate({ soak: ['a'] }, { soakSeconds: 1_800 });
+    else opened.migrate({ soak: ['a'] }, { soakSeconds: 600 });
     await opened.fleet.waits(run, 'soak');
-    await opened.fleet.pass(10.5 * minuteMs);
+    await opened.fleet.pass(4.5 * minuteMs);
     return opened;
   }
 
   test('is asked once for each interval, and adds no time while it passes', async () => {
     const { asked, minutesToEnd } = await soak();
-    expect(await minutesToEnd(run)).toBeLessThanOrEqual(20);
-    expect(asked.length).toBeLessThanOrEqual(35);
+    expect(await minutesToEnd(run)).toBeLessThanOrEqual(6);
+    expect(asked.length).toBeLessThanOrEqual(15);
   });
 
   test('rolls back after three fails in a row, but not after two', async () => {
@@ -203,18 +203,18 @@ describe.each(['rollout', 'single migration'])('a gate in the soak of a %s [ROLL
   test('without an answer rolls nothing back, and its time does not count', async () => {
     const { fleet, says, minutesToEnd } = await soak();
     says['a'] = 'unknown';
-    await fleet.pass(3 * longMs);
+    await fleet.pass(longMs);
     expect(await fleet.waits(run, 'gate')).toContain('has no answer in the soak');
     expect([fleet.did('finalize'), fleet.did('rollback-stop')]).toEqual([[], []]);
     says['a'] = 'pass';
-    expect(await minutesToEnd(run)).toBeOneOf([20, 21]);
+    expect(await minutesToEnd(run)).toBeOneOf([6, 7]);
   });
 
   test('counts no time while the store worker is down', async () => {
     const { fleet, minutesToEnd } = await soak();
     fleet.control.storeDownUntilMs = fleet.world.nowMs + longMs;
     await fleet.pass(longMs);
-    expect(await minutesToEnd(run)).toBeOneOf([20, 21, 22]);
+    expect(await minutesToEnd(run)).toBeOneOf([6, 7, 8]);
   });
 
   test.for(['continue-as-new', 'handover', 'resume'])(
@@ -228,13 +228,13 @@ describe.each(['rollout', 'single migration'])('a gate in the soak of a %s [ROLL
       else {
         fleet.server.terminate(run);
         // The record has no gates, so the new workflow takes them from the store.
-        if (run === member) migrate({}, { soakSeconds: 1_800 });
+        if (run === member) migrate({}, { soakSeconds: 600 });
         else await fleet.resume(run);
       }
-      await fleet.pass(5 * minuteMs);
-      expect(shown(run)?.[0]?.passes).toBeGreaterThanOrEqual(11);
+      await fleet.pass(2 * minuteMs);
+      expect(shown(run)?.[0]?.passes).toBeGreaterThanOrEqual(5);
       says['a'] = 'pass';
-      expect(await minutesToEnd(run)).toBeOneOf([20, 21, 22]);
+      expect(await minutesToEnd(run)).toBeOneOf([6, 7, 8]);
     },
   );
 });
